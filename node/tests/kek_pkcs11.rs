@@ -1,9 +1,6 @@
 //! A KEK in a token: SoftHSM2 in the place of a hardware module.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-#[path = "support/softhsm.rs"]
-mod softhsm;
-
 use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt};
@@ -16,21 +13,17 @@ use cryptoki::session::{Session, UserType};
 use cryptoki::slot::Slot;
 use cryptoki::types::AuthPin;
 use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
-use softhsm::{SoftHsm, USER_PIN, with_softhsm};
 use warifu_core::signer::ShareRecord;
 use warifu_node::kek::{KekError, KekGeneration, KekProvider, Pkcs11Kek, Pkcs11Settings};
 use warifu_node::local::LocalStore;
 use warifu_node::store::DatabaseOptions;
-use warifu_protocol::{ClusterId, CredentialId, Epoch, NodeId};
+use warifu_protocol::{ClusterId, CredentialId, Epoch};
+use warifu_testkit::{SoftHsm, USER_PIN, node, with_softhsm};
 
 const CLUSTER: ClusterId = ClusterId::new([7; 32]);
 const CONTEXT: &[u8] = b"cluster, node 1";
 const ONE: KekGeneration = KekGeneration(1);
 const TWO: KekGeneration = KekGeneration(2);
-
-fn node(number: u8) -> NodeId {
-    NodeId::new(number).unwrap()
-}
 
 fn must_write_pin(path: &Path, pin: &str) {
     use std::io::Write as _;

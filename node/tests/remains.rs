@@ -2,9 +2,6 @@
 //! today does not open.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-#[path = "support/softhsm.rs"]
-#[expect(dead_code, reason = "no token goes away here")]
-mod softhsm;
 #[path = "support/thief.rs"]
 mod thief;
 
@@ -15,7 +12,6 @@ use std::sync::Arc;
 use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
 use rand_core::OsRng;
 use redb::{ReadableDatabase as _, ReadableTable as _, TableDefinition};
-use softhsm::{USER_PIN, with_softhsm};
 use thief::Thief;
 use warifu_core::signer::ShareRecord;
 use warifu_node::clock;
@@ -23,6 +19,7 @@ use warifu_node::kek::{FileKek, KekGeneration, KekProvider, Pkcs11Kek, Pkcs11Set
 use warifu_node::local::{BackupError, LocalStore, LocalStoreError, ShareStanding, SweepCursor, Swept};
 use warifu_node::store::{Database, DatabaseOptions};
 use warifu_protocol::{ClusterId, CredentialId, Epoch, NodeId};
+use warifu_testkit::{USER_PIN, with_softhsm};
 
 const CLUSTER: ClusterId = ClusterId::new([7; 32]);
 const OPTIONS: DatabaseOptions = DatabaseOptions { cache_bytes: 1 << 20 };

@@ -8,14 +8,14 @@ use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{Registry as _, StateStore, StateStoreError};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{
-    Approval, Blob, ClusterId, CoordinatorEntry, Genesis, GenesisBody, GenesisDocument, GenesisSignature, Name,
-    NodeEntry, NodeId, OfficerEntry, OfficerRole, Order, OrderBody, OrderCommand, OrderId, Policy, PublicKey, SpkiHash,
-    TerminalId, Threshold, UnixMillis,
+    Approval, Blob, ClusterId, CoordinatorEntry, Genesis, GenesisBody, Name, NodeEntry, NodeId, OfficerRole, Order,
+    OrderBody, OrderCommand, OrderId, Policy, PublicKey, SpkiHash, TerminalId, Threshold, UnixMillis,
 };
+use warifu_testkit::{Officers, Signer};
 
 use super::cost::{self, Of};
 use super::event::Place;
-use super::pki::{EPOCH, TrialPki};
+use super::pki::TrialPki;
 use super::plan::Plan;
 use super::sealing::{Sealing, TrialKeys};
 use super::seed::SeedTree;
@@ -26,8 +26,6 @@ const CEREMONY_MILLIS: u64 = 6_000;
 const BINDING_DELAY_MILLIS: u64 = 2_000;
 /// Life of an order in a run.
 const ORDER_MILLIS: u64 = 10 * 60 * 1000;
-const OPERATORS: [&str; 2] = ["operator-1", "operator-2"];
-const SECURITY_OFFICERS: [&str; 2] = ["security-1", "security-2"];
 /// Where all trial terminals stand.
 pub(super) const CLINIC: &str = "clinic-1";
 
@@ -40,6 +38,7 @@ pub(super) const fn desk(number: u8) -> TerminalId {
 pub(super) struct People {
     /// What the cluster began as.
     pub(super) genesis: Genesis,
+    officers: Officers,
     seed: u64,
     /// Keys that were used before, by their seed: making the public half costs as much as signing.
     keys: RefCell<BTreeMap<[u8; 32], SigningKey>>,
@@ -49,12 +48,7 @@ impl People {
     /// Founds the cluster of a plan.
     pub(super) fn found(plan: &Plan) -> anyhow::Result<Self> {
         let seed = plan.seed;
-        let officers: Vec<(Name, OfficerRole)> = OPERATORS
-            .iter()
-            .map(|id| (id, OfficerRole::Operator))
-            .chain(SECURITY_OFFICERS.iter().map(|id| (id, OfficerRole::SecurityOfficer)))
-            .map(|(id, role)| Ok((id.parse()?, role)))
-            .collect::<anyhow::Result<_>>()?;
+        let officers = Officers::with_keys(|id| Signer::Ed25519(key_of(seed, id, 0)));
         let coordinators = (0..plan.coordinators).map(|number| {
             let key = key_of(seed, "coordinator", u64::from(number));
             Ok(CoordinatorEntry {
@@ -64,31 +58,17 @@ impl People {
             })
         });
         let body = GenesisBody {
-            format: 1,
             name: "simulated".parse()?,
-            created: EPOCH,
             threshold: Threshold(plan.threshold),
             liars: plan.liars,
             minority_threshold: plan.minority,
             policy: policy(),
             nodes: (1..=plan.nodes).filter_map(NodeId::new).map(|id| node_entry(seed, id, 0)).collect(),
             coordinators: coordinators.collect::<anyhow::Result<_>>()?,
-            officers: officers
-                .iter()
-                .map(|(id, role)| OfficerEntry { id: id.clone(), role: *role, key: public(&officer_key(seed, id)) })
-                .collect(),
             anchors: TrialPki::get().anchors(),
+            ..officers.genesis_body()
         };
-        let message = body.message();
-        let signatures = officers
-            .iter()
-            .map(|(id, _)| GenesisSignature { officer: id.clone(), signature: sign(&officer_key(seed, id), &message) })
-            .collect();
-        Ok(Self {
-            genesis: Genesis::new(GenesisDocument { genesis: body, signatures })?,
-            seed,
-            keys: RefCell::default(),
-        })
+        Ok(Self { genesis: Genesis::new(officers.sign_genesis(body))?, officers, seed, keys: RefCell::default() })
     }
 
     /// The cluster's id.
@@ -151,7 +131,6 @@ impl People {
         id: OrderId,
         order: OrderCommand,
     ) -> Result<Order, StateStoreError> {
-        let rules = Policy::default().rules_for(order.class());
         let body = OrderBody {
             cluster: self.cluster(),
             id,
@@ -159,20 +138,12 @@ impl People {
             object_version: state.version_for(&order)?,
             command: order,
         };
-        let approvals =
-            rules.iter().flat_map(|rule| self.approvals(&body, rule.role, usize::from(rule.count))).collect();
-        Ok(Order { body, approvals, consents: Vec::new() })
+        Ok(cost::of(Of::Signatures, || self.officers.approve(body, &[])))
     }
 
     /// Approvals of so many officers with this role.
     pub(super) fn approvals(&self, body: &OrderBody, role: OfficerRole, count: usize) -> Vec<Approval> {
-        let message = body.message();
-        let officers = match role {
-            OfficerRole::SecurityOfficer => SECURITY_OFFICERS,
-            OfficerRole::Operator | OfficerRole::Administrator | OfficerRole::Auditor => OPERATORS,
-        };
-        let names = officers.into_iter().take(count).filter_map(|id| id.parse::<Name>().ok());
-        names.map(|officer| Approval { signature: sign(&self.key(officer.as_str(), 0), &message), officer }).collect()
+        cost::of(Of::Signatures, || self.officers.approvals(body, role, count))
     }
 }
 
@@ -214,10 +185,6 @@ fn node_entry(seed: u64, id: NodeId, store: u32) -> NodeEntry {
 
 fn site_key(seed: u64, site: NodeId, store: u32) -> SigningKey {
     key_of(seed, "site", u64::from(site.get()) << 32 | u64::from(store))
-}
-
-fn officer_key(seed: u64, officer: &Name) -> SigningKey {
-    key_of(seed, officer.as_str(), 0)
 }
 
 fn key_of(seed: u64, part: &str, number: u64) -> SigningKey {

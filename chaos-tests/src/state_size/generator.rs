@@ -14,9 +14,10 @@ use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, CRL_CHUNK_BYTES};
 use warifu_protocol::{
     AuthenticatorKind, Binding, Blob, CeremonyConfirm, CeremonyId, CertificateHash, Challenge, Command, CredentialId,
-    Enrolment, LogEntry, NodeId, ObjectVersion, OrderBody, OrderCommand, OrderId, Round1, Round2Hashes, Sha256,
-    SubjectFields, UnixMillis,
+    Enrolment, LogEntry, ObjectVersion, OrderBody, OrderCommand, OrderId, Round1, Round2Hashes, Sha256, SubjectFields,
+    UnixMillis,
 };
+use warifu_testkit::{hashes_for, node};
 use warifu_threshold::ed25519::identifier;
 
 use super::dealt::{DealtKeys, NODES, THRESHOLD};
@@ -80,7 +81,7 @@ impl<'a> Generator<'a> {
         for der in [self.founding.hpki.crl(1, &[], self.now, until)?, self.founding.jpki.crl(1, &[], self.now, until)?]
         {
             let announcement = OrderCommand::update_crl(&der, 1, None);
-            let order = self.order(ObjectVersion(0), announcement, 1);
+            let order = self.order(ObjectVersion(0), announcement);
             let id = order.body.id;
             commands.push(Command::Order(order));
             for (piece, index) in der.chunks(CRL_CHUNK_BYTES).zip(0..) {
@@ -117,7 +118,7 @@ impl<'a> Generator<'a> {
             .collect::<anyhow::Result<_>>()?;
         let mut body = self.body(ObjectVersion(0), OrderCommand::Enrol { enrolments });
         body.id = OrderId::new(*Self::ceremony_of(start).as_bytes());
-        let mut commands = vec![Command::Order(self.founding.approve(body, 1))];
+        let mut commands = vec![Command::Order(self.founding.officers.approve(body, &[]))];
         let ceremony = Self::ceremony_of(start);
         let count = usize::try_from(end - start)?;
         for (identity, packages) in self.founding.identities.iter().zip(&self.round1) {
@@ -125,9 +126,7 @@ impl<'a> Generator<'a> {
             commands.push(Command::CeremonyRound1(identity.sign(Round1 { ceremony, attempt: 1, packages })));
         }
         for identity in &self.founding.identities {
-            let others =
-                self.founding.identities.iter().map(|other| other.node()).filter(|other| *other != identity.node());
-            let hashes = others.map(|other| (other, hash_between(identity.node(), other))).collect();
+            let hashes = hashes_for(&Vec::from_iter((1..=NODES).map(node)), identity.node());
             commands.push(Command::CeremonyRound2Hash(identity.sign(Round2Hashes { ceremony, attempt: 1, hashes })));
         }
         self.entries(commands)
@@ -155,7 +154,7 @@ impl<'a> Generator<'a> {
             certificate,
             intermediates: Vec::new(),
         };
-        Ok(Command::Order(self.order(GENERATED, command, 1)))
+        Ok(Command::Order(self.order(GENERATED, command)))
     }
 
     fn binding(&mut self, number: u64) -> anyhow::Result<Command> {
@@ -181,7 +180,7 @@ impl<'a> Generator<'a> {
             card_signature: Blob(signature),
             bound_card: None,
         };
-        Ok(Command::Order(self.order(CERTIFIED, command, 2)))
+        Ok(Command::Order(self.order(CERTIFIED, command)))
     }
 
     /// Whether a card is bound to the credential with this number.
@@ -189,8 +188,8 @@ impl<'a> Generator<'a> {
         self.bound_every != 0 && number.is_multiple_of(self.bound_every)
     }
 
-    fn order(&self, object_version: ObjectVersion, order: OrderCommand, operators: u8) -> warifu_protocol::Order {
-        self.founding.approve(self.body(object_version, order), operators)
+    fn order(&self, object_version: ObjectVersion, order: OrderCommand) -> warifu_protocol::Order {
+        self.founding.officers.approve(self.body(object_version, order), &[])
     }
 
     fn body(&self, object_version: ObjectVersion, order: OrderCommand) -> OrderBody {
@@ -232,8 +231,4 @@ fn subject(number: u64) -> anyhow::Result<SubjectFields> {
         format!("Trial Holder {number:08}"),
         format!("TRIAL-{number:08}"),
     )?)
-}
-
-fn hash_between(from: NodeId, to: NodeId) -> Sha256 {
-    Sha256::new(sha256(&[from.get(), to.get()]))
 }

@@ -12,14 +12,12 @@ use warifu_core::registry::{MemoryStore, Registry as _};
 use warifu_node::state::StateDatabase;
 use warifu_node::store::DatabaseOptions;
 use warifu_pki::{Certificate, TrustAnchor};
-use warifu_protocol::{SealingKey, UnixMillis};
+use warifu_protocol::SealingKey;
+pub(crate) use warifu_testkit::NOW;
 
 use super::ceremony::Ceremony;
 use super::life::{Life, live};
 use super::trial::Trial;
-
-/// When the cluster is founded: 2026-01-01T00:00:00Z.
-pub(crate) const NOW: UnixMillis = UnixMillis(1_767_225_600_000);
 
 /// A cluster in which everything has happened.
 pub(crate) struct Ground {

@@ -23,9 +23,10 @@ use warifu_protocol::{
     RefreshStart, RepairAbort, RepairAccusation, RepairConfirm, RepairPart, RepairPartKind, RepairStart, SessionId,
     Sha256, SharesFound, SharesLost, StoreId, SubjectFields, TerminalId, log_entry_version,
 };
+use warifu_testkit::{coordinator_entry, node_entry_of};
 
 use super::dealing::deal as deal_keys;
-use super::trial::{HOUR, SECOND_KEYS, Trial, ceremony_of, coordinator, site_entry};
+use super::trial::{HOUR, SECOND_KEYS, Trial, ceremony_of};
 
 /// Where the terminals stand.
 const CLINIC: &str = "clinic-1";
@@ -333,10 +334,10 @@ fn revise(trial: &mut Trial) -> anyhow::Result<()> {
     let cluster = trial.state.cluster()?;
     let last = *trial.site_ids().last().context("a site")?;
     trial.order(OrderCommand::UpdatePolicy { policy: Policy { session_signatures_max: 100, ..cluster.policy } })?;
-    let coordinators = [cluster.coordinators, vec![coordinator(2)?]].concat();
+    let coordinators = [cluster.coordinators, vec![coordinator_entry(2)]].concat();
     trial.order(OrderCommand::UpdateRoster { nodes: cluster.nodes, coordinators, officers: cluster.officers })?;
     trial.order(OrderCommand::SetMinorityThreshold { allowed: true })?;
     let store = StoreId::new([0xbb; StoreId::LEN]);
-    trial.order(OrderCommand::ReplaceStore { node: site_entry(last, SECOND_KEYS), store })?;
+    trial.order(OrderCommand::ReplaceStore { node: node_entry_of(last, SECOND_KEYS + last.get()), store })?;
     Ok(())
 }

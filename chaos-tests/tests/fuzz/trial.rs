@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, bail};
 use curve25519_dalek::{EdwardsPoint, Scalar};
-use ed25519_dalek::{Signer as _, SigningKey};
+use ed25519_dalek::Signer as _;
 use frost_ed25519::keys::repairable::repair_share_part1;
 use frost_ed25519::keys::{IdentifierList, KeyPackage, SecretShare, dkg, split};
 use frost_ed25519::{Ed25519Sha512, Identifier};
@@ -12,16 +12,13 @@ use rand_chacha::ChaCha20Rng;
 use rand_core::{RngCore as _, SeedableRng as _};
 use warifu::trial_pki::{TrialHpki, TrialJpki, Validity};
 use warifu_core::identity::NodeIdentity;
-use warifu_core::registry::{
-    CeremonyRecord, MemoryStore, Overlay, Registry as _, RepairRecord, apply, found, log_version,
-};
+use warifu_core::registry::{CeremonyRecord, MemoryStore, Registry as _, RepairRecord, log_version};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
-    AnchorEntry, Approval, Blob, CeremonyConfirm, CeremonyId, Command, Consent, CoordinatorEntry, Genesis, GenesisBody,
-    GenesisDocument, GenesisSignature, LogEntry, NodeEntry, NodeId, NodeSigned, NodeStatement, OfficerEntry,
-    OfficerRole, Order, OrderBody, OrderCommand, OrderId, Policy, PublicKey, RepairCommitments, Round1, Round2Hashes,
-    Sha256, SpkiHash, Threshold, UnixMillis,
+    AnchorEntry, Blob, CeremonyConfirm, CeremonyId, Command, Genesis, LogEntry, NodeId, NodeSigned, NodeStatement,
+    OrderBody, OrderCommand, OrderId, RepairCommitments, Round1, Round2Hashes, Sha256, UnixMillis,
 };
+use warifu_testkit::{Officers, apply_to, founded_store, hashes_for, identity};
 use warifu_threshold::ed25519::identifier;
 
 use super::cluster::NOW;
@@ -30,9 +27,7 @@ use super::corpus::{is_written_anew, kept};
 const SITES: u8 = 5;
 pub(crate) const THRESHOLD: u8 = 3;
 pub(crate) const HOUR: u64 = 60 * 60 * 1000;
-const SEALING_KEY_BYTES: usize = 32 + 1184;
-/// Added to a site's number for the seed of its first keys, and of those of its second store.
-const FIRST_KEYS: u8 = 0xa0;
+/// Added to a site's number for the seed of the keys of its second store.
 pub(crate) const SECOND_KEYS: u8 = 0xb0;
 
 /// Shares of one key, by holder.
@@ -59,31 +54,7 @@ pub(crate) struct Trial {
     pub(crate) jpki: TrialJpki,
     /// What identifiers and shares are drawn from: the same ones in every run.
     pub(crate) rng: ChaCha20Rng,
-    officers: Vec<(OfficerEntry, SigningKey)>,
-}
-
-fn key_of(seed: u8) -> SigningKey {
-    SigningKey::from_bytes(&[seed; 32])
-}
-
-fn sign(key: &SigningKey, message: &[u8]) -> Blob {
-    Blob(key.sign(message).to_bytes().to_vec())
-}
-
-fn public(key: &SigningKey) -> PublicKey {
-    PublicKey::Ed25519(key.verifying_key().to_bytes())
-}
-
-/// A site as a roster names it; `keys` is [`SECOND_KEYS`] for one whose store was replaced.
-pub(crate) fn site_entry(id: NodeId, keys: u8) -> NodeEntry {
-    let seed = keys + id.get();
-    NodeEntry {
-        id,
-        address: format!("site-{id}.invalid:7001"),
-        tls_spki: SpkiHash::new([seed; 32]),
-        identity: public(&key_of(seed)),
-        sealing_key: Blob(vec![seed; SEALING_KEY_BYTES]),
-    }
+    officers: Officers,
 }
 
 /// The CAs that the genesis pins: those of the run that wrote the corpus, whose certificates are kept, so that the
@@ -106,41 +77,10 @@ impl Trial {
     /// With nothing in its log, and new trial CAs that are still to be pinned. The cluster is the same in every run.
     pub(crate) fn found() -> anyhow::Result<Self> {
         let (hpki, jpki) = (TrialHpki::new(NOW)?, TrialJpki::new(NOW)?);
-        let (operator, security) = (OfficerRole::Operator, OfficerRole::SecurityOfficer);
-        let officers =
-            [("operator-1", operator), ("operator-2", operator), ("security-1", security), ("security-2", security)];
-        let officers = officers.into_iter().zip(1..).map(|((id, role), seed)| {
-            let key = key_of(seed);
-            Ok((OfficerEntry { id: id.parse()?, role, key: public(&key) }, key))
-        });
-        let officers: Vec<(OfficerEntry, SigningKey)> = officers.collect::<anyhow::Result<_>>()?;
-        let ids: Vec<NodeId> = (1..=SITES).filter_map(NodeId::new).collect();
-        let body = GenesisBody {
-            format: 1,
-            name: "trial".parse()?,
-            created: NOW,
-            threshold: Threshold(THRESHOLD),
-            liars: 1,
-            minority_threshold: false,
-            policy: Policy::default(),
-            nodes: ids.iter().map(|id| site_entry(*id, FIRST_KEYS)).collect(),
-            coordinators: vec![coordinator(1)?],
-            officers: officers.iter().map(|(entry, _)| entry.clone()).collect(),
-            anchors: pinned([hpki.anchor(), jpki.anchor()])?,
-        };
-        let message = body.message();
-        let signed = officers
-            .iter()
-            .map(|(entry, key)| GenesisSignature { officer: entry.id.clone(), signature: sign(key, &message) });
-        let signatures = signed.collect();
-        let genesis = Genesis::new(GenesisDocument { genesis: body, signatures })?;
-        let sites =
-            ids.iter().map(|id| NodeIdentity::new(*id, genesis.cluster(), key_of(FIRST_KEYS + id.get()))).collect();
-        let mut state = MemoryStore::default();
-        let mut overlay = Overlay::new(&state);
-        found(&mut overlay, &genesis)?;
-        let changes = overlay.into_changes();
-        state.write(&changes);
+        let (officers, anchors) = (Officers::default(), pinned([hpki.anchor(), jpki.anchor()])?);
+        let genesis = officers.found(|body| body.anchors = anchors);
+        let sites = (1..=SITES).map(|number| identity(genesis.cluster(), number)).collect();
+        let state = founded_store(&genesis);
         let rng = ChaCha20Rng::seed_from_u64(0);
         Ok(Self {
             genesis,
@@ -169,14 +109,10 @@ impl Trial {
     pub(crate) fn say(&mut self, command: Command) -> anyhow::Result<Applied> {
         let (kind, index) = (command.kind(), self.entries.len() as u64 + 1);
         let entry = LogEntry::new(self.now, command).in_version(log_version(&self.state)?).encode()?;
-        let mut overlay = Overlay::new(&self.state);
-        let verdict = apply(&mut overlay, index, &entry)?.verdict;
-        let changes = overlay.into_changes();
-        let applied = verdict.outcome.with_context(|| format!("{kind} is refused"))?;
         self.latest.insert(kind, Moment { index, entry: entry.clone(), before: self.state.clone() });
-        self.state.write(&changes);
+        let verdict = apply_to(&mut self.state, index, &entry).verdict;
         self.entries.push(entry);
-        Ok(applied)
+        verdict.outcome.with_context(|| format!("{kind} is refused"))
     }
 
     pub(crate) fn signed<T: NodeStatement>(&self, site: NodeId, body: T) -> anyhow::Result<NodeSigned<T>> {
@@ -196,7 +132,6 @@ impl Trial {
 
     /// Officers order something, with the approvals and consents that it needs.
     pub(crate) fn order(&mut self, order: OrderCommand) -> anyhow::Result<Applied> {
-        let class = order.class();
         let mut id = [0; OrderId::LEN];
         self.rng.fill_bytes(&mut id);
         let body = OrderBody {
@@ -206,19 +141,7 @@ impl Trial {
             object_version: self.state.version_for(&order)?,
             command: order,
         };
-        let message = body.message();
-        let rules = self.genesis.body().policy.rules_for(class);
-        let approving = rules.iter().flat_map(|rule| {
-            let of_role = self.officers.iter().filter(|(entry, _)| entry.role == rule.role);
-            of_role.take(rule.count.into())
-        });
-        let approvals = approving
-            .map(|(entry, key)| Approval { officer: entry.id.clone(), signature: sign(key, &message) })
-            .collect();
-        let consenting = if class.needs_consent() { THRESHOLD.into() } else { 0 };
-        let consent = Consent { order: body.digest() };
-        let consents = self.sites.iter().take(consenting).map(|site| site.sign(consent.clone())).collect();
-        self.say(Command::Order(Order { body, approvals, consents }))
+        self.say(Command::Order(self.officers.approve(body, &[1, 2, 3])))
     }
 
     /// An order that begins a ceremony.
@@ -242,8 +165,7 @@ impl Trial {
     pub(crate) fn finish(&mut self, ceremony: CeremonyId, key: &frost_ed25519::SigningKey) -> anyhow::Result<Shares> {
         let CeremonyRecord { attempt, participants, .. } = self.broadcast(ceremony)?;
         for site in &participants {
-            let others = participants.iter().filter(|other| *other != site);
-            let hashes = others.map(|other| (*other, Sha256::new([other.get(); 32]))).collect();
+            let hashes = hashes_for(&participants, *site);
             self.testify(*site, Round2Hashes { ceremony, attempt, hashes }, Command::CeremonyRound2Hash)?;
         }
         let identifiers: Vec<Identifier> = participants.iter().map(|site| identifier(*site)).collect();
@@ -287,13 +209,4 @@ pub(crate) fn ceremony_of(applied: Applied) -> anyhow::Result<CeremonyId> {
         Applied::CeremonyStarted(id) => Ok(id),
         other => bail!("no ceremony but {other:?}"),
     }
-}
-
-pub(crate) fn coordinator(number: u8) -> anyhow::Result<CoordinatorEntry> {
-    let seed = 0xc0 + number;
-    Ok(CoordinatorEntry {
-        id: format!("coordinator-{number}").parse()?,
-        tls_spki: SpkiHash::new([seed; 32]),
-        identity: public(&key_of(seed)),
-    })
 }

@@ -26,11 +26,11 @@ const MESSAGE: &[u8] = b"warifu-session-v1{\"a\":\"statement\"}";
 #[test]
 fn an_rsa_card_signs_with_the_bare_mechanism_and_our_digest_info() {
     with_softhsm("an_rsa_card_signs_with_the_bare_mechanism_and_our_digest_info", |hsm| {
-        let (_, session) = hsm.must_make_token("JPKI");
+        let (_, session) = softhsm::must_make_card(hsm, "JPKI");
         let key = must_make_rsa(&session, 1, 2048);
         let certificate = must_certify(&session, 1, "User Authentication Certificate", &key);
         drop(session);
-        let mut card = hsm.open("JPKI").unwrap();
+        let mut card = softhsm::open(hsm, "JPKI").unwrap();
         assert_eq!(card.certificate().unwrap(), certificate);
         assert_eq!(card.algorithm().unwrap(), CardAlgorithm::RsaSha256);
         let signature = card.sign(&pin(USER_PIN), MESSAGE).unwrap();
@@ -47,11 +47,11 @@ fn an_rsa_card_signs_with_the_bare_mechanism_and_our_digest_info() {
 #[test]
 fn a_p384_card_signs_raw_r_and_s() {
     with_softhsm("a_p384_card_signs_raw_r_and_s", |hsm| {
-        let (_, session) = hsm.must_make_token("JPKI");
+        let (_, session) = softhsm::must_make_card(hsm, "JPKI");
         let key = must_make_p384(&session, 1);
         must_certify(&session, 1, "User Authentication Certificate", &key);
         drop(session);
-        let mut card = hsm.open("JPKI").unwrap();
+        let mut card = softhsm::open(hsm, "JPKI").unwrap();
         assert_eq!(card.algorithm().unwrap(), CardAlgorithm::EcdsaP384Sha384);
         let signature = card.sign(&pin(USER_PIN), MESSAGE).unwrap();
         assert_eq!(signature.len(), 96);
@@ -62,11 +62,11 @@ fn a_p384_card_signs_raw_r_and_s() {
 #[test]
 fn a_wrong_pin_is_refused_and_counted_even_right_after_a_right_one() {
     with_softhsm("a_wrong_pin_is_refused_and_counted_even_right_after_a_right_one", |hsm| {
-        let (_, session) = hsm.must_make_token("JPKI");
+        let (_, session) = softhsm::must_make_card(hsm, "JPKI");
         let key = must_make_p384(&session, 1);
         must_certify(&session, 1, "User Authentication Certificate", &key);
         // The session stays open and logged in: another user of the same token in this process must not lend its login.
-        let mut card = hsm.open("JPKI").unwrap();
+        let mut card = softhsm::open(hsm, "JPKI").unwrap();
         let wrong = card.sign(&pin("0000"), MESSAGE);
         assert!(matches!(wrong, Err(CardError::WrongPin { tries: TriesLeft::Few })), "{wrong:?}");
         assert_eq!(card.describe().pin_state, PinState::CountLow);
@@ -80,11 +80,11 @@ fn a_wrong_pin_is_refused_and_counted_even_right_after_a_right_one() {
 #[test]
 fn a_pin_too_short_for_the_token_is_not_tried() {
     with_softhsm("a_pin_too_short_for_the_token_is_not_tried", |hsm| {
-        let (_, session) = hsm.must_make_token("JPKI");
+        let (_, session) = softhsm::must_make_card(hsm, "JPKI");
         let key = must_make_p384(&session, 1);
         must_certify(&session, 1, "User Authentication Certificate", &key);
         drop(session);
-        let mut card = hsm.open("JPKI").unwrap();
+        let mut card = softhsm::open(hsm, "JPKI").unwrap();
         let short = card.sign(&pin("471"), MESSAGE);
         assert!(matches!(short, Err(CardError::PinLength { min: 4, .. })), "{short:?}");
         assert_eq!(card.describe().pin_state, PinState::Fresh, "no try was used");
@@ -98,27 +98,27 @@ fn absent_modules_tokens_and_objects_are_named() {
             readers(&hsm.module).unwrap().iter().any(|name| name.contains("SoftHSM")),
             "a reader without a card is seen"
         );
-        let none = hsm.open("JPKI").map(|_| ());
+        let none = softhsm::open(hsm, "JPKI").map(|_| ());
         assert!(matches!(&none, Err(CardError::NoToken { present, .. }) if present == "none"), "{none:?}");
-        let (_, session) = hsm.must_make_token("HPKI");
-        let other = hsm.open("JPKI").map(|_| ());
+        let (_, session) = softhsm::must_make_card(hsm, "HPKI");
+        let other = softhsm::open(hsm, "JPKI").map(|_| ());
         assert!(matches!(&other, Err(CardError::NoToken { present, .. }) if present.contains("HPKI")), "{other:?}");
-        let empty = hsm.open("HPKI").map(|_| ());
+        let empty = softhsm::open(hsm, "HPKI").map(|_| ());
         assert!(matches!(empty, Err(CardError::NoObject { what: "certificate", .. })), "{empty:?}");
-        let (_, elsewhere) = hsm.must_make_token("another card");
+        let (_, elsewhere) = softhsm::must_make_card(hsm, "another card");
         let key = must_make_p384(&elsewhere, 1);
         must_certify(&session, 1, "without its key", &key);
-        let mut keyless = hsm.open("HPKI").unwrap();
+        let mut keyless = softhsm::open(hsm, "HPKI").unwrap();
         let refused = keyless.sign(&pin(USER_PIN), MESSAGE);
         assert!(matches!(refused, Err(CardError::NoObject { what: "private key", .. })), "{refused:?}");
         must_certify(&session, 1, "the same id again", &key);
-        let twice = hsm.open("HPKI").map(|_| ());
+        let twice = softhsm::open(hsm, "HPKI").map(|_| ());
         assert!(
             matches!(&twice, Err(CardError::SeveralObjects { matching, .. }) if matching.contains("the same id again")),
             "{twice:?}"
         );
         for module in ["/nonexistent/module.so", "/etc/hostname"] {
-            let options = Pkcs11Options { module: module.into(), ..hsm.options("HPKI") };
+            let options = Pkcs11Options { module: module.into(), ..softhsm::options(hsm, "HPKI") };
             let absent = Pkcs11Card::open(&options).map(|_| ());
             assert!(matches!(absent, Err(CardError::NoModule { .. })), "{module}: {absent:?}");
         }
@@ -128,18 +128,18 @@ fn absent_modules_tokens_and_objects_are_named() {
 #[test]
 fn of_several_matching_tokens_the_one_with_the_certificate_is_taken() {
     with_softhsm("of_several_matching_tokens_the_one_with_the_certificate_is_taken", |hsm| {
-        let (_, authentication) = hsm.must_make_token("JPKI (User Authentication PIN)");
-        let (signature_slot, signature) = hsm.must_make_token("JPKI (Digital Signature PIN)");
-        let neither = hsm.open("JPKI").map(|_| ());
+        let (_, authentication) = softhsm::must_make_card(hsm, "JPKI (User Authentication PIN)");
+        let (signature_slot, signature) = softhsm::must_make_card(hsm, "JPKI (Digital Signature PIN)");
+        let neither = softhsm::open(hsm, "JPKI").map(|_| ());
         assert!(matches!(neither, Err(CardError::SeveralTokens { .. })), "{neither:?}");
         let key = must_make_p384(&authentication, 1);
         let certificate = must_certify(&authentication, 1, "User Authentication Certificate", &key);
-        let mut card = hsm.open("JPKI").unwrap();
+        let mut card = softhsm::open(hsm, "JPKI").unwrap();
         assert_eq!(card.certificate().unwrap(), certificate);
         assert!(card.sign(&pin(USER_PIN), MESSAGE).is_ok());
         let key = must_make_p384(&signature, 1);
         let second = must_certify(&signature, 1, "User Authentication Certificate", &key);
-        let both = hsm.open("JPKI").map(|_| ());
+        let both = softhsm::open(hsm, "JPKI").map(|_| ());
         assert!(
             matches!(&both, Err(CardError::SeveralTokens { matching, .. }) if matching.contains("Digital")),
             "{both:?}"
@@ -150,7 +150,7 @@ fn of_several_matching_tokens_the_one_with_the_certificate_is_taken() {
             TokenSelector::Slot(signature_slot.id()),
             TokenSelector::Label("JPKI (Digital Signature PIN)".into()),
         ] {
-            let options = Pkcs11Options { token: Some(token), ..hsm.options("JPKI") };
+            let options = Pkcs11Options { token: Some(token), ..softhsm::options(hsm, "JPKI") };
             assert_eq!(Pkcs11Card::open(&options).unwrap().certificate().unwrap(), second, "{:?}", options.token);
         }
     });
@@ -159,13 +159,13 @@ fn of_several_matching_tokens_the_one_with_the_certificate_is_taken() {
 #[test]
 fn the_certificates_label_selects_its_key() {
     with_softhsm("the_certificates_label_selects_its_key", |hsm| {
-        let (_, session) = hsm.must_make_token("HPKI");
+        let (_, session) = softhsm::must_make_card(hsm, "HPKI");
         for (id, label) in [(1, "one"), (2, "two")] {
             let key = must_make_p384(&session, id);
             must_certify(&session, id, label, &key);
         }
         drop(session);
-        let options = |certificate| Pkcs11Options { certificate: Some(certificate), ..hsm.options("HPKI") };
+        let options = |certificate| Pkcs11Options { certificate: Some(certificate), ..softhsm::options(hsm, "HPKI") };
         let mut by_label = Pkcs11Card::open(&options(ObjectSelector::Label("two".into()))).unwrap();
         let mut by_id = Pkcs11Card::open(&options(ObjectSelector::Id(vec![2]))).unwrap();
         assert_eq!(by_label.certificate().unwrap(), by_id.certificate().unwrap());
@@ -176,18 +176,18 @@ fn the_certificates_label_selects_its_key() {
 #[test]
 fn a_key_that_is_not_the_certificates_or_too_weak_is_refused() {
     with_softhsm("a_key_that_is_not_the_certificates_or_too_weak_is_refused", |hsm| {
-        let (_, session) = hsm.must_make_token("HPKI");
+        let (_, session) = softhsm::must_make_card(hsm, "HPKI");
         must_make_p384(&session, 1);
-        let (_, elsewhere) = hsm.must_make_token("another card");
+        let (_, elsewhere) = softhsm::must_make_card(hsm, "another card");
         let other = must_make_p384(&elsewhere, 1);
         must_certify(&session, 1, "for another key", &other);
         let weak = must_make_rsa(&session, 3, 1024);
         must_certify(&session, 3, "weak", &weak);
         drop(session);
-        let mut card = hsm.open("HPKI").unwrap();
+        let mut card = softhsm::open(hsm, "HPKI").unwrap();
         let refused = card.sign(&pin(USER_PIN), MESSAGE);
         assert!(matches!(refused, Err(CardError::KeyMismatch)), "{refused:?}");
-        let options = Pkcs11Options { certificate: Some(ObjectSelector::Id(vec![3])), ..hsm.options("HPKI") };
+        let options = Pkcs11Options { certificate: Some(ObjectSelector::Id(vec![3])), ..softhsm::options(hsm, "HPKI") };
         let refused = Pkcs11Card::open(&options).map(|_| ());
         assert!(matches!(refused, Err(CardError::UnsupportedKey { .. })), "{refused:?}");
     });
@@ -197,7 +197,7 @@ fn a_key_that_is_not_the_certificates_or_too_weak_is_refused() {
 #[test]
 fn a_key_is_found_that_does_not_share_the_certificates_id() {
     with_softhsm("a_key_is_found_that_does_not_share_the_certificates_id", |hsm| {
-        let (_, session) = hsm.must_make_token("HPKI Application");
+        let (_, session) = softhsm::must_make_card(hsm, "HPKI Application");
         let hpki = KeyNames { public_id: &[0x0b], private_id: &[0x0c], private_label: "Private key of HPKI" };
         let key = must_make_rsa_called(&session, hpki, 2048);
         must_make_rsa_called(
@@ -208,23 +208,23 @@ fn a_key_is_found_that_does_not_share_the_certificates_id() {
         must_certify(&session, 0x0a, "HPKI END ENTITY CERTIFICATE", &key);
         must_hide_public_keys(&session);
         drop(session);
-        let mut card = hsm.open("HPKI Application").unwrap();
+        let mut card = softhsm::open(hsm, "HPKI Application").unwrap();
         card.sign(&pin(USER_PIN), MESSAGE).expect("found by its modulus, though another key has the certificate's id");
 
-        let (_, session) = hsm.must_make_token("by the public key");
+        let (_, session) = softhsm::must_make_card(hsm, "by the public key");
         let key = must_make_p384_called(&session, KeyNames { public_id: &[7], private_id: &[7], private_label: "" });
         must_make_p384_called(&session, KeyNames { public_id: &[8], private_id: &[8], private_label: "" });
         must_certify_for(&session, &[], "USERCERT", &key, &[]);
         drop(session);
-        let mut card = hsm.open("by the public key").unwrap();
+        let mut card = softhsm::open(hsm, "by the public key").unwrap();
         card.sign(&pin(USER_PIN), MESSAGE).expect("an EC key shows its point only in the public key beside it");
 
-        let (_, session) = hsm.must_make_token("the only key");
+        let (_, session) = softhsm::must_make_card(hsm, "the only key");
         let key = must_make_p384_called(&session, KeyNames { public_id: &[], private_id: &[], private_label: "" });
         must_certify_for(&session, &[0x0a], "USERCERT", &key, &[]);
         must_hide_public_keys(&session);
         drop(session);
-        let mut card = hsm.open("the only key").unwrap();
+        let mut card = softhsm::open(hsm, "the only key").unwrap();
         card.sign(&pin(USER_PIN), MESSAGE).expect("no other key is there");
     });
 }
@@ -232,7 +232,7 @@ fn a_key_is_found_that_does_not_share_the_certificates_id() {
 #[test]
 fn a_key_that_is_not_clear_is_asked_for_with_all_that_there_are() {
     with_softhsm("a_key_that_is_not_clear_is_asked_for_with_all_that_there_are", |hsm| {
-        let (_, session) = hsm.must_make_token("HPKI");
+        let (_, session) = softhsm::must_make_card(hsm, "HPKI");
         let called =
             |id: &'static [u8], label: &'static str| KeyNames { public_id: id, private_id: id, private_label: label };
         let key = must_make_p384_called(&session, called(&[5], "first"));
@@ -241,13 +241,13 @@ fn a_key_that_is_not_clear_is_asked_for_with_all_that_there_are() {
         must_certify(&session, 5, "", &key);
         must_hide_public_keys(&session);
         drop(session);
-        let mut card = hsm.open("HPKI").unwrap();
+        let mut card = softhsm::open(hsm, "HPKI").unwrap();
         let unclear = card.sign(&pin(USER_PIN), MESSAGE).unwrap_err().to_string();
         for says in ["more than one private key", "id 05 `first`", "id 05 `second`", "id 06", "--private-key-label"] {
             assert!(unclear.contains(says), "{says}: {unclear}");
         }
         let sign = |private_key| {
-            let options = Pkcs11Options { private_key: Some(private_key), ..hsm.options("HPKI") };
+            let options = Pkcs11Options { private_key: Some(private_key), ..softhsm::options(hsm, "HPKI") };
             Pkcs11Card::open(&options).unwrap().sign(&pin(USER_PIN), MESSAGE)
         };
         assert!(sign(ObjectSelector::Label("first".into())).is_ok());
@@ -261,20 +261,20 @@ fn a_key_that_is_not_clear_is_asked_for_with_all_that_there_are() {
 #[test]
 fn of_several_certificates_the_one_that_logs_in_is_taken() {
     with_softhsm("of_several_certificates_the_one_that_logs_in_is_taken", |hsm| {
-        let (_, session) = hsm.must_make_token("HPKI");
+        let (_, session) = softhsm::must_make_card(hsm, "HPKI");
         let key = must_make_p384(&session, 3);
         must_certify_for(&session, &[1], "signature", &key, &[KeyUsagePurpose::ContentCommitment]);
         must_certify_for(&session, &[2], "CA", &key, &[KeyUsagePurpose::KeyCertSign]);
         let authentication = must_certify_for(&session, &[], "", &key, &[KeyUsagePurpose::DigitalSignature]);
-        assert_eq!(hsm.open("HPKI").unwrap().certificate().unwrap(), authentication);
-        let any = Pkcs11Options { token: None, ..hsm.options("") };
+        assert_eq!(softhsm::open(hsm, "HPKI").unwrap().certificate().unwrap(), authentication);
+        let any = Pkcs11Options { token: None, ..softhsm::options(hsm, "") };
         assert_eq!(
             Pkcs11Card::open(&any).unwrap().certificate().unwrap(),
             authentication,
             "the only card needs no name"
         );
         must_certify_for(&session, &[9], "", &key, &[KeyUsagePurpose::DigitalSignature]);
-        let unclear = hsm.open("HPKI").map(|_| ()).unwrap_err().to_string();
+        let unclear = softhsm::open(hsm, "HPKI").map(|_| ()).unwrap_err().to_string();
         assert!(
             unclear.contains("no id, for authentication")
                 && unclear.contains("id 09")
@@ -289,13 +289,13 @@ fn a_module_that_tells_little_will_do_and_gets_the_pin_once() {
     with_softhsm("a_module_that_tells_little_will_do_and_gets_the_pin_once", |hsm| {
         let directory = tempfile::tempdir().unwrap();
         let Some(module) = softhsm::odd_module(&hsm.module, directory.path()) else { return };
-        let (_, session) = hsm.must_make_token("HPKI");
+        let (_, session) = softhsm::must_make_card(hsm, "HPKI");
         let key =
             must_make_rsa_called(&session, KeyNames { public_id: &[4], private_id: &[4], private_label: "" }, 2048);
         must_make_rsa(&session, 5, 2048);
         must_certify(&session, 1, "HPKI END ENTITY CERTIFICATE", &key);
         drop(session);
-        let options = Pkcs11Options { module, token: None, ..hsm.options("") };
+        let options = Pkcs11Options { module, token: None, ..softhsm::options(hsm, "") };
         let mut card = Pkcs11Card::open(&options).unwrap();
         card.sign(&pin(USER_PIN), MESSAGE).unwrap();
         let wrong = card.sign(&pin("0000"), MESSAGE);

@@ -8,6 +8,7 @@ use rand_core::SeedableRng as _;
 use warifu_coordinator_core::{Effect, Fleet, GroupKey, Job, MonotonicMillis, NodeNote, Rules, Signed, Signing};
 use warifu_protocol::wire::{SignAnswer, SignItem, SignWork};
 use warifu_protocol::{Blob, CredentialId, Epoch, NodeId, ObjectVersion, Refusal, Threshold};
+use warifu_testkit::node;
 use warifu_threshold::rsa::{KeySize, KeyState, Members, SecretKey, Shares, SiteSet};
 
 const MESSAGE: &[u8] = b"the bytes that every node renders by itself";
@@ -36,10 +37,6 @@ enum Caught {
     Proves,
     Refuses,
     Silent,
-}
-
-fn node(number: u8) -> NodeId {
-    NodeId::new(number).expect("a node id")
 }
 
 /// What a site answers; the liar signs something else.

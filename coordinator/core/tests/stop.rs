@@ -2,52 +2,29 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
-use ed25519_dalek::{Signer as _, SigningKey};
+use ed25519_dalek::Signer as _;
 use warifu_coordinator_core::{StopProgress, StopRules, StopState};
 use warifu_protocol::limits::NONCE_LIFE_MILLIS;
 use warifu_protocol::wire::StopAnswer;
 use warifu_protocol::{
-    Blob, BootId, ClusterId, CredentialId, NodeEntry, NodeId, NodeSigned, ObjectVersion, Order, OrderBody,
-    OrderCommand, OrderId, PublicKey, Receipt, ReceiptQuorum, Refusal, SpkiHash, StopCommand, StopObject, StoreId,
-    Threshold, UnixMillis,
+    BootId, ClusterId, CredentialId, NodeSigned, OrderCommand, Receipt, ReceiptQuorum, Refusal, StopCommand,
+    StopObject, StoreId, Threshold, UnixMillis,
 };
+use warifu_testkit::{identity, node, node_entry, order_body, unapproved};
 
 const CLUSTER: ClusterId = ClusterId::new([7; 32]);
 const CREDENTIAL: CredentialId = CredentialId::new([1; 16]);
 const NOW: UnixMillis = UnixMillis(1_000_000);
 const SKEW: u64 = 30_000;
 
-fn node(number: u8) -> NodeId {
-    NodeId::new(number).unwrap()
-}
-
-fn key(number: u8) -> SigningKey {
-    SigningKey::from_bytes(&[number; 32])
-}
-
 fn rules() -> StopRules {
-    let nodes = (1..=5)
-        .map(|number| NodeEntry {
-            id: node(number),
-            address: String::new(),
-            tls_spki: SpkiHash::new([number; 32]),
-            identity: PublicKey::Ed25519(key(number).verifying_key().to_bytes()),
-            sealing_key: Blob::default(),
-        })
-        .collect();
+    let nodes = (1..=5).map(node_entry).collect();
     let quorum = ReceiptQuorum { nodes: 5, threshold: Threshold(3), liars: 1 };
     StopRules { cluster: CLUSTER, nodes, quorum, clock_skew_millis_max: SKEW }
 }
 
 fn stop(id: u8, command: OrderCommand) -> StopCommand {
-    let body = OrderBody {
-        cluster: CLUSTER,
-        id: OrderId::new([id; 16]),
-        not_after: NOW,
-        object_version: ObjectVersion(0),
-        command,
-    };
-    StopCommand::Order(Order { body, approvals: Vec::new(), consents: Vec::new() })
+    StopCommand::Order(unapproved(order_body(CLUSTER, id, NOW, command)))
 }
 
 fn suspend() -> StopCommand {
@@ -71,8 +48,7 @@ fn receipt(
         boot: BootId::new([number; 16]),
     };
     change(&mut body);
-    let message = NodeSigned::<Receipt>::message(CLUSTER, node(number), &body);
-    NodeSigned { node: node(number), body, signature: Blob(key(number).sign(&message).to_bytes().to_vec()) }
+    identity(CLUSTER, number).sign(body)
 }
 
 fn good(number: u8, held_since: UnixMillis) -> StopAnswer {

@@ -238,7 +238,8 @@ pub(super) fn encode<T: serde::Serialize>(call: &T) -> Vec<u8> {
 mod tests {
     use futures::FutureExt as _;
     use futures::future::{BoxFuture, ready};
-    use warifu_protocol::{Blob, NodeEntry, ObjectVersion, Policy, PublicKey, SpkiHash};
+
+    use warifu_testkit::{cluster_record, node_entry};
 
     use super::*;
 
@@ -259,28 +260,8 @@ mod tests {
     }
 
     fn cluster(nodes: &[NodeId]) -> ClusterRecord {
-        let entry = |id: &NodeId| NodeEntry {
-            id: *id,
-            address: String::new(),
-            tls_spki: SpkiHash::new([id.get(); 32]),
-            identity: PublicKey::Ed25519([id.get(); 32]),
-            sealing_key: Blob::default(),
-        };
-        ClusterRecord {
-            cluster: ClusterId::new([1; 32]),
-            threshold: Threshold(2),
-            liars: 0,
-            minority_threshold: false,
-            policy: Policy::default(),
-            nodes: nodes.iter().map(entry).collect(),
-            coordinators: Vec::new(),
-            officers: Vec::new(),
-            anchors: Vec::new(),
-            roster_version: ObjectVersion(1),
-            policy_version: ObjectVersion(1),
-            anchors_version: ObjectVersion(1),
-            retired: Vec::new(),
-        }
+        let nodes = nodes.iter().map(|id| node_entry(id.get())).collect();
+        ClusterRecord { nodes, threshold: Threshold(2), liars: 0, ..cluster_record(ClusterId::new([1; 32])) }
     }
 
     #[tokio::test]

@@ -213,57 +213,20 @@ fn shortened(texts: BTreeSet<String>) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use warifu_protocol::{
-        AnchorEntry, Blob, BootId, Checkpoint, ClusterId, NodeEntry, ObjectVersion, Policy, PublicKey, Sha256,
-        SpkiHash, Threshold,
-    };
+    use warifu_protocol::{BootId, Checkpoint, ClusterId, Policy, Sha256};
+    use warifu_testkit::{Ca, HOUR, cluster_record, node};
 
     use super::*;
 
     const NOW: UnixMillis = UnixMillis(1_800_000_000_000);
-    const HOUR: u64 = 3_600_000;
-
-    fn node(number: u8) -> NodeId {
-        NodeId::new(number).expect("in range")
-    }
-
-    fn ca(kind: AnchorKind, name: &str) -> AnchorEntry {
-        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384).expect("a key");
-        let mut params = rcgen::CertificateParams::default();
-        params.distinguished_name = rcgen::DistinguishedName::new();
-        params.distinguished_name.push(rcgen::DnType::CommonName, name);
-        params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
-        let certificate = params.self_signed(&key).expect("a certificate");
-        AnchorEntry { kind, certificate: Blob(certificate.der().to_vec()), policies: Vec::new() }
-    }
 
     fn cluster() -> ClusterRecord {
-        let entry = |number: u8| NodeEntry {
-            id: node(number),
-            address: String::new(),
-            tls_spki: SpkiHash::new([number; 32]),
-            identity: PublicKey::Ed25519([number; 32]),
-            sealing_key: Blob::default(),
-        };
-        ClusterRecord {
-            cluster: ClusterId::new([1; 32]),
-            threshold: Threshold(3),
-            liars: 1,
-            minority_threshold: false,
-            policy: Policy::default(),
-            nodes: (1..=5).map(entry).collect(),
-            coordinators: Vec::new(),
-            officers: Vec::new(),
-            anchors: vec![
-                ca(AnchorKind::HpkiSigning, "Doctors"),
-                ca(AnchorKind::HpkiAuthentication, "Old cards"),
-                ca(AnchorKind::JpkiUserAuthentication, "Cards"),
-            ],
-            roster_version: ObjectVersion(1),
-            policy_version: ObjectVersion(1),
-            anchors_version: ObjectVersion(1),
-            retired: Vec::new(),
-        }
+        let anchors = vec![
+            Ca::named(AnchorKind::HpkiSigning, "Doctors").anchor(),
+            Ca::named(AnchorKind::HpkiAuthentication, "Old cards").anchor(),
+            Ca::named(AnchorKind::JpkiUserAuthentication, "Cards").anchor(),
+        ];
+        ClusterRecord { anchors, ..cluster_record(ClusterId::new([1; 32])) }
     }
 
     fn status(number: u8) -> NodeStatus {

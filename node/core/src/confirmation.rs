@@ -154,39 +154,19 @@ impl MarkTally {
 pub(crate) mod tests {
     use super::*;
     use crate::identity::NodeIdentity;
-    use ed25519_dalek::SigningKey;
-    use warifu_protocol::{Blob, ClusterId, ObjectVersion, Policy, SpkiHash, Threshold};
+
+    use warifu_protocol::ClusterId;
+    use warifu_testkit::{cluster_record, node_key};
 
     pub(crate) const BOOT: BootId = BootId::new([7; 16]);
     pub(crate) const ROOT: Sha256 = Sha256::new([1; 32]);
 
     fn identity(number: u8) -> NodeIdentity {
-        NodeIdentity::new(NodeId::new(number).unwrap(), ClusterId::new([9; 32]), SigningKey::from_bytes(&[number; 32]))
+        NodeIdentity::new(NodeId::new(number).unwrap(), ClusterId::new([9; 32]), node_key(number))
     }
 
     pub(crate) fn cluster() -> ClusterRecord {
-        let node = |number| NodeEntry {
-            id: NodeId::new(number).unwrap(),
-            address: format!("node-{number}:7001"),
-            tls_spki: SpkiHash::new([number; 32]),
-            identity: identity(number).public_key(),
-            sealing_key: Blob::default(),
-        };
-        ClusterRecord {
-            cluster: ClusterId::new([9; 32]),
-            threshold: Threshold(3),
-            liars: 1,
-            minority_threshold: false,
-            policy: Policy::default(),
-            nodes: (1..=5).map(node).collect(),
-            coordinators: Vec::new(),
-            officers: Vec::new(),
-            anchors: Vec::new(),
-            roster_version: ObjectVersion(1),
-            policy_version: ObjectVersion(1),
-            anchors_version: ObjectVersion(1),
-            retired: Vec::new(),
-        }
+        cluster_record(ClusterId::new([9; 32]))
     }
 
     pub(crate) fn said(number: u8, boot: BootId, index: u64, root: Sha256) -> NodeSigned<StateRoot> {

@@ -1,81 +1,24 @@
 //! The rules of a genesis: each broken alone, and named by the error.
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use ed25519_dalek::{Signer as _, SigningKey};
+use ed25519_dalek::Signer as _;
 use warifu_protocol::{
-    AnchorEntry, AnchorKind, Blob, CoordinatorEntry, Genesis, GenesisBody, GenesisDocument, GenesisError,
-    GenesisSignature, Name, NodeEntry, NodeId, OfficerEntry, OfficerRole, Policy, PolicyError, PublicKey, SpkiHash,
-    Threshold, UnixMillis,
+    AnchorKind, Blob, Genesis, GenesisBody, GenesisDocument, GenesisError, GenesisSignature, NodeEntry, NodeId,
+    OfficerRole, PolicyError, PublicKey, Threshold,
 };
-
-const OFFICERS: [(&str, OfficerRole); 4] = [
-    ("alice", OfficerRole::Operator),
-    ("bob", OfficerRole::Operator),
-    ("carol", OfficerRole::SecurityOfficer),
-    ("dave", OfficerRole::SecurityOfficer),
-];
-
-fn name(text: &str) -> Name {
-    text.parse().unwrap()
-}
-
-fn signer(seed: u8) -> SigningKey {
-    SigningKey::from_bytes(&[seed; 32])
-}
-
-fn public(seed: u8) -> PublicKey {
-    PublicKey::Ed25519(signer(seed).verifying_key().to_bytes())
-}
+use warifu_testkit::{Officers, Signer, name, node_entry_of};
 
 fn node(number: u8) -> NodeEntry {
-    NodeEntry {
-        id: NodeId::new(number.min(NodeId::MAX)).unwrap(),
-        address: "localhost:1".to_owned(),
-        tls_spki: SpkiHash::new([number; 32]),
-        identity: public(number),
-        sealing_key: Blob(Vec::new()),
-    }
-}
-
-fn anchor(kind: AnchorKind) -> AnchorEntry {
-    AnchorEntry { kind, certificate: Blob(vec![1]), policies: vec!["1.2.3".to_owned()] }
+    node_entry_of(warifu_testkit::node(number.min(NodeId::MAX)), 0xa0 + number)
 }
 
 /// Five sites of which three sign and one may lie.
 fn body() -> GenesisBody {
-    let officers = OFFICERS.iter().zip(101..).map(|((id, role), seed)| OfficerEntry {
-        id: name(id),
-        role: *role,
-        key: public(seed),
-    });
-    GenesisBody {
-        format: 1,
-        name: name("test"),
-        created: UnixMillis(0),
-        threshold: Threshold(3),
-        liars: 1,
-        minority_threshold: false,
-        policy: Policy::default(),
-        nodes: (1..=5).map(node).collect(),
-        coordinators: vec![CoordinatorEntry {
-            id: name("coordinator-1"),
-            tls_spki: SpkiHash::new([100; 32]),
-            identity: public(100),
-        }],
-        officers: officers.collect(),
-        anchors: vec![anchor(AnchorKind::HpkiSigning), anchor(AnchorKind::JpkiUserAuthentication)],
-    }
+    Officers::default().genesis_body()
 }
 
 /// Signed by all officers.
 fn signed(body: GenesisBody) -> GenesisDocument {
-    let message = body.message();
-    let sign = |(id, seed): (&str, u8)| GenesisSignature {
-        officer: name(id),
-        signature: Blob(signer(seed).sign(&message).to_bytes().to_vec()),
-    };
-    let signatures = OFFICERS.iter().map(|(id, _)| *id).zip(101..).map(sign).collect();
-    GenesisDocument { genesis: body, signatures }
+    Officers::default().sign_genesis(body)
 }
 
 type Change<T> = fn(&mut T);
@@ -121,18 +64,22 @@ fn a_genesis_that_breaks_one_rule_is_refused_by_that_rule() {
         (
             "one TLS key twice",
             |body| body.coordinators[0].tls_spki = body.nodes[0].tls_spki,
-            duplicate(format!("spki {}", SpkiHash::new([1; 32]))),
+            duplicate(format!("spki {}", node(1).tls_spki)),
         ),
         (
             "one identity twice",
-            |body| body.coordinators[0].identity = public(2),
-            duplicate(format!("key {}", public(2))),
+            |body| body.coordinators[0].identity = node(2).identity,
+            duplicate(format!("key {}", node(2).identity)),
         ),
-        ("one officer twice", |body| body.officers[1].id = name("alice"), duplicate("officer alice".to_owned())),
+        (
+            "one officer twice",
+            |body| body.officers[1].id = name("operator-1"),
+            duplicate("officer operator-1".to_owned()),
+        ),
         (
             "one officer's key twice",
-            |body| body.officers[3].key = public(103),
-            duplicate(format!("key {}", public(103))),
+            |body| body.officers[3].key = body.officers[2].key,
+            duplicate(format!("key {}", body().officers[2].key)),
         ),
         (
             "a node's identity of another algorithm",
@@ -187,26 +134,26 @@ fn a_genesis_holds_with_the_sound_signature_of_every_officer_and_of_nobody_else(
     let bad = |officer| GenesisError::BadSignature { officer: name(officer) };
     let unsigned = |officer| GenesisError::Unsigned { officer: name(officer) };
     let table: [(&str, Change<GenesisDocument>, GenesisError); 9] = [
-        ("no signature", |document| document.signatures.clear(), unsigned("alice")),
-        ("one missing", |document| drop(document.signatures.remove(2)), unsigned("carol")),
+        ("no signature", |document| document.signatures.clear(), unsigned("operator-1")),
+        ("one missing", |document| drop(document.signatures.remove(2)), unsigned("security-1")),
         (
             "one in the place of another",
             |document| document.signatures[2] = document.signatures[0].clone(),
-            unsigned("carol"),
+            unsigned("security-1"),
         ),
         (
             "a stranger's beside them",
             |document| {
-                let signature = Blob(signer(7).sign(&document.genesis.message()).to_bytes().to_vec());
+                let signature = Signer::ed25519(7).sign(&document.genesis.message());
                 document.signatures.push(GenesisSignature { officer: name("mallory"), signature });
             },
             bad("mallory"),
         ),
         ("a stranger's name", |document| document.signatures[1].officer = name("mallory"), bad("mallory")),
-        ("another officer's name", |document| document.signatures[1].officer = name("dave"), bad("dave")),
-        ("a changed signature", |document| document.signatures[3].signature.0[0] ^= 1, bad("dave")),
-        ("an empty signature", |document| document.signatures[0].signature = Blob(Vec::new()), bad("alice")),
-        ("another body than was signed", |document| document.genesis.liars = 0, bad("alice")),
+        ("another officer's name", |document| document.signatures[1].officer = name("security-2"), bad("security-2")),
+        ("a changed signature", |document| document.signatures[3].signature.0[0] ^= 1, bad("security-2")),
+        ("an empty signature", |document| document.signatures[0].signature = Blob(Vec::new()), bad("operator-1")),
+        ("another body than was signed", |document| document.genesis.liars = 0, bad("operator-1")),
     ];
     assert!(Genesis::new(signed(body())).is_ok());
     for (case, change, error) in table {

@@ -21,14 +21,15 @@ use warifu_protocol::{
     CeremonyOverdue, CertificateHash, Challenge, Checkpoint, ClusterId, Command, Consent, CoordinatorEntry,
     CredentialChange, CredentialEvent, CredentialId, DealingOverdue, DealtKey, DestructionReceipt, DocumentDigest,
     DocumentKind, EncodedPoint, Enrolment, Epoch, EpochReceipt, EpochRetired, ImportAbort, ImportConfirm,
-    ImportFailure, ImportPacket, KeyImport, KeyMaking, KeyToDeal, KeysReady, LogEntry, LogEntryError, Name, NodeEntry,
-    NodeId, NodeSigned, NodeStarted, NodeStatement, NonceId, ObjectVersion, OfficerEntry, OfficerRole, OneTimeKey,
-    OpenSession, Order, OrderBody, OrderCommand, OrderId, Origin, PeerId, Policy, PublicKey, Purpose, Receipt,
-    RefreshStart, Refusal, RepairAbort, RepairAccusation, RepairCommitments, RepairConfirm, RepairPart, RepairPartKind,
-    RepairStart, Request, Round1, Round2Hashes, SessionClosing, SessionEnquiry, SessionId, SessionOpening, Sha256,
-    SharesFound, SharesLost, SignedRequest, SpkiHash, StateMark, StateRoot, Statement, StopCommand, StopId, StopKind,
-    StopObject, StoreId, SubjectFields, TerminalId, TestedKey, UnixMillis, card_closing_message, closing_message,
+    ImportFailure, ImportPacket, KeyImport, KeyMaking, KeyToDeal, KeysReady, LogEntry, LogEntryError, NodeEntry,
+    NodeSigned, NodeStarted, NodeStatement, NonceId, ObjectVersion, OfficerEntry, OfficerRole, OneTimeKey, OpenSession,
+    Order, OrderBody, OrderCommand, OrderId, Origin, PeerId, Policy, PublicKey, Purpose, Receipt, RefreshStart,
+    Refusal, RepairAbort, RepairAccusation, RepairCommitments, RepairConfirm, RepairPart, RepairPartKind, RepairStart,
+    Request, Round1, Round2Hashes, SessionClosing, SessionEnquiry, SessionId, SessionOpening, Sha256, SharesFound,
+    SharesLost, SignedRequest, SpkiHash, StateMark, StateRoot, Statement, StopCommand, StopId, StopKind, StopObject,
+    StoreId, SubjectFields, TerminalId, TestedKey, UnixMillis, card_closing_message, closing_message,
 };
+use warifu_testkit::{name, node};
 
 const AT: UnixMillis = UnixMillis(1_767_225_600_000);
 const CLUSTER: ClusterId = ClusterId::new([0x0c; 32]);
@@ -67,14 +68,6 @@ fn golden(check: impl FnOnce(&mut Golden)) {
     let mut golden = Golden { changed: Vec::new() };
     check(&mut golden);
     golden.finish();
-}
-
-fn node(number: u8) -> NodeId {
-    NodeId::new(number).expect("a node id")
-}
-
-fn name(text: &str) -> Name {
-    text.parse().expect("a name")
 }
 
 fn blob(byte: u8) -> Blob {

@@ -4,8 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use aws_lc_rs::rand::SystemRandom;
-use aws_lc_rs::signature::{ECDSA_P384_SHA384_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _};
 use ed25519_dalek::{Signer as _, SigningKey};
 use frost_ed25519::keys::PublicKeyPackage;
 use frost_ed25519::round1::SigningCommitments;
@@ -19,10 +17,11 @@ use warifu_protocol::wire::{
     View,
 };
 use warifu_protocol::{
-    AuthenticatorKind, Binding, Blob, CertificateHash, Challenge, Command, CredentialId, DocumentDigest, DocumentKind,
-    Enrolment, NodeId, ObjectVersion, OrderCommand, PublicKey, Purpose, Request, SessionClosing, SessionOpening,
-    SignedRequest, Statement, SubjectFields, TerminalId, UnixMillis, closing_message,
+    Blob, CertificateHash, Challenge, Command, CredentialId, DocumentDigest, DocumentKind, Enrolment, NodeId,
+    OrderCommand, Request, SessionClosing, SessionOpening, SignedRequest, Statement, SubjectFields, TerminalId,
+    UnixMillis, closing_message,
 };
+use warifu_testkit::{Card, HOUR, Signer, statement};
 use warifu_threshold::ed25519::{Commitments, identifier};
 
 use crate::signing::{answer, commitments};
@@ -31,7 +30,6 @@ use crate::support::{TestCluster, name, node_id};
 /// Sessions with odd nonces are at the second, so that two of one holder can be open: a login takes the place of the
 /// one before at its terminal.
 const TERMINALS: [TerminalId; 2] = [TerminalId::new([0xd1; 16]), TerminalId::new([0xd2; 16])];
-const HOUR: u64 = 60 * 60 * 1000;
 /// How old the lists of the cards and certificates are when a clinic opens.
 pub(crate) const LISTS_AGE_MILLIS: u64 = HOUR;
 /// Far longer than a test, so that requests may be held while a loaded machine restarts nodes.
@@ -42,7 +40,7 @@ pub(crate) struct Clinic {
     pub(crate) cluster: TestCluster,
     pub(crate) physician: Holder,
     pub(crate) pharmacist: Holder,
-    terminal: SigningKey,
+    terminal: Signer,
 }
 
 /// A holder with a card.
@@ -50,15 +48,13 @@ pub(crate) struct Holder {
     pub(crate) view: CredentialView,
     pub(crate) certificate: CertificateHash,
     der: Blob,
-    card: EcdsaKeyPair,
-    card_certificate: Blob,
-    pub(crate) card_serial: u64,
+    pub(crate) card: Card,
 }
 
 /// A session and the key that signs its requests.
 pub(crate) struct Session {
     pub(crate) statement: Statement,
-    key: SigningKey,
+    key: Signer,
 }
 
 impl Session {
@@ -75,7 +71,7 @@ impl Session {
     }
 
     pub(crate) fn sign(&self, request: Request) -> SignedRequest {
-        SignedRequest { signature: signed(&self.key, &request.message()), request }
+        SignedRequest { signature: self.key.sign(&request.message()), request }
     }
 
     pub(crate) fn prescription(&self, seq: u32, digest: u8) -> anyhow::Result<SignedRequest> {
@@ -84,15 +80,11 @@ impl Session {
 
     pub(crate) fn closing(&self) -> SessionClosing {
         let session = self.statement.session();
-        SessionClosing { session, signature: signed(&self.key, &closing_message(session)) }
+        SessionClosing { session, signature: self.key.sign(&closing_message(session)) }
     }
 }
 
 impl Holder {
-    fn card_sign(&self, message: &[u8]) -> anyhow::Result<Blob> {
-        Ok(Blob(self.card.sign(&SystemRandom::new(), message)?.as_ref().to_vec()))
-    }
-
     /// Shares from these nodes, put together and verified under the holder's key.
     async fn must_sign(&self, clinic: &Clinic, nodes: &[NodeId], request: &SignedRequest) -> anyhow::Result<()> {
         let package = self.view.public_key_package.as_ref().context("a key")?;
@@ -127,11 +119,11 @@ impl Clinic {
     /// Three nodes of which two sign.
     pub(crate) async fn open() -> anyhow::Result<Self> {
         let cluster = TestCluster::start_with(3, 2, |policy| policy.clock_skew_millis_max = CLOCK_SKEW_MILLIS).await?;
-        let terminal = SigningKey::generate(&mut rand_core::OsRng);
+        let terminal = Signer::Ed25519(SigningKey::generate(&mut rand_core::OsRng));
         let mut orders = load_lists(&cluster, 0).await?;
         let facility = name("clinic-1");
         orders.must(0, OrderCommand::EnrolFacility { facility: facility.clone() }).await?;
-        let key = public(&terminal);
+        let key = terminal.public();
         for terminal in TERMINALS {
             orders.must(0, OrderCommand::EnrolTerminal { terminal, facility: facility.clone(), key }).await?;
         }
@@ -150,40 +142,24 @@ impl Clinic {
     /// The holder logs in; every node knows of it. Sessions of one holder have different nonces.
     pub(crate) async fn log_in(&self, holder: &Holder, nonce: u8) -> anyhow::Result<Session> {
         let session = self.session(holder, nonce);
-        self.must_apply(Command::SessionOpened(self.opening(holder, &session)?)).await?;
+        self.must_apply(Command::SessionOpened(self.opening(holder, &session))).await?;
         Ok(session)
     }
 
     /// A session that is not opened yet.
     pub(crate) fn session(&self, holder: &Holder, nonce: u8) -> Session {
-        let key = SigningKey::generate(&mut rand_core::OsRng);
+        let key = Signer::Ed25519(SigningKey::generate(&mut rand_core::OsRng));
         let statement = Statement {
-            cluster: self.cluster.genesis.cluster(),
-            credential: holder.view.credential,
-            session_key: public(&key),
-            facility: name("clinic-1"),
             terminal: TERMINALS[usize::from(nonce % 2)],
-            purpose: Purpose::EPrescription,
-            not_before: clock::now(),
-            not_after: clock::now().plus(8 * HOUR),
-            max_signatures: 100,
             nonce: Challenge::new([nonce; 32]),
+            ..statement(self.cluster.genesis.cluster(), holder.view.credential, key.public(), clock::now())
         };
         Session { statement, key }
     }
 
     /// What opens a session: the word of the card, of the terminal and of the session key.
-    pub(crate) fn opening(&self, holder: &Holder, session: &Session) -> anyhow::Result<SessionOpening> {
-        let statement = session.statement.clone();
-        Ok(SessionOpening {
-            card_certificate: holder.card_certificate.clone(),
-            intermediates: Vec::new(),
-            card_signature: holder.card_sign(&statement.message())?,
-            terminal_signature: signed(&self.terminal, &statement.terminal_message()),
-            possession: signed(&session.key, &statement.possession_message()),
-            ocsp: None,
-            statement,
-        })
+    pub(crate) fn opening(&self, holder: &Holder, session: &Session) -> SessionOpening {
+        holder.card.opening(session.statement.clone(), &self.terminal, &session.key)
     }
 
     /// Brings a command into the log and waits for all nodes.
@@ -222,7 +198,7 @@ impl Clinic {
 pub(crate) async fn load_lists(cluster: &TestCluster, last: u8) -> anyhow::Result<Orders<'_>> {
     let mut orders = Orders { cluster, last };
     for authority in [&cluster.holders_authority, &cluster.cards_authority] {
-        orders.load_list(&authority.list(1, LISTS_AGE_MILLIS, &[])?).await?;
+        orders.load_list(&authority.crl(1, clock::now().minus(LISTS_AGE_MILLIS), &[])).await?;
     }
     Ok(orders)
 }
@@ -262,35 +238,17 @@ impl Orders<'_> {
         let package = generated.public_key_package.as_ref().context("a key")?;
         let group_key = PublicKeyPackage::deserialize(package.as_slice())?.verifying_key().serialize()?;
         let group_key: [u8; 32] = group_key.try_into().map_err(|_| anyhow::anyhow!("32 bytes"))?;
-        let der = self.cluster.holders_authority.certify_holder(serial, &group_key, &generated.subject, role)?;
+        let der = self.cluster.holders_authority.certify(serial, &group_key, &generated.subject, role, |_| {});
         let install =
             OrderCommand::InstallCertificate { credential, certificate: der.clone(), intermediates: Vec::new() };
         self.must(generated.version.0, install).await?;
 
-        let card = EcdsaKeyPair::generate(&ECDSA_P384_SHA384_FIXED_SIGNING)?;
-        let card_serial = 1000 + serial;
-        let card_certificate = self.cluster.cards_authority.certify_card(card_serial, card.public_key().as_ref())?;
+        let card = Card::p384(&self.cluster.cards_authority, 1000 + serial, |_| {});
         let certified = self.until(credential, "certified", |view| view.state == CredentialState::Certified).await?;
         let certificate = CertificateHash::new(sha256(der.as_slice()));
-        let mut holder = Holder { view: certified, certificate, der, card, card_certificate, card_serial };
-        let binding = Binding {
-            cluster: self.cluster.genesis.cluster(),
-            credential,
-            kind: AuthenticatorKind::MyNumberCard,
-            card: CertificateHash::new(sha256(holder.card_certificate.as_slice())),
-            nonce: Challenge::new([7; 32]),
-        };
-        let ObjectVersion(version) = holder.view.version;
-        let bind = OrderCommand::BindAuthenticator {
-            certificate: holder.card_certificate.clone(),
-            intermediates: Vec::new(),
-            card_signature: holder.card_sign(&binding.message())?,
-            bound_card: None,
-            binding,
-        };
-        self.must(version, bind).await?;
-        holder.view = self.until(credential, "active", |view| view.state == CredentialState::Active).await?;
-        Ok(holder)
+        self.must(certified.version.0, card.binding(self.cluster.genesis.cluster(), credential, None)).await?;
+        let view = self.until(credential, "active", |view| view.state == CredentialState::Active).await?;
+        Ok(Holder { view, certificate, der, card })
     }
 
     async fn until(
@@ -310,12 +268,4 @@ impl Orders<'_> {
         }
         bail!("the credential is not {what} in time")
     }
-}
-
-fn public(key: &SigningKey) -> PublicKey {
-    PublicKey::Ed25519(key.verifying_key().to_bytes())
-}
-
-fn signed(key: &SigningKey, message: &[u8]) -> Blob {
-    Blob(key.sign(message).to_bytes().to_vec())
 }

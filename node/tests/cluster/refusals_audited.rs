@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail, ensure};
+use warifu_node::clock;
 use warifu_node::keys::NodeKeys;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::{CRL_CHUNK_BYTES, LOG_ENTRY_BYTES_MAX, SIGN_BATCH_MAX};
@@ -229,11 +230,11 @@ async fn openings_certificates_and_lists_that_a_node_refuses_stand_in_its_audit_
     let (cluster, physician, pharmacist) = (&clinic.cluster, &clinic.physician, &clinic.pharmacist);
     let node = node_id(1);
     let session = clinic.session(physician, 1);
-    let opening = clinic.opening(physician, &session)?;
-    let foreign_card = clinic.opening(pharmacist, &session)?;
+    let opening = clinic.opening(physician, &session);
+    let foreign_card = clinic.opening(pharmacist, &session);
     let mut elsewhere = clinic.session(physician, 2);
     elsewhere.statement.cluster = ClusterId::new([9; 32]);
-    let elsewhere = clinic.opening(physician, &elsewhere)?;
+    let elsewhere = clinic.opening(physician, &elsewhere);
     let opened = |opening: &warifu_protocol::SessionOpening| {
         let (statement, command) = (&opening.statement, Command::SessionOpened(opening.clone()));
         let (session, credential) = (Some(statement.session()), Some(statement.credential));
@@ -244,12 +245,12 @@ async fn openings_certificates_and_lists_that_a_node_refuses_stand_in_its_audit_
     };
 
     let credential = physician.view.credential;
-    let other_key = cluster.holders_authority.certify_holder(9, &[7; 32], &physician.view.subject, "Medical Doctor")?;
+    let other_key = cluster.holders_authority.certify(9, &[7; 32], &physician.view.subject, "Medical Doctor", |_| {});
     let install = OrderCommand::InstallCertificate { credential, certificate: other_key, intermediates: Vec::new() };
     let install = cluster.order_at(101, physician.view.version.0, install, 1);
     let installing = AuditSubject { credential: Some(credential), ..about_order(101) };
 
-    let revoking = cluster.cards_authority.list(2, LISTS_AGE_MILLIS / 2, &[pharmacist.card_serial])?;
+    let revoking = cluster.cards_authority.crl(2, clock::now().minus(LISTS_AGE_MILLIS / 2), &[pharmacist.card.serial]);
     let no_list = [0x30; 40];
     for (id, list) in [(102, revoking.as_slice()), (105, &no_list)] {
         clinic.must_apply(Command::Order(cluster.order(id, OrderCommand::update_crl(list, 2, None), 1))).await?;
@@ -295,7 +296,7 @@ async fn openings_certificates_and_lists_that_a_node_refuses_stand_in_its_audit_
     ensure!(revoking.len() <= CRL_CHUNK_BYTES, "the list has one piece");
     clinic.must_apply(piece(102, &revoking)).await?;
     let on_the_list = clinic.session(pharmacist, 3);
-    let (revoked, about_revoked) = opened(&clinic.opening(pharmacist, &on_the_list)?);
+    let (revoked, about_revoked) = opened(&clinic.opening(pharmacist, &on_the_list));
     must_be_recorded(cluster, node, vec![("a revoked card", revoked, "card-revoked", about_revoked)]).await?;
     clinic.must_apply(Command::SessionOpened(opening)).await?;
     clinic.must_sign(&[node, node_id(3)], &session.prescription(1, 1)?).await?;
@@ -304,7 +305,7 @@ async fn openings_certificates_and_lists_that_a_node_refuses_stand_in_its_audit_
     let policy = Policy { crl_age_millis_max: LISTS_AGE_MILLIS / 4, ..cluster.genesis.body().policy.clone() };
     let order = cluster.change(104, 1, OrderCommand::UpdatePolicy { policy }, &[1, 2]).await?;
     clinic.must_apply(Command::Order(order)).await?;
-    let (late, about_late) = opened(&clinic.opening(physician, &clinic.session(physician, 4))?);
+    let (late, about_late) = opened(&clinic.opening(physician, &clinic.session(physician, 4)));
     let request = session.prescription(2, 2)?;
     let document = Sent::Items(vec![clinic.item(physician, &[node, node_id(3)], &request).await?]);
     let of_document = Entry::Share { request: Some(request), credential: None };

@@ -258,7 +258,7 @@ async fn a_consent_is_given_at_the_sites_own_socket_and_only_to_what_the_site_wo
         "UPDATE THE POLICY",
         "- session_signatures_max 2000",
         "+ session_signatures_max 77",
-        "approved so far by carol",
+        "approved so far by security-1",
     ] {
         assert!(text.contains(part), "{part}: {text}");
     }

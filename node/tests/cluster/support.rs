@@ -8,7 +8,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
-use ed25519_dalek::{Signer as _, SigningKey};
 use rand_core::RngCore as _;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::sync::watch;
@@ -21,15 +20,10 @@ use warifu_node::{clock, daemon};
 use warifu_protocol::transport::{PeerClient, PeerEntry, PeerId, PeerRoster, Role, TlsIdentity};
 use warifu_protocol::wire::{Applied, NodeStatus, OrderCall, OrderReply, Verdict};
 use warifu_protocol::{
-    AnchorKind, Approval, Blob, Command, CoordinatorEntry, Genesis, GenesisBody, GenesisDocument, GenesisSignature,
-    Name, NodeEntry, NodeId, ObjectVersion, OfficerEntry, OfficerRole, Order, OrderBody, OrderCommand, OrderId, Policy,
-    PublicKey, Refusal, Threshold,
+    AnchorKind, Command, Genesis, NodeEntry, NodeId, ObjectVersion, Order, OrderCommand, Policy, Refusal, Threshold,
 };
-
-#[path = "authorities.rs"]
-mod authorities;
-
-use authorities::Authority;
+use warifu_testkit::{Ca, Officers, order_body};
+pub(crate) use warifu_testkit::{name, node as node_id};
 
 /// Time for one call of a test.
 pub(crate) const CALL: Duration = Duration::from_secs(10);
@@ -42,24 +36,15 @@ const ORDER_LIFE_MILLIS: u64 = 60 * 60 * 1000;
 pub(crate) struct TestCluster {
     pub(crate) directory: tempfile::TempDir,
     pub(crate) genesis: Arc<Genesis>,
-    pub(crate) operators: Vec<(Name, SigningKey)>,
-    pub(crate) security_officers: Vec<(Name, SigningKey)>,
+    officers: Officers,
     pub(crate) client: PeerClient,
     /// The pinned CA of the holders' certificates.
-    pub(crate) holders_authority: Authority,
+    pub(crate) holders_authority: Ca,
     /// The pinned CA of the cards.
-    pub(crate) cards_authority: Authority,
+    pub(crate) cards_authority: Ca,
     peers: Arc<PeerRoster>,
     configs: BTreeMap<NodeId, NodeConfig>,
     running: BTreeMap<NodeId, (watch::Sender<bool>, JoinHandle<anyhow::Result<()>>)>,
-}
-
-pub(crate) fn name(text: &str) -> Name {
-    text.parse().expect("a valid name")
-}
-
-pub(crate) fn node_id(number: u8) -> NodeId {
-    NodeId::new(number).expect("1 to 15")
 }
 
 impl TestCluster {
@@ -96,13 +81,15 @@ impl TestCluster {
             configs.insert(node_id(id), config);
         }
         let tls = TlsIdentity::generate()?;
-        let identity = SigningKey::generate(&mut rand_core::OsRng);
-        let officers = |ids: [&str; 2]| ids.map(|id| (name(id), SigningKey::generate(&mut rand_core::OsRng))).to_vec();
-        let (operators, security_officers) = (officers(["alice", "bob"]), officers(["carol", "dave"]));
-        let holders_authority = Authority::new(AnchorKind::HpkiSigning)?;
-        let cards_authority = Authority::new(AnchorKind::JpkiUserAuthentication)?;
-        let anchors = [&holders_authority, &cards_authority];
-        let genesis = genesis(entries, threshold, policy, &tls, &identity, &operators, &security_officers, anchors)?;
+        let (officers, now) = (Officers::default(), clock::now());
+        let [holders_authority, cards_authority] = [AnchorKind::HpkiSigning, AnchorKind::JpkiUserAuthentication]
+            .map(|kind| Ca::at(kind, &format!("{kind:?} test CA"), now));
+        let genesis = officers.found(|body| {
+            (body.created, body.policy) = (now.minus(1000), policy);
+            (body.nodes, body.threshold, body.liars) = (entries, Threshold(threshold), u8::from(nodes >= 5));
+            body.coordinators[0].tls_spki = tls.spki_hash();
+            body.anchors = vec![holders_authority.anchor(), cards_authority.anchor()];
+        });
         for config in configs.values() {
             std::fs::write(&config.node.genesis, genesis.document().to_toml())?;
         }
@@ -111,8 +98,7 @@ impl TestCluster {
         Ok(Self {
             directory,
             genesis: Arc::new(genesis),
-            operators,
-            security_officers,
+            officers,
             client,
             holders_authority,
             cards_authority,
@@ -290,21 +276,9 @@ impl TestCluster {
     }
 
     pub(crate) fn order_at(&self, id: u8, version: u64, command: OrderCommand, approvals: usize) -> Order {
-        let body = OrderBody {
-            cluster: self.genesis.cluster(),
-            id: OrderId::new([id; 16]),
-            not_after: clock::now().plus(ORDER_LIFE_MILLIS),
-            object_version: ObjectVersion(version),
-            command,
-        };
-        let message = body.message();
-        let approve = |(officer, key): &(Name, SigningKey)| Approval {
-            officer: officer.clone(),
-            signature: Blob(key.sign(&message).to_bytes().to_vec()),
-        };
-        let role = body.command.class().default_approvals().role;
-        let officers = if role == OfficerRole::SecurityOfficer { &self.security_officers } else { &self.operators };
-        let approvals = officers.iter().take(approvals).map(approve).collect();
+        let mut body = order_body(self.genesis.cluster(), id, clock::now().plus(ORDER_LIFE_MILLIS), command);
+        body.object_version = ObjectVersion(version);
+        let approvals = self.officers.approvals(&body, body.command.class().default_approvals().role, approvals);
         Order { body, approvals, consents: Vec::new() }
     }
 
@@ -375,49 +349,6 @@ fn prepare(directory: PathBuf, id: NodeId) -> anyhow::Result<(NodeEntry, NodeCon
         path("data"),
     );
     Ok((entry, NodeConfig::from_toml(&text)?))
-}
-
-fn genesis(
-    nodes: Vec<NodeEntry>,
-    threshold: u8,
-    policy: Policy,
-    coordinator: &TlsIdentity,
-    coordinator_key: &SigningKey,
-    operators: &[(Name, SigningKey)],
-    security_officers: &[(Name, SigningKey)],
-    anchors: [&Authority; 2],
-) -> anyhow::Result<Genesis> {
-    let public = |key: &SigningKey| PublicKey::Ed25519(key.verifying_key().to_bytes());
-    let liars = u8::from(nodes.len() >= 5);
-    let genesis = GenesisBody {
-        format: 1,
-        name: name("test"),
-        created: clock::now().minus(1000),
-        threshold: Threshold(threshold),
-        liars,
-        minority_threshold: false,
-        policy,
-        nodes,
-        coordinators: vec![CoordinatorEntry {
-            id: name("coordinator-1"),
-            tls_spki: coordinator.spki_hash(),
-            identity: public(coordinator_key),
-        }],
-        officers: operators
-            .iter()
-            .map(|officer| (officer, OfficerRole::Operator))
-            .chain(security_officers.iter().map(|officer| (officer, OfficerRole::SecurityOfficer)))
-            .map(|((id, key), role)| OfficerEntry { id: id.clone(), role, key: public(key) })
-            .collect(),
-        anchors: anchors.map(Authority::anchor).into(),
-    };
-    let message = genesis.message();
-    let sign = |(officer, key): &(Name, SigningKey)| GenesisSignature {
-        officer: officer.clone(),
-        signature: Blob(key.sign(&message).to_bytes().to_vec()),
-    };
-    let signatures = operators.iter().chain(security_officers).map(sign).collect();
-    Ok(Genesis::new(GenesisDocument { genesis, signatures })?)
 }
 
 /// What a monitoring system fetches: the status of a page and what stands on it.

@@ -13,6 +13,7 @@ use warifu_node::kek::{FileKek, KekGeneration, KekProvider};
 use warifu_node::local::{BackupError, BackupSummary, LocalStore, LocalStoreError, RestoredShares};
 use warifu_node::store::{Database, DatabaseOptions};
 use warifu_protocol::{ClusterId, CredentialId, Epoch, NodeId};
+use warifu_testkit::node;
 use warifu_threshold::rsa::{KeySize, Members, SecretKey, Shares, SiteSet};
 
 const CLUSTER: ClusterId = ClusterId::new([7; 32]);
@@ -22,10 +23,6 @@ static PACKAGE: LazyLock<KeyPackage> = LazyLock::new(|| {
     let (shares, _) = generate_with_dealer(3, 2, IdentifierList::Default, OsRng).unwrap();
     shares.into_values().next().unwrap().try_into().unwrap()
 });
-
-fn node(number: u8) -> NodeId {
-    NodeId::new(number).unwrap()
-}
 
 fn credential(number: u8) -> CredentialId {
     CredentialId::new([number; 16])

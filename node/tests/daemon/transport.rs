@@ -13,12 +13,13 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{DigitallySignedStruct, SignatureScheme};
 use tokio::net::UdpSocket;
+use warifu_protocol::ClusterId;
 use warifu_protocol::transport::{
     BodyStream, CallError, IdentityError, PeerClient, PeerEntry, PeerId, PeerRoster, REFUSAL_DETAIL_MAX, Role,
     RpcHandler, RpcRefusal, STREAM_HEAD_MAX, SUITE_FROST_ED25519_SHA512, Server, TlsIdentity, server_name,
 };
 use warifu_protocol::versions::PROTOCOL_VERSION as V;
-use warifu_protocol::{ClusterId, NodeId};
+use warifu_testkit::node;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -78,10 +79,6 @@ struct World {
 }
 
 const CLUSTER: ClusterId = ClusterId::new([0x11; 32]);
-
-fn node(number: u8) -> NodeId {
-    NodeId::new(number).unwrap()
-}
 
 fn coordinator() -> PeerId {
     PeerId::Coordinator("c1".parse().unwrap())

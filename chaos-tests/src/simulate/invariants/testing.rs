@@ -13,11 +13,12 @@ use warifu_core::registry::{
 };
 use warifu_protocol::wire::{CredentialState, SignItem, SignWork, SignerCommitments};
 use warifu_protocol::{
-    AuthenticatorKind, Blob, BootId, CeremonyId, CertificateHash, Challenge, ClusterId, Command, CredentialId,
-    DocumentDigest, DocumentKind, Epoch, LogEntry, Name, NodeEntry, NodeId, NonceId, ObjectVersion, Order, OrderBody,
-    OrderCommand, OrderId, Policy, Purpose, Request, SessionId, Sha256, SignedRequest, SpkiHash, Statement, StopId,
-    StopKind, StopObject, StoreId, SubjectFields, TerminalId, Threshold, UnixMillis,
+    AuthenticatorKind, Blob, BootId, CeremonyId, CertificateHash, ClusterId, Command, CredentialId, DocumentDigest,
+    DocumentKind, Epoch, LogEntry, Name, NodeId, NonceId, ObjectVersion, OrderCommand, OrderId, Request, SessionId,
+    Sha256, SignedRequest, SpkiHash, Statement, StopId, StopKind, StopObject, StoreId, SubjectFields, UnixMillis,
 };
+use warifu_testkit::{cluster_record, order_body, unapproved};
+pub(super) use warifu_testkit::{node, node_entry as entry};
 use warifu_threshold::ed25519::identifier;
 
 use super::{Ground, Invariant};
@@ -35,10 +36,6 @@ pub(super) const CARD: CertificateHash = CertificateHash::new([1; 32]);
 pub(super) const CERTIFIED_MILLIS: u64 = 20_000;
 /// A site that is not honest.
 pub(super) const SUSPECT: u8 = 9;
-
-pub(super) fn node(number: u8) -> NodeId {
-    NodeId::new(number).expect("a node id")
-}
 
 pub(super) fn nonce(number: u8) -> NonceId {
     NonceId::new([number; 16])
@@ -78,15 +75,7 @@ pub(super) fn committed(
 
 /// An order of officers.
 pub(super) fn order(id: u8, order: OrderCommand) -> Command {
-    let cluster = ClusterId::new([7; 32]);
-    let body = OrderBody {
-        cluster,
-        id: OrderId::new([id; 16]),
-        not_after: NOW.plus(1),
-        object_version: ObjectVersion(0),
-        command: order,
-    };
-    Command::Order(Order { body, approvals: Vec::new(), consents: Vec::new() })
+    Command::Order(unapproved(order_body(ClusterId::new([7; 32]), id, NOW.plus(1), order)))
 }
 
 /// A command in the log, which took it.
@@ -104,30 +93,9 @@ pub(super) fn refused(index: u64, command: &Command) -> Fact {
     fact
 }
 
-/// A site of a roster.
-pub(super) fn entry(number: u8) -> NodeEntry {
-    let identity = public(&SigningKey::from_bytes(&[number; 32]));
-    let (address, sealing_key) = (format!("site-{number}:1"), Blob::default());
-    NodeEntry { id: node(number), address, tls_spki: SpkiHash::new([number; 32]), identity, sealing_key }
-}
-
 /// A cluster of these sites, each on its first store.
 pub(super) fn cluster_of(sites: &[u8]) -> ClusterRecord {
-    ClusterRecord {
-        cluster: ClusterId::new([7; 32]),
-        threshold: Threshold(3),
-        liars: 1,
-        minority_threshold: false,
-        policy: Policy::default(),
-        nodes: sites.iter().map(|site| entry(*site)).collect(),
-        coordinators: Vec::new(),
-        officers: Vec::new(),
-        anchors: Vec::new(),
-        roster_version: ObjectVersion(0),
-        policy_version: ObjectVersion(0),
-        anchors_version: ObjectVersion(0),
-        retired: Vec::new(),
-    }
+    ClusterRecord { nodes: sites.iter().map(|site| entry(*site)).collect(), ..cluster_record(ClusterId::new([7; 32])) }
 }
 
 /// The roster of these sites and nobody else.
@@ -304,18 +272,8 @@ fn session_key() -> SigningKey {
 }
 
 fn statement() -> Statement {
-    Statement {
-        cluster: ClusterId::new([7; 32]),
-        credential: CREDENTIAL,
-        session_key: public(&session_key()),
-        facility: "clinic-1".parse().expect("a name"),
-        terminal: TerminalId::new([1; 16]),
-        purpose: Purpose::EPrescription,
-        not_before: NOW,
-        not_after: NOW.plus(3_600_000),
-        max_signatures: 10,
-        nonce: Challenge::new([1; 32]),
-    }
+    let usual = warifu_testkit::statement(ClusterId::new([7; 32]), CREDENTIAL, public(&session_key()), NOW);
+    Statement { not_after: NOW.plus(3_600_000), max_signatures: 10, ..usual }
 }
 
 pub(super) fn session_id() -> SessionId {

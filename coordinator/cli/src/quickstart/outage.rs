@@ -130,12 +130,9 @@ mod tests {
     use warifu_api::NodeReport;
     use warifu_protocol::wire::NodeStatus;
     use warifu_protocol::{BootId, Checkpoint, ClusterId, Sha256, UnixMillis};
+    use warifu_testkit::node;
 
     use super::*;
-
-    fn node(id: u8) -> NodeId {
-        NodeId::new(id).expect("a node id")
-    }
 
     /// How a node is that may sign or not and has given so many shares, or that does not answer.
     fn report(id: u8, state: Option<(bool, u64)>) -> NodeReport {

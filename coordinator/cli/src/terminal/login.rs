@@ -177,7 +177,8 @@ pub fn enquire(
 
 #[cfg(test)]
 mod tests {
-    use warifu_protocol::{ClusterRecord, Fault, ObjectVersion, Policy, TerminalId, Threshold};
+    use warifu_protocol::{Fault, TerminalId};
+    use warifu_testkit::{cluster_record, statement};
 
     use super::*;
     use crate::keys::KeyKind;
@@ -185,37 +186,13 @@ mod tests {
     /// A session of a terminal, from one millisecond to a thousand later.
     fn secret(terminal: u8, from: u64) -> SessionSecret {
         let key = LocalKey::generate(KeyKind::Ed25519).expect("a key");
+        let cluster = cluster_record(ClusterId::new([1; 32]));
         let statement = Statement {
-            cluster: ClusterId::new([1; 32]),
-            credential: CredentialId::new([2; 16]),
-            session_key: key.public(),
-            facility: "1310000001".parse().expect("a name"),
             terminal: TerminalId::new([terminal; 16]),
-            purpose: Purpose::EPrescription,
-            not_before: UnixMillis(from),
             not_after: UnixMillis(from + 1000),
-            max_signatures: 9,
-            nonce: Challenge::new([terminal; 32]),
+            ..statement(cluster.cluster, CredentialId::new([2; 16]), key.public(), UnixMillis(from))
         };
-        SessionSecret::new(statement, key, &cluster())
-    }
-
-    fn cluster() -> ClusterRecord {
-        ClusterRecord {
-            cluster: ClusterId::new([1; 32]),
-            threshold: Threshold(2),
-            liars: 0,
-            minority_threshold: false,
-            policy: Policy::default(),
-            nodes: Vec::new(),
-            coordinators: Vec::new(),
-            officers: Vec::new(),
-            anchors: Vec::new(),
-            roster_version: ObjectVersion(1),
-            policy_version: ObjectVersion(1),
-            anchors_version: ObjectVersion(1),
-            retired: Vec::new(),
-        }
+        SessionSecret::new(statement, key, &cluster)
     }
 
     #[tokio::test]

@@ -396,9 +396,8 @@ mod tests {
     use warifu_api::StopReport;
     use warifu_document::sample;
     use warifu_protocol::wire::Applied;
-    use warifu_protocol::{
-        Challenge, ClusterId, DocumentKind, ObjectVersion, Policy, Purpose, StopId, StopKind, StopObject, Threshold,
-    };
+    use warifu_protocol::{ClusterId, DocumentKind, Policy, StopId, StopKind, StopObject};
+    use warifu_testkit::{cluster_record, statement};
 
     use super::*;
     use crate::keys::KeyKind;
@@ -406,18 +405,8 @@ mod tests {
 
     fn must_secret(max_signatures: u32) -> SessionSecret {
         let key = LocalKey::generate(KeyKind::P256).expect("keys can be made");
-        let statement = Statement {
-            cluster: ClusterId::new([1; 32]),
-            credential: CredentialId::new([2; 16]),
-            session_key: key.public(),
-            facility: "1310000001".parse().expect("a name"),
-            terminal: TerminalId::new([3; 16]),
-            purpose: Purpose::EPrescription,
-            not_before: UnixMillis(1000),
-            not_after: UnixMillis(2000),
-            max_signatures,
-            nonce: Challenge::new([4; 32]),
-        };
+        let usual = statement(ClusterId::new([1; 32]), CredentialId::new([2; 16]), key.public(), UnixMillis(1000));
+        let statement = Statement { not_after: UnixMillis(2000), max_signatures, ..usual };
         SessionSecret {
             format: Format::V1,
             statement,
@@ -481,19 +470,9 @@ mod tests {
         let ca = TrialHpki::new(UnixMillis(1_775_001_600_000)).expect("a CA").anchor();
         let card_ca = AnchorEntry { kind: AnchorKind::HpkiAuthentication, ..ca.clone() };
         let mut cluster = ClusterRecord {
-            cluster: ClusterId::new([9; 32]),
-            threshold: Threshold(2),
-            liars: 0,
-            minority_threshold: false,
             policy: Policy { clock_skew_millis_max: 7, ..Policy::default() },
-            nodes: Vec::new(),
-            coordinators: Vec::new(),
-            officers: Vec::new(),
             anchors: vec![card_ca, ca.clone()],
-            roster_version: ObjectVersion(1),
-            policy_version: ObjectVersion(2),
-            anchors_version: ObjectVersion(2),
-            retired: Vec::new(),
+            ..cluster_record(ClusterId::new([9; 32]))
         };
         assert!(matches!(secret.follow(&cluster), Err(TerminalError::WrongCluster { .. })));
         assert_eq!(

@@ -11,6 +11,7 @@ use warifu::terminal;
 use warifu_api::{ApiClient, StopReport, StopReportState};
 use warifu_protocol::wire::{NotYet, SignAnswer};
 use warifu_protocol::{NodeId, OrderCommand, Policy, StopId};
+use warifu_testkit::node;
 
 use crate::hammer::{Hammer, SharedSession};
 use crate::hoarder::{Begun, Hoarder};
@@ -29,10 +30,6 @@ const SIGNATURES: u32 = 10_000;
 const CALL: Duration = Duration::from_secs(20);
 /// Time for anything that a busy machine must come to.
 const PATIENCE: Duration = Duration::from_secs(120);
-
-fn node(number: u8) -> NodeId {
-    NodeId::new(number).expect("1 to 15")
-}
 
 /// A holder whose session is hammered and whose signatures are hoarded until it is stopped.
 struct Victim {

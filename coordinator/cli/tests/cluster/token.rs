@@ -27,7 +27,7 @@ async fn story(hsm: &SoftHsm) -> anyhow::Result<()> {
     let run = running().await?;
     let credential = run.certified("doctor-with-a-token", "Medical Doctor").await?;
     make_card(hsm, &run)?;
-    let mut card = hsm.open("JPKI")?;
+    let mut card = crate::softhsm::open(hsm, "JPKI")?;
     run.cluster.bind(credential, &mut card, &pin(USER_PIN)).await?;
     anyhow::ensure!(!card.describe().trial, "a token is no trial card");
     drop(card);
@@ -89,7 +89,7 @@ async fn story(hsm: &SoftHsm) -> anyhow::Result<()> {
 }
 
 fn make_card(hsm: &SoftHsm, run: &Running) -> anyhow::Result<()> {
-    let (_, session) = hsm.must_make_token("JPKI");
+    let (_, session) = crate::softhsm::must_make_card(hsm, "JPKI");
     let key = must_make_rsa(&session, 1, 2048);
     let spki = key.subject_public_key_info();
     let spki: SubjectPublicKeyInfoOwned = der::Decode::from_der(&spki).context("the token's key")?;

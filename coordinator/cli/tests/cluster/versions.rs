@@ -8,6 +8,7 @@ use anyhow::{Context as _, ensure};
 use warifu::keys::KeyKind;
 use warifu::local_cluster::{Holder, LocalCluster, LocalClusterOptions};
 use warifu_protocol::{LOG_ENTRY_VERSION, NodeId, Policy, versions};
+use warifu_testkit::node;
 
 use crate::hammer::{Hammer, SharedSession};
 use crate::{ALONE, READY, Running};
@@ -24,10 +25,6 @@ const POLL: Duration = Duration::from_millis(100);
 /// The environment of the program of the next version.
 fn next() -> Vec<(OsString, OsString)> {
     vec![(versions::VARIABLE.into(), "next".into())]
-}
-
-fn node(id: u8) -> NodeId {
-    NodeId::new(id).expect("a node id")
 }
 
 /// A session is opened and closed: two entries of the version in use.

@@ -62,9 +62,11 @@ fn dependencies_point_downward_only() {
         "warifu-document",
         "warifu-coordinator",
         "warifu",
+        // After the product, so that none of it links keys that everybody knows.
+        "warifu-testkit",
         "warifu-chaos",
     ];
-    assert_eq!(metadata.workspace_members.len(), order.len(), "twelve crates");
+    assert_eq!(metadata.workspace_members.len(), order.len(), "every crate has its place");
     for (place, name) in order.iter().enumerate() {
         let ours: Vec<String> = closure(&metadata, name).into_iter().filter(|dep| dep.starts_with("warifu")).collect();
         for dependency in ours {
@@ -93,7 +95,7 @@ fn only_the_command_line_and_the_torment_link_the_node() {
 fn only_the_threshold_crate_knows_a_suites_arithmetic() {
     let banned = ["frost-core", "frost-ed25519", "curve25519-dalek", "crypto-bigint", "crypto-primes"];
     for package in metadata().workspace_packages() {
-        let is_free = ["warifu-threshold", "warifu-chaos"].contains(&package.name.as_str());
+        let is_free = ["warifu-threshold", "warifu-testkit", "warifu-chaos"].contains(&package.name.as_str());
         let mut links = package.dependencies.iter().filter(|dep| dep.kind == DependencyKind::Normal);
         let found = links.find(|dep| !is_free && banned.contains(&dep.name.as_str()));
         assert!(found.is_none(), "{} depends on {}", package.name, found.map_or("", |dep| &dep.name));

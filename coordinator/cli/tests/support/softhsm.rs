@@ -1,15 +1,11 @@
-//! SoftHSM2 in the place of a real card, in a child process: SoftHSM2 finds its tokens through an environment variable
-//! that a process cannot set for itself safely, so a test runs its body in a child, this same program told to run that
-//! one test with the variable set.
+//! Cards on tokens of SoftHSM2.
 #![expect(clippy::unwrap_used, reason = "a test that cannot prepare its token has failed")]
 #![allow(dead_code, clippy::allow_attributes, reason = "each test program uses a part")]
 
-use std::env;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use cryptoki::context::{CInitializeArgs, CInitializeFlags, Pkcs11};
 use cryptoki::mechanism::Mechanism;
 use cryptoki::object::{Attribute, AttributeType, CertificateType, ObjectClass};
 use cryptoki::session::{Session, UserType};
@@ -21,47 +17,7 @@ use rcgen::{
     BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair, KeyUsagePurpose, PublicKeyData, SignatureAlgorithm,
 };
 use warifu::card::{CardError, Pin, Pkcs11Card, Pkcs11Options, TokenSelector};
-
-pub(crate) const USER_PIN: &str = "4711";
-
-/// Set in the child that runs a test's body.
-pub(crate) const CHILD: &str = "WARIFU_TEST_SOFTHSM_CHILD";
-
-/// Where distributions put SoftHSM2.
-pub(crate) const MODULES: [&str; 5] = [
-    "/usr/lib/softhsm/libsofthsm2.so",
-    "/usr/lib/x86_64-linux-gnu/softhsm/libsofthsm2.so",
-    "/usr/lib/aarch64-linux-gnu/softhsm/libsofthsm2.so",
-    "/usr/lib64/pkcs11/libsofthsm2.so",
-    "/usr/local/lib/softhsm/libsofthsm2.so",
-];
-
-/// Runs `body` in a process whose SoftHSM2 has a fresh, empty token directory.
-#[expect(clippy::print_stdout, reason = "a skipped test must say so")]
-pub(crate) fn with_softhsm(test: &str, body: impl FnOnce(&SoftHsm)) {
-    let Some(module) = MODULES.iter().map(PathBuf::from).find(|path| path.exists()) else {
-        println!("SKIPPED {test}: SoftHSM2 is not installed (Debian: apt-get install softhsm2)");
-        return;
-    };
-    if env::var_os(CHILD).is_some() {
-        body(&SoftHsm::start(module));
-        return;
-    }
-    let directory = tempfile::tempdir().unwrap();
-    let tokens = directory.path().join("tokens");
-    fs::create_dir(&tokens).unwrap();
-    let configuration = directory.path().join("softhsm2.conf");
-    fs::write(&configuration, format!("directories.tokendir = {}\nlog.level = ERROR\n", tokens.display())).unwrap();
-    let output = Command::new(env::current_exe().unwrap())
-        .args(["--exact", test, "--nocapture"])
-        .env("SOFTHSM2_CONF", configuration)
-        .env(CHILD, "1")
-        .output()
-        .unwrap();
-    let text = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
-    assert!(text.contains("1 passed"), "the child must run exactly this test: {text}");
-}
+pub(crate) use warifu_testkit::{SoftHsm, USER_PIN, with_softhsm};
 
 /// Compiles a module that does as cards' own do before a real one; it writes a byte to `logins` in the directory for
 /// each login. Without a C compiler there is none.
@@ -87,42 +43,21 @@ pub(crate) fn odd_module(real: &Path, directory: &Path) -> Option<PathBuf> {
     Some(library)
 }
 
-/// The module as whoever makes cards uses it.
-pub(crate) struct SoftHsm {
-    pub(crate) module: PathBuf,
-    pub(crate) pkcs11: Pkcs11,
+/// Makes a token, and returns a session of its user.
+pub(crate) fn must_make_card(hsm: &SoftHsm, label: &str) -> (Slot, Session) {
+    let slot = hsm.must_make_token(label);
+    let session = hsm.pkcs11.open_rw_session(slot).unwrap();
+    session.login(UserType::User, Some(&AuthPin::from(USER_PIN))).unwrap();
+    (slot, session)
 }
 
-impl SoftHsm {
-    pub(crate) fn start(module: PathBuf) -> Self {
-        let pkcs11 = Pkcs11::new(&module).unwrap();
-        pkcs11.initialize(CInitializeArgs::new(CInitializeFlags::OS_LOCKING_OK)).unwrap();
-        Self { module, pkcs11 }
-    }
+pub(crate) fn options(hsm: &SoftHsm, label: &str) -> Pkcs11Options {
+    let token = Some(TokenSelector::Label(label.into()));
+    Pkcs11Options { module: hsm.module.clone(), token, certificate: None, private_key: None, can_ask: false }
+}
 
-    /// Makes a token with the user's PIN set and returns a session of its user.
-    pub(crate) fn must_make_token(&self, label: &str) -> (Slot, Session) {
-        let free = self.pkcs11.get_slots_with_token().unwrap();
-        let initialized = self.pkcs11.get_slots_with_initialized_token().unwrap();
-        let slot = free.into_iter().find(|slot| !initialized.contains(slot)).unwrap();
-        let officer_pin = AuthPin::from("87654321");
-        self.pkcs11.init_token(slot, &officer_pin, label).unwrap();
-        let session = self.pkcs11.open_rw_session(slot).unwrap();
-        session.login(UserType::So, Some(&officer_pin)).unwrap();
-        session.init_pin(&AuthPin::from(USER_PIN)).unwrap();
-        session.logout().unwrap();
-        session.login(UserType::User, Some(&AuthPin::from(USER_PIN))).unwrap();
-        (slot, session)
-    }
-
-    pub(crate) fn options(&self, label: &str) -> Pkcs11Options {
-        let token = Some(TokenSelector::Label(label.into()));
-        Pkcs11Options { module: self.module.clone(), token, certificate: None, private_key: None, can_ask: false }
-    }
-
-    pub(crate) fn open(&self, label: &str) -> Result<Pkcs11Card, CardError> {
-        Pkcs11Card::open(&self.options(label))
-    }
+pub(crate) fn open(hsm: &SoftHsm, label: &str) -> Result<Pkcs11Card, CardError> {
+    Pkcs11Card::open(&options(hsm, label))
 }
 
 /// A public key read from a token, as certificates carry it.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+pub use warifu_testkit::node;
 use warifu_threshold::PublicKeyBytes;
 
 use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
@@ -61,10 +62,6 @@ pub struct World {
     pub nonces_used: BTreeSet<(NodeId, NonceId)>,
     pub sent: Vec<NodeId>,
     rng: ChaCha20Rng,
-}
-
-pub fn node(number: u8) -> NodeId {
-    NodeId::new(number).expect("in range")
 }
 
 impl World {

@@ -9,12 +9,13 @@ use warifu_protocol::{
     AnchorEntry, AnchorKind, Approval, AuthenticatorKind, Binding, Blob, BootId, BoundCardApproval, CardClosing,
     CeremonyId, CertificateHash, Challenge, Checkpoint, ClusterId, CommandClass, Consent, CoordinatorEntry,
     CredentialChange, CredentialEvent, CredentialId, DealingKeyView, DealingView, DestructionReceipt, DocumentDigest,
-    DocumentKind, EncodedPoint, Enrolment, Epoch, ImportPacket, KeyImport, KeyMaking, KeyPacket, KeyToDeal, Name,
-    NodeEntry, NodeId, NodeSigned, Note, ObjectVersion, OfficerEntry, OfficerRole, OneTimeKey, OpenSession, Order,
-    OrderBody, OrderCommand, OrderId, Origin, Policy, PublicKey, Purpose, Receipt, Request, SessionClosing,
-    SessionEnquiry, SessionId, SessionOpening, Sha256, SignedEnquiry, SignedRequest, SpkiHash, Statement, StopId,
-    StopKind, StopObject, StoreId, SubjectFields, TerminalId, UnixMillis,
+    DocumentKind, EncodedPoint, Enrolment, Epoch, ImportPacket, KeyImport, KeyMaking, KeyPacket, KeyToDeal, NodeEntry,
+    NodeSigned, Note, ObjectVersion, OfficerEntry, OfficerRole, OneTimeKey, OpenSession, Order, OrderBody,
+    OrderCommand, OrderId, Origin, Policy, PublicKey, Purpose, Receipt, Request, SessionClosing, SessionEnquiry,
+    SessionId, SessionOpening, Sha256, SignedEnquiry, SignedRequest, SpkiHash, Statement, StopId, StopKind, StopObject,
+    StoreId, SubjectFields, TerminalId, UnixMillis,
 };
+pub use warifu_testkit::{name, node};
 
 pub const AT: UnixMillis = UnixMillis(1_767_225_600_000);
 pub const CLUSTER: ClusterId = ClusterId::new([0x0c; 32]);
@@ -28,14 +29,6 @@ const TERMINAL: TerminalId = TerminalId::new([0x7e; 16]);
 pub const HASH: Sha256 = Sha256::new([0x4a; 32]);
 const STORE: StoreId = StoreId::new([0x57; 16]);
 const BOOT: BootId = BootId::new([0xb1; 16]);
-
-pub fn node(number: u8) -> NodeId {
-    NodeId::new(number).expect("a node id")
-}
-
-pub fn name(text: &str) -> Name {
-    text.parse().expect("a name")
-}
 
 pub fn blob(length: usize) -> Blob {
     vec![0xfb; length].into()

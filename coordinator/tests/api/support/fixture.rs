@@ -13,11 +13,10 @@ use warifu_coordinator::{Running, start};
 use warifu_document::{canonical_digest, sample};
 use warifu_protocol::transport::TlsIdentity;
 use warifu_protocol::{
-    AnchorEntry, AnchorKind, Challenge, ClusterRecord, CoordinatorEntry, CredentialId, DocumentKind, Genesis,
-    GenesisBody, GenesisDocument, GenesisSignature, NodeEntry, NodeId, OfficerEntry, OfficerRole, Policy, PublicKey,
-    Purpose, Request, SessionClosing, SessionOpening, SignedRequest, SpkiHash, Statement, TerminalId, Threshold,
-    UnixMillis, closing_message,
+    AnchorKind, ClusterRecord, CredentialId, DocumentKind, Genesis, PublicKey, Request, SessionClosing, SessionOpening,
+    SignedRequest, SpkiHash, Statement, UnixMillis, closing_message,
 };
+use warifu_testkit::{Ca, Officers, name, statement};
 
 use super::sites::{CARDS, DOCTORS};
 use super::{Caller, Link, Sites};
@@ -55,7 +54,9 @@ pub async fn must_signing_fixture(extra: &str) -> Fixture {
 pub async fn must_fixture_with_liars(liars: u8, extra: &str) -> Fixture {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path();
-    let genesis = must_genesis(5, 3, liars);
+    let anchors = [(AnchorKind::HpkiSigning, DOCTORS), (AnchorKind::JpkiUserAuthentication, CARDS)]
+        .map(|(kind, name)| Ca::named(kind, name).anchor());
+    let genesis = Officers::default().found(|body| (body.liars, body.anchors) = (liars, anchors.into()));
     let sites = Sites::new(5, 3, genesis.cluster(), CREDENTIAL, CERTIFICATE);
 
     let server = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).expect("a certificate");
@@ -221,77 +222,9 @@ impl Fixture {
 }
 
 pub fn must_statement(genesis: &Genesis, session_key: &SigningKey, facility: &str) -> Statement {
-    Statement {
-        cluster: genesis.cluster(),
-        credential: CREDENTIAL,
-        session_key: PublicKey::ed25519(session_key.verifying_key().to_bytes()).expect("a key"),
-        facility: facility.parse().expect("a name"),
-        terminal: TerminalId::new([8; 16]),
-        purpose: Purpose::EPrescription,
-        not_before: UnixMillis(1_800_000_000_000),
-        not_after: UnixMillis(1_800_000_600_000),
-        max_signatures: 1_000,
-        nonce: Challenge::new([9; 32]),
-    }
-}
-
-const OFFICERS: [(&str, OfficerRole, u8); 4] = [
-    ("one", OfficerRole::Operator, 101),
-    ("two", OfficerRole::Operator, 102),
-    ("three", OfficerRole::SecurityOfficer, 103),
-    ("four", OfficerRole::SecurityOfficer, 104),
-];
-
-fn must_genesis(nodes: u8, threshold: u8, liars: u8) -> Genesis {
-    let key = |seed: u8| SigningKey::from_bytes(&[seed; 32]);
-    let public = |seed: u8| PublicKey::ed25519(key(seed).verifying_key().to_bytes()).expect("a key");
-    let anchor =
-        |kind, name| AnchorEntry { kind, certificate: must_ca(name).into(), policies: vec!["1.2.3".to_owned()] };
-    let body = GenesisBody {
-        format: 1,
-        name: "test".parse().expect("a name"),
-        created: UnixMillis(0),
-        threshold: Threshold(threshold),
-        liars,
-        minority_threshold: false,
-        policy: Policy::default(),
-        nodes: (1..=nodes)
-            .map(|number| NodeEntry {
-                id: NodeId::new(number).expect("in range"),
-                address: "localhost:1".to_owned(),
-                tls_spki: SpkiHash::new([number; 32]),
-                identity: public(number),
-                sealing_key: Vec::new().into(),
-            })
-            .collect(),
-        coordinators: vec![CoordinatorEntry {
-            id: "coordinator-1".parse().expect("a name"),
-            tls_spki: SpkiHash::new([100; 32]),
-            identity: public(100),
-        }],
-        officers: OFFICERS
-            .map(|(name, role, seed)| OfficerEntry { id: name.parse().expect("a name"), role, key: public(seed) })
-            .into(),
-        anchors: vec![anchor(AnchorKind::HpkiSigning, DOCTORS), anchor(AnchorKind::JpkiUserAuthentication, CARDS)],
-    };
-    let message = body.message();
-    let signatures = OFFICERS
-        .map(|(name, _, seed)| GenesisSignature {
-            officer: name.parse().expect("a name"),
-            signature: key(seed).sign(&message).to_bytes().as_slice().into(),
-        })
-        .into();
-    Genesis::new(GenesisDocument { genesis: body, signatures }).expect("a valid genesis")
-}
-
-/// DER of a CA's certificate.
-fn must_ca(name: &str) -> Vec<u8> {
-    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384).expect("a key");
-    let mut params = rcgen::CertificateParams::default();
-    params.distinguished_name = rcgen::DistinguishedName::new();
-    params.distinguished_name.push(rcgen::DnType::CommonName, name);
-    params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
-    params.self_signed(&key).expect("a certificate").der().to_vec()
+    let key = PublicKey::Ed25519(session_key.verifying_key().to_bytes());
+    let usual = statement(genesis.cluster(), CREDENTIAL, key, UnixMillis(1_800_000_000_000));
+    Statement { facility: name(facility), max_signatures: 1_000, ..usual }
 }
 
 fn must_client(directory: &Path, name: &str) -> (SpkiHash, (Vec<u8>, Vec<u8>)) {

@@ -440,8 +440,7 @@ impl Sites {
         let (store, boot) = (StoreId::new([1; 16]), BootId::new([1; 16]));
         let body = Receipt { stop: stop.id(), object, kind, held_since, store, boot };
         let message = NodeSigned::<Receipt>::message(self.cluster, node, &body);
-        let signature =
-            ed25519_dalek::SigningKey::from_bytes(&[node.get(); 32]).sign(&message).to_bytes().as_slice().into();
+        let signature = warifu_testkit::node_key(node.get()).sign(&message).to_bytes().as_slice().into();
         let receipt = NodeSigned { node, body, signature };
         site.stops.insert(stop.id(), StopReceipts { stop, receipt: Some(receipt.clone()), logged: None, gone: None });
         receipt

@@ -248,12 +248,9 @@ mod tests {
     use super::*;
     use rand_chacha::ChaCha20Rng;
     use rand_core::SeedableRng as _;
+    use warifu_testkit::name;
 
     const T0: MonotonicMillis = MonotonicMillis(1_000);
-
-    fn name(text: &str) -> Name {
-        text.parse().expect("a name")
-    }
 
     fn after(millis: u64) -> MonotonicMillis {
         MonotonicMillis(T0.0 + millis)

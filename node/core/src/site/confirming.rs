@@ -159,12 +159,9 @@ const fn after(now: MonotonicMillis, millis: u64) -> MonotonicMillis {
 mod tests {
     use super::*;
     use crate::confirmation::tests::{BOOT, ROOT, cluster, said};
+    use warifu_testkit::node;
 
     const INDEX: u64 = 4;
-
-    fn node(number: u8) -> NodeId {
-        NodeId::new(number).expect("a node id")
-    }
 
     /// A start that was logged and applied, and whose roots are asked for.
     fn gathering(cluster: &Arc<ClusterRecord>) -> (Confirming, OwnStart) {

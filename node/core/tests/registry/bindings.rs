@@ -4,8 +4,7 @@ use warifu_core::registry::Registry;
 use warifu_protocol::limits::AUTHENTICATORS_MAX;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{AuthenticatorKind, Blob, BoundCardApproval, ClusterId, Command, OrderCommand, SubjectFields};
-
-use crate::support::{Ca, Card, DAY, NOW, World, set_validity, signing_params};
+use warifu_testkit::{Ca, Card, DAY, NOW, World, set_validity, signing_params};
 
 type Edit<'a> = &'a dyn Fn(&mut OrderCommand);
 

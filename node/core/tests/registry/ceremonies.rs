@@ -11,8 +11,7 @@ use warifu_protocol::{
     Blob, CeremonyAbort, CeremonyAccusation, CeremonyConfirm, CeremonyId, CeremonyOverdue, Command, CredentialId,
     Enrolment, Epoch, NodeSigned, OrderCommand, Round1, Round2Hashes, Sha256, SubjectFields,
 };
-
-use crate::support::{NODES, World, bytes16, dealt, hashes_for, identity, name, node};
+use warifu_testkit::{NODES, World, bytes16, dealt, hashes_for, identity, name, node};
 
 /// A node before its first key.
 struct NoShares;

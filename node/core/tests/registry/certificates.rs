@@ -7,8 +7,7 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
     AnchorKind, Blob, Command, CredentialChange, CredentialEvent, CredentialId, OrderCommand, SubjectFields, UnixMillis,
 };
-
-use crate::support::{Ca, Card, DAY, HOUR, Holder, NOW, World, name, policies, reload, set_validity};
+use warifu_testkit::{Ca, Card, DAY, HOUR, Holder, NOW, World, name, policies, reload, set_validity};
 
 fn install(holder: &Holder, certificate: Blob) -> OrderCommand {
     OrderCommand::InstallCertificate { credential: holder.credential, certificate, intermediates: Vec::new() }
@@ -38,7 +37,10 @@ fn only_the_holders_own_valid_signing_certificate_is_installed() {
             issue(ca, &key, subject, |params| params.key_usages.push(KeyUsagePurpose::DigitalSignature)),
         ),
         ("without usage", issue(ca, &key, subject, |params| params.key_usages.clear())),
-        ("under another policy", issue(ca, &key, subject, |params| params.custom_extensions[0] = policies("1.2.3.4"))),
+        (
+            "under another policy",
+            issue(ca, &key, subject, |params| params.custom_extensions[0] = policies(&["1.2.3.4"], true)),
+        ),
         ("by a CA of the same name", issue(&stranger, &key, subject, |_| {})),
         ("by the CA of cards", issue(&world.hpki_card_ca, &key, subject, |_| {})),
         ("past its end", issue(ca, &key, subject, |params| set_validity(params, NOW.minus(9 * DAY), NOW.minus(DAY)))),

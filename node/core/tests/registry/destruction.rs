@@ -4,8 +4,7 @@ use warifu_core::describe;
 use warifu_core::registry::{DESTROYED_PER_ENTRY_MAX, Registry};
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{CredentialChange, CredentialId, Enrolment, OrderCommand, Policy};
-
-use crate::support::{HOUR, Holder, World, bytes16, name};
+use warifu_testkit::{HOUR, Holder, World, bytes16, name};
 
 /// A world in which revoked credentials are destroyed after this many milliseconds, and a physician who may sign in it.
 fn with_delay(delay: Option<u64>) -> (World, Holder) {

@@ -6,8 +6,7 @@ use proptest::prelude::*;
 use warifu_core::registry::{MemoryStore, Overlay, apply, found, state_root};
 use warifu_protocol::wire::Verdict;
 use warifu_protocol::{Command, Genesis, LogEntry, OrderCommand, SessionClosing, Sha256, closing_message};
-
-use crate::support::{DAY, HOUR, World, identity, name, node, rebuilt_root, session_key};
+use warifu_testkit::{DAY, HOUR, World, identity, name, node, rebuilt_root, session_key};
 
 /// A cluster's life in entries, good and refused ones.
 struct Life {

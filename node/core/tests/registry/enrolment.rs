@@ -4,8 +4,7 @@ use warifu_core::registry::Registry;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{CeremonyId, Command, CredentialId, Enrolment, OrderCommand, SubjectFields};
-
-use crate::support::{HOUR, World, bytes16, name};
+use warifu_testkit::{HOUR, World, bytes16, name};
 
 fn enrolment(number: u64, holder: &str) -> Enrolment {
     let subject = SubjectFields::new("JP", None, "Jiro Shika", format!("TRIAL-{number}")).unwrap();

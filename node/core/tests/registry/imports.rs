@@ -12,8 +12,7 @@ use warifu_protocol::{
     ImportConfirm, ImportFailure, KeyImport, NodeId, OfficerRole, OrderCommand, OrderId, Origin, Refusal, Sha256,
     SubjectFields,
 };
-
-use crate::support::{HOUR, NODES, World, bytes16, identity, name, node};
+use warifu_testkit::{HOUR, NODES, World, bytes16, identity, name, node};
 
 fn enrolment(number: u64) -> Enrolment {
     let subject = SubjectFields::new("JP", None, "Hanako Iryo", format!("HPKI-{number}")).unwrap();

@@ -3,8 +3,7 @@
 use warifu_core::registry::Registry;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{AnchorKind, Blob, Command, OrderCommand, Refusal, SessionOpening};
-
-use crate::support::{Ca, Card, DAY, Holder, NOW, World, set_validity};
+use warifu_testkit::{Ca, Card, DAY, Holder, NOW, World, set_validity};
 
 /// Brings a list in with its CA's certificate and returns what came of it: the refusal of the announcement or of the
 /// last piece.

@@ -5,8 +5,7 @@ use warifu_core::registry::{crl_tally, crls_after, table};
 use warifu_protocol::limits::{CRL_CHUNK_BYTES, CRL_SETS_MAX, CRL_UPLOAD_IDLE_MILLIS, CRL_UPLOAD_MILLIS_MAX, CRLS_MAX};
 use warifu_protocol::wire::{Applied, CrlsTaken};
 use warifu_protocol::{Blob, Command, CrlSet, OrderCommand, OrderId, Refusal, Sha256};
-
-use crate::support::{Ca, Card, DAY, World, reload};
+use warifu_testkit::{Ca, Card, DAY, World, reload};
 
 /// More than the first release looked at.
 const MANY: u64 = 300;

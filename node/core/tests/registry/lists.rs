@@ -8,8 +8,7 @@ use warifu_protocol::limits::{
 };
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{AnchorKind, Blob, Command, OrderCommand, OrderId, Refusal, Sha256};
-
-use crate::support::{Ca, Card, DAY, Holder, World};
+use warifu_testkit::{Ca, Card, DAY, Holder, World};
 
 /// A list with so many entries that it comes in several pieces.
 fn large(ca: &Ca, world: &World, number: u64) -> Vec<u8> {
@@ -70,7 +69,7 @@ fn a_list_that_is_not_what_was_announced_or_not_a_good_list_is_refused() {
     let good = ca.crl(9, now, &[5]);
     let mut bent = good.clone();
     *bent.last_mut().unwrap() ^= 1;
-    let sha1 = ca.resign_crl(&good, |list| {
+    let sha1 = warifu_testkit::resign_crl(&good, &ca.key, |list| {
         let oid = ObjectIdentifier::new("1.2.840.10045.4.1").unwrap();
         list.tbs_cert_list.signature.oid = oid;
         list.signature_algorithm.oid = oid;

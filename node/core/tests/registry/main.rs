@@ -25,6 +25,5 @@ mod sessions;
 mod shares_lost;
 mod states;
 mod stops;
-mod support;
 mod versions;
 mod words;

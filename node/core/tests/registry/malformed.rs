@@ -4,8 +4,7 @@ use proptest::prelude::*;
 use warifu_core::registry::{EntryOutcome, MemoryStore, Overlay, apply, state_root};
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
 use warifu_protocol::{Command, LogEntry, OrderCommand};
-
-use crate::support::{World, name};
+use warifu_testkit::{World, name};
 
 fn good_entry(world: &mut World) -> Vec<u8> {
     let order = world.order(OrderCommand::EnrolFacility { facility: name("clinic-1") });

@@ -3,8 +3,7 @@
 use warifu_core::registry::Registry;
 use warifu_protocol::limits::EARLIER_BOOTS_MAX;
 use warifu_protocol::{BootId, Checkpoint, Command, NodeSigned, NodeStarted, Sha256, StoreId};
-
-use crate::support::{World, identity, node, rebuilt_root};
+use warifu_testkit::{World, identity, node, rebuilt_root};
 
 /// A start that comes after all others which the tests know of.
 fn started(world: &World, number: u8, edit: impl FnOnce(&mut NodeStarted)) -> NodeSigned<NodeStarted> {

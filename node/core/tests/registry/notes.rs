@@ -2,8 +2,7 @@
 
 use warifu_core::registry::{NOTES_MAX, Registry};
 use warifu_protocol::{Command, CredentialChange, OrderCommand};
-
-use crate::support::{World, name};
+use warifu_testkit::{World, name};
 
 #[test]
 fn a_note_stands_in_the_history_with_its_officer_and_changes_nothing_else() {

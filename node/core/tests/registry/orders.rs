@@ -5,8 +5,7 @@ use warifu_protocol::limits::{APPROVALS_MAX, ORDER_MILLIS_MAX};
 use warifu_protocol::{
     Approval, Blob, ClusterId, Command, ObjectVersion, Order, OrderBody, OrderCommand, OrderId, StopCommand,
 };
-
-use crate::support::{DESK, HOUR, NOW, Signer, World, name};
+use warifu_testkit::{DESK, HOUR, NOW, Signer, World, name};
 
 fn facility(text: &str) -> OrderCommand {
     OrderCommand::EnrolFacility { facility: name(text) }

@@ -6,8 +6,7 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
     AuthenticatorKind, CertificateHash, Command, CredentialChange, CredentialId, OrderCommand, Policy,
 };
-
-use crate::support::{Card, HOUR, Holder, World, signing_params};
+use warifu_testkit::{Card, HOUR, Holder, World, signing_params};
 
 fn suspend(credential: CredentialId, card: &Card) -> OrderCommand {
     OrderCommand::SuspendBinding { credential, card: card.hash() }

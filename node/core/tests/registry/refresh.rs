@@ -3,8 +3,7 @@
 use warifu_core::registry::Registry;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{CredentialId, OrderCommand};
-
-use crate::support::World;
+use warifu_testkit::World;
 
 fn refresh(credentials: &[CredentialId]) -> OrderCommand {
     OrderCommand::Refresh { credentials: credentials.to_vec() }

@@ -6,9 +6,9 @@ use warifu_protocol::{
     BootId, Command, CredentialId, Epoch, EpochReceipt, EpochRetired, LogEntry, NodeSigned, OrderCommand, RefreshStart,
     Refusal,
 };
+use warifu_testkit::{HOUR, World, identity, name, node};
 
 use crate::roster::{new_keys, policy, reach, replacement, roster, without};
-use crate::support::{HOUR, World, identity, name, node};
 
 fn start(world: &World, by: u8, credentials: &[CredentialId]) -> NodeSigned<RefreshStart> {
     identity(world.cluster(), by).sign(RefreshStart { credentials: credentials.to_vec() })

@@ -3,8 +3,7 @@
 use warifu_core::registry::Registry;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{Command, CredentialChange, OrderCommand, SubjectFields};
-
-use crate::support::{World, name};
+use warifu_testkit::{World, name};
 
 fn subject(common_name: &str) -> SubjectFields {
     SubjectFields::new("JP", Some("Trial Clinic".to_owned()), common_name, "TRIAL-0001").unwrap()

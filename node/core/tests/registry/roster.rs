@@ -11,8 +11,7 @@ use warifu_protocol::{
     NodeStarted, ObjectVersion, OfficerRole, Order, OrderCommand, Policy, Refusal, RepairStart, RosterFile, SpkiHash,
     StoreId, SubjectFields, verify_roster_chain,
 };
-
-use crate::support::{Ca, HOUR, Signer, World, identity, name, node, node_entry};
+use warifu_testkit::{Ca, HOUR, Signer, World, identity, name, node, node_entry};
 
 pub(crate) fn policy(edit: impl FnOnce(&mut Policy)) -> OrderCommand {
     let mut policy = Policy::default();
@@ -33,11 +32,7 @@ pub(crate) fn without(world: &World, number: u8) -> OrderCommand {
 }
 
 pub(crate) fn new_keys(number: u8, generation: u8) -> NodeEntry {
-    let mut entry = node_entry(number);
-    entry.tls_spki = SpkiHash::new([0x80 + 16 * generation + number; 32]);
-    entry.identity = Signer::ed25519(0x20 + 16 * generation + number).public();
-    entry.sealing_key.0[0] ^= generation;
-    entry
+    warifu_testkit::node_entry_of(node(number), 0x20 + 16 * generation + number)
 }
 
 pub(crate) fn replacement(number: u8, generation: u8) -> OrderCommand {

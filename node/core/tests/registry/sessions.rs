@@ -11,8 +11,7 @@ use warifu_protocol::{
     SessionEnquiry, SessionId, SessionOpening, SignedEnquiry, Statement, TerminalId, card_closing_message,
     closing_message,
 };
-
-use crate::support::{COUNTER, Card, DAY, DESK, HOUR, Holder, RETIRED, Signer, World, name, reload, session_key};
+use warifu_testkit::{COUNTER, Card, DAY, DESK, HOUR, Holder, RETIRED, Signer, World, name, reload, session_key};
 
 /// What policy grants by default; `Policy::default` says the same.
 const SIGNATURES_MAX: u32 = 2_000;

@@ -5,8 +5,7 @@ use warifu_core::registry::Registry;
 use warifu_protocol::{
     BootId, Command, CredentialId, Epoch, NodeSigned, NodeStatement, RepairStart, SharesFound, SharesLost,
 };
-
-use crate::support::{World, identity, node};
+use warifu_testkit::{World, identity, node};
 
 /// The number of a node's next word.
 fn next(world: &World, by: u8) -> u64 {

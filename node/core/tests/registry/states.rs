@@ -4,8 +4,7 @@ use warifu_core::registry::{HISTORY_MAX, Registry};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::wire::CredentialState::{self, Active, Certified, Generated, Generating, Revoked, Suspended};
 use warifu_protocol::{Command, CredentialChange, CredentialId, Enrolment, OrderCommand};
-
-use crate::support::{Card, Holder, World, bytes16, name};
+use warifu_testkit::{Card, Holder, World, bytes16, name};
 
 /// A world in which the physician's credential is in this state.
 fn in_state(state: CredentialState) -> (World, Holder) {

@@ -6,8 +6,7 @@ use warifu_protocol::{
     Approval, Blob, CardClosing, ClusterId, Command, CredentialId, Order, OrderCommand, SessionClosing, SessionId,
     StopCommand, card_closing_message, closing_message,
 };
-
-use crate::support::{Card, HOUR, NOW, Signer, World, name, session_key};
+use warifu_testkit::{Card, HOUR, NOW, Signer, World, name, session_key};
 
 const HELD: Result<StopStanding, String> = Ok(StopStanding::Hold { known: true });
 const APPLIED: Result<StopStanding, String> = Ok(StopStanding::Applied);

@@ -5,8 +5,7 @@ use warifu_protocol::{
     BootId, Command, CredentialChange, LOG_ENTRY_VERSION, LOG_ENTRY_VERSION_FIRST, LogEntry, NodeSigned, NodeStarted,
     OrderCommand, Refusal, StoreId, SubjectFields,
 };
-
-use crate::support::{NODES, World, identity, node};
+use warifu_testkit::{NODES, World, identity, node};
 
 const NEXT: u16 = LOG_ENTRY_VERSION + 1;
 

@@ -2,8 +2,7 @@
 
 use warifu_core::describe;
 use warifu_protocol::{AuthenticatorKind, Blob, KeyImport, OrderCommand};
-
-use crate::support::{Card, World, signing_params};
+use warifu_testkit::{Card, World, signing_params};
 
 fn words(world: &mut World, order: OrderCommand) -> String {
     describe::order(&world.order_body(order)).join("\n")

@@ -9,7 +9,7 @@ use x509_cert::Certificate as Parts;
 use x509_cert::ext::Extension;
 use x509_cert::serial_number::SerialNumber;
 
-use super::support::{Case, TestCa, card_params, remake};
+use super::support::{Case, TestCa, card_params, resign};
 use crate::certificate_key::{CertificateKeyError as K, RSA_BITS_MAX};
 use crate::{Certificate, CertificateError as E, CertificateKey, ExtensionError as X, Profile, SignatureAlgorithm};
 
@@ -109,22 +109,22 @@ fn certificates_outside_the_profile_are_refused() {
         }),
     ];
     for (name, edit, expected) in cases {
-        match Certificate::parse(&remake(&der, &ca.key, edit)) {
+        match Certificate::parse(&resign(&der, &ca.0.key, edit)) {
             Err(error) => assert!(expected(&error), "{name}: {error:?}"),
             Ok(_) => panic!("{name} was accepted"),
         }
     }
-    let unknown = remake(&der, &ca.key, add(extension("1.2.3.4", false, &[5, 0])));
+    let unknown = resign(&der, &ca.0.key, add(extension("1.2.3.4", false, &[5, 0])));
     assert!(Certificate::parse(&unknown).is_ok(), "an unknown extension that is not critical is passed over");
 }
 
 #[test]
 fn rsa_signatures_may_leave_their_parameters_out_but_not_for_the_first_release() {
     let mut ca = TestCa::root("RSA CA");
-    ca.key = KeyPair::generate_rsa_for(&PKCS_RSA_SHA256, RsaKeySize::_2048).unwrap();
+    ca.0.key = KeyPair::generate_rsa_for(&PKCS_RSA_SHA256, RsaKeySize::_2048).unwrap();
     let der = ca.issue(&card_params(), &KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384).unwrap());
-    let key = Certificate::parse(ca.params.self_signed(&ca.key).unwrap().der()).unwrap().key().clone();
-    let bare = remake(&der, &ca.key, |parts| {
+    let key = Certificate::parse(ca.0.params.self_signed(&ca.0.key).unwrap().der()).unwrap().key().clone();
+    let bare = resign(&der, &ca.0.key, |parts| {
         parts.tbs_certificate.signature.parameters = None;
         parts.signature_algorithm.parameters = None;
     });
@@ -132,7 +132,7 @@ fn rsa_signatures_may_leave_their_parameters_out_but_not_for_the_first_release()
         assert_eq!(Certificate::parse(der).unwrap().verify_signature(&key), Ok(()));
         assert_eq!(Certificate::parse_in(Profile::First, der).is_ok(), by_first);
     }
-    let wrong = remake(&der, &ca.key, |parts| {
+    let wrong = resign(&der, &ca.0.key, |parts| {
         let other = Some(Any::from(oid("1.2.3")));
         parts.tbs_certificate.signature.parameters.clone_from(&other);
         parts.signature_algorithm.parameters = other;

@@ -15,7 +15,7 @@ use x509_cert::ext::Extension;
 use x509_cert::ext::pkix::crl::CrlDistributionPoints;
 use x509_cert::ext::pkix::crl::dp::{DistributionPoint, Reasons};
 
-use super::support::{Case, DAY, NOW, TestCa, card_params, remake, remake_crl};
+use super::support::{Case, DAY, NOW, TestCa, card_params, resign, resign_crl};
 use crate::certificate_key::CertificateKeyError as K;
 use crate::{Certificate, CertificateSerial, Crl, CrlError as E, ExtensionError as X, Profile, RevocationReason};
 
@@ -86,14 +86,13 @@ fn a_list_of_another_ca_or_key_does_not_count() {
     let foreign = Crl::parse(&impostor.crl(&[])).unwrap();
     assert!(matches!(foreign.verify(&issuer), Err(E::WrongIssuer { .. })), "the list's own check sees it too");
     assert!(
-        matches!(check(&remake_crl(&ca.crl(&[]), &impostor.key, |_| {})), Err(E::Signature { .. })),
+        matches!(check(&resign_crl(&ca.crl(&[]), &impostor.0.key, |_| {})), Err(E::Signature { .. })),
         "signed by another key"
     );
 
     // rcgen itself will not sign a list for such a CA, so the list is made over.
     let mute = TestCa::root_with("CA", |params| params.key_usages = vec![KeyUsagePurpose::KeyCertSign]);
-    let speaking =
-        TestCa { params: ca.params, key: KeyPair::from_pem(&mute.key.serialize_pem()).unwrap(), der: Vec::new() };
+    let speaking = TestCa(warifu_testkit::Ca { key: KeyPair::from_pem(&mute.0.key.serialize_pem()).unwrap(), ..ca.0 });
     let list = Crl::parse(&speaking.crl(&[])).unwrap();
     assert_eq!(list.verify(&mute.certificate()), Err(E::IssuerMayNotSign));
 }
@@ -136,7 +135,7 @@ fn a_point_for_some_reasons_or_of_another_issuer_is_not_where_a_certificates_lis
     let ca = TestCa::root("CA");
     let list = scoped(&ca, NEAR, None);
     let with_point = |edit: fn(&mut DistributionPoint)| {
-        let der = remake(card(&ca, &[NEAR]).der(), &ca.key, |parts| {
+        let der = resign(card(&ca, &[NEAR]).der(), &ca.0.key, |parts| {
             let extensions = parts.tbs_certificate.extensions.as_mut().unwrap();
             let extension = extensions.iter_mut().find(|extension| extension.extn_id == oid("2.5.29.31")).unwrap();
             let mut points = CrlDistributionPoints::from_der(extension.extn_value.as_bytes()).unwrap();
@@ -264,12 +263,12 @@ fn lists_outside_the_profile_are_refused() {
         ),
     ];
     for (name, edit, expected) in cases {
-        match Crl::parse(&remake_crl(&der, &ca.key, edit)) {
+        match Crl::parse(&resign_crl(&der, &ca.0.key, edit)) {
             Err(error) => assert!(expected(&error), "{name}: {error:?}"),
             Ok(_) => panic!("{name} was accepted"),
         }
     }
-    let held = remake_crl(&der, &ca.key, |list| {
+    let held = resign_crl(&der, &ca.0.key, |list| {
         entry(list).crl_entry_extensions = None;
         add_to_entry(list, "2.5.29.21", false, &[0x0a, 1, 6]);
     });
@@ -301,7 +300,7 @@ fn long_numbers_and_entries_that_no_certificate_can_have_are_taken_as_rfc_5280_a
     ];
     for (name, edit) in cases {
         // The first of two entries is the one that is changed.
-        let changed = remake_crl(&der, &ca.key, edit);
+        let changed = resign_crl(&der, &ca.0.key, edit);
         let list = Crl::parse(&changed).unwrap_or_else(|error| panic!("{name}: {error:?}"));
         assert_eq!(list.verify(&ca.certificate()), Ok(()), "{name}");
         assert!(list.is_revoked(&CertificateSerial::new(&[1]).unwrap()).is_some(), "{name}");

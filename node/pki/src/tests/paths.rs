@@ -11,7 +11,7 @@ use x509_cert::ext::Extension;
 use x509_cert::name::Name;
 
 use super::support::{
-    CARD_POLICY, Case, DAY, NOW, SIGNING_POLICY, TestCa, card_params, policies, remake, remake_crl, set_validity,
+    CARD_POLICY, Case, DAY, NOW, SIGNING_POLICY, TestCa, card_params, policies, resign, resign_crl, set_validity,
     signing_params,
 };
 use crate::path::{AnchorError, INTERMEDIATES_MAX};
@@ -145,7 +145,7 @@ fn end_entities_outside_the_profile_of_a_card_are_refused() {
 
     let key_usage = |extension: &&mut Extension| extension.extn_id.to_string() == "2.5.29.15";
     let der = ca.issue(&card_params(), &card_key());
-    let lax = remake(&der, &ca.key, |parts| {
+    let lax = resign(&der, &ca.0.key, |parts| {
         parts.tbs_certificate.extensions.as_mut().unwrap().iter_mut().find(key_usage).unwrap().critical = false;
     });
     let lax = Certificate::parse(&lax).unwrap();
@@ -217,9 +217,9 @@ fn nothing_chains_to_a_stranger() {
     assert!(no_anchor(&anchor(&ca, AnchorKind::HpkiAuthentication)), "another kind");
 
     // The same key under another name is another issuer.
-    let mut renamed = ca.params.clone();
+    let mut renamed = ca.0.params.clone();
     renamed.distinguished_name.push(DnType::CommonName, "Renamed CA");
-    let der = renamed.self_signed(&ca.key).unwrap().der().to_vec();
+    let der = renamed.self_signed(&ca.0.key).unwrap().der().to_vec();
     let renamed = TrustAnchor { certificate: Certificate::parse(&der).unwrap(), ..ca.anchor(MNC, &[CARD_POLICY]) };
     assert!(no_anchor(&[renamed]));
 
@@ -253,12 +253,12 @@ fn an_issuer_is_known_by_its_name_in_any_string_type_and_case_but_not_by_the_fir
     let list = ca.crl(&[]);
     for (name, is_known) in [("CN=CARD  ca,C=jp", true), ("CN=Card CA 2,C=JP", false), ("C=JP,CN=Card CA", false)] {
         let name = Name::from_str(name).unwrap();
-        let card = remake(&card, &ca.key, |parts| parts.tbs_certificate.issuer.clone_from(&name));
-        let list = remake_crl(&list, &ca.key, |parts| parts.tbs_cert_list.issuer.clone_from(&name));
+        let card = resign(&card, &ca.0.key, |parts| parts.tbs_certificate.issuer.clone_from(&name));
+        let list = resign_crl(&list, &ca.0.key, |parts| parts.tbs_cert_list.issuer.clone_from(&name));
         for (profile, expected) in [(Profile::Current, is_known), (Profile::First, false)] {
             let entry = AnchorEntry {
                 kind: MNC,
-                certificate: Blob::from(ca.der.as_slice()),
+                certificate: Blob::from(ca.0.der.0.as_slice()),
                 policies: vec![CARD_POLICY.to_owned()],
             };
             let anchors = [TrustAnchor::from_entry_in(profile, &entry).unwrap()];
@@ -296,10 +296,10 @@ fn an_anchor_that_could_vouch_for_nothing_is_refused() {
         certificate: Blob::from(certificate),
         policies: policies.iter().map(|policy| (*policy).to_owned()).collect(),
     };
-    assert_eq!(TrustAnchor::from_entry(&entry(&ca.der, &[CARD_POLICY])).unwrap(), ca.anchor(MNC, &[CARD_POLICY]));
+    assert_eq!(TrustAnchor::from_entry(&entry(&ca.0.der.0, &[CARD_POLICY])).unwrap(), ca.anchor(MNC, &[CARD_POLICY]));
     assert!(matches!(TrustAnchor::from_entry(&entry(&[], &[CARD_POLICY])), Err(AnchorError::Certificate { .. })));
-    assert!(matches!(TrustAnchor::from_entry(&entry(&ca.der, &["1.2.x"])), Err(AnchorError::Policy { .. })));
-    assert_eq!(TrustAnchor::from_entry(&entry(&ca.der, &[])), Err(AnchorError::NoPolicy));
+    assert!(matches!(TrustAnchor::from_entry(&entry(&ca.0.der.0, &["1.2.x"])), Err(AnchorError::Policy { .. })));
+    assert_eq!(TrustAnchor::from_entry(&entry(&ca.0.der.0, &[])), Err(AnchorError::NoPolicy));
     let card = issue(&ca, |_| {});
     assert_eq!(TrustAnchor::from_entry(&entry(card.der(), &[CARD_POLICY])), Err(AnchorError::NotACa));
 }

@@ -11,7 +11,7 @@ use rcgen::{CertificateParams, DnType, KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ED2
 use warifu_protocol::{AnchorKind, SubjectFields};
 
 use super::support::{
-    CARD_POLICY, Case, NOW, RawKey, SIGNING_POLICY, TestCa, hc_roles, policies, remake, signing_params, subject,
+    CARD_POLICY, Case, NOW, RawKey, SIGNING_POLICY, TestCa, hc_roles, policies, resign, signing_params, subject,
 };
 use crate::card::ECDSA_P384_RAW_LEN;
 use crate::{
@@ -232,7 +232,7 @@ fn only_the_right_certificate_is_installed() {
         check(&stranger.issue(&signing_params(), &spki)),
         Err(S::Path { source: PathError::NoAnchor { .. } })
     ));
-    let forged = remake(&issue(|_| {}), &stranger.key, |_| {});
+    let forged = resign(&issue(|_| {}), &stranger.0.key, |_| {});
     assert!(matches!(check(&forged), Err(S::Path { source: PathError::Signature { .. } })));
 }
 
@@ -257,12 +257,12 @@ fn who_the_holder_is_does_not_depend_on_how_the_ca_writes_it_nor_on_what_stands_
         issue(|params| params.distinguished_name.push(DnType::CustomDnType(vec![2, 5, 4, 12]), "Head of the clinic"));
     let utf8 = issue(|params| params.distinguished_name.push(DnType::CommonName, "Hanako Iryo"));
     // All in one relative name, as a set.
-    let one_set = remake(&issue(|_| {}), &ca.key, |certificate| {
+    let one_set = resign(&issue(|_| {}), &ca.0.key, |certificate| {
         let names = &mut certificate.tbs_certificate.subject.0;
         let all: Vec<_> = names.drain(..).flat_map(|name| name.0.into_vec()).collect();
         names.push(x509_cert::name::RelativeDistinguishedName(all.try_into().unwrap()));
     });
-    let twice = remake(&manager, &ca.key, |certificate| {
+    let twice = resign(&manager, &ca.0.key, |certificate| {
         let names = &mut certificate.tbs_certificate.subject.0;
         names.push(names[2].clone());
     });

@@ -18,6 +18,7 @@ use warifu_protocol::transport::{
     BindError, BodyStream, PeerClient, PeerEntry, PeerId, PeerRoster, Role, RpcHandler, RpcRefusal, Server, TlsIdentity,
 };
 use warifu_protocol::{ClusterId, NodeId, Sha256};
+pub(super) use warifu_testkit::node;
 
 use crate::raft::{
     AppliedEntry, AppliedPayload, AppliedState, InspectEntries, InspectRefusal, InspectedEntry, InspectedPayload,
@@ -314,10 +315,6 @@ pub(super) struct Cluster {
     tune: fn(&mut RaftConfig),
     pub(super) stuck: Arc<Stuck>,
     pub(super) lines: Arc<Lines>,
-}
-
-pub(super) fn node(number: u8) -> NodeId {
-    NodeId::new(number).unwrap()
 }
 
 impl Cluster {

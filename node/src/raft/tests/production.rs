@@ -4,21 +4,16 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use ed25519_dalek::{Signer as _, SigningKey};
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
-use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, KeyPair, KeyUsagePurpose};
 use tempfile::TempDir;
-use warifu_protocol::{
-    AnchorEntry, AnchorKind, AuditEvent, Blob, CoordinatorEntry, Genesis, GenesisBody, GenesisDocument,
-    GenesisSignature, NodeId, OfficerEntry, OfficerRole, Policy, PublicKey, Threshold,
-};
+use warifu_protocol::{AuditEvent, Genesis, NodeEntry};
+use warifu_testkit::{Officers, node_entry};
 
 use crate::cluster::current::{CurrentCluster, OwnKeys};
 use crate::gate::Gate;
 use crate::holds::Holds;
 use crate::kek::FileKek;
-use crate::keys::NodeKeys;
 use crate::local::LocalStore;
 use crate::metrics::NodeMetrics;
 use crate::raft::log_store::RaftLog;
@@ -35,64 +30,11 @@ const OPTIONS: DatabaseOptions = DatabaseOptions { cache_bytes: 1 << 20 };
 /// One cluster, of which every store that is built is the first node's.
 struct Founded {
     genesis: Arc<Genesis>,
-    tls_spki: warifu_protocol::SpkiHash,
-    identity: PublicKey,
 }
 
 impl Founded {
     fn new() -> Self {
-        let directory = TempDir::new().unwrap();
-        let nodes: Vec<_> = (1..=3)
-            .map(|number| {
-                let id = NodeId::new(number).unwrap();
-                NodeKeys::init(
-                    &directory.path().join(number.to_string()),
-                    id,
-                    &format!("127.0.0.1:{}", 20_000 + u16::from(number)),
-                )
-                .unwrap()
-            })
-            .collect();
-        let (tls_spki, identity) = (nodes[0].tls_spki, nodes[0].identity);
-        let officer = |id: &str, role| {
-            let key = SigningKey::generate(&mut rand_core::OsRng);
-            (
-                OfficerEntry { id: id.parse().unwrap(), role, key: PublicKey::Ed25519(key.verifying_key().to_bytes()) },
-                key,
-            )
-        };
-        let officers = [
-            officer("alice", OfficerRole::Operator),
-            officer("bob", OfficerRole::Operator),
-            officer("carol", OfficerRole::SecurityOfficer),
-            officer("dave", OfficerRole::SecurityOfficer),
-        ];
-        let genesis = GenesisBody {
-            format: 1,
-            name: "test".parse().unwrap(),
-            created: crate::clock::now(),
-            threshold: Threshold(2),
-            liars: 0,
-            minority_threshold: false,
-            policy: Policy::default(),
-            coordinators: vec![CoordinatorEntry {
-                id: "coordinator-1".parse().unwrap(),
-                tls_spki: warifu_protocol::SpkiHash::new([7; 32]),
-                identity: officer("coordinator", OfficerRole::Auditor).0.key,
-            }],
-            nodes,
-            officers: officers.iter().map(|(entry, _)| entry.clone()).collect(),
-            anchors: vec![anchor(AnchorKind::HpkiSigning), anchor(AnchorKind::JpkiUserAuthentication)],
-        };
-        let message = genesis.message();
-        let signatures = officers
-            .iter()
-            .map(|(entry, key)| GenesisSignature {
-                officer: entry.id.clone(),
-                signature: Blob(key.sign(&message).to_bytes().to_vec()),
-            })
-            .collect();
-        Self { genesis: Arc::new(Genesis::new(GenesisDocument { genesis, signatures }).unwrap()), tls_spki, identity }
+        Self { genesis: Arc::new(Officers::default().found(|_| {})) }
     }
 
     /// What `daemon` puts together, without the network.
@@ -105,13 +47,13 @@ impl Founded {
 
     /// The registry as consensus drives it, and the audit log that it writes.
     fn open_state(&self, directory: &Path) -> (NodeState, Arc<LocalStore>) {
-        let node = NodeId::new(1).unwrap();
+        let NodeEntry { id: node, tls_spki, identity, .. } = node_entry(1);
         let state = StateDatabase::open(&directory.join("state.redb"), OPTIONS, Arc::clone(&self.genesis)).unwrap();
         let kek = Arc::new(FileKek::init(&directory.join("kek")).unwrap());
         let local = Database::open(&directory.join("local.redb"), OPTIONS).unwrap();
         let local = Arc::new(LocalStore::open_on(local, kek, node, self.genesis.cluster()).unwrap());
         let gate = Arc::new(Gate::new(local.meta().boot));
-        let own = OwnKeys { node, tls_spki: self.tls_spki, identity: self.identity, store: local.meta().store };
+        let own = OwnKeys { node, tls_spki, identity, store: local.meta().store };
         let standing =
             CurrentCluster::open(&state.view().unwrap(), None, own, true, Default::default(), Arc::clone(&gate))
                 .unwrap();
@@ -119,15 +61,6 @@ impl Founded {
         let (metrics, spool) = (NodeMetrics::new().unwrap(), directory.to_owned());
         (NodeState::new(node, state, Arc::clone(&local), gate, holds, metrics, Arc::new(standing), spool), local)
     }
-}
-
-fn anchor(kind: AnchorKind) -> AnchorEntry {
-    let mut params = CertificateParams::default();
-    params.distinguished_name.push(DnType::CommonName, format!("{kind:?} test CA"));
-    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    let certificate = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
-    AnchorEntry { kind, certificate: Blob(certificate.der().to_vec()), policies: vec!["1.2.3.4".to_owned()] }
 }
 
 struct Builder(Arc<Founded>);

@@ -1,102 +1,33 @@
 use std::collections::BTreeMap;
 
-use ed25519_dalek::{Signer as _, SigningKey};
+use ed25519_dalek::Signer as _;
 use warifu_api::{StopReport, StopReportState};
-use warifu_core::identity::NodeIdentity;
 use warifu_protocol::{
-    AnchorEntry, AnchorKind, Approval, BootId, ClusterId, ClusterRecord, Consent, CoordinatorEntry, CredentialId,
-    DestructionReceipt, Genesis, GenesisBody, GenesisDocument, GenesisSignature, NodeEntry, NodeId, NodeSigned,
-    ObjectVersion, OfficerEntry, OfficerRole, Order, OrderBody, OrderCommand, OrderId, Policy, PublicKey, Receipt,
-    ReceiptError, SpkiHash, StopCommand, StoreId, Threshold, UnixMillis, verify_roster_chain,
+    BootId, ClusterId, ClusterRecord, CredentialId, DestructionReceipt, Genesis, NodeEntry, NodeId, NodeSigned,
+    ObjectVersion, Order, OrderBody, OrderCommand, Receipt, ReceiptError, StopCommand, StoreId, UnixMillis,
+    verify_roster_chain,
 };
+use warifu_testkit::{Officers, identity, node, node_entry, order_body};
 
 use super::args::with;
 use super::{Proof, ProofLevel, ReceiptsFile, prove};
 
 const CREDENTIAL: CredentialId = CredentialId::new([9; 16]);
 const HELD: UnixMillis = UnixMillis(5_000_000);
-const OFFICERS: [(&str, OfficerRole, u8); 4] = [
-    ("op-1", OfficerRole::Operator, 101),
-    ("op-2", OfficerRole::Operator, 102),
-    ("so-1", OfficerRole::SecurityOfficer, 103),
-    ("so-2", OfficerRole::SecurityOfficer, 104),
-];
-
-fn key(seed: u8) -> SigningKey {
-    SigningKey::from_bytes(&[seed; 32])
-}
-
-fn public(seed: u8) -> PublicKey {
-    PublicKey::ed25519(key(seed).verifying_key().to_bytes()).expect("a key")
-}
-
-fn node(number: u8) -> NodeId {
-    NodeId::new(number).expect("1 to 15")
-}
-
-fn entry(number: u8) -> NodeEntry {
-    let address = format!("node-{number}:7400");
-    NodeEntry {
-        id: node(number),
-        address,
-        tls_spki: SpkiHash::new([number; 32]),
-        identity: public(number),
-        sealing_key: Vec::new().into(),
-    }
-}
 
 /// 3 of 5, one of which may lie.
 fn genesis() -> Genesis {
-    let anchor = |kind| AnchorEntry { kind, certificate: vec![1].into(), policies: vec!["1.2.3".to_owned()] };
-    let coordinator = CoordinatorEntry {
-        id: "coordinator-1".parse().expect("a name"),
-        tls_spki: SpkiHash::new([100; 32]),
-        identity: public(100),
-    };
-    let genesis = GenesisBody {
-        format: 1,
-        name: "test".parse().expect("a name"),
-        created: UnixMillis(0),
-        threshold: Threshold(3),
-        liars: 1,
-        minority_threshold: false,
-        policy: Policy::default(),
-        nodes: (1..=5).map(entry).collect(),
-        coordinators: vec![coordinator],
-        officers: OFFICERS
-            .map(|(name, role, seed)| OfficerEntry { id: name.parse().expect("a name"), role, key: public(seed) })
-            .into(),
-        anchors: vec![anchor(AnchorKind::HpkiSigning), anchor(AnchorKind::JpkiUserAuthentication)],
-    };
-    let message = genesis.message();
-    let signatures = OFFICERS.map(|(name, _, seed)| GenesisSignature {
-        officer: name.parse().expect("a name"),
-        signature: key(seed).sign(&message).to_bytes().as_slice().into(),
-    });
-    Genesis::new(GenesisDocument { genesis, signatures: signatures.into() }).expect("a valid genesis")
+    Officers::default().found(|_| {})
 }
 
 fn order(cluster: &ClusterRecord, number: u8, command: OrderCommand) -> Order {
     let object_version = cluster.version_for(&command).unwrap_or(ObjectVersion(0));
-    let id = OrderId::new([number; 16]);
-    let body = OrderBody { cluster: cluster.cluster, id, not_after: UnixMillis(9_000_000), object_version, command };
-    let message = body.message();
-    let role = body.command.class().default_approvals().role;
-    let approvals = OFFICERS.iter().filter(|(_, of, _)| *of == role).map(|(name, _, seed)| Approval {
-        officer: name.parse().expect("a name"),
-        signature: key(*seed).sign(&message).to_bytes().as_slice().into(),
-    });
-    let consent = Consent { order: body.digest() };
-    let consents = if body.command.class().needs_consent() {
-        (2..=4).map(|site| sign(cluster.cluster, site, consent.clone())).collect()
-    } else {
-        Vec::new()
-    };
-    Order { approvals: approvals.collect(), consents, body }
+    let body = order_body(cluster.cluster, number, UnixMillis(9_000_000), command);
+    Officers::default().approve(OrderBody { object_version, ..body }, &[2, 3, 4])
 }
 
 fn sign<T: warifu_protocol::NodeStatement>(cluster: ClusterId, number: u8, body: T) -> NodeSigned<T> {
-    NodeIdentity::new(node(number), cluster, key(number)).sign(body)
+    identity(cluster, number).sign(body)
 }
 
 /// The roster with a node more or less.
@@ -255,9 +186,9 @@ fn a_receipt_that_does_not_count_is_named_and_spoils_the_file() {
 fn receipts_count_by_the_roster_of_their_time() {
     let genesis = genesis();
     let founded = ClusterRecord::founded(&genesis);
-    let shrink = order(&founded, 1, roster(&founded, |nodes| nodes.retain(|entry| entry.id != node(1))));
+    let shrink = order(&founded, 1, roster(&founded, |nodes| nodes.retain(|node_entry| node_entry.id != node(1))));
     let shrunk = verify_roster_chain(&genesis, std::slice::from_ref(&shrink)).expect("follows");
-    let grow = order(&shrunk, 2, roster(&shrunk, |nodes| nodes.push(entry(6))));
+    let grow = order(&shrunk, 2, roster(&shrunk, |nodes| nodes.push(node_entry(6))));
     let moved = verify_roster_chain(&genesis, &[shrink, grow]).expect("follows");
     let case = Case::new(&founded, OrderCommand::Destroy { credential: CREDENTIAL });
     let level = |cluster: &ClusterRecord, receipts: &[u8]| {

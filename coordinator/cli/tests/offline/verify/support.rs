@@ -3,17 +3,13 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use der::{Decode as _, Encode as _};
-use rcgen::{
-    BasicConstraints, CertificateParams, CustomExtension, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose,
-    PublicKeyData as _, SigningKey as _,
-};
+use rcgen::{CertificateParams, DnType, KeyPair, KeyUsagePurpose, PublicKeyData as _, SigningKey as _};
 use warifu::verify::{Report, VerifyOptions, verify};
 use warifu_document::{canonical_digest, embed, sample};
 use warifu_pki::{Certificate, CertificateKey, encode_hc_roles};
 use warifu_prescription::{SignatureFields, render, uri};
-use warifu_protocol::{DocumentKind, RequestHash, UnixMillis};
-use x509_cert::ext::pkix::CertificatePolicies;
-use x509_cert::ext::pkix::certpolicy::PolicyInformation;
+use warifu_protocol::{AnchorKind, DocumentKind, RequestHash, UnixMillis};
+use warifu_testkit::{hc_roles, policies};
 
 pub(crate) const PRESCRIPTION_ID: &str = "0b7a3c52-6f0e-4a5e-9f0d-3a1f5b2c4d6e";
 pub(crate) const DISPENSING_ID: &str = "5d1c9f04-2b7e-4c38-8a61-7e0f9d2b6c13";
@@ -25,18 +21,16 @@ const ECDSA: &str = "http://www.w3.org/2001/04/xmldsig-more#ecdsa-";
 
 /// A CA that issues like the HPKI does.
 pub(crate) struct Ca {
-    issuer: Issuer<'static, KeyPair>,
+    issuer: warifu_testkit::Ca,
     pub(crate) der: Vec<u8>,
 }
 
 impl Ca {
     pub(crate) fn new(name: &str) -> Self {
         let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384).unwrap();
-        let mut params = base_params(name);
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        let der = params.self_signed(&key).unwrap().der().to_vec();
-        Self { issuer: Issuer::new(params, key), der }
+        let issuer =
+            warifu_testkit::Ca::of_key(AnchorKind::HpkiSigning, name, key, |params| name_and_date(params, name));
+        Self { der: issuer.der.0.clone(), issuer }
     }
 
     pub(crate) fn certificate(&self) -> Certificate {
@@ -45,14 +39,8 @@ impl Ca {
 
     /// A CA under this one.
     pub(crate) fn subordinate(&self, name: &str) -> Self {
-        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
-        let mut params = base_params(name);
-        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        params.use_authority_key_identifier_extension = true;
-        params.custom_extensions = vec![policies()];
-        let der = params.signed_by(&key, &self.issuer).unwrap().der().to_vec();
-        Self { issuer: Issuer::new(params, key), der }
+        let issuer = self.issuer.under(1, name, |params| name_and_date(params, name));
+        Self { der: issuer.der.0.clone(), issuer }
     }
 
     /// Certifies `key` for a holder with these licences.
@@ -61,15 +49,15 @@ impl Ca {
     }
 
     pub(crate) fn signer_with(&self, key: KeyPair, roles: &[&str], usages: &[KeyUsagePurpose]) -> Signer {
-        let mut params = base_params("Taro Shiken");
+        let mut params = CertificateParams::default();
+        name_and_date(&mut params, "Taro Shiken");
         params.key_usages = usages.to_vec();
         params.use_authority_key_identifier_extension = true;
-        params.custom_extensions = vec![policies()];
+        params.custom_extensions = vec![policies(&[self.issuer.policy()], true)];
         if !roles.is_empty() {
-            let extension = CustomExtension::from_oid_content(&[2, 5, 29, 9], encode_hc_roles(roles).unwrap());
-            params.custom_extensions.push(extension);
+            params.custom_extensions.push(hc_roles(encode_hc_roles(roles).unwrap()));
         }
-        let certificate = params.signed_by(&key, &self.issuer).unwrap().der().to_vec();
+        let certificate = self.issuer.issue(&params, &key).0;
         Signer { key, certificate, signing_time: SIGNING_TIME }
     }
 
@@ -82,25 +70,13 @@ impl Ca {
     }
 }
 
-fn base_params(name: &str) -> CertificateParams {
-    let mut params = CertificateParams::default();
+fn name_and_date(params: &mut CertificateParams, name: &str) {
     params.distinguished_name = rcgen::DistinguishedName::new();
     params.distinguished_name.push(DnType::CountryName, "JP");
     params.distinguished_name.push(DnType::OrganizationName, "Warifu Trial");
     params.distinguished_name.push(DnType::CommonName, name);
     params.not_before = rcgen::date_time_ymd(2026, 1, 1);
     params.not_after = rcgen::date_time_ymd(2031, 1, 1);
-    params
-}
-
-/// Critical, as in the HPKI.
-fn policies() -> CustomExtension {
-    let policy =
-        PolicyInformation { policy_identifier: "1.2.392.100495.1.5.1.1.0.1".parse().unwrap(), policy_qualifiers: None };
-    let mut extension =
-        CustomExtension::from_oid_content(&[2, 5, 29, 32], CertificatePolicies(vec![policy]).to_der().unwrap());
-    extension.set_criticality(true);
-    extension
 }
 
 pub(crate) fn ed25519() -> KeyPair {

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use ed25519_dalek::SigningKey;
 use frost_ed25519::keys::{KeyPackage, PublicKeyPackage};
 use frost_ed25519::{SigningPackage, aggregate, round1, round2};
 use rand_chacha::ChaCha20Rng;
@@ -10,9 +9,11 @@ use rand_core::{RngCore as _, SeedableRng as _};
 use warifu_protocol::wire::{CeremonyReply, CredentialState, RepairScalars, Round2};
 use warifu_protocol::{
     BootId, CeremonyAbort, CeremonyAccusation, CeremonyId, ClusterId, Command, CredentialId, Epoch, LogEntry,
-    NodeEntry, NodeId, NodeSigned, ObjectVersion, OrderId, Origin, Policy, RetiredNode, SealingKey, SpkiHash, StoreId,
-    SubjectFields, Threshold, UnixMillis,
+    NodeEntry, NodeId, NodeSigned, ObjectVersion, OrderId, Origin, Policy, RetiredNode, SealingKey, StoreId,
+    SubjectFields, UnixMillis,
 };
+pub(in crate::ceremony) use warifu_testkit::node;
+use warifu_testkit::{cluster_record, node_entry, node_key};
 
 use zeroize::Zeroizing;
 
@@ -88,12 +89,8 @@ pub(in crate::ceremony) struct Cluster {
     rng: ChaCha20Rng,
 }
 
-pub(in crate::ceremony) fn node(number: u8) -> NodeId {
-    NodeId::new(number).unwrap()
-}
-
 pub(in crate::ceremony) fn identity(number: u8) -> NodeIdentity {
-    NodeIdentity::new(node(number), CLUSTER, SigningKey::from_bytes(&[number; 32]))
+    NodeIdentity::new(node(number), CLUSTER, node_key(number))
 }
 
 impl Cluster {
@@ -417,13 +414,7 @@ impl MemoryStore {
 fn founded(sealing: &[SealingKey]) -> MemoryStore {
     let nodes = (1..=NODES)
         .zip(sealing)
-        .map(|(number, key)| NodeEntry {
-            id: node(number),
-            address: format!("node-{number}:7001"),
-            tls_spki: SpkiHash::new([number; 32]),
-            identity: identity(number).public_key(),
-            sealing_key: key.public().clone(),
-        })
+        .map(|(number, key)| NodeEntry { sealing_key: key.public().clone(), ..node_entry(number) })
         .collect();
     let policy = Policy::default();
     let mut store = MemoryStore::default();
@@ -442,21 +433,7 @@ fn founded(sealing: &[SealingKey]) -> MemoryStore {
         outcomes: Vec::new(),
         receipts: Vec::new(),
     };
-    let cluster = ClusterRecord {
-        cluster: CLUSTER,
-        threshold: Threshold(3),
-        liars: 1,
-        minority_threshold: false,
-        policy,
-        nodes,
-        coordinators: Vec::new(),
-        officers: Vec::new(),
-        anchors: Vec::new(),
-        roster_version: ObjectVersion(1),
-        policy_version: ObjectVersion(1),
-        anchors_version: ObjectVersion(1),
-        retired: Vec::new(),
-    };
+    let cluster = ClusterRecord { nodes, ..cluster_record(CLUSTER) };
     store.0.insert(key(table::CLUSTER, &[]), encode(&cluster));
     store.0.insert(key(table::TIME, &[]), encode(&START));
     (1..=NODES).for_each(|number| put_node(&mut store, number));

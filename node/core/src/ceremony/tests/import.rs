@@ -1,13 +1,13 @@
-use ed25519_dalek::{Signer as _, SigningKey};
+use ed25519_dalek::Signer as _;
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::{CredentialState, PacketAnswer};
 use warifu_protocol::{
-    Approval, Blob, CeremonyId, Command, CredentialChange, CredentialId, Enrolment, ImportConfirm, ImportPacket,
-    KeyImport, OfficerEntry, OfficerRole, Order, OrderBody, OrderCommand, OrderId, Origin, PublicKey, SealingKey,
-    Sha256, SubjectFields, seal_packet,
+    CeremonyId, Command, CredentialChange, CredentialId, Enrolment, ImportConfirm, ImportPacket, KeyImport, OrderBody,
+    OrderCommand, OrderId, Origin, SealingKey, Sha256, SubjectFields, seal_packet,
 };
+use warifu_testkit::Officers;
 
 use super::cluster::{CLUSTER, Cluster, NODES, identity, node};
 use crate::ceremony::CeremonyEffect;
@@ -17,25 +17,17 @@ use crate::registry::{ImportRecord, ImportStep, Registry as _, encode, key, tabl
 const ORDER: OrderId = OrderId::new([0x1a; 16]);
 const IMPORT: CeremonyId = CeremonyId::new([0x1a; 16]);
 const CREDENTIAL: CredentialId = CredentialId::new([0x1c; 16]);
-const OFFICERS: [(&str, u8); 2] = [("so-1", 0x51), ("so-2", 0x52)];
 
 fn seed() -> ImportSeed {
     ImportSeed::parse(&sha256(b"a key that exists already")).unwrap()
 }
 
-/// A cluster with two security officers that has generated no key.
+/// A cluster with officers that has generated no key.
 fn founded(seed: u64) -> Cluster {
     let mut cluster = Cluster::new(seed);
     for site in cluster.sites.values_mut() {
         let mut record = site.store.cluster().unwrap();
-        record.officers = OFFICERS
-            .iter()
-            .map(|(id, byte)| OfficerEntry {
-                id: id.parse().unwrap(),
-                role: OfficerRole::SecurityOfficer,
-                key: PublicKey::Ed25519(SigningKey::from_bytes(&[*byte; 32]).verifying_key().to_bytes()),
-            })
-            .collect();
+        record.officers = Officers::default().genesis_body().officers;
         site.store.0.insert(key(table::CLUSTER, &[]), encode(&record));
     }
     cluster
@@ -51,13 +43,7 @@ fn made(cluster: &Cluster, order: OrderId) -> (KeyImport, Vec<ImportPacket>) {
 fn order(cluster: &mut Cluster, id: OrderId, import: KeyImport) {
     let (not_after, object_version) = (cluster.now.plus(3_600_000), Default::default());
     let body = OrderBody { cluster: CLUSTER, id, not_after, object_version, command: OrderCommand::Import { import } };
-    let message = body.message();
-    let approve = |(id, byte): &(&str, u8)| Approval {
-        officer: id.parse().unwrap(),
-        signature: Blob(SigningKey::from_bytes(&[*byte; 32]).sign(&message).to_bytes().to_vec()),
-    };
-    let approvals = OFFICERS.iter().map(approve).collect();
-    cluster.propose(Command::Order(Order { body, approvals, consents: Vec::new() }));
+    cluster.propose(Command::Order(Officers::default().approve(body, &[])));
     (1..=NODES).for_each(|number| cluster.catch_up(number));
 }
 
@@ -114,7 +100,7 @@ fn assert_forgotten(cluster: &Cluster) {
 /// The new state: a key that every site has a share of, and that signs under the public key that it always had.
 fn assert_imported(cluster: &Cluster) {
     let credential = cluster.credential(1, CREDENTIAL);
-    let officers = OFFICERS.map(|(id, _)| id.parse().unwrap()).to_vec();
+    let officers = ["security-1", "security-2"].map(warifu_testkit::name).to_vec();
     assert_eq!(credential.origin, Origin::Imported { order: ORDER, officers });
     assert_eq!(credential.key.clone().unwrap().group_key, seed().public_key());
     assert_eq!(cluster.holders(1, CREDENTIAL), [1, 2, 3, 4, 5].map(node));

@@ -11,14 +11,16 @@ use rand_core::SeedableRng as _;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::{CredentialState, SignAnswer, SignItem, SignWork, SignerCommitments};
 use warifu_protocol::{
-    Blob, CeremonyId, CertificateHash, Challenge, ClusterId, CredentialId, DocumentDigest, DocumentKind, Epoch, Name,
-    NodeEntry, NodeId, ObjectVersion, OrderId, Origin, Policy, PublicKey, Purpose, Request, RetiredNode, SessionId,
-    Sha256, SignedRequest, SpkiHash, Statement, SubjectFields, TerminalId, Threshold, UnixMillis,
+    Blob, CeremonyId, CertificateHash, ClusterId, CredentialId, DocumentDigest, DocumentKind, Epoch, Name, NodeEntry,
+    NodeId, ObjectVersion, OrderId, Origin, PublicKey, Request, RetiredNode, SessionId, Sha256, SignedRequest,
+    SpkiHash, Statement, SubjectFields, UnixMillis,
 };
+pub(super) use warifu_testkit::{HOUR, node};
+use warifu_testkit::{cluster_record, node_entry};
 
 use crate::registry::{
-    CertificateRecord, ClusterRecord, CredentialKey, CredentialRecord, CrlRecord, EpochMade, Holding, MemoryStore,
-    Registry as _, SessionRecord, TerminalRecord, encode, key, table,
+    CertificateRecord, CredentialKey, CredentialRecord, CrlRecord, EpochMade, Holding, MemoryStore, Registry as _,
+    SessionRecord, TerminalRecord, encode, key, table,
 };
 use crate::signer::{CheckContext, CheckError, CheckedWork, MonotonicMillis, NoncePools, check};
 use warifu_pki::CrlScope;
@@ -29,7 +31,6 @@ pub(super) const NOW: UnixMillis = UnixMillis(1_800_000_000_000);
 pub(super) const MONOTONIC: MonotonicMillis = MonotonicMillis(77);
 pub(super) const CREDENTIAL: CredentialId = CredentialId::new([0xcd; 16]);
 pub(super) const THRESHOLD: u8 = 3;
-pub(super) const HOUR: u64 = 3_600_000;
 /// Key of the CA that certified the credential.
 pub(super) const CERTIFICATE_ISSUER: SpkiHash = SpkiHash::new([0x15; 32]);
 
@@ -41,10 +42,6 @@ pub(super) struct Fixture {
     pub(super) pools: BTreeMap<NodeId, NoncePools>,
     pub(super) session_key: SigningKey,
     pub(super) session: SessionId,
-}
-
-pub(super) fn node(number: u8) -> NodeId {
-    NodeId::new(number).unwrap()
 }
 
 pub(super) fn coordinator() -> Name {
@@ -62,16 +59,6 @@ pub(super) fn certificate_hash() -> CertificateHash {
 /// Shares on each node's first store.
 pub(super) fn holdings(numbers: &[u8]) -> Vec<Holding> {
     numbers.iter().map(|number| Holding { node: node(*number), store_number: 0 }).collect()
-}
-
-fn node_entry(number: u8) -> NodeEntry {
-    NodeEntry {
-        id: node(number),
-        address: format!("node-{number}:7001"),
-        tls_spki: SpkiHash::new([number; 32]),
-        identity: PublicKey::Ed25519(SigningKey::from_bytes(&[number; 32]).verifying_key().to_bytes()),
-        sealing_key: Blob::default(),
-    }
 }
 
 impl Fixture {
@@ -136,21 +123,7 @@ impl Fixture {
     }
 
     fn put_cluster(&mut self) {
-        let cluster = ClusterRecord {
-            cluster: ClusterId::new([1; 32]),
-            threshold: Threshold(THRESHOLD),
-            liars: 1,
-            minority_threshold: false,
-            policy: Policy::default(),
-            nodes: (1..=5).map(node_entry).collect(),
-            coordinators: Vec::new(),
-            officers: Vec::new(),
-            anchors: Vec::new(),
-            roster_version: ObjectVersion(1),
-            policy_version: ObjectVersion(1),
-            anchors_version: ObjectVersion(1),
-            retired: Vec::new(),
-        };
+        let cluster = cluster_record(ClusterId::new([1; 32]));
         self.store.0.insert(key(table::CLUSTER, &[]), encode(&cluster));
         self.put_time(UnixMillis(NOW.0 - 5));
     }
@@ -307,16 +280,9 @@ pub(super) fn stored(share: &KeyPackage) -> KeyShare {
 }
 
 fn statement(session_key: &SigningKey) -> Statement {
+    let key = PublicKey::Ed25519(session_key.verifying_key().to_bytes());
     Statement {
-        cluster: ClusterId::new([1; 32]),
-        credential: CREDENTIAL,
-        session_key: PublicKey::Ed25519(session_key.verifying_key().to_bytes()),
-        facility: "clinic-1".parse().unwrap(),
-        terminal: TerminalId::new([4; 16]),
-        purpose: Purpose::EPrescription,
         not_before: NOW.minus(HOUR),
-        not_after: NOW.plus(8 * HOUR),
-        max_signatures: 100,
-        nonce: Challenge::new([6; 32]),
+        ..warifu_testkit::statement(ClusterId::new([1; 32]), CREDENTIAL, key, NOW)
     }
 }

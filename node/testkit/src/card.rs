@@ -1,4 +1,4 @@
-//! Keys of officers, terminals, sessions and cards.
+//! Cards, and what they sign.
 
 use std::sync::OnceLock;
 
@@ -7,62 +7,28 @@ use aws_lc_rs::encoding::{AsDer, Pkcs8V1Der};
 use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::rsa::KeySize;
 use aws_lc_rs::signature::{
-    ECDSA_P256_SHA256_FIXED_SIGNING, ECDSA_P384_SHA384_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _, RSA_PKCS1_SHA256,
-    RSA_PKCS1_SHA384, RsaEncoding, RsaKeyPair,
+    ECDSA_P384_SHA384_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _, RSA_PKCS1_SHA256, RSA_PKCS1_SHA384, RsaEncoding,
+    RsaKeyPair,
 };
-use der::asn1::{AnyRef, OctetStringRef, UintRef};
-use der::{Decode, Sequence};
-use ed25519_dalek::{Signer as _, SigningKey};
+use der::Decode;
+use ed25519_dalek::Signer as _;
 use num_bigint::BigUint;
-use rcgen::{CertificateParams, PKCS_ECDSA_P384_SHA384, PKCS_RSA_SHA256, PublicKeyData, SignatureAlgorithm};
+use pkcs1::RsaPrivateKey;
+use pkcs8::PrivateKeyInfo;
+use rcgen::{CertificateParams, PKCS_ECDSA_P384_SHA384, PKCS_RSA_SHA256};
 use warifu_protocol::canonical::sha256;
-use warifu_protocol::{AuthenticatorKind, Blob, CertificateHash, PublicKey};
+use warifu_protocol::{
+    AuthenticatorKind, Binding, Blob, BoundCardApproval, CertificateHash, Challenge, ClusterId, CredentialId,
+    OrderCommand, PublicKey, Purpose, SessionOpening, Statement, UnixMillis,
+};
 
-use super::pki::Ca;
-
-/// A key that signs as officers, terminals and sessions do.
-pub(crate) enum Signer {
-    Ed25519(SigningKey),
-    P256(EcdsaKeyPair),
-    P384(EcdsaKeyPair),
-}
-
-impl Signer {
-    pub(crate) fn ed25519(seed: u8) -> Self {
-        Self::Ed25519(SigningKey::from_bytes(&[seed; 32]))
-    }
-
-    pub(crate) fn p256() -> Self {
-        Self::P256(EcdsaKeyPair::generate(&ECDSA_P256_SHA256_FIXED_SIGNING).unwrap())
-    }
-
-    pub(crate) fn p384() -> Self {
-        Self::P384(EcdsaKeyPair::generate(&ECDSA_P384_SHA384_FIXED_SIGNING).unwrap())
-    }
-
-    pub(crate) fn public(&self) -> PublicKey {
-        match self {
-            Self::Ed25519(key) => PublicKey::ed25519(key.verifying_key().to_bytes()).unwrap(),
-            Self::P256(key) => PublicKey::ecdsa_p256(key.public_key().as_ref()).unwrap(),
-            Self::P384(key) => PublicKey::ecdsa_p384(key.public_key().as_ref()).unwrap(),
-        }
-    }
-
-    pub(crate) fn sign(&self, message: &[u8]) -> Blob {
-        match self {
-            Self::Ed25519(key) => Blob(key.sign(message).to_bytes().to_vec()),
-            Self::P256(key) | Self::P384(key) => {
-                Blob(key.sign(&SystemRandom::new(), message).unwrap().as_ref().to_vec())
-            }
-        }
-    }
-}
+use crate::{Ca, DESK, HOUR, RawKey, Signer, name};
 
 /// A card with its certificate.
-pub(crate) struct Card {
-    pub(crate) kind: AuthenticatorKind,
-    pub(crate) der: Blob,
-    pub(crate) serial: u64,
+pub struct Card {
+    pub kind: AuthenticatorKind,
+    pub der: Blob,
+    pub serial: u64,
     key: CardKey,
 }
 
@@ -73,7 +39,7 @@ enum CardKey {
 
 impl Card {
     /// A My Number Card of today.
-    pub(crate) fn rsa(ca: &Ca, serial: u64, edit: impl FnOnce(&mut CertificateParams)) -> Self {
+    pub fn rsa(ca: &Ca, serial: u64, edit: impl FnOnce(&mut CertificateParams)) -> Self {
         let key = RsaKeyPair::from_pkcs8(rsa_pkcs8()).unwrap();
         let public = RawKey(&PKCS_RSA_SHA256, key.public_key().as_ref().to_vec());
         let der = ca.issue_card(serial, &public, edit);
@@ -81,7 +47,7 @@ impl Card {
     }
 
     /// A card of the next generation.
-    pub(crate) fn p384(ca: &Ca, serial: u64, edit: impl FnOnce(&mut CertificateParams)) -> Self {
+    pub fn p384(ca: &Ca, serial: u64, edit: impl FnOnce(&mut CertificateParams)) -> Self {
         let key = EcdsaKeyPair::generate(&ECDSA_P384_SHA384_FIXED_SIGNING).unwrap();
         let public = RawKey(&PKCS_ECDSA_P384_SHA384, key.public_key().as_ref().to_vec());
         let der = ca.issue_card(serial, &public, edit);
@@ -89,24 +55,53 @@ impl Card {
     }
 
     /// The same card, said to be of another kind.
-    pub(crate) fn of_kind(mut self, kind: AuthenticatorKind) -> Self {
+    pub fn of_kind(mut self, kind: AuthenticatorKind) -> Self {
         self.kind = kind;
         self
     }
 
-    pub(crate) fn hash(&self) -> CertificateHash {
+    pub fn hash(&self) -> CertificateHash {
         CertificateHash::new(sha256(self.der.as_slice()))
     }
 
-    pub(crate) fn sign(&self, message: &[u8]) -> Blob {
+    pub fn sign(&self, message: &[u8]) -> Blob {
         match &self.key {
             CardKey::Rsa(key) => rsa_sign(key, &RSA_PKCS1_SHA256, message),
             CardKey::P384(key) => Blob(key.sign(&SystemRandom::new(), message).unwrap().as_ref().to_vec()),
         }
     }
 
+    /// An order that binds it to a credential, agreed to by a card that is bound already where there is one.
+    pub fn binding(&self, cluster: ClusterId, credential: CredentialId, bound: Option<&Self>) -> OrderCommand {
+        let binding =
+            Binding { cluster, credential, kind: self.kind, card: self.hash(), nonce: Challenge::new([7; 32]) };
+        let message = binding.message();
+        let agree =
+            |bound: &Self| BoundCardApproval { certificate: bound.der.clone(), signature: bound.sign(&message) };
+        OrderCommand::BindAuthenticator {
+            certificate: self.der.clone(),
+            intermediates: Vec::new(),
+            card_signature: self.sign(&message),
+            bound_card: bound.map(agree),
+            binding,
+        }
+    }
+
+    /// The statement with the signatures of this card, the terminal and the session's key.
+    pub fn opening(&self, statement: Statement, terminal: &Signer, session: &Signer) -> SessionOpening {
+        SessionOpening {
+            card_certificate: self.der.clone(),
+            intermediates: Vec::new(),
+            card_signature: self.sign(&statement.message()),
+            terminal_signature: terminal.sign(&statement.terminal_message()),
+            possession: session.sign(&statement.possession_message()),
+            ocsp: None,
+            statement,
+        }
+    }
+
     /// As an RSA card would with SHA-384, which cards are not asked for.
-    pub(crate) fn sign_sha384(&self, message: &[u8]) -> Blob {
+    pub fn sign_sha384(&self, message: &[u8]) -> Blob {
         match &self.key {
             CardKey::Rsa(key) => rsa_sign(key, &RSA_PKCS1_SHA384, message),
             CardKey::P384(_) => panic!("an RSA card is needed"),
@@ -115,11 +110,11 @@ impl Card {
 
     /// A valid RSASSA-PKCS1-v1_5 signature with SHA-1. No library makes one any more, so the padding and the power are
     /// computed here.
-    pub(crate) fn sign_sha1(&self, message: &[u8]) -> Blob {
+    pub fn sign_sha1(&self, message: &[u8]) -> Blob {
         const SHA1_DIGEST_INFO: [u8; 15] =
             [0x30, 0x21, 0x30, 0x09, 0x06, 0x05, 0x2b, 0x0e, 0x03, 0x02, 0x1a, 0x05, 0x00, 0x04, 0x14];
         let info = PrivateKeyInfo::from_der(rsa_pkcs8()).unwrap();
-        let key = RsaPrivateKey::from_der(info.private_key.as_bytes()).unwrap();
+        let key = RsaPrivateKey::from_der(info.private_key).unwrap();
         let (modulus, exponent) =
             (BigUint::from_bytes_be(key.modulus.as_bytes()), BigUint::from_bytes_be(key.private_exponent.as_bytes()));
         let len = key.modulus.as_bytes().len();
@@ -131,7 +126,7 @@ impl Card {
     }
 
     /// The public key as PKCS#1, for checks of the tests themselves.
-    pub(crate) fn rsa_public(&self) -> Vec<u8> {
+    pub fn rsa_public(&self) -> Vec<u8> {
         match &self.key {
             CardKey::Rsa(key) => key.public_key().as_ref().to_vec(),
             CardKey::P384(_) => panic!("an RSA card is needed"),
@@ -139,37 +134,20 @@ impl Card {
     }
 }
 
-/// A public key as an issuer sees it.
-pub(crate) struct RawKey(pub(crate) &'static SignatureAlgorithm, pub(crate) Vec<u8>);
-
-impl PublicKeyData for RawKey {
-    fn der_bytes(&self) -> &[u8] {
-        &self.1
+/// For a session of eight hours and 100 signatures at the clinic's terminal.
+pub fn statement(cluster: ClusterId, credential: CredentialId, session_key: PublicKey, from: UnixMillis) -> Statement {
+    Statement {
+        cluster,
+        credential,
+        session_key,
+        facility: name("clinic-1"),
+        terminal: DESK,
+        purpose: Purpose::EPrescription,
+        not_before: from,
+        not_after: from.plus(8 * HOUR),
+        max_signatures: 100,
+        nonce: Challenge::new([1; 32]),
     }
-
-    fn algorithm(&self) -> &'static SignatureAlgorithm {
-        self.0
-    }
-}
-
-#[derive(Sequence)]
-struct PrivateKeyInfo<'a> {
-    version: u8,
-    algorithm: AnyRef<'a>,
-    private_key: OctetStringRef<'a>,
-}
-
-#[derive(Sequence)]
-struct RsaPrivateKey<'a> {
-    version: u8,
-    modulus: UintRef<'a>,
-    public_exponent: UintRef<'a>,
-    private_exponent: UintRef<'a>,
-    prime1: UintRef<'a>,
-    prime2: UintRef<'a>,
-    exponent1: UintRef<'a>,
-    exponent2: UintRef<'a>,
-    coefficient: UintRef<'a>,
 }
 
 fn rsa_sign(key: &RsaKeyPair, encoding: &'static dyn RsaEncoding, message: &[u8]) -> Blob {

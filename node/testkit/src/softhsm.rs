@@ -1,4 +1,4 @@
-//! SoftHSM2 in the place of a hardware module, in a child process: SoftHSM2 finds its tokens through an environment
+//! SoftHSM2 in the place of a card or an HSM, in a child process: SoftHSM2 finds its tokens through an environment
 //! variable that a process cannot set for itself safely, so a test runs its body in a child, this same program told to
 //! run that one test with the variable set.
 
@@ -12,7 +12,7 @@ use cryptoki::session::UserType;
 use cryptoki::slot::Slot;
 use cryptoki::types::AuthPin;
 
-pub(crate) const USER_PIN: &str = "471147";
+pub const USER_PIN: &str = "4711";
 
 /// Set in the child that runs a test's body.
 const CHILD: &str = "WARIFU_TEST_SOFTHSM_CHILD";
@@ -27,16 +27,16 @@ const MODULES: [&str; 5] = [
 ];
 
 /// The module with its tokens.
-pub(crate) struct SoftHsm {
-    pub(crate) module: PathBuf,
-    pub(crate) pkcs11: Pkcs11,
+pub struct SoftHsm {
+    pub module: PathBuf,
+    pub pkcs11: Pkcs11,
     /// Where the tokens are: moved away, they are gone.
-    pub(crate) tokens: PathBuf,
+    pub tokens: PathBuf,
 }
 
 /// Runs `body` in a process whose SoftHSM2 has a fresh, empty token directory.
 #[expect(clippy::print_stdout, reason = "a skipped test must say so")]
-pub(crate) fn with_softhsm(test: &str, body: impl FnOnce(&SoftHsm)) {
+pub fn with_softhsm(test: &str, body: impl FnOnce(&SoftHsm)) {
     let Some(module) = MODULES.iter().map(PathBuf::from).find(|path| path.exists()) else {
         println!("SKIPPED {test}: SoftHSM2 is not installed (Debian: apt-get install softhsm2)");
         return;
@@ -66,7 +66,7 @@ pub(crate) fn with_softhsm(test: &str, body: impl FnOnce(&SoftHsm)) {
 
 impl SoftHsm {
     /// Makes a token with the user's PIN set.
-    pub(crate) fn must_make_token(&self, label: &str) -> Slot {
+    pub fn must_make_token(&self, label: &str) -> Slot {
         let free = self.pkcs11.get_slots_with_token().expect("slots");
         let initialized = self.pkcs11.get_slots_with_initialized_token().expect("slots");
         let slot = free.into_iter().find(|slot| !initialized.contains(slot)).expect("a free slot");

@@ -1,0 +1,37 @@
+//! What tests build their clusters from. Keys here are made from small numbers, so no program of the product links it.
+//!
+//! | a test needs | it takes |
+//! |---|---|
+//! | certificates and revocation lists, right or wrong | [`Ca`], [`Card`] |
+//! | a roster, a genesis, approved orders | [`cluster_record`], [`Officers`] |
+//! | a registry with holders, cards and sessions | [`World`] |
+//! | a token over PKCS#11 | [`with_softhsm`] |
+//! | documents | `warifu_document::sample` |
+//! | a cluster of processes | `warifu::local_cluster::LocalCluster` |
+//!
+//! Unit tests of a crate that this one depends on see another build of their own types here. They take bytes, and the
+//! types of `warifu_protocol`.
+
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod ca;
+mod card;
+mod officers;
+mod roster;
+mod signer;
+mod softhsm;
+mod world;
+
+pub use ca::{
+    Ca, DAY, HOUR, NOW, RawKey, card_params, hc_roles, policies, resign, resign_crl, revoked, set_validity,
+    signing_params,
+};
+pub use card::{Card, statement};
+pub use officers::{Officers, order_body, unapproved};
+pub use roster::{cluster_record, coordinator_entry, identity, name, node, node_entry, node_entry_of, node_key};
+pub use signer::Signer;
+pub use softhsm::{SoftHsm, USER_PIN, with_softhsm};
+pub use world::{
+    COUNTER, DESK, Holder, NODES, RETIRED, World, apply_to, bytes16, dealt, founded_store, hashes_for, rebuilt_root,
+    reload, session_key,
+};
