@@ -78,7 +78,9 @@ fn derive_id(kind: DocumentKind, request: RequestHash, suffix: &str) -> String {
     hash.update(request.as_bytes());
     hash.update(suffix);
     let digest: [u8; 32] = hash.finalize().into();
-    format!("id{}-{suffix}", hex::encode(&digest[..ID_HASH_BYTES]))
+    let mut digits = [0; 2 * ID_HASH_BYTES];
+    hex::encode_to_slice(&digest[..ID_HASH_BYTES], &mut digits).expect("two digits for each byte");
+    ["id", str::from_utf8(&digits).expect("digits are text"), "-", suffix].concat()
 }
 
 const ID_TAG: &[u8] = b"warifu-signature-part-id-v1\0";

@@ -1,5 +1,7 @@
 //! The parts of the signature, as canonical bytes and as the element that is put into the document.
 
+use std::fmt::{self, Display, Write as _};
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use sha2::{Digest, Sha256};
@@ -9,6 +11,10 @@ use warifu_threshold::Suite;
 use crate::fields::{RenderError, SignatureFields};
 use crate::ids::PartIds;
 use crate::uri;
+
+/// Room that is set aside for a part, and for what `KeyInfo` has beside its certificate. A longer one still fits.
+const PART_BYTES: usize = 1536;
+const KEY_INFO_BYTES: usize = 256;
 
 /// One signature before its value is known.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,11 +57,12 @@ pub fn render_with(fields: &SignatureFields<'_>, suite: Suite) -> Result<Rendere
         key_info_digest: String::new(),
         signed_properties_digest: String::new(),
     };
-    let key_info = texts.key_info(&ids, Form::Canonical).into_bytes();
-    let signed_properties = texts.signed_properties(&ids, Form::Canonical).into_bytes();
+    let key_info =
+        written(texts.certificate.len() + KEY_INFO_BYTES, texts.key_info(&ids, Form::Canonical)).into_bytes();
+    let signed_properties = written(PART_BYTES / 2, texts.signed_properties(&ids, Form::Canonical)).into_bytes();
     texts.key_info_digest = sha256_base64(&key_info);
     texts.signed_properties_digest = sha256_base64(&signed_properties);
-    let signed_info = texts.signed_info(&ids, Form::Canonical).into_bytes();
+    let signed_info = written(PART_BYTES, texts.signed_info(&ids, Form::Canonical)).into_bytes();
     Ok(RenderedSignature { key_info, signed_properties, signed_info, ids, texts })
 }
 
@@ -70,7 +77,7 @@ impl RenderedSignature {
         let (xs, xa) = (uri::XMLDSIG, uri::XADES);
         let kind = self.texts.kind;
         let ids = &self.ids;
-        format!(
+        let element = format_args!(
             "<xs:Signature xmlns:xs=\"{xs}\" Id=\"{signature_id}\">{signed_info}\
              <xs:SignatureValue Id=\"{value_id}\">{value}</xs:SignatureValue>{key_info}\
              <xs:Object xmlns:xa=\"{xa}\"><xa:QualifyingProperties Id=\"{properties_id}\" Target=\"#{signature_id}\">\
@@ -82,7 +89,8 @@ impl RenderedSignature {
             key_info = self.texts.key_info(ids, Form::Embedded),
             properties_id = ids.qualifying_properties,
             signed_properties = self.texts.signed_properties(ids, Form::Embedded),
-        )
+        );
+        written(self.key_info.len() + 2 * PART_BYTES, element)
     }
 }
 
@@ -97,19 +105,19 @@ enum Form {
 
 impl Form {
     /// The declaration of `prefix` where canonical form needs one.
-    fn declare(self, prefix: &str, namespace: &str) -> String {
-        match self {
-            Self::Canonical => format!(" xmlns:{prefix}=\"{namespace}\""),
-            Self::Embedded => String::new(),
-        }
+    fn declare(self, prefix: &str, namespace: &str) -> impl Display {
+        fmt::from_fn(move |f| match self {
+            Self::Canonical => write!(f, " xmlns:{prefix}=\"{namespace}\""),
+            Self::Embedded => Ok(()),
+        })
     }
 
     /// An element without content that has one `Algorithm`.
-    fn algorithm(self, name: &str, declaration: &str, algorithm: &str) -> String {
-        match self {
-            Self::Canonical => format!("<xs:{name}{declaration} Algorithm=\"{algorithm}\"></xs:{name}>"),
-            Self::Embedded => format!("<xs:{name} Algorithm=\"{algorithm}\"/>"),
-        }
+    fn algorithm(self, name: &str, declaration: impl Display, algorithm: &str) -> impl Display {
+        fmt::from_fn(move |f| match self {
+            Self::Canonical => write!(f, "<xs:{name}{declaration} Algorithm=\"{algorithm}\"></xs:{name}>"),
+            Self::Embedded => write!(f, "<xs:{name} Algorithm=\"{algorithm}\"/>"),
+        })
     }
 }
 
@@ -127,62 +135,81 @@ struct Texts {
 }
 
 impl Texts {
-    fn key_info(&self, ids: &PartIds, form: Form) -> String {
-        format!(
-            "<xs:KeyInfo{xs} Id=\"{id}\"><xs:X509Data><xs:X509Certificate>{certificate}</xs:X509Certificate></xs:X509Data></xs:KeyInfo>",
-            xs = form.declare("xs", uri::XMLDSIG),
-            id = ids.key_info,
-            certificate = self.certificate,
-        )
+    fn key_info(&self, ids: &PartIds, form: Form) -> impl Display {
+        fmt::from_fn(move |f| {
+            write!(
+                f,
+                "<xs:KeyInfo{xs} Id=\"{id}\"><xs:X509Data><xs:X509Certificate>{certificate}</xs:X509Certificate>\
+                 </xs:X509Data></xs:KeyInfo>",
+                xs = form.declare("xs", uri::XMLDSIG),
+                id = ids.key_info,
+                certificate = self.certificate,
+            )
+        })
     }
 
-    fn signed_properties(&self, ids: &PartIds, form: Form) -> String {
+    fn signed_properties(&self, ids: &PartIds, form: Form) -> impl Display {
         // Exclusive canonicalization declares a prefix where it is first used, which for `xs` is each of the two
         // leaves.
         let xs = form.declare("xs", uri::XMLDSIG);
-        format!(
-            "<xa:SignedProperties{xa} Id=\"{id}\"><xa:SignedSignatureProperties><xa:SigningTime>{time}</xa:SigningTime>\
-             <xa:SigningCertificateV2><xa:Cert><xa:CertDigest>{method}<xs:DigestValue{xs}>{digest}</xs:DigestValue></xa:CertDigest>\
-             </xa:Cert></xa:SigningCertificateV2></xa:SignedSignatureProperties></xa:SignedProperties>",
-            xa = form.declare("xa", uri::XADES),
-            id = ids.signed_properties,
-            time = self.signing_time,
-            method = form.algorithm("DigestMethod", &xs, uri::SHA256),
-            digest = self.certificate_digest,
-        )
+        fmt::from_fn(move |f| {
+            write!(
+                f,
+                "<xa:SignedProperties{xa} Id=\"{id}\"><xa:SignedSignatureProperties>\
+                 <xa:SigningTime>{time}</xa:SigningTime><xa:SigningCertificateV2><xa:Cert>\
+                 <xa:CertDigest>{method}<xs:DigestValue{xs}>{digest}</xs:DigestValue></xa:CertDigest>\
+                 </xa:Cert></xa:SigningCertificateV2></xa:SignedSignatureProperties></xa:SignedProperties>",
+                xa = form.declare("xa", uri::XADES),
+                id = ids.signed_properties,
+                time = self.signing_time,
+                method = form.algorithm("DigestMethod", &xs, uri::SHA256),
+                digest = self.certificate_digest,
+            )
+        })
     }
 
-    fn signed_info(&self, ids: &PartIds, form: Form) -> String {
+    fn signed_info(&self, ids: &PartIds, form: Form) -> impl Display {
         let method = match self.suite {
             Suite::Ed25519 => uri::ED25519,
             Suite::Rsa(_) => uri::RSA_SHA256,
         };
-        let transforms =
-            format!("<xs:Transforms>{}</xs:Transforms>", form.algorithm("Transform", "", uri::EXCLUSIVE_C14N));
-        let reference = |id: &str, kind: &str, target: &str, transforms: &str, digest: &str| {
-            format!(
-                "<xs:Reference Id=\"{id}\"{kind} URI=\"#{target}\">{transforms}{method}<xs:DigestValue>{digest}</xs:DigestValue>\
-                 </xs:Reference>",
-                method = form.algorithm("DigestMethod", "", uri::SHA256),
-            )
-        };
-        format!(
-            "<xs:SignedInfo{xs} Id=\"{id}\">{canonicalization}{method}{document}{key_info}{properties}</xs:SignedInfo>",
-            xs = form.declare("xs", uri::XMLDSIG),
-            id = ids.signed_info,
-            canonicalization = form.algorithm("CanonicalizationMethod", "", uri::EXCLUSIVE_C14N),
-            method = form.algorithm("SignatureMethod", "", method),
-            document = reference(&ids.document_reference, "", self.kind.signed_element_id(), "", &self.document_digest),
-            key_info = reference(&ids.key_info_reference, "", &ids.key_info, &transforms, &self.key_info_digest),
-            properties = reference(
+        fmt::from_fn(move |f| {
+            write!(
+                f,
+                "<xs:SignedInfo{xs} Id=\"{id}\">{canonicalization}{method}",
+                xs = form.declare("xs", uri::XMLDSIG),
+                id = ids.signed_info,
+                canonicalization = form.algorithm("CanonicalizationMethod", "", uri::EXCLUSIVE_C14N),
+                method = form.algorithm("SignatureMethod", "", method),
+            )?;
+            let mut reference = |id: &str, kind: &dyn Display, target: &str, transforms: &dyn Display, digest: &str| {
+                write!(
+                    f,
+                    "<xs:Reference Id=\"{id}\"{kind} URI=\"#{target}\">{transforms}{method}\
+                     <xs:DigestValue>{digest}</xs:DigestValue></xs:Reference>",
+                    method = form.algorithm("DigestMethod", "", uri::SHA256),
+                )
+            };
+            let transforms =
+                format_args!("<xs:Transforms>{}</xs:Transforms>", form.algorithm("Transform", "", uri::EXCLUSIVE_C14N));
+            reference(&ids.document_reference, &"", self.kind.signed_element_id(), &"", &self.document_digest)?;
+            reference(&ids.key_info_reference, &"", &ids.key_info, &transforms, &self.key_info_digest)?;
+            reference(
                 &ids.signed_properties_reference,
-                &format!(" Type=\"{}\"", uri::SIGNED_PROPERTIES_TYPE),
+                &format_args!(" Type=\"{}\"", uri::SIGNED_PROPERTIES_TYPE),
                 &ids.signed_properties,
                 &transforms,
                 &self.signed_properties_digest,
-            ),
-        )
+            )?;
+            f.write_str("</xs:SignedInfo>")
+        })
     }
+}
+
+fn written(room: usize, part: impl Display) -> String {
+    let mut text = String::with_capacity(room);
+    write!(text, "{part}").expect("a string takes all that is written");
+    text
 }
 
 fn sha256_base64(bytes: &[u8]) -> String {
