@@ -109,15 +109,30 @@ impl Pool {
     /// How many to ask for, so that `spare` are there without any demand; they count as expected until
     /// [`Pool::arrived`].
     pub(crate) fn ask(&mut self, spare: usize, now: MonotonicMillis) -> usize {
+        let most = if self.is_low(spare, now) { COMMITMENTS_PER_REPLY_MAX } else { 0 };
+        self.ask_up_to(most, spare, now)
+    }
+
+    /// As [`Self::ask`], in a call that is made anyway.
+    pub(crate) fn ask_up_to(&mut self, most: usize, spare: usize, now: MonotonicMillis) -> usize {
         self.drop_expired(now);
-        let old = self.unused.partition_point(|entry| now.since(entry.received) >= COMMITMENT_RENEW_MILLIS);
-        let fresh = self.unused.len() - old;
-        let target = (2 * self.demand.per_window(now)).max(spare).min(POOL_MAX);
-        let wanted = target.saturating_sub(fresh + self.expected).min(COMMITMENTS_PER_REPLY_MAX);
-        // Single commitments are not worth a call.
-        let wanted = if wanted * 4 < target { 0 } else { wanted };
+        let wanted = self.lacks(spare, now).min(most).min(COMMITMENTS_PER_REPLY_MAX);
         self.expected += wanted;
         wanted
+    }
+
+    /// Whether a call for commitments alone is worth it.
+    pub(crate) fn is_low(&self, spare: usize, now: MonotonicMillis) -> bool {
+        self.lacks(spare, now) * 4 >= self.target(spare, now)
+    }
+
+    fn lacks(&self, spare: usize, now: MonotonicMillis) -> usize {
+        let old = self.unused.partition_point(|entry| now.since(entry.received) >= COMMITMENT_RENEW_MILLIS);
+        self.target(spare, now).saturating_sub(self.unused.len() - old + self.expected)
+    }
+
+    fn target(&self, spare: usize, now: MonotonicMillis) -> usize {
+        (2 * self.demand.per_window(now)).max(spare).min(POOL_MAX)
     }
 
     pub(crate) fn arrived(&mut self, asked_for: usize) {
@@ -229,6 +244,14 @@ mod tests {
         assert_eq!(pool.ask(SPARE_COMMITMENTS, MonotonicMillis(20)), 200);
         pool.arrived(200);
         assert_eq!(pool.ask(SPARE_COMMITMENTS, MonotonicMillis(5 * DEMAND_WINDOW_MILLIS)), SPARE_COMMITMENTS);
+    }
+
+    #[test]
+    fn a_call_that_is_made_anyway_brings_the_few_that_are_worth_none_of_their_own() {
+        let (mut pool, now) = (Pool::default(), MonotonicMillis(0));
+        pool.add(now, must_make(13, 1));
+        assert_eq!((pool.is_low(16, now), pool.ask(16, now)), (false, 0));
+        assert_eq!([(); 3].map(|()| pool.ask_up_to(2, 16, now)), [2, 1, 0]);
     }
 
     #[test]

@@ -119,6 +119,23 @@ impl Fleet {
         }
     }
 
+    /// As [`Self::commitments_wanted`], beside a call with so many items: up to twice what they use, so that no
+    /// document waits for a whole pool to be filled, and none beside a single one.
+    pub fn commitments_beside(&mut self, node: NodeId, items: usize, now: MonotonicMillis) -> usize {
+        match self.nodes.get_mut(&node) {
+            Some(member) if !member.health.is_excluded(now) => {
+                member.pool.ask_up_to(2 * items.saturating_sub(1), self.spare, now)
+            }
+            Some(_) | None => 0,
+        }
+    }
+
+    /// Whether any pool is so low that [`Self::commitments_wanted`] may want more.
+    #[must_use]
+    pub fn has_low_pool(&self, now: MonotonicMillis) -> bool {
+        self.nodes.values().any(|member| member.pool.is_low(self.spare, now))
+    }
+
     /// So many signatures of t nodes each are about to be asked for: the pools are filled for them before they find
     /// them empty.
     pub fn announce(&mut self, signatures: usize, threshold: Threshold, now: MonotonicMillis) {

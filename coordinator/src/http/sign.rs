@@ -36,8 +36,8 @@ pub(super) async fn sign(
         let detail = "as many documents are being signed as this coordinator may; try again, or another coordinator";
         return Err(Problem::new(503, "busy", Fault::Cluster, detail).retry_after(1).into());
     };
-    app.nodes.fleet.lock().announce(count, app.nodes.facts.threshold, app.nodes.clock.now());
     if count > 1 {
+        app.nodes.fleet.lock().announce(count, app.nodes.facts.threshold, app.nodes.clock.now());
         app.nodes.pools_used.notify_waiters();
     }
     // When the caller goes away this future ends and the documents' tasks do not: they count until the last of them is

@@ -72,7 +72,7 @@ async fn send(nodes: &Nodes, node: NodeId, batch: Vec<Queued>) {
     let count = batch.len() as u64;
     let asked = nodes.clock.now();
     let started = Instant::now();
-    let wanted = nodes.fleet.lock().commitments_wanted(node, asked);
+    let wanted = nodes.fleet.lock().commitments_beside(node, batch.len(), asked);
     let mut addresses = Vec::with_capacity(batch.len());
     let mut items = Vec::with_capacity(batch.len());
     for Queued { attempt, item, answers } in batch {

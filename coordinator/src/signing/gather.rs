@@ -29,8 +29,11 @@ async fn run(nodes: &Arc<Nodes>, job: Job) -> Result<Signed, SignFailure> {
     loop {
         let now = nodes.clock.now();
         if signing.wants_signers(now) {
-            signing.launch(&mut nodes.fleet.lock(), now, &mut OsRng);
-            nodes.pools_used.notify_waiters();
+            let mut fleet = nodes.fleet.lock();
+            signing.launch(&mut fleet, now, &mut OsRng);
+            if fleet.has_low_pool(now) {
+                nodes.pools_used.notify_waiters();
+            }
         }
         while let Some(effect) = signing.poll_effect() {
             match effect {
