@@ -104,7 +104,8 @@ impl LocalStore {
 
 /// Appends one entry in a transaction that also does what it tells of.
 pub(super) fn append_plain(transaction: &WriteTransaction, entry: &AuditEntry) -> Result<(), StoreError> {
-    append_entry(&mut transaction.open_table(ENTRIES)?, &mut transaction.open_table(HASHES)?, entry)
+    let position = size(transaction)?;
+    append_entry(&mut transaction.open_table(ENTRIES)?, &mut transaction.open_table(HASHES)?, position, entry)
 }
 
 fn append(transaction: &WriteTransaction, writes: &[AuditWrite]) -> Result<Vec<SpendOutcome>, StoreError> {
@@ -112,6 +113,7 @@ fn append(transaction: &WriteTransaction, writes: &[AuditWrite]) -> Result<Vec<S
     let mut hashes = transaction.open_table(HASHES)?;
     let mut spent = transaction.open_table(SPENT)?;
     let mut outcomes = Vec::with_capacity(writes.len());
+    let mut position = next_position(&entries)?;
     for write in writes {
         let outcome = match write.spend {
             Some((session, seq, request)) => spend(&mut spent, session, seq, request)?,
@@ -122,7 +124,8 @@ fn append(transaction: &WriteTransaction, writes: &[AuditWrite]) -> Result<Vec<S
             SpendOutcome::UsedForAnother => write.otherwise.as_ref(),
         };
         if let Some(entry) = entry {
-            append_entry(&mut entries, &mut hashes, entry)?;
+            append_entry(&mut entries, &mut hashes, position, entry)?;
+            position += 1;
         }
         outcomes.push(outcome);
     }
@@ -132,9 +135,9 @@ fn append(transaction: &WriteTransaction, writes: &[AuditWrite]) -> Result<Vec<S
 fn append_entry(
     entries: &mut Table<'_, u64, &'static [u8]>,
     hashes: &mut Table<'_, u64, [u8; 32]>,
+    position: u64,
     entry: &AuditEntry,
 ) -> Result<(), StoreError> {
-    let position = next_position(entries)?;
     let bytes = entry.encode();
     let damaged = |detail: String| StoreError::Corrupt { what: "the audit log's tree", detail };
     let new = audit::append(position, &bytes, &Reader(&*hashes)).map_err(|error| damaged(error.to_string()))?;

@@ -1,45 +1,78 @@
 //! Work on many items at once, on all cores of the machine.
 
 use std::sync::LazyLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
 
 use warifu_core::site::MapItems;
 
-/// Below this many items a second thread costs more than it saves.
-const ITEMS_PER_THREAD_MIN: usize = 2;
+/// The least work that a thread is started for: some twenty times what starting and ending it costs.
+const WORK_PER_THREAD_MIN: Duration = Duration::from_millis(2);
 /// Asked for once: the answer is read from several files.
 static CORES: LazyLock<usize> = LazyLock::new(|| std::thread::available_parallelism().map_or(1, usize::from));
+/// Batches that this process is going through.
+static BATCHES: AtomicUsize = AtomicUsize::new(0);
 
-/// Goes through the items of a batch on all cores.
+/// Goes through the items of a batch on as many cores as pay. An item takes from 30 µs to many milliseconds, by its
+/// suite, so the first two are timed.
+///
+/// Threads are started for each batch, because they inherit the caller's priority: bulk work stays behind signing.
 #[derive(Clone, Copy, Debug)]
 pub struct AllCores;
 
 impl MapItems for AllCores {
     fn map_items<T: Send, U: Send>(&self, items: Vec<T>, map: impl Fn(T) -> U + Sync) -> Vec<U> {
-        let threads = CORES.min(items.len() / ITEMS_PER_THREAD_MIN);
-        if threads <= 1 {
-            return items.into_iter().map(map).collect();
+        let (_counted, mut mapped) = (Counted::new(), Vec::with_capacity(items.len()));
+        let (mut rest, mut each) = (items.into_iter(), Duration::MAX);
+        // The first also reads what all have in common.
+        for item in rest.by_ref().take(2) {
+            let since = Instant::now();
+            mapped.push(map(item));
+            each = each.min(since.elapsed());
         }
-        let per_thread = items.len().div_ceil(threads);
-        let mut chunks = Vec::with_capacity(threads);
-        let mut rest = items.into_iter();
-        let own: Vec<T> = rest.by_ref().take(per_thread).collect();
-        loop {
-            let chunk: Vec<T> = rest.by_ref().take(per_thread).collect();
-            if chunk.is_empty() {
-                break;
-            }
-            chunks.push(chunk);
-        }
-        std::thread::scope(|scope| {
-            let map = &map;
-            let workers: Vec<_> = chunks
-                .into_iter()
-                .map(|chunk| scope.spawn(move || chunk.into_iter().map(map).collect::<Vec<U>>()))
-                .collect();
-            let mut mapped: Vec<U> = own.into_iter().map(map).collect();
-            mapped.extend(workers.into_iter().flat_map(|worker| worker.join().expect("item workers do not panic")));
-            mapped
-        })
+        let threads = threads_for(rest.len(), each, *CORES / BATCHES.load(Ordering::Relaxed));
+        spread(rest, threads, &map, &mut mapped);
+        mapped
+    }
+}
+
+fn threads_for(items: usize, each: Duration, cores: usize) -> usize {
+    let worth = each.as_nanos().saturating_mul(items as u128) / WORK_PER_THREAD_MIN.as_nanos();
+    usize::try_from(worth).unwrap_or(usize::MAX).min(cores).min(items).max(1)
+}
+
+/// The calling thread is one of the `threads`, and takes the first items.
+fn spread<T: Send, U: Send>(
+    mut items: std::vec::IntoIter<T>,
+    threads: usize,
+    map: &(impl Fn(T) -> U + Sync),
+    mapped: &mut Vec<U>,
+) {
+    let per_thread = items.len() / threads;
+    std::thread::scope(|scope| {
+        let start = |_| {
+            let backwards: Vec<T> = items.by_ref().rev().take(per_thread).collect();
+            scope.spawn(move || backwards.into_iter().rev().map(map).collect::<Vec<U>>())
+        };
+        let workers: Vec<_> = (1..threads).map(start).collect();
+        mapped.extend(items.map(map));
+        mapped.extend(workers.into_iter().rev().flat_map(|worker| worker.join().expect("item workers do not panic")));
+    });
+}
+
+/// One of [`BATCHES`].
+struct Counted;
+
+impl Counted {
+    fn new() -> Self {
+        BATCHES.fetch_add(1, Ordering::Relaxed);
+        Self
+    }
+}
+
+impl Drop for Counted {
+    fn drop(&mut self) {
+        BATCHES.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -50,10 +83,20 @@ mod tests {
     #[test]
     fn parallel_mapping_keeps_the_order_of_any_number_of_items() {
         for count in 0..40_usize {
-            assert_eq!(
-                AllCores.map_items((0..count).collect(), |n: usize| n * 2),
-                (0..count).map(|n| n * 2).collect::<Vec<_>>()
-            );
+            let (items, doubled) = (Vec::from_iter(0..count), Vec::from_iter((0..count).map(|n| n * 2)));
+            assert_eq!(AllCores.map_items(items.clone(), |n| n * 2), doubled);
+            for threads in 1..6 {
+                let mut mapped = Vec::new();
+                spread(items.clone().into_iter(), threads, &|n| n * 2, &mut mapped);
+                assert_eq!(mapped, doubled, "{threads} threads");
+            }
         }
+    }
+
+    #[test]
+    fn threads_are_started_for_enough_work_and_free_cores_only() {
+        let threads = |items, micros, cores| threads_for(items, Duration::from_micros(micros), cores);
+        assert_eq!([threads(8, 100, 8), threads(126, 100, 8), threads(3, 9_000, 8)], [1, 6, 3]);
+        assert_eq!([threads(126, 3_000, 8), threads(126, 3_000, 0), threads(0, 3_000, 8)], [8, 1, 1]);
     }
 }

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 use rand_core::OsRng;
-use warifu_core::signer::{KeyShare, NoncePools};
+use warifu_core::signer::{KeyShare, NoncePools, ShareRecord};
 use warifu_core::site::{MapItems as _, REFUSALS_AUDITED_PER_SECOND, RateBound, ShareGiver, unconfirmed};
 use warifu_protocol::limits::{COMMITMENTS_PER_REPLY_MAX, SIGN_BATCH_MAX};
 use warifu_protocol::wire::{FreshCommitments, NotYet, SignAnswer, SignCall, SignItem, SignReply, SignWork};
@@ -151,12 +151,15 @@ impl SignService {
         (answers, commitments)
     }
 
-    /// Checks items, makes new commitments while the disk writes what the shares need there, and makes the shares.
+    /// Checks items, does public arithmetic and makes new commitments while the disk writes, and makes the shares.
     fn give(&self, coordinator: &Name, items: Vec<SignItem>, refill: u16) -> (Vec<SignAnswer>, Vec<FreshCommitments>) {
         let view = || self.state.view().map_err(|error| error.to_string());
-        let (batch, writes) = self.giver().prepare(view, coordinator, items, clock::now(), clock::boot_millis());
-        let refill = || self.commitments(coordinator, refill);
-        let (outcomes, took, commitments) = self.local.record_while(writes, refill);
+        let (mut batch, writes) = self.giver().prepare(view, coordinator, items, clock::now(), clock::boot_millis());
+        let meanwhile = || {
+            self.giver().work_ahead(&mut batch);
+            self.commitments(coordinator, refill)
+        };
+        let (outcomes, took, commitments) = self.local.record_while(writes, meanwhile);
         self.metrics.audit_seconds.observe(took.as_secs_f64());
         let outcomes = outcomes
             .inspect_err(|error| {
@@ -166,7 +169,8 @@ impl SignService {
                 );
             })
             .ok();
-        let share = |credential, epoch| self.open_share(credential, epoch);
+        let last = Mutex::new(None);
+        let share = |credential, epoch| self.open_share(credential, epoch, &last);
         (self.giver().answer(batch, outcomes, clock::boot_millis, rand::random, share), commitments)
     }
 
@@ -187,10 +191,23 @@ impl SignService {
         }
     }
 
-    /// Opens this node's share, or says why there is none.
-    fn open_share(&self, credential: CredentialId, epoch: Epoch) -> Result<KeyShare, SignAnswer> {
+    /// Opens this node's share, or says why there is none. `last` is the one that this call unsealed last: its documents
+    /// are mostly of one holder.
+    fn open_share(
+        &self,
+        credential: CredentialId,
+        epoch: Epoch,
+        last: &Mutex<Option<Arc<ShareRecord>>>,
+    ) -> Result<KeyShare, SignAnswer> {
+        let same = last.lock().clone().filter(|record| (record.credential, record.epoch) == (credential, epoch));
+        let record = same.map_or_else(|| self.unseal(credential, epoch).map(Arc::new), Ok)?;
+        *last.lock() = Some(Arc::clone(&record));
+        record.open().map_err(|_| SignAnswer::Refused(Refusal::ShareDamaged))
+    }
+
+    fn unseal(&self, credential: CredentialId, epoch: Epoch) -> Result<ShareRecord, SignAnswer> {
         match self.local.share_record(credential, epoch) {
-            Ok(Some(record)) => record.open().map_err(|_| SignAnswer::Refused(Refusal::ShareDamaged)),
+            Ok(Some(record)) => Ok(record),
             Ok(None) => Err(SignAnswer::Refused(Refusal::ShareMissing)),
             Err(LocalStoreError::Locked) => Err(unconfirmed()),
             Err(error @ LocalStoreError::Share { .. }) => {

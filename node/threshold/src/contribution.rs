@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;
 
-use crate::ed25519::{self, Commitments, Nonces, StoredShare, sign};
+use crate::ed25519::{self, Commitments, Factors, Nonces, StoredShare};
 use crate::rsa::{KeyState, Shares, SiteSet};
 use crate::{KeyShare, Suite};
 
@@ -17,6 +17,8 @@ pub struct Contribution {
     threshold: u8,
     group_key: [u8; 32],
     signers: Signers,
+    /// A message, and what [`Self::work_ahead`] made of it.
+    ahead: Option<Box<(Vec<u8>, Factors)>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -100,7 +102,7 @@ impl Contribution {
             }
             Signers::Ed25519 { own: own.ok_or(SignersError::Set)?, commitments }
         };
-        Ok(Self { site, threshold, group_key, signers })
+        Ok(Self { site, threshold, group_key, signers, ahead: None })
     }
 
     /// Whether nonces of this site are needed.
@@ -144,6 +146,14 @@ impl Contribution {
         is_named
     }
 
+    /// Does the part of [`Self::give`] that needs no secret, once the nonces are taken: for while a disk is waited for.
+    pub fn work_ahead(&mut self, message: &[u8]) {
+        if let Signers::Ed25519 { commitments, .. } = &self.signers {
+            let factors = Factors::new(commitments, self.site, &self.group_key, message);
+            self.ahead = factors.map(|factors| Box::new((message.to_vec(), factors)));
+        }
+    }
+
     /// Makes what this site gives, and uses its nonces up. `random` is used for a proof alone.
     ///
     /// # Errors
@@ -180,8 +190,11 @@ impl Contribution {
         if !is_own {
             return Err(GiveError::WrongShare);
         }
-        let key = (share.signing_share(), share.group_key());
-        let given = sign((signers, self.site), message, nonces, key);
+        let factors = match self.ahead.as_deref() {
+            Some((of, factors)) if of == message => Some(factors.clone()),
+            Some(_) | None => Factors::new(signers, self.site, &self.group_key, message),
+        };
+        let given = factors.and_then(|factors| factors.sign(nonces, share.signing_share()));
         given.map(|(share, commitment)| Given::Share { share, commitment }).ok_or(GiveError::Commitments)
     }
 
@@ -212,4 +225,35 @@ fn read(site: u8, bytes: &[u8]) -> Result<Commitments, SignersError> {
         return Err(invalid("have the wrong length"));
     }
     Commitments::decode(bytes).ok_or_else(|| invalid("are not two points"))
+}
+
+#[cfg(test)]
+mod tests {
+    use frost_ed25519::keys::{IdentifierList, generate_with_dealer};
+
+    use super::*;
+    use crate::ed25519::NonceHedge;
+
+    #[test]
+    fn work_ahead_changes_no_share_even_if_it_was_for_another_message() {
+        let give = |ahead: Option<&[u8]>| {
+            let mut rng = ChaCha20Rng::seed_from_u64(1);
+            let (mut shares, public) = generate_with_dealer(3, 2, IdentifierList::Default, &mut rng).expect("a key");
+            let (form, bytes) =
+                KeyShare::encode_ed25519(&shares.pop_first().expect("three").1.try_into().expect("a share"));
+            let key = public.verifying_key().serialize().expect("serializes").try_into().expect("32 bytes");
+            let hedge = NonceHedge::new(&mut rng);
+            let nonces = hedge.draw(&mut rng);
+            let told = [nonces.encoded_commitments(), hedge.draw(&mut rng).encoded_commitments()];
+            let signers = (1..).zip(told.iter().map(Vec::as_slice));
+            let mut contribution =
+                Contribution::new((&public.serialize().expect("serializes"), key), 2, 1, signers).expect("two signers");
+            assert!(contribution.takes(&nonces, &nonces.encoded_commitments()));
+            ahead.inspect(|message| contribution.work_ahead(message));
+            let share = KeyShare::decode(form, &bytes).expect("a share");
+            contribution.give(b"message", &share, Some(nonces), [0; 32]).expect("gives")
+        };
+        assert_eq!(give(Some(b"message")), give(None));
+        assert_eq!(give(Some(b"another")), give(None));
+    }
 }

@@ -14,7 +14,7 @@ use warifu_protocol::{
 use warifu_threshold::{Contribution, SignersError, Suite};
 
 use super::authorities::check_authorities;
-use super::standing::{Standing, Standings};
+use super::session_cache::{CachedSession, SessionCache};
 use crate::registry::{
     CertificateRecord, CredentialKey, CredentialRecord, Holding, Registry, SessionRecord, StateStore, StateStoreError,
     StoreNumbers,
@@ -37,7 +37,7 @@ pub struct CheckContext {
     entry_time: UnixMillis,
     stores: StoreNumbers,
     heads: VerifiedHeads,
-    standings: Standings,
+    sessions: SessionCache,
 }
 
 /// What a share uses up: this number of this session, for this request and no other.
@@ -95,7 +95,7 @@ impl CheckContext {
             stores: StoreNumbers::of(&cluster),
             policy: cluster.policy,
             heads: VerifiedHeads::default(),
-            standings: Standings::default(),
+            sessions: SessionCache::default(),
         })
     }
 }
@@ -225,27 +225,27 @@ fn check_document<S: StateStore>(
     named: CertificateHash,
 ) -> Result<CheckedWork, CheckError> {
     let request = &signed.request;
-    let standing = context.standings.read(state, request.session)?.ok_or_else(CheckError::behind)?;
-    let session = &standing.session;
+    let cached = context.sessions.read(state, request.session)?.ok_or_else(CheckError::behind)?;
+    let session = &cached.session;
     // Verified before anything in it is judged, so that a refusal in the audit log is about what the holder's terminal
     // asked for.
     let (key, message) = (&session.statement.session_key, request.message());
     if signed.verify(&message, key, &context.heads).is_err() {
         return Err(Refusal::RequestSignatureInvalid.into());
     }
-    check_session(context, &standing)?;
+    check_session(context, &cached)?;
     check_request(context, session, signed)?;
 
     let credential = session.statement.credential;
-    let record = standing.credential.as_ref().ok_or_else(CheckError::behind)?;
+    let record = cached.credential.as_ref().ok_or_else(CheckError::behind)?;
     if record.state != CredentialState::Active {
         return Err(wrong_state(record, "active"));
     }
     let certificate = record.certificate.as_ref().ok_or_else(|| wrong_state(record, "a certificate"))?;
     check_certificate(context, certificate, named)?;
-    if standing.is_vouched_for.get().is_none() {
+    if cached.is_vouched_for.get().is_none() {
         check_authorities(state, context, request.session, session, record, certificate)?;
-        let _ = standing.is_vouched_for.set(());
+        let _ = cached.is_vouched_for.set(());
     }
     let has_role = request.kind.roles().iter().any(|role| certificate.roles.iter().any(|has| has == role));
     if !has_role {
@@ -300,7 +300,10 @@ fn check_csr<S: StateStore>(
     check_signers(context, item, CheckedKind::Csr, credential, &record, message)
 }
 
-fn check_session(context: &CheckContext, Standing { session, terminal, .. }: &Standing) -> Result<(), Refusal> {
+fn check_session(
+    context: &CheckContext,
+    CachedSession { session, terminal, .. }: &CachedSession,
+) -> Result<(), Refusal> {
     // A terminal may have been retired because it was stolen, with a session's key on it.
     let retired = terminal.as_ref().is_none_or(|terminal| terminal.retired);
     if session.closed || retired {

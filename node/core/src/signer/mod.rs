@@ -9,8 +9,8 @@ mod authorities;
 mod check;
 mod nonces;
 mod prepared;
+mod session_cache;
 mod share;
-mod standing;
 
 #[cfg(test)]
 mod tests;

@@ -101,6 +101,11 @@ impl Prepared {
         }
     }
 
+    /// Does the arithmetic of [`Self::sign`] that needs neither the share nor the nonces.
+    pub fn work_ahead(&mut self) {
+        self.work.contribution.work_ahead(&self.work.message);
+    }
+
     /// Makes what this node gives for the signature, and uses the nonce pair up. `now` is of the clock that the pair
     /// was made by; `random` is used for a proof alone.
     ///

@@ -8,7 +8,7 @@ use crate::registry::{CredentialRecord, Registry as _, SessionRecord, StateStore
 
 /// A session with its terminal and its holder's credential.
 #[derive(Debug)]
-pub(super) struct Standing {
+pub(super) struct CachedSession {
     pub(super) session: SessionRecord,
     pub(super) terminal: Option<TerminalRecord>,
     pub(super) credential: Option<CredentialRecord>,
@@ -18,27 +18,27 @@ pub(super) struct Standing {
 
 /// Sessions that were read.
 #[derive(Default, Debug)]
-pub(super) struct Standings(Mutex<Vec<(SessionId, Arc<Standing>)>>);
+pub(super) struct SessionCache(Mutex<Vec<(SessionId, Arc<CachedSession>)>>);
 
-impl Standings {
+impl SessionCache {
     /// Two threads may read the same one: neither waits for the other.
     pub(super) fn read<S: StateStore>(
         &self,
         state: &S,
         id: SessionId,
-    ) -> Result<Option<Arc<Standing>>, StateStoreError> {
+    ) -> Result<Option<Arc<CachedSession>>, StateStoreError> {
         let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((_, known)) = lock().iter().find(|(known, _)| *known == id) {
             return Ok(Some(Arc::clone(known)));
         }
         let Some(session) = state.session(id)? else { return Ok(None) };
-        let standing = Arc::new(Standing {
+        let cached = Arc::new(CachedSession {
             terminal: state.terminal(session.statement.terminal)?,
             credential: state.credential(session.statement.credential)?,
             session,
             is_vouched_for: OnceLock::new(),
         });
-        lock().push((id, Arc::clone(&standing)));
-        Ok(Some(standing))
+        lock().push((id, Arc::clone(&cached)));
+        Ok(Some(cached))
     }
 }

@@ -114,6 +114,15 @@ impl<M: MapItems> ShareGiver<'_, M> {
         (ShareBatch { steps, since }, writes)
     }
 
+    /// Does the public arithmetic of the shares, for a shell that waits for its disk. Answers are the same without it.
+    pub fn work_ahead(&self, batch: &mut ShareBatch) {
+        let prepared = batch.steps.iter_mut().filter_map(|(step, _)| match step {
+            Step::Prepared(prepared) => Some(prepared),
+            Step::Answered(_) => None,
+        });
+        self.mapper.map_items(prepared.collect(), Prepared::work_ahead);
+    }
+
     /// Makes the shares. `outcomes` is what became of the writes: `None` when they are not durable, and then there is
     /// no share.
     ///

@@ -23,7 +23,7 @@ pub use frost_ed25519::Error;
 pub use nonces::{Commitments, NonceHedge, Nonces};
 pub use public::{PublicPackage, site_of_share, verifying_share};
 pub use seed::{ImportSeed, SeedError};
-pub(crate) use sign::{Signers, aggregate, sign, signing_package, under};
+pub(crate) use sign::{Factors, Signers, aggregate, signing_package, under};
 pub use stored::StoredShare;
 
 use crate::rsa::SITE_MAX;
@@ -39,5 +39,6 @@ pub fn identifier(site: impl Into<u8>) -> Identifier {
 
 /// The site that has this identifier.
 pub(crate) fn site_of(wanted: &Identifier) -> Option<u8> {
-    (1..=SITE_MAX).find(|site| identifier(*site) == *wanted)
+    let [site, rest @ ..] = wanted.to_scalar().to_bytes();
+    ((1..=SITE_MAX).contains(&site) && rest == [0; 31]).then_some(site)
 }

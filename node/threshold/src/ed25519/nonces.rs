@@ -97,9 +97,10 @@ fn eightfold(eighths: &[u8; 2 * POINT_BYTES], encoded: &[u8; 2 * POINT_BYTES]) -
 /// A pair that is used for two messages gives the key share away (RFC 9591 section 7.3). It can be neither copied nor
 /// serialized, and what makes a signature share takes it by value; dropping it wipes it.
 pub struct Nonces {
-    pub(super) hiding: Zeroizing<Scalar>,
-    pub(super) binding: Zeroizing<Scalar>,
-    commitments: Commitments,
+    // Boxed, so that moving a pair through pools and batches leaves no copy of it behind.
+    pub(super) hiding: Box<Zeroizing<Scalar>>,
+    pub(super) binding: Box<Zeroizing<Scalar>>,
+    commitments: Box<Commitments>,
     eighths: [u8; 2 * POINT_BYTES],
 }
 
@@ -110,7 +111,7 @@ impl Nonces {
             let mut nonce = Nonce::new(secret, rng);
             let scalar = scalar_of(Zeroizing::new(nonce.to_scalar()));
             nonce.zeroize();
-            scalar
+            Box::new(scalar)
         };
         let (hiding, binding) = (scalar(), scalar());
         let eighth = |nonce: &Scalar| EdwardsPoint::mul_base(&Zeroizing::new(nonce * *EIGHTH));
@@ -119,14 +120,14 @@ impl Nonces {
         let encoded: [u8; 4 * POINT_BYTES] = encode([hides, binds, eighths[0], eighths[1]]);
         let (points, eighths) = encoded.split_at(2 * POINT_BYTES);
         let half = |bytes: &[u8]| bytes.try_into().expect("half of four points");
-        let commitments = Commitments { hiding: hides, binding: binds, encoded: half(points) };
+        let commitments = Box::new(Commitments { hiding: hides, binding: binds, encoded: half(points) });
         Self { hiding, binding, commitments, eighths: half(eighths) }
     }
 
     /// The commitments to them.
     #[must_use]
     pub const fn commitments(&self) -> Commitments {
-        self.commitments
+        *self.commitments
     }
 
     /// The same, serialized with their eighths.

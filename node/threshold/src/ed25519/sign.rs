@@ -92,23 +92,34 @@ fn coefficient(signers: &Signers, own: u8) -> Scalar {
 /// A signature share, and the group's commitment that it was made under.
 pub(crate) type Committed = ([u8; POINT_BYTES], [u8; POINT_BYTES]);
 
-/// Makes the signature share of `site` (section 5.2), and uses the nonces up, whose commitments are among those of
-/// `signers`.
-pub(crate) fn sign(
-    (signers, site): (&Signers, u8),
-    message: &[u8],
-    nonces: Nonces,
-    (share, group_key): (&SigningShare, &[u8; POINT_BYTES]),
-) -> Option<Committed> {
-    if signers.get(&site) != Some(&nonces.commitments()) {
-        return None;
+/// What is public in one site's signature share of one message (section 5.2), and nearly all of its cost.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Factors {
+    /// Those of the only nonces that may be used with them.
+    own: Commitments,
+    commitment: [u8; POINT_BYTES],
+    binding: Scalar,
+    /// The site's coefficient times the challenge.
+    weight: Scalar,
+}
+
+impl Factors {
+    /// `None` if `site` is none of the signers.
+    pub(crate) fn new(signers: &Signers, site: u8, group_key: &[u8; POINT_BYTES], message: &[u8]) -> Option<Self> {
+        let (own, common) = (*signers.get(&site)?, Common::new(signers, group_key, message));
+        let weight = coefficient(signers, site) * common.challenge(group_key, message);
+        Some(Self { own, commitment: common.commitment, binding: *common.binding_factors.get(&site)?, weight })
     }
-    let common = Common::new(signers, group_key, message);
-    let factor = common.binding_factors.get(&site)?;
-    let weight = coefficient(signers, site) * common.challenge(group_key, message);
-    let share = scalar_of(Zeroizing::new(share.to_scalar()));
-    let [bound, weighted] = [*nonces.binding * factor, *share * weight].map(Zeroizing::new);
-    Some(((*nonces.hiding + *bound + *weighted).to_bytes(), common.commitment))
+
+    /// Makes the signature share, and uses the nonces up.
+    pub(crate) fn sign(&self, nonces: Nonces, share: &SigningShare) -> Option<Committed> {
+        if self.own != nonces.commitments() {
+            return None;
+        }
+        let share = scalar_of(Zeroizing::new(share.to_scalar()));
+        let [bound, weighted] = [**nonces.binding * self.binding, *share * self.weight].map(Zeroizing::new);
+        Some(((**nonces.hiding + *bound + *weighted).to_bytes(), self.commitment))
+    }
 }
 
 /// Puts the signature shares of all signers together (section 5.3). Whether the signature holds is for the caller to
@@ -176,8 +187,8 @@ mod tests {
                 let nonces_of_frost = round1::SigningNonces::from_nonces(hiding, binding);
                 let key = &keys[&site];
                 let share = frost_ed25519::round2::sign(&package, &nonces_of_frost, key).expect("signs");
-                let (own, _) =
-                    sign((&signers, site), message, nonces, (key.signing_share(), &group_key)).expect("signs");
+                let factors = Factors::new(&signers, site, &group_key, message).expect("a signer");
+                let (own, _) = factors.sign(nonces, key.signing_share()).expect("signs");
                 assert_eq!(own.as_slice(), share.serialize(), "site {site} of {sites:?}");
                 theirs.insert(identifier(site), share);
                 shares.insert(site, Scalar::from_canonical_bytes(own).expect("a scalar"));
@@ -194,8 +205,8 @@ mod tests {
         let (hedge, group_key) = (NonceHedge::new(&mut rng), [0; POINT_BYTES]);
         let mut draw = || hedge.draw(&mut rng);
         let signers: Signers = (1..=3).map(|site| (site, draw().commitments())).collect();
-        let key = (keys[&1].signing_share(), &group_key);
-        assert!(sign((&signers, 1), b"message", draw(), key).is_none(), "other nonces");
-        assert!(sign((&signers, 4), b"message", draw(), key).is_none(), "no signer");
+        let factors = |site| Factors::new(&signers, site, &group_key, b"message");
+        assert!(factors(1).expect("a signer").sign(draw(), keys[&1].signing_share()).is_none(), "other nonces");
+        assert!(factors(4).is_none(), "no signer");
     }
 }
