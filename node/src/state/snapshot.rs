@@ -200,15 +200,15 @@ impl StateDatabase {
 
 /// Fills an empty registry.
 fn load<R: Read>(view: &WriteView<'_>, mut reader: PairReader<R>) -> Result<(), SnapshotError> {
+    let mut loader = state_root::Loader::default();
     loop {
-        let page = reader.page()?;
+        let (page, mut overlay) = (reader.page()?, Overlay::new(view));
         if page.is_empty() {
-            return Ok(());
+            loader.finish(&mut overlay).map_err(corrupt)?;
+            return Ok(view.write(&overlay.into_changes())?);
         }
-        let mut overlay = Overlay::new(view);
-        state_root::load(&mut overlay, page).map_err(corrupt)?;
-        let changes = overlay.into_changes();
-        view.write(&changes)?;
+        loader.take(&mut overlay, page).map_err(corrupt)?;
+        view.write(&overlay.into_changes())?;
     }
 }
 

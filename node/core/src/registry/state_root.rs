@@ -11,7 +11,7 @@ use warifu_protocol::Sha256;
 use warifu_protocol::canonical::{TAG_STATE_TREE, sha256};
 
 use super::reader::{key, prefix_end, table};
-use super::store::{Changes, Overlay, StateStore, StateStoreError};
+use super::store::{Changes, Overlay, Pairs, StateStore, StateStoreError};
 
 /// Children of an inner node.
 const FANOUT: usize = 16;
@@ -30,6 +30,12 @@ const EMPTY: [u8; 32] = [0; 32];
 /// When the store fails.
 pub fn update<S: StateStore>(state: &mut Overlay<'_, S>, changes: &Changes) -> Result<Sha256, StateStoreError> {
     let mut buckets = BTreeSet::new();
+    place(state, changes, &mut buckets);
+    rehash(state, buckets)
+}
+
+/// Puts changes into their buckets, and notes which these are.
+fn place<S: StateStore>(state: &mut Overlay<'_, S>, changes: &Changes, buckets: &mut BTreeSet<u16>) {
     for (changed, value) in changes {
         if changed.first().is_none_or(|table| *table < table::HASHED_FROM) {
             continue;
@@ -42,6 +48,9 @@ pub fn update<S: StateStore>(state: &mut Overlay<'_, S>, changes: &Changes) -> R
         }
         buckets.insert(bucket);
     }
+}
+
+fn rehash<S: StateStore>(state: &mut Overlay<'_, S>, buckets: BTreeSet<u16>) -> Result<Sha256, StateStoreError> {
     let mut children = Vec::with_capacity(buckets.len());
     for bucket in buckets {
         children.push((u32::from(bucket), hash_bucket(state, bucket)?));
@@ -61,25 +70,47 @@ pub fn root<S: StateStore>(state: &S) -> Result<Sha256, StateStoreError> {
     Ok(Sha256::new(hash_node(0, &node)))
 }
 
-/// Takes pairs of a snapshot into `state`, whose tree is built from them alone, and returns the root so far.
-///
-/// # Errors
-/// When the store fails, or a key is of a table that a snapshot does not carry.
-pub fn load<S: StateStore>(
-    state: &mut Overlay<'_, S>,
-    pairs: Vec<(Vec<u8>, Vec<u8>)>,
-) -> Result<Sha256, StateStoreError> {
-    let mut changes = Changes::new();
-    for (key, value) in pairs {
-        if key.first().is_none_or(|table| *table < table::HASHED_FROM) {
+/// Builds a state and its tree from the pairs of a snapshot, page by page. Each bucket is hashed once, at the end:
+/// after each page, the time would grow with the square of the state.
+#[derive(Default)]
+pub struct Loader {
+    buckets: BTreeSet<u16>,
+}
+
+impl Loader {
+    /// Takes a page into `state`.
+    ///
+    /// # Errors
+    /// When a key is of a table that a snapshot does not carry.
+    pub fn take<S: StateStore>(&mut self, state: &mut Overlay<'_, S>, pairs: Pairs) -> Result<(), StateStoreError> {
+        if pairs.iter().any(|(key, _)| key.first().is_none_or(|table| *table < table::HASHED_FROM)) {
             return Err(StateStoreError {
                 reason: "a snapshot carries a table that only a node itself may make".to_owned(),
             });
         }
-        state.put(key.clone(), value.clone());
-        changes.insert(key, Some(value));
+        let changes = pairs.into_iter().map(|(key, value)| (key, Some(value))).collect();
+        place(state, &changes, &mut self.buckets);
+        state.absorb(changes);
+        Ok(())
     }
-    update(state, &changes)
+
+    /// Makes the tree over all pages, which are in `state`, and returns its root.
+    ///
+    /// # Errors
+    /// When the store fails.
+    pub fn finish<S: StateStore>(self, state: &mut Overlay<'_, S>) -> Result<Sha256, StateStoreError> {
+        rehash(state, self.buckets)
+    }
+}
+
+/// A [`Loader`] of one page.
+///
+/// # Errors
+/// As [`Loader::take`] and [`Loader::finish`].
+pub fn load<S: StateStore>(state: &mut Overlay<'_, S>, pairs: Pairs) -> Result<Sha256, StateStoreError> {
+    let mut loader = Loader::default();
+    loader.take(state, pairs)?;
+    loader.finish(state)
 }
 
 fn update_level<S: StateStore>(
