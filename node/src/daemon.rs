@@ -110,7 +110,7 @@ impl Node {
             store: local.meta().store,
         };
         let gate = Arc::new(Gate::new(local.meta().boot));
-        let standing = {
+        let current = {
             let (state, own, addresses, gate) =
                 (state.clone(), own.clone(), config.peer_addresses(), Arc::clone(&gate));
             let open = move || -> anyhow::Result<CurrentCluster> {
@@ -119,8 +119,8 @@ impl Node {
             };
             Arc::new(crate::blocking::run(open).await.context("reading the roster")??)
         };
-        check_own_entry(&standing, &own)?;
-        if standing.cluster().node(id).is_some_and(|entry| entry.sealing_key != *keys.sealing.public()) {
+        check_own_entry(&current, &own)?;
+        if current.cluster().node(id).is_some_and(|entry| entry.sealing_key != *keys.sealing.public()) {
             tracing::warn!(
                 "sealing.key is not the key that the roster names for this node: it will refuse its packets of imported keys"
             );
@@ -139,17 +139,17 @@ impl Node {
             Arc::clone(&gate),
         ));
         custodian.reach().await;
-        let roster = standing.peers();
+        let roster = current.peers();
         let peers = PeerClient::new(&keys.tls, Arc::clone(&roster) as _).context("the QUIC client")?;
         let reader = Arc::clone(&local);
         let starts = crate::blocking::run(move || reader.starts()).await.context("reading the starts")??;
-        gate.note_shut_out(&crate::cluster::admission::check(id, &standing.cluster(), &starts, &peers).await?);
-        let rank = standing.cluster().nodes.iter().filter(|node| node.id < id).count() as u64;
+        gate.note_shut_out(&crate::cluster::admission::check(id, &current.cluster(), &starts, &peers).await?);
+        let rank = current.cluster().nodes.iter().filter(|node| node.id < id).count() as u64;
         let (reader, started) = (Arc::clone(&local), clock::boot_millis());
         let held = crate::blocking::run(move || reader.open_holds()).await.context("reading the holds")??;
         let holds = Arc::new(Holds::new(held, rank, started));
-        let context = NodeContext { identity, standing, state, local, gate, holds, peers, metrics };
-        let NodeContext { standing, state, local, gate, holds, peers, metrics, .. } = context.clone();
+        let context = NodeContext { identity, current, state, local, gate, holds, peers, metrics };
+        let NodeContext { current, state, local, gate, holds, peers, metrics, .. } = context.clone();
         let judge = SnapshotJudge::new(context.clone(), &data);
         let replicated = NodeState::new(
             id,
@@ -158,7 +158,7 @@ impl Node {
             Arc::clone(&gate),
             Arc::clone(&holds),
             metrics.clone(),
-            Arc::clone(&standing),
+            Arc::clone(&current),
             data.clone(),
         );
         let replicated = Arc::new(replicated.judged_by(judge));
@@ -173,7 +173,7 @@ impl Node {
             bootstrap: founder.then(|| members(&genesis)),
             ..RaftConfig::new(id, data.join("raft"))
         };
-        let inspector = Arc::new(Inspector::new(standing).trying_on(state.clone()));
+        let inspector = Arc::new(Inspector::new(current).trying_on(state.clone()));
         let stale = inspector.stale();
         let raft =
             RaftHandle::start(raft_config, peers, Arc::clone(&replicated), inspector).await.context("consensus")?;
@@ -227,7 +227,7 @@ impl Node {
             local: Arc::clone(&self.context.local),
             state: self.context.state.clone(),
             raft: self.raft.clone(),
-            standing: Arc::clone(&self.context.standing),
+            current: Arc::clone(&self.context.current),
         });
         let admin = Arc::new(AdminService {
             orders: Arc::clone(&self.orders),
@@ -253,7 +253,7 @@ impl Node {
         tokio::spawn(Arc::clone(&self.stops).run(self.stopping.subscribe()));
         tokio::spawn(Arc::new(DestroyService::new(self.context.clone())).run(self.stopping.subscribe()));
         tokio::spawn(Arc::new(Retention::new(self.context.clone())).run(self.stopping.subscribe()));
-        tokio::spawn(membership::run(self.raft.clone(), Arc::clone(&self.context.standing), self.stopping.subscribe()));
+        tokio::spawn(membership::run(self.raft.clone(), Arc::clone(&self.context.current), self.stopping.subscribe()));
         tokio::spawn(stale_leader::run(self.raft.clone(), Arc::clone(&self.stale), self.stopping.subscribe()));
         if let Some(confirm) = self.confirm.lock().take() {
             tokio::spawn(confirm.run(self.replicated.progress(), self.stopping.subscribe()));
@@ -386,8 +386,8 @@ fn read_roster(path: &Path, genesis: &Genesis) -> anyhow::Result<ClusterRecord> 
     RosterFile::follow(&text, genesis).with_context(|| format!("the roster {} is refused", path.display()))
 }
 
-fn check_own_entry(standing: &CurrentCluster, own: &OwnKeys) -> anyhow::Result<()> {
-    let (cluster, id) = (standing.cluster(), own.node);
+fn check_own_entry(current: &CurrentCluster, own: &OwnKeys) -> anyhow::Result<()> {
+    let (cluster, id) = (current.cluster(), own.node);
     let hint = "if an order admitted it with these keys, give the current roster: `warifu roster export`, then `roster = FILE` in [node]";
     let entry =
         cluster.node(id).with_context(|| format!("node {id} is not in the roster that is known here; {hint}"))?;

@@ -33,7 +33,7 @@ pub struct Pages {
     /// For gauges.
     pub raft: NodeRaft,
     /// Tells how old a CRL may be.
-    pub standing: Arc<CurrentCluster>,
+    pub current: Arc<CurrentCluster>,
 }
 
 /// The three pages.
@@ -115,7 +115,7 @@ impl Pages {
     /// more.
     fn update_crl_gauges(&self, crls: &[CrlsOfCa]) {
         let now = clock::now();
-        let policy = &self.standing.cluster().policy;
+        let policy = &self.current.cluster().policy;
         let metrics = &self.metrics;
         let gauges = [&metrics.crl_fresh_seconds, &metrics.crls, &metrics.crls_stale];
         gauges.iter().for_each(|gauge| gauge.reset());

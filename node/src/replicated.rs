@@ -47,7 +47,7 @@ use crate::state::{EntryBytes, FrozenState, StateDatabase, applied_event};
 /// The kind of a node's start.
 const NODE_STARTED: &str = "node-started";
 /// Kinds of commands after which other nodes may belong to the cluster, or vote.
-const CHANGES_STANDING: [&str; 5] =
+const CHANGES_CLUSTER: [&str; 5] =
     ["policy-updated", "anchors-updated", "roster-updated", "store-replaced", NODE_STARTED];
 
 /// What other parts of the node hear of applying.
@@ -71,7 +71,7 @@ pub struct NodeState {
     own_start: Mutex<Option<OwnStart>>,
     /// Where consensus stands in the store, once that is known: only applying and installing change it.
     position: Mutex<Option<AppliedState>>,
-    standing: Arc<CurrentCluster>,
+    current: Arc<CurrentCluster>,
     spool: PathBuf,
     judge: Option<SnapshotJudge>,
 }
@@ -86,34 +86,21 @@ impl NodeState {
         gate: Arc<Gate>,
         holds: Arc<Holds>,
         metrics: NodeMetrics,
-        standing: Arc<CurrentCluster>,
+        current: Arc<CurrentCluster>,
         spool: PathBuf,
     ) -> Self {
         let (progress, own_start) = (watch::Sender::new(Progress::default()), Mutex::new(None));
         let position = Mutex::new(None);
-        Self {
-            node,
-            database,
-            local,
-            gate,
-            holds,
-            metrics,
-            progress,
-            own_start,
-            position,
-            standing,
-            spool,
-            judge: None,
-        }
+        Self { node, database, local, gate, holds, metrics, progress, own_start, position, current, spool, judge: None }
     }
 
     /// Lets the whole process see who belongs to the cluster now.
-    async fn refresh_standing(&self) -> Result<(), StateError> {
+    async fn refresh_cluster(&self) -> Result<(), StateError> {
         let failed = |error: &dyn std::fmt::Display| StateError::new("reading the roster", error.to_string());
-        let (database, standing) = (self.database.clone(), Arc::clone(&self.standing));
+        let (database, current) = (self.database.clone(), Arc::clone(&self.current));
         let refresh = move || {
             let view = database.view().map_err(|error| failed(&error))?;
-            standing.refresh(&view).map_err(|error| failed(&error))
+            current.refresh(&view).map_err(|error| failed(&error))
         };
         crate::blocking::run(refresh).await.map_err(|error| failed(&error))?
     }
@@ -222,7 +209,7 @@ impl ReplicatedState for NodeState {
             }
         };
         let mut batch = Vec::with_capacity(entries.len());
-        let mut standing_changes = false;
+        let mut cluster_changes = false;
         for entry in entries {
             position.position = Some(entry.position);
             let (mut payload, mut members) = (None, None);
@@ -232,7 +219,7 @@ impl ReplicatedState for NodeState {
                     let view = MembershipView::decode(&membership)?;
                     members = Some((view.voters, plan_members(&view.nodes)));
                     position.membership = membership;
-                    standing_changes = true;
+                    cluster_changes = true;
                 }
                 AppliedPayload::Command(bytes) => payload = Some(Arc::from(bytes)),
             }
@@ -259,7 +246,7 @@ impl ReplicatedState for NodeState {
             };
             let refusal = outcome.verdict.outcome.as_ref().err().cloned();
             ended.extend(watcher.notice(&mut self.own_start.lock(), payload, &outcome, clock::boot_millis()));
-            standing_changes |= refusal.is_none() && CHANGES_STANDING.contains(&outcome.kind);
+            cluster_changes |= refusal.is_none() && CHANGES_CLUSTER.contains(&outcome.kind);
             let label = if refusal.is_some() { "refused" } else { "applied" };
             self.metrics.entries_applied.with_label_values(&[outcome.kind, label]).inc();
             if let Some(refusal) = &refusal {
@@ -272,8 +259,8 @@ impl ReplicatedState for NodeState {
                 postcard::to_stdvec(&outcome.verdict).map_err(|error| StateError::new("encoding a verdict", error))?,
             );
         }
-        if standing_changes {
-            self.refresh_standing().await?;
+        if cluster_changes {
+            self.refresh_cluster().await?;
         }
         if !writes.is_empty() {
             let through = batch.last().map_or(0, |entry| entry.index);
@@ -338,7 +325,7 @@ impl ReplicatedState for NodeState {
         })
         .await
         .map_err(|error| installing(&error))??;
-        self.refresh_standing().await?;
+        self.refresh_cluster().await?;
         *self.position.lock() = None;
         tracing::warn!(index, "a snapshot was installed; the node must be confirmed again before it signs");
         self.progress.send_modify(|progress| {
@@ -354,7 +341,7 @@ pub type NodeRaft = crate::raft::RaftHandle<NodeState, Inspector>;
 
 /// Judges a leader's entries and gives proposals their time.
 pub struct Inspector {
-    standing: Arc<CurrentCluster>,
+    current: Arc<CurrentCluster>,
     stale: Arc<StaleEntries>,
     /// Commands of nodes that have spent their budget are tried on it; without it they wait.
     state: Option<StateDatabase>,
@@ -364,8 +351,8 @@ pub struct Inspector {
 impl Inspector {
     /// For the roster, policy and membership plan that stand in applied state.
     #[must_use]
-    pub fn new(standing: Arc<CurrentCluster>) -> Self {
-        Self { standing, stale: Arc::default(), state: None, budgets: Budgets::default() }
+    pub fn new(current: Arc<CurrentCluster>) -> Self {
+        Self { current, stale: Arc::default(), state: None, budgets: Budgets::default() }
     }
 
     /// With applied state, on which commands can be tried before they are logged.
@@ -381,7 +368,7 @@ impl Inspector {
     }
 
     fn check_membership(&self, view: &MembershipView) -> Result<(), InspectRefusal> {
-        if self.standing.plans().allow(&view.voters, &plan_members(&view.nodes)) {
+        if self.current.plans().allow(&view.voters, &plan_members(&view.nodes)) {
             Ok(())
         } else {
             Err(InspectRefusal::new("a membership that no order which is applied here plans"))
@@ -405,7 +392,7 @@ impl InspectEntries for Inspector {
     fn inspect(&self, from: NodeId, entries: &[InspectedEntry<'_>]) -> Result<(), InspectRefusal> {
         let Some(last) = entries.last().map(|entry| entry.position.index) else { return Ok(()) };
         let now = clock::now();
-        let skew_millis = self.standing.cluster().policy.clock_skew_millis_max;
+        let skew_millis = self.current.cluster().policy.clock_skew_millis_max;
         for entry in entries {
             let index = entry.position.index;
             match &entry.payload {
@@ -446,7 +433,7 @@ impl InspectEntries for Inspector {
     }
 
     fn may_vote(&self, candidate: NodeId) -> Result<(), InspectRefusal> {
-        if !self.standing.may_vote() {
+        if !self.current.may_vote() {
             return Err(InspectRefusal::new(
                 "this node is on a new store and does not vote before the log names it a voter",
             ));
@@ -472,8 +459,7 @@ impl InspectEntries for Inspector {
             return Err(InspectRefusal::new("the command cannot be decoded"));
         };
         // The entries before it in this leader's log say that everybody reads this version.
-        let entry =
-            LogEntry::new(clock::now().minus(ENTRY_LAG_MILLIS), command).in_version(self.standing.log_version());
+        let entry = LogEntry::new(clock::now().minus(ENTRY_LAG_MILLIS), command).in_version(self.current.log_version());
         entry.encode().map_err(|error| InspectRefusal::new(error.to_string()))
     }
 }

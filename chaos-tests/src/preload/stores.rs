@@ -48,16 +48,16 @@ pub(super) fn run_stores(directory: &Path) -> anyhow::Result<()> {
     let alone: BTreeMap<_, _> = members(&genesis).into_iter().filter(|(node, _)| *node == NODE).collect();
     let state = StateDatabase::open(&directory.join(STATE), OPTIONS, genesis)?;
     let gate = Arc::new(Gate::new(local.meta().boot));
-    let standing = Arc::new(CurrentCluster::open(&state.view()?, None, own, true, BTreeMap::new(), Arc::clone(&gate))?);
+    let current = Arc::new(CurrentCluster::open(&state.view()?, None, own, true, BTreeMap::new(), Arc::clone(&gate))?);
     let holds = Arc::new(Holds::new(Vec::new(), 0, clock::boot_millis()));
     let (metrics, spool) = (NodeMetrics::new()?, directory.to_owned());
-    let replicated = Arc::new(NodeState::new(NODE, state, local, gate, holds, metrics, Arc::clone(&standing), spool));
+    let replicated = Arc::new(NodeState::new(NODE, state, local, gate, holds, metrics, Arc::clone(&current), spool));
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async move {
         replicated.record_missing().await?;
-        let client = PeerClient::new(&TlsIdentity::generate()?, standing.peers() as _)?;
+        let client = PeerClient::new(&TlsIdentity::generate()?, current.peers() as _)?;
         let config = RaftConfig { bootstrap: Some(alone), ..RaftConfig::new(NODE, directory.join(RAFT)) };
-        let raft = RaftHandle::start(config, client, replicated, Arc::new(Inspector::new(standing))).await?;
+        let raft = RaftHandle::start(config, client, replicated, Arc::new(Inspector::new(current))).await?;
         tokio::select! {
             logged = log(&raft) => logged,
             reason = failure(&raft) => Err(anyhow!(reason)),

@@ -73,9 +73,9 @@ impl CurrentCluster {
         let log_version = registry::log_version(state)?;
         let known = Known { cluster, plans: Arc::new(state.membership_plans()?), store, log_version };
         let peers = Arc::new(PeerRoster::new(known.cluster.cluster, directory(&known.cluster, &overrides)));
-        let standing = Self { own, founder, overrides, peers, gate, known: RwLock::new(known) };
-        standing.judge_self();
-        Ok(standing)
+        let current = Self { own, founder, overrides, peers, gate, known: RwLock::new(known) };
+        current.judge_self();
+        Ok(current)
     }
 
     /// The transport's directory; it changes with the roster.

@@ -23,7 +23,7 @@ const LOOK: Duration = Duration::from_millis(200);
 const STEP_DEADLINE: Duration = Duration::from_secs(5);
 
 /// Works until `stop` says so; does nothing while this node does not lead.
-pub async fn run(raft: NodeRaft, standing: Arc<CurrentCluster>, mut stop: watch::Receiver<bool>) {
+pub async fn run(raft: NodeRaft, current: Arc<CurrentCluster>, mut stop: watch::Receiver<bool>) {
     loop {
         tokio::select! {
             _ = stop.wait_for(|stop| *stop) => return,
@@ -31,7 +31,7 @@ pub async fn run(raft: NodeRaft, standing: Arc<CurrentCluster>, mut stop: watch:
         }
         let status = raft.status();
         let Some(members) = status.members.filter(|_| status.is_leader) else { continue };
-        let plan = standing.plans().current.clone();
+        let plan = current.plans().current.clone();
         let nodes = roster_nodes(&plan.nodes);
         if is(&members, &plan, &nodes) {
             continue;

@@ -10,6 +10,7 @@ use openraft::{ChangeMembers, Instant as _, Raft};
 use warifu_protocol::NodeId;
 use warifu_protocol::transport::PeerClient;
 
+use super::append_queue::AppendQueue;
 use super::config::RaftConfig;
 use super::inspect::InspectEntries;
 use super::log_store::RaftLog;
@@ -32,6 +33,7 @@ struct Inner<S: ReplicatedState, I> {
     me: NodeId,
     raft: Raft<TypeConfig, StateMachine<S>>,
     log: RaftLog,
+    proposals: propose::Proposals,
     inspector: Arc<I>,
     client: PeerClient,
     snapshots: Arc<SnapshotDirectory>,
@@ -137,6 +139,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
                 me: config.node,
                 raft,
                 log,
+                proposals: AppendQueue::new(),
                 inspector,
                 client,
                 snapshots,
@@ -167,6 +170,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
         RaftService {
             me: self.inner.me,
             raft: self.inner.raft.clone(),
+            proposals: Arc::clone(&self.inner.proposals),
             inspector: Arc::clone(&self.inner.inspector),
             snapshots: Arc::clone(&self.inner.snapshots),
             state: Arc::clone(&self.inner.state),
@@ -180,8 +184,8 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
     /// # Errors
     /// [`ProposeError`].
     pub async fn propose(&self, command: Vec<u8>, deadline: Duration) -> Result<Proposed, ProposeError> {
-        let Inner { raft, inspector, client, me, .. } = &*self.inner;
-        propose::anywhere(raft, inspector.as_ref(), client, *me, command, deadline).await
+        let Inner { raft, proposals, inspector, client, me, .. } = &*self.inner;
+        propose::anywhere(raft, proposals, inspector.as_ref(), client, *me, command, deadline).await
     }
 
     /// Waits until this node has applied the entry with this index. False if it has not by the deadline.

@@ -6,6 +6,7 @@
 //!
 //! [`RaftHandle::start`] runs a node over a [`ReplicatedState`]; [`RaftService`] answers the other nodes' requests.
 
+mod append_queue;
 mod config;
 mod handle;
 mod inspect;

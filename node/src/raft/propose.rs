@@ -1,14 +1,18 @@
 //! Bringing a command into the log, from any node.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use futures::StreamExt as _;
 use openraft::Raft;
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::error::{ClientWriteError, RaftError};
+use openraft::error::ClientWriteError;
+use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 use warifu_protocol::NodeId;
 use warifu_protocol::transport::{CallError, PeerClient, Role, RpcRefusal};
 
+use super::append_queue::AppendQueue;
 use super::config::ENTRY_BYTES_MAX;
 use super::inspect::InspectEntries;
 use super::messages::{self, ProposeReply, RaftRequest};
@@ -60,9 +64,14 @@ pub enum ProposeError {
     },
 }
 
+/// An admitted command, and who waits for it.
+type Proposal = (LogPayload, oneshot::Sender<ProposeReply>);
+pub(super) type Proposals = Arc<AppendQueue<Proposal>>;
+
 /// One attempt at this node, for a proposal of `from`.
 pub(super) async fn at_leader<S: ReplicatedState, I: InspectEntries>(
     raft: &Raft<TypeConfig, StateMachine<S>>,
+    proposals: &Proposals,
     inspector: &I,
     from: NodeId,
     command: Vec<u8>,
@@ -81,18 +90,37 @@ pub(super) async fn at_leader<S: ReplicatedState, I: InspectEntries>(
         }
         Err(refusal) => return ProposeReply::Refused { reason: refusal.reason },
     };
-    match timeout(ATTEMPT_DEADLINE, raft.client_write(LogPayload(command))).await {
-        Ok(Ok(written)) => ProposeReply::Done { position: LogPosition::of(&written.log_id), response: written.data },
-        Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward)))) => {
-            ProposeReply::NotLeader { leader: forward.leader_id }
-        }
-        Ok(Err(_)) | Err(_) => ProposeReply::NotLeader { leader: None },
+    let ((answer, reply), raft) = (oneshot::channel(), raft.clone());
+    proposals.push((LogPayload(command), answer), async move |batch| {
+        _ = timeout(ATTEMPT_DEADLINE, append(&raft, batch)).await
+    });
+    reply.await.unwrap_or(ProposeReply::NotLeader { leader: None })
+}
+
+/// Logs commands by one append. Whoever gets no answer does not know what became of theirs.
+async fn append<S: ReplicatedState>(raft: &Raft<TypeConfig, StateMachine<S>>, batch: Vec<Proposal>) {
+    let (commands, answers): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
+    let Ok(mut results) = raft.client_write_many(commands).await else { return };
+    for answer in answers {
+        let reply = match results.next().await {
+            Some(Ok(Ok(written))) => {
+                ProposeReply::Done { position: LogPosition::of(&written.log_id), response: written.response }
+            }
+            Some(Ok(Err(ClientWriteError::ForwardToLeader(forward)))) => {
+                ProposeReply::NotLeader { leader: forward.leader_id }
+            }
+            Some(Ok(Err(_))) => continue,
+            Some(Err(_)) | None => return,
+        };
+        // A proposer that has gone away does not want it.
+        let _ = answer.send(reply);
     }
 }
 
 /// Tries until a leader carries it out.
 pub(super) async fn anywhere<S: ReplicatedState, I: InspectEntries>(
     raft: &Raft<TypeConfig, StateMachine<S>>,
+    proposals: &Proposals,
     inspector: &I,
     client: &PeerClient,
     me: NodeId,
@@ -111,7 +139,7 @@ pub(super) async fn anywhere<S: ReplicatedState, I: InspectEntries>(
         }
         // Whoever does not lead when it is asked did nothing; one that did may have.
         let mut may_be_done = raft.metrics().borrow_watched().current_leader == Some(u64::from(me.get()));
-        let here = timeout(remaining, at_leader(raft, inspector, me, command.clone())).await;
+        let here = timeout(remaining, at_leader(raft, proposals, inspector, me, command.clone())).await;
         let reply = match here {
             Ok(ProposeReply::NotLeader { leader: Some(leader) }) if leader != u64::from(me.get()) => {
                 let remaining = end.saturating_duration_since(Instant::now());

@@ -28,6 +28,7 @@ use super::types::{Entry, LeaderId, Membership, TypeConfig, Vote};
 pub struct RaftService<S: ReplicatedState, I> {
     pub(super) me: NodeId,
     pub(super) raft: Raft<TypeConfig, StateMachine<S>>,
+    pub(super) proposals: propose::Proposals,
     pub(super) inspector: Arc<I>,
     pub(super) snapshots: Arc<SnapshotDirectory>,
     pub(super) state: Arc<S>,
@@ -81,7 +82,8 @@ impl<S: ReplicatedState, I: InspectEntries> RaftService<S, I> {
                 if leads {
                     self.inspector.weigh(from, &command.0).await.map_err(RpcRefusal::busy)?;
                 }
-                let reply = propose::at_leader(&self.raft, self.inspector.as_ref(), from, command.0).await;
+                let reply =
+                    propose::at_leader(&self.raft, &self.proposals, self.inspector.as_ref(), from, command.0).await;
                 if let ProposeReply::Done { response, .. } = &reply {
                     self.inspector.weighed(from, response);
                 }

@@ -76,7 +76,7 @@ impl CeremonyService {
         if now < sweep.rest_until && now.plus(SWEEP_REST_MILLIS) >= sweep.rest_until {
             return;
         }
-        let standing = |credential, epoch| -> Result<ShareStanding, LocalStoreError> {
+        let current = |credential, epoch| -> Result<ShareStanding, LocalStoreError> {
             let record = view
                 .credential(credential)
                 .map_err(|error| StoreError::Corrupt { what: "a credential", detail: error.reason })?;
@@ -87,7 +87,7 @@ impl CeremonyService {
                 Some(_) | None => ShareStanding::Over,
             })
         };
-        match self.context.local.sweep_shares(&mut sweep.cursor, now, standing) {
+        match self.context.local.sweep_shares(&mut sweep.cursor, now, current) {
             Ok(swept) => {
                 self.context.metrics.shares_superseded.inc_by(swept.superseded as u64);
                 if swept.destroyed > 0 {

@@ -80,7 +80,7 @@ impl ConfirmService {
             match confirming.step(
                 clock::boot_millis(),
                 self.replicated.own_start().as_ref(),
-                &self.context.standing.cluster(),
+                &self.context.current.cluster(),
             ) {
                 Some(ConfirmStep::Announce) => {
                     if let Err(text) = self.announce(boot).await {

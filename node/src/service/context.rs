@@ -18,7 +18,7 @@ pub struct NodeContext {
     /// Who this node is to the others.
     pub identity: NodeIdentity,
     /// Who belongs to the cluster now.
-    pub standing: Arc<CurrentCluster>,
+    pub current: Arc<CurrentCluster>,
     /// The registry as far as it is applied here.
     pub state: StateDatabase,
     /// What belongs to this node alone.

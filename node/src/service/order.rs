@@ -104,7 +104,7 @@ impl OrderService {
         command: Command,
         run: impl FnOnce(BoxedTrial) -> F,
     ) -> OrderReply {
-        let entry = LogEntry::new(clock::now(), command.clone()).in_version(self.context.standing.log_version());
+        let entry = LogEntry::new(clock::now(), command.clone()).in_version(self.context.current.log_version());
         let bytes = match entry.encode() {
             Ok(bytes) => bytes,
             Err(error) => {
@@ -147,7 +147,7 @@ impl OrderService {
     /// What is under way in the background, as this node sees it.
     #[must_use]
     pub fn work(&self) -> Work {
-        let (plans, members) = (self.context.standing.plans(), self.raft.status().members);
+        let (plans, members) = (self.context.current.plans(), self.raft.status().members);
         let (voters, nodes) =
             members.map_or_else(Default::default, |members| (members.voters, members.nodes.into_keys().collect()));
         let count = |gauge: &prometheus::IntGauge| u64::try_from(gauge.get()).unwrap_or(0);
@@ -183,7 +183,7 @@ impl OrderService {
         let raft = self.raft.status();
         NodeStatus {
             node: self.context.identity.node(),
-            cluster: self.context.standing.cluster().cluster,
+            cluster: self.context.current.cluster().cluster,
             boot: self.context.gate.boot(),
             confirmed: self.context.gate.is_open(),
             reasons: self.reasons(),
@@ -237,7 +237,7 @@ impl OrderService {
             if view.time().is_ok_and(|time| now.plus(LOG_AHEAD_MILLIS_MAX) < time) {
                 reasons.push("this machine's clock is behind the log".to_owned());
             }
-            let policy = &self.context.standing.cluster().policy;
+            let policy = &self.context.current.cluster().policy;
             let known = self.crls.look(&view).unwrap_or_default();
             reasons.extend(known.iter().filter_map(|of_ca| of_ca.trouble(policy, now)));
             for issuer in registry::crls_missing(&view).unwrap_or_default() {

@@ -12,10 +12,12 @@ use std::sync::Arc;
 
 use redb::TableDefinition;
 use warifu_core::registry::{
-    self, ApplyError, EntryOutcome, Overlay, PlanMember, Registry as _, StateStoreError, state_root,
+    self, ApplyError, EntryOutcome, Overlay, PlanMember, Registry as _, StateStoreError, VerifiedCard, state_root,
 };
+use warifu_core::site::MapItems as _;
 use warifu_protocol::{AuditEvent, Genesis, NodeId, Sha256, canonical};
 
+use crate::service::AllCores;
 use crate::store::{Database, DatabaseOptions, StoreError, StoreHealth};
 
 /// What consensus remembers beside the registry: where it stands, as bytes that only consensus understands.
@@ -173,12 +175,16 @@ impl StateDatabase {
                 // Whoever applies has recorded what came before.
                 transaction.delete_table(OUTCOMES)?;
                 let mut recent = transaction.open_table(OUTCOMES)?;
-                for entry in &entries {
+                let cards =
+                    AllCores.map_items(entries.iter().collect(), |entry| VerifiedCard::of(entry.payload.as_ref()?));
+                for (entry, card) in entries.iter().zip(&cards) {
                     if let Some((voters, nodes)) = &entry.members {
                         registry::membership_applied(&mut overlay, voters, nodes).map_err(corrupt)?;
                     }
-                    let outcome =
-                        entry.payload.as_ref().map(|payload| registry::apply(&mut overlay, entry.index, payload));
+                    let outcome = entry
+                        .payload
+                        .as_ref()
+                        .map(|payload| registry::apply_verified(&mut overlay, entry.index, payload, card.as_ref()));
                     let outcome = outcome.transpose().map_err(not_applied)?;
                     let root = outcome
                         .as_ref()

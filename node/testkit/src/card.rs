@@ -46,6 +46,13 @@ impl Card {
         Self { kind: AuthenticatorKind::MyNumberCard, der, serial, key: CardKey::Rsa(key) }
     }
 
+    /// The same from a CA that is not the kit's: `issue` is given the card's SubjectPublicKeyInfo.
+    pub fn rsa_from<E>(serial: u64, issue: impl FnOnce(&[u8]) -> Result<Vec<u8>, E>) -> Result<Self, E> {
+        let key = RsaKeyPair::from_pkcs8(rsa_pkcs8()).unwrap();
+        let der = Blob(issue(key.public_key().as_der().unwrap().as_ref())?);
+        Ok(Self { kind: AuthenticatorKind::MyNumberCard, der, serial, key: CardKey::Rsa(key) })
+    }
+
     /// A card of the next generation.
     pub fn p384(ca: &Ca, serial: u64, edit: impl FnOnce(&mut CertificateParams)) -> Self {
         let key = EcdsaKeyPair::generate(&ECDSA_P384_SHA384_FIXED_SIGNING).unwrap();

@@ -4,8 +4,8 @@ use frost_ed25519::keys::{IdentifierList, PublicKeyPackage, generate_with_dealer
 use rand_chacha::ChaCha20Rng;
 use rand_chacha::rand_core::SeedableRng as _;
 use warifu_core::registry::{
-    CredentialRecord, EntryOutcome, MemoryStore, Overlay, Registry, SessionRecord, apply, encode, found, key,
-    log_version, state_root, table,
+    CredentialRecord, EntryOutcome, MemoryStore, Overlay, Registry, SessionRecord, VerifiedCard, apply_verified,
+    encode, found, key, log_version, state_root, table,
 };
 use warifu_protocol::limits::CRL_CHUNK_BYTES;
 use warifu_protocol::wire::{Applied, CredentialState, Verdict};
@@ -476,9 +476,9 @@ pub fn founded_store(genesis: &Genesis) -> MemoryStore {
     store
 }
 
-/// Applies an entry and keeps what it changes.
+/// Applies an entry as a node does, and keeps what it changes.
 pub fn apply_to(store: &mut MemoryStore, index: u64, entry: &[u8]) -> EntryOutcome {
-    change(store, |state| apply(state, index, entry).unwrap())
+    change(store, |state| apply_verified(state, index, entry, VerifiedCard::of(entry).as_ref()).unwrap())
 }
 
 fn change<T>(store: &mut MemoryStore, change: impl FnOnce(&mut Overlay<'_, MemoryStore>) -> T) -> T {

@@ -8,6 +8,7 @@ use super::reader::{Registry, encode, key, table};
 use super::records::ClusterRecord;
 use super::state_root;
 use super::store::{Changes, Overlay, StateStore, StateStoreError};
+use super::verified_card::VerifiedCard;
 use super::versions::{self, ByVersion, ProgramOutdated};
 use super::{
     accusations, ceremonies, crls, dealings, due, history, imports, nodes, orders, plan, refreshes, refreshes_due,
@@ -61,6 +62,19 @@ pub enum ApplyError {
 /// When the store fails, or the entry is of a version that is in use and unknown to this program: then nothing of it is
 /// in `state`.
 pub fn apply<S: StateStore>(state: &mut Overlay<'_, S>, index: u64, bytes: &[u8]) -> Result<EntryOutcome, ApplyError> {
+    apply_verified(state, index, bytes, None)
+}
+
+/// As [`apply`], with what was verified of the entry before.
+///
+/// # Errors
+/// As [`apply`].
+pub fn apply_verified<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    index: u64,
+    bytes: &[u8],
+    verified: Option<&VerifiedCard>,
+) -> Result<EntryOutcome, ApplyError> {
     let mut pending = Overlay::new(&*state);
     let by_version = LogEntry::version_of(bytes).map(|version| versions::judge(&pending, version));
     let decoded = match by_version {
@@ -79,7 +93,7 @@ pub fn apply<S: StateStore>(state: &mut Overlay<'_, S>, index: u64, bytes: &[u8]
             pending.put(key(table::TIME, &[]), encode(&now));
             due::settle(&mut pending, index, now)?;
             history::note(&*state, &mut pending, (index, now, entry.version), None)?;
-            let outcome = apply_command(&mut pending, (index, now), &entry)?;
+            let outcome = apply_command(&mut pending, (index, now), &entry, verified)?;
             if let (Command::SessionOpened(_), Ok(_)) = (&entry.command, &outcome) {
                 replaced = sessions::closed_in(pending.changes())?;
             }
@@ -110,11 +124,12 @@ fn apply_command<S: StateStore>(
     pending: &mut Overlay<'_, S>,
     (index, now): (u64, UnixMillis),
     entry: &LogEntry,
+    verified: Option<&VerifiedCard>,
 ) -> Result<Result<Applied, Refusal>, StateStoreError> {
     let mut trial = Overlay::new(&*pending);
     let cluster = trial.cluster()?;
     let command = &entry.command;
-    let context = Context { index, now, version: entry.version, cluster: &cluster };
+    let context = Context { index, now, version: entry.version, cluster: &cluster, verified };
     let outcome = match command {
         Command::NodeStarted(started) => nodes::started(&mut trial, &context, started),
         Command::CheckpointWitnessed(checkpoint) => nodes::checkpoint(&mut trial, &context, checkpoint),

@@ -38,8 +38,11 @@ pub(super) fn check<S: StateStore>(
             Refusal::TooLarge { what: "the card's signature".to_owned(), limit: SIGNATURE_BYTES_MAX as u64 }.into()
         );
     }
-    let certificate =
-        Certificate::parse_in(context.profile(), evidence.certificate).map_err(|error| refused(&error))?;
+    let verified = context.verified.and_then(|card| card.certificate_for(context.profile(), evidence));
+    let certificate = match verified {
+        Some(certificate) => certificate.clone(),
+        None => Certificate::parse_in(context.profile(), evidence.certificate).map_err(|error| refused(&error))?,
+    };
     let intermediates = parse_all(context, evidence.intermediates, |error| refused(error))?;
     let kind = evidence.kind.anchor_kind();
     let anchors = anchors(context, kind)?;
@@ -53,7 +56,7 @@ pub(super) fn check<S: StateStore>(
     if is_revoked(state, context, &certificate, issuer, serial_digest)? {
         return Err(Refusal::CardRevoked.into());
     }
-    if verify_card_signature(certificate.key(), evidence.message, evidence.signature).is_err() {
+    if verified.is_none() && verify_card_signature(certificate.key(), evidence.message, evidence.signature).is_err() {
         return Err(Refusal::CardSignatureInvalid.into());
     }
     Ok(CheckedCard { issuer: issuer.spki_hash(), certificate, serial_digest })

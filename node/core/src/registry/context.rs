@@ -6,6 +6,7 @@ use warifu_protocol::{Effect, OrderId, Refusal, UnixMillis};
 use super::reader::read;
 use super::records::ClusterRecord;
 use super::store::{StateStore, StateStoreError};
+use super::verified_card::VerifiedCard;
 
 /// What every command is checked against beside the records that it names.
 #[derive(Clone, Copy)]
@@ -17,13 +18,18 @@ pub(super) struct Context<'a> {
     /// Version of the entry, which says what it may bring about: [`warifu_protocol::Effect`].
     pub(super) version: u16,
     pub(super) cluster: &'a ClusterRecord,
+    pub(super) verified: Option<&'a VerifiedCard>,
 }
 
 impl Context<'_> {
     /// By which rules certificates and lists of the entry are read.
     pub(super) const fn profile(&self) -> Profile {
-        if Effect::WiderProfile.is_in(self.version) { Profile::Current } else { Profile::First }
+        profile_of(self.version)
     }
+}
+
+pub(super) const fn profile_of(version: u16) -> Profile {
+    if Effect::WiderProfile.is_in(version) { Profile::Current } else { Profile::First }
 }
 
 /// Reads, changes and writes one record.

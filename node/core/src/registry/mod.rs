@@ -30,10 +30,11 @@ mod sessions;
 pub mod state_root;
 mod stops;
 mod store;
+mod verified_card;
 mod versions;
 mod workplaces;
 
-pub use apply::{ApplyError, EntryOutcome, apply, found};
+pub use apply::{ApplyError, EntryOutcome, apply, apply_verified, found};
 pub use crl_issuers::crls_missing;
 pub use crl_lookup::{CrlTally, crl_number, crl_tally, crl_to_rely_on, crls_after, session_card_listed};
 pub use dealings::{DealingKey, DealingRecord, KeyBeingDealt};
@@ -49,4 +50,5 @@ pub use refreshes_due::{RefreshCause, RefreshRules, due_refreshes_open};
 pub use repairs::due_commitments;
 pub use stops::{StopStanding, check_stop, is_stop_logged, is_stop_object_known};
 pub use store::{Changes, MemoryStore, Overlay, Pairs, StateStore, StateStoreError};
+pub use verified_card::VerifiedCard;
 pub use versions::{ProgramOutdated, log_version};

@@ -78,7 +78,7 @@ fn check_order<S: StateStore>(state: &S, now: UnixMillis, order: &Order) -> Resu
     let cluster = state.cluster()?;
     // As in the log, time does not go back.
     let now = now.max(state.time()?);
-    let context = Context { index: u64::MAX, now, version: log_version(state)?, cluster: &cluster };
+    let context = Context { index: u64::MAX, now, version: log_version(state)?, cluster: &cluster, verified: None };
     orders::check_cluster(&context, order)?;
     orders::check_authority(&context, order)?;
     if state.order_applied(body.digest())? {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use warifu_core::registry::{Overlay, VerifiedCard, apply_verified};
 use warifu_core::registry::{Registry, StoreNumbers};
 use warifu_pki::{CertificateKey, SignatureAlgorithm, enquiry};
 use warifu_protocol::limits::{SESSION_MILLIS_MAX, SESSIONS_OPEN_MAX, STATEMENT_AGE_MILLIS_MAX, WORKPLACE_MILLIS};
@@ -482,4 +483,28 @@ fn a_purpose_that_is_not_known_cannot_even_be_read() {
     assert_eq!(bytes[terminal + 16], 0);
     bytes[terminal + 16] = 1;
     world.refuses_bytes("purpose 1", "malformed", bytes, false);
+}
+
+#[test]
+fn what_was_verified_of_one_login_vouches_for_no_other() {
+    let (mut world, [physician, pharmacist]) = World::ready();
+    let [first, second] = [(); 2].map(|()| world.statement(physician.credential));
+    let entry = |statement: &Statement, card: &Card, signature| {
+        let mut opening = world.opening(statement.clone(), card);
+        opening.card_signature = signature;
+        world.entry(Command::SessionOpened(opening))
+    };
+    let verdict = |entry: &[u8], verified: &[u8]| {
+        let verified = VerifiedCard::of(verified).unwrap();
+        let outcome = apply_verified(&mut Overlay::new(&world.store), 99, entry, Some(&verified)).unwrap();
+        outcome.verdict.outcome.map(drop).map_err(|refusal| refusal.code())
+    };
+    let [own, others] = [&physician, &pharmacist].map(|holder| holder.card.sign(&first.message()));
+    let good = entry(&first, &physician.card, own.clone());
+    assert_eq!(verdict(&good, &good), Ok(()));
+    let (forged, invalid) = (entry(&first, &physician.card, others.clone()), Err("card-signature-invalid".to_owned()));
+    assert_eq!(verdict(&entry(&second, &physician.card, own), &good), invalid, "another statement");
+    assert_eq!(verdict(&forged, &good), invalid, "another signature");
+    assert_eq!(verdict(&forged, &entry(&first, &pharmacist.card, others)), invalid, "another card");
+    assert!(VerifiedCard::of(&forged).is_none());
 }

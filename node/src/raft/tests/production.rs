@@ -54,12 +54,12 @@ impl Founded {
         let local = Arc::new(LocalStore::open_on(local, kek, node, self.genesis.cluster()).unwrap());
         let gate = Arc::new(Gate::new(local.meta().boot));
         let own = OwnKeys { node, tls_spki, identity, store: local.meta().store };
-        let standing =
+        let current =
             CurrentCluster::open(&state.view().unwrap(), None, own, true, Default::default(), Arc::clone(&gate))
                 .unwrap();
         let holds = Arc::new(Holds::new(Vec::new(), 0, crate::clock::boot_millis()));
         let (metrics, spool) = (NodeMetrics::new().unwrap(), directory.to_owned());
-        (NodeState::new(node, state, Arc::clone(&local), gate, holds, metrics, Arc::new(standing), spool), local)
+        (NodeState::new(node, state, Arc::clone(&local), gate, holds, metrics, Arc::new(current), spool), local)
     }
 }
 
