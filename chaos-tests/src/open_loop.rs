@@ -98,23 +98,23 @@ impl Load {
     /// Begins: `rate` prescriptions a second, under the numbers of one session after the other, until [`Load::stop`] or
     /// until all are spent.
     pub fn start(sessions: Vec<OpenSession>, rate: u32) -> Self {
-        Self::start_with(sessions, rate, |session, seq| async move {
+        Self::start_with(sessions, (rate, 1), |session, seq| async move {
             sign(&session, seq).await.map_err(|error| NotSigned::from(&error))
         })
     }
 
-    /// As [`Self::start`], with another way to have the document of a number signed: the sets of sites that were asked,
-    /// or why it is not signed.
+    /// As [`Self::start`], with another way to have `batch` documents signed, from a number on: the sets of sites
+    /// that were asked, or why they are not signed. Each such call counts as one document.
     pub(crate) fn start_with<F>(
         sessions: Vec<OpenSession>,
-        rate: u32,
+        (rate, batch): (u32, u32),
         sign: impl Fn(Arc<OpenSession>, u32) -> F + Send + 'static,
     ) -> Self
     where
         F: Future<Output = Result<u32, NotSigned>> + Send + 'static,
     {
         let (stop, stopped) = watch::channel(false);
-        Self { stop, running: tokio::spawn(run(sessions, rate, stopped, sign)) }
+        Self { stop, running: tokio::spawn(run(sessions, (rate, batch), stopped, sign)) }
     }
 
     /// Whether its sessions' numbers are spent, so that nothing comes any more.
@@ -220,14 +220,14 @@ impl Attempts {
 
 async fn run<F>(
     sessions: Vec<OpenSession>,
-    rate: u32,
+    (rate, batch): (u32, u32),
     stopped: watch::Receiver<bool>,
     sign: impl Fn(Arc<OpenSession>, u32) -> F,
 ) -> anyhow::Result<Vec<Attempt>>
 where
     F: Future<Output = Result<u32, NotSigned>> + Send + 'static,
 {
-    let mut ticks = tokio::time::interval(Duration::from_secs(1) / rate);
+    let mut ticks = tokio::time::interval(Duration::from_secs(batch.into()) / rate);
     // A late tick is made up for: the rate is a promise.
     ticks.set_missed_tick_behavior(MissedTickBehavior::Burst);
     let mut attempts = JoinSet::new();
@@ -235,7 +235,7 @@ where
         let numbers = session.file.secret.statement.max_signatures;
         let first = session.file.take_seqs(numbers, now())?;
         let session = Arc::new(session);
-        for seq in first..first + numbers {
+        for seq in (0..numbers / batch).map(|call| first + call * batch) {
             let scheduled = ticks.tick().await;
             if *stopped.borrow() {
                 break 'sessions;

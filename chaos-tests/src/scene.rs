@@ -187,7 +187,7 @@ async fn enrol_terminal(cluster: &LocalCluster) -> anyhow::Result<TerminalKey> {
     Ok(terminal)
 }
 
-fn new_holder(name: &str) -> anyhow::Result<NewHolder> {
+pub(crate) fn new_holder(name: &str) -> anyhow::Result<NewHolder> {
     let subject = SubjectFields::new("JP", None, "TRIAL Ishi", format!("TRIAL-{name}"))?;
     Ok(NewHolder { holder: format!("trial-{name}").parse()?, subject })
 }

@@ -18,6 +18,7 @@ fn a_small_load_is_applied_read_reopened_and_installed_with_one_root() {
     assert_eq!(report.load.reads.expect("it reads").credential.count, 40);
     // Two lists in two entries each; two ceremonies of an order and three messages of five nodes; certificates; cards.
     assert_eq!(report.load.entries, 4 + 2 * 16 + 260 + 3);
+    assert!(report.to_string().contains("26.0     260.0   10.0 times"), "a tenth is measured first: {report}");
     let mut too_large = report.clone();
     too_large.reopen.end.peak_bytes = 512_000_001;
     assert!(!too_large.passes(), "more memory than the bound fails");

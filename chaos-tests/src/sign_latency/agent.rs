@@ -13,7 +13,7 @@ use warifu_document::sample;
 use warifu_protocol::{Blob, DocumentKind};
 
 use super::report::line;
-use super::whole::call_one;
+use super::whole;
 use crate::measure::{Latencies, Spread};
 use crate::scene::Scene;
 
@@ -78,7 +78,7 @@ pub(super) async fn by_agent(scene: &mut Scene, directory: &Path, count: u32) ->
         let started = Instant::now();
         caller.sign(&document).await.with_context(|| format!("document {round}"))?;
         let call = started.elapsed();
-        let direct = call_one(&session, first + round).await?.time;
+        let direct = whole::sign(&session, first + round, 1).await?.time;
         let times: [(&mut Latencies, Duration); 3] =
             [(&mut calls, call), (&mut directs, direct), (&mut writes, tokio::task::block_in_place(&mut write)?)];
         if round >= WARM_UP {

@@ -3,14 +3,21 @@
 use std::fmt;
 use std::time::Duration;
 
+use ed25519_dalek::SigningKey;
 use futures::future::try_join_all;
+use rand_core::OsRng;
 use serde::Serialize;
 use tokio::time::Instant;
-use warifu::local_cluster::Holder;
+use warifu::clock::now;
+use warifu::local_cluster::LocalCluster;
+use warifu::trial_pki::Validity;
+use warifu_pki::CertificateSerial;
+use warifu_protocol::{CredentialId, OrderCommand, SessionOpening, Statement, TerminalId};
+use warifu_testkit::{Card, DAY, Signer, name, statement};
 
-use crate::measure::{Latencies, Spread, processors};
+use crate::measure::{Latencies, Spread};
 use crate::open_loop::{Load, Phase};
-use crate::scene::{Scene, opening};
+use crate::scene::{Scene, new_holder};
 
 /// Physicians who log in beside each other: enough that what sites write to their disks serves several at once, as it
 /// does on a morning when they come by the thousand.
@@ -30,21 +37,18 @@ pub struct Logins {
 
 /// Has several physicians log in `each` times, one time after the other, while documents are signed.
 pub(super) async fn logins(scene: &mut Scene, each: u32) -> anyhow::Result<Logins> {
-    let mut doctors = Vec::new();
-    for number in 0..PHYSICIANS {
-        doctors.push(scene.physician(&format!("early-{number}")).await?);
+    let cluster = &scene.cluster;
+    let holders: Vec<_> =
+        (0..PHYSICIANS).map(|number| new_holder(&format!("early-{number}"))).collect::<Result<_, _>>()?;
+    let mut physicians = Vec::new();
+    for (credential, serial) in cluster.enrol(&holders).await?.into_iter().zip(1..) {
+        physicians.push(Physician::equip(cluster, credential, serial).await?);
     }
-    let prepare = |doctor: &Holder| {
-        let (mut card, pin) = (doctor.card()?, doctor.pin()?);
-        let made = (0..each).map(|_| opening(&scene.cluster, doctor, &mut card, &pin));
-        anyhow::Ok((scene.cluster.client(doctor.client, DEADLINE)?, made.collect::<anyhow::Result<Vec<_>>>()?))
-    };
-    // A card of software takes a tenth of a second for its PIN.
-    let openings: Vec<_> = std::thread::scope(|scope| {
-        let parts = doctors.chunks(doctors.len().div_ceil(processors()));
-        let workers: Vec<_> = parts.map(|part| scope.spawn(|| part.iter().map(prepare).collect::<Vec<_>>())).collect();
-        workers.into_iter().flat_map(|worker| worker.join().expect("a card does not panic")).collect::<Result<_, _>>()
-    })?;
+    let mut openings = Vec::new();
+    for physician in &physicians {
+        let own: Vec<_> = (0..each).map(|_| physician.opening(cluster)).collect();
+        openings.push((cluster.client(LocalCluster::CLIENT_CLINIC, DEADLINE)?, own));
+    }
     let load = Load::start(scene.log_in_often(1).await?, DOCUMENTS);
     let start = Instant::now();
     let physicians = openings.into_iter().map(async |(client, openings)| {
@@ -63,6 +67,35 @@ pub(super) async fn logins(scene: &mut Scene, each: u32) -> anyhow::Result<Login
     let login = all.spread();
     let per_second = login.count as f64 / (end - start).as_secs_f64();
     Ok(Logins { per_second, login, documents: load.stop().await?.between(start, end) })
+}
+
+/// With an RSA-2048 card that has no PIN: a trial card takes a tenth of a second for each.
+struct Physician {
+    credential: CredentialId,
+    card: Card,
+    terminal: TerminalId,
+    terminal_key: Signer,
+}
+
+impl Physician {
+    async fn equip(cluster: &LocalCluster, credential: CredentialId, number: u8) -> anyhow::Result<Self> {
+        let (terminal, terminal_key) = (TerminalId::new(rand::random()), Signer::ed25519(number));
+        let (facility, key) = (name(LocalCluster::CLINIC), terminal_key.public());
+        cluster.order(OrderCommand::EnrolTerminal { terminal, facility, key }, None).await?;
+        cluster.certify(credential, &["Medical Doctor"]).await?;
+        let validity = Validity { not_before: now().minus(DAY), not_after: now().plus(DAY) };
+        let serial = CertificateSerial::new(&[number])?;
+        let card = Card::rsa_from(number.into(), |spki| cluster.jpki.issue_card_certificate(spki, &serial, validity))?;
+        cluster.order(card.binding(cluster.genesis().cluster(), credential, None), None).await?;
+        Ok(Self { credential, card, terminal, terminal_key })
+    }
+
+    fn opening(&self, cluster: &LocalCluster) -> SessionOpening {
+        let key = Signer::Ed25519(SigningKey::generate(&mut OsRng));
+        let usual = statement(cluster.genesis().cluster(), self.credential, key.public(), now());
+        let statement = Statement { facility: name(LocalCluster::CLINIC), terminal: self.terminal, ..usual };
+        self.card.opening(statement, &self.terminal_key, &key)
+    }
 }
 
 const DEADLINE: Duration = Duration::from_secs(15);

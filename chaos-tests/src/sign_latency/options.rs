@@ -20,9 +20,9 @@ pub struct Options {
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u64).range(1..=60))]
     pub seconds: u64,
     /// Logins of each of 128 physicians.
-    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=1_000))]
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     pub logins: u32,
-    /// Writes a page with the figures and a plot to this file.
+    /// Writes a page with the figures and plots to this file.
     #[arg(long)]
     pub html: Option<std::path::PathBuf>,
     /// Program, directory and output.

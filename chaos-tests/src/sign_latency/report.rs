@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::agent::ByAgent;
 use super::away::Away;
 use super::bare::Bare;
+use super::goals::Goal;
 use super::logins::Logins;
 use super::rsa::Rsa;
 use super::steady::Steady;
@@ -44,6 +45,8 @@ pub struct Report {
     pub of_floor: f64,
     /// Documents that come at their own pace.
     pub steady: Steady,
+    /// The same in calls of 32.
+    pub steady_batches: Steady,
     /// Logins beside documents.
     pub logins: Logins,
     /// As many sites gone as may be.
@@ -52,6 +55,8 @@ pub struct Report {
     pub rsa: Rsa,
     /// Memory of the cluster's processes at the end.
     pub daemons: Daemons,
+    /// The figures above beside their goals.
+    pub goals: Vec<Goal>,
 }
 
 /// Memory of the cluster's processes.
@@ -111,8 +116,9 @@ impl fmt::Display for Report {
             self.floor,
             100.0 * self.of_floor
         )?;
-        writeln!(f, "  documents at their own pace, 80 % of what the first callers had signed")?;
+        writeln!(f, "  documents at their own pace, 80 % of the throughput of such calls")?;
         writeln!(f, "    {}", self.steady)?;
+        writeln!(f, "    {}", self.steady_batches)?;
         writeln!(f, "  logins")?;
         writeln!(f, "    {}", self.logins)?;
         writeln!(f, "  two sites killed")?;
@@ -120,7 +126,9 @@ impl fmt::Display for Report {
         write!(f, "{}", self.rsa)?;
         let megabytes: Vec<String> =
             self.daemons.memory.iter().map(|memory| format!("{:.0}", memory.rss_bytes as f64 / 1e6)).collect();
-        write!(f, "  memory of the {} daemons at the end, MB: {}", megabytes.len(), megabytes.join(" "))
+        write!(f, "  memory of the {} daemons at the end, MB: {}", megabytes.len(), megabytes.join(" "))?;
+        write!(f, "\n  goals, Ed25519")?;
+        self.goals.iter().try_for_each(|goal| write!(f, "\n    {goal}"))
     }
 }
 

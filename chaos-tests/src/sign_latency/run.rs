@@ -8,6 +8,7 @@ use super::agent::by_agent;
 use super::away::away;
 use super::bare::bare;
 use super::floor::floor;
+use super::goals::{Goal, bars};
 use super::logins::logins;
 use super::options::Options;
 use super::report::{Daemons, Report};
@@ -21,8 +22,9 @@ use crate::scene::{NODES, Scene, THRESHOLD};
 
 /// Whose progress is told.
 const PROGRESS: Progress = Progress("sign-latency");
-/// Callers and documents in a call, for throughput: 16 workplaces, one nightly job, and several of these.
-const THROUGHPUT: [(u32, u32); 3] = [(16, 1), (1, 32), (4, 32)];
+/// Callers and documents in a call, for throughput: 16 workplaces, one nightly job, several of these, and the same with
+/// the largest calls.
+const THROUGHPUT: [(u32, u32); 4] = [(16, 1), (1, 32), (4, 32), (4, 128)];
 
 /// How long all processors do arithmetic alone.
 const FLOOR_TIME: Duration = Duration::from_secs(2);
@@ -71,7 +73,8 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     // with.
     let floor = f64::midpoint(before_throughput, allowed().await??);
     PROGRESS.tell("documents at their own pace")?;
-    let steady = steady(&mut scene, measured[0].documents_per_second, time).await?;
+    let steady_batches = steady(&mut scene, &measured[2], time).await?;
+    let steady = steady(&mut scene, &measured[0], time).await?;
     PROGRESS.tell("logins")?;
     let logins = logins(&mut scene, options.logins).await?;
     PROGRESS.tell("two sites are killed")?;
@@ -90,7 +93,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     memory.sort_unstable_by_key(|memory| std::cmp::Reverse(memory.rss_bytes));
     let after = load_average();
     tokio::task::spawn_blocking(move || scene.cluster.stop()).await?;
-    let report = Report {
+    let mut report = Report {
         nodes: NODES,
         threshold: THRESHOLD,
         processors: processors(),
@@ -105,13 +108,24 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         of_floor: measured.iter().map(|one| one.documents_per_second).fold(0.0, f64::max) / floor,
         throughput: measured,
         steady,
+        steady_batches,
         logins,
         away,
         rsa,
         daemons: Daemons { memory },
+        goals: Vec::new(),
     };
+    report.goals = Goal::all(&report);
     if let Some(path) = &options.html {
-        let body = format!("<pre>{}</pre>{}", escaped(&report.to_string()), report.steady.plot());
+        let text = |text: String| format!("<pre>{}</pre>", escaped(&text));
+        let sections = [
+            ("Goals", text(Vec::from_iter(report.goals.iter().map(Goal::to_string)).join("\n"))),
+            ("Throughput, by callers and size of their calls", bars(&report)),
+            ("Single documents at 80 % load", report.steady.plot().to_owned()),
+            ("Calls of 32 at 80 % load", report.steady_batches.plot().to_owned()),
+            ("All figures", text(report.to_string())),
+        ];
+        let body = sections.map(|(title, content)| format!("<h2>{title}</h2>{content}")).concat();
         std::fs::write(path, page("sign-latency", &body))
             .with_context(|| format!("cannot write {}", path.display()))?;
     }

@@ -6,14 +6,15 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail, ensure};
 use serde::Serialize;
+use tokio::sync::OnceCell;
 use tokio::task::JoinSet;
 use warifu::clock::now;
 use warifu::local_cluster::OpenSession;
-use warifu::terminal::{Prepared, check_answer};
+use warifu::terminal::check_answer;
 use warifu_api::{SignBody, SignDocument, SignResult};
-use warifu_document::sample;
+use warifu_document::{canonical_digest, sample};
 use warifu_prescription::{SignatureFields, render};
-use warifu_protocol::DocumentKind;
+use warifu_protocol::{DocumentKind, Request, SignedRequest, UnixMillis};
 
 use crate::measure::{Latencies, PerDocument, Spread};
 use crate::scene::{Scene, document_id};
@@ -59,14 +60,14 @@ pub struct Throughput {
 struct Called {
     preparing: Duration,
     time: Duration,
-    prepared: Vec<Prepared>,
+    prepared: Vec<SignDocument>,
     results: Vec<SignResult>,
 }
 
 /// Has one document signed, checks it as a terminal does, and gives the bytes that the sites signed.
 pub(super) async fn signed_bytes(session: &mut OpenSession) -> anyhow::Result<Vec<u8>> {
     let first = session.file.take_seqs(1, now())?;
-    let called = call(session, first, 1, false).await?;
+    let called = call(session, first, 1).await?;
     let request = &called.prepared[0].request.request;
     let SignResult::Signed { xml, signature, .. } = &called.results[0] else { bail!(failure(&called.results)) };
     let certificate = check_answer(&called.prepared[0].xml, request, xml, signature.as_slice(), &session.anchors, &[])?;
@@ -87,7 +88,7 @@ pub(super) async fn sequential(session: &mut OpenSession, count: u32) -> anyhow:
     let (mut latencies, mut terminal, mut retried, mut document_bytes) =
         (Latencies::default(), Latencies::default(), 0, [0; 2]);
     for round in 0..WARM_UP + count {
-        let called = call(session, first + round, 1, false).await?;
+        let called = call(session, first + round, 1).await?;
         let (sent, result) = (&called.prepared[0], &called.results[0]);
         let SignResult::Signed { xml, signature, attempts, .. } = result else { bail!(failure(&called.results)) };
         check_answer(&sent.xml, &sent.request.request, xml, signature.as_slice(), &session.anchors, &[])?;
@@ -115,8 +116,6 @@ pub(crate) async fn throughput(
         let first = session.file.take_seqs(numbers, now())?;
         anyhow::Ok((Arc::new(session), Arc::new(AtomicU32::new(first)), first, numbers))
     };
-    let status = sessions.first().context("no session")?.client.status().await?;
-    let together = batch > 1 && status.tree_signatures == Some(true);
     let sessions = sessions.into_iter().map(share).collect::<anyhow::Result<Vec<_>>>()?;
     let from = Instant::now() + WARM_UP_TIME;
     let until = from + time;
@@ -124,19 +123,24 @@ pub(crate) async fn throughput(
     for (_, (session, next, first, numbers)) in (0..clients).zip(sessions.iter().cycle()) {
         let (session, next, first, numbers) = (Arc::clone(session), Arc::clone(next), *first, *numbers);
         callers.spawn(async move {
-            let (mut latencies, mut retried, mut documents, mut last) = (Latencies::default(), 0, 0_u64, from);
-            while Instant::now() < until {
+            let (mut latencies, mut retried, mut documents, mut took) =
+                (Latencies::default(), 0, 0_u64, Duration::ZERO);
+            let mut paid_for = 0.0;
+            while Instant::now() < until || documents == 0 {
+                let began = Instant::now();
                 let seq = next.fetch_add(batch, Ordering::Relaxed);
                 if seq - first + batch > numbers {
                     break;
                 }
-                let called = call(&session, seq, batch, together).await?;
+                let called = call(&session, seq, batch).await?;
                 let ended = Instant::now();
                 ensure!(
                     called.results.iter().all(|result| matches!(result, SignResult::Signed { .. })),
                     failure(&called.results)
                 );
-                if ended >= from && (ended <= until || documents == 0) {
+                paid_for += f64::from(batch) * (ended - began.max(from)).div_duration_f64(ended - began);
+                // Whole calls and their own time: one that began before would count for more than was done since.
+                if began >= from && (ended <= until || documents == 0) {
                     latencies.record(called.time);
                     documents += u64::from(batch);
                     retried += called
@@ -144,72 +148,72 @@ pub(crate) async fn throughput(
                         .iter()
                         .filter(|result| matches!(result, SignResult::Signed { attempts: 2.., .. }))
                         .count() as u64;
-                    last = ended;
+                    took += ended - began;
                 }
             }
-            anyhow::Ok((latencies, retried, documents, last))
+            ensure!(documents > 0, "the sessions' numbers were spent before the measurement began");
+            anyhow::Ok((latencies, retried, paid_for, documents as f64 / took.as_secs_f64()))
         });
     }
     tokio::time::sleep_until(from.into()).await;
     let before = scene.spent();
-    let (mut latencies, mut retried, mut documents, mut end) = (Latencies::default(), 0, 0, from);
+    let (mut latencies, mut retried, mut documents, mut rate) = (Latencies::default(), 0, 0.0, 0.0);
     while let Some(caller) = callers.join_next().await {
-        let (more, again, signed, last) = caller.context("a caller panicked")??;
+        let (more, again, signed, own) = caller.context("a caller panicked")??;
         latencies.add(&more);
-        (retried, documents, end) = (retried + again, documents + signed, end.max(last));
+        (retried, documents, rate) = (retried + again, documents + signed, rate + own);
     }
-    let seconds = (end - from).as_secs_f64();
-    let cost = scene.spent().since(before, documents);
-    ensure!(seconds > 0.0, "the sessions' numbers were spent before the measurement began");
-    Ok(Throughput {
-        clients,
-        batch,
-        documents_per_second: documents as f64 / seconds,
-        call: latencies.spread(),
-        retried,
-        cost,
-    })
+    let cost = scene.spent().since(before, documents as u64);
+    Ok(Throughput { clients, batch, documents_per_second: rate, call: latencies.spread(), retried, cost })
 }
 
-/// One document that was signed.
-pub(super) struct One {
+/// A call whose documents were all signed.
+pub(super) struct Signed {
     /// From the request to the whole answer.
     pub(super) time: Duration,
-    /// Sets of sites that were asked.
+    /// The most sets of sites that were asked for one of them.
     pub(super) sets: u32,
 }
 
-/// Has one document signed under this number.
-pub(super) async fn call_one(session: &OpenSession, seq: u32) -> anyhow::Result<One> {
-    let called = call(session, seq, 1, false).await?;
-    let SignResult::Signed { attempts, .. } = called.results[0] else { bail!(failure(&called.results)) };
-    Ok(One { time: called.time, sets: attempts })
+/// Has `count` documents signed, from this number on.
+pub(super) async fn sign(session: &OpenSession, seq: u32, count: u32) -> anyhow::Result<Signed> {
+    let (called, mut sets) = (call(session, seq, count).await?, 0);
+    for result in &called.results {
+        let SignResult::Signed { attempts, .. } = result else { bail!(failure(&called.results)) };
+        sets = sets.max(*attempts);
+    }
+    Ok(Signed { time: called.time, sets })
 }
 
-async fn call(session: &OpenSession, first_seq: u32, count: u32, together: bool) -> anyhow::Result<Called> {
+/// Whether the sites of a cluster take requests that were signed together: those of an earlier `--program` do not. A run
+/// has one cluster.
+async fn take_tree_signatures(session: &OpenSession) -> anyhow::Result<bool> {
+    static TAKE: OnceCell<bool> = OnceCell::const_new();
+    let ask = async || anyhow::Ok(session.client.status().await?.tree_signatures == Some(true));
+    TAKE.get_or_try_init(ask).await.copied()
+}
+
+async fn call(session: &OpenSession, first_seq: u32, count: u32) -> anyhow::Result<Called> {
+    let together = if count > 1 && take_tree_signatures(session).await? { count as usize } else { 1 };
     let start = Instant::now();
-    let secret = &session.file.secret;
-    let prepare = |seq| {
-        Prepared::new(
-            sample::prescription(&document_id()),
-            DocumentKind::Prescription,
-            session.session(),
-            seq,
-            &secret.key,
-            now(),
-        )
-    };
-    let mut prepared = (first_seq..first_seq + count).map(prepare).collect::<Result<Vec<_>, _>>()?;
-    if together {
-        Prepared::sign_together(&mut prepared.iter_mut().collect::<Vec<_>>(), &secret.key)?;
+    let (id, kind, signing_time) = (session.session(), DocumentKind::Prescription, UnixMillis(now().as_secs() * 1000));
+    let (mut texts, mut requests, mut signed) = (Vec::new(), Vec::new(), Vec::new());
+    for seq in first_seq..first_seq + count {
+        let reference = document_id();
+        let xml = sample::prescription(&reference);
+        let digest = canonical_digest(xml.as_bytes(), kind)?;
+        requests.push(Request { session: id, seq, kind, document_id: reference.parse()?, digest, signing_time });
+        texts.push(xml);
     }
-    let documents =
-        prepared.iter().map(|one| SignDocument { xml: one.xml.clone(), request: one.request.clone() }).collect();
+    for requests in requests.chunks(together) {
+        signed.extend(SignedRequest::sign_all(requests.to_vec(), |message| session.file.secret.key.sign(message))?);
+    }
+    let documents = texts.into_iter().zip(signed).map(|(xml, request)| SignDocument { xml, request }).collect();
     let body = SignBody { documents };
     let preparing = start.elapsed();
     let start = Instant::now();
     let results = session.client.sign(&body).await?.results;
-    let time = start.elapsed();
+    let (time, prepared) = (start.elapsed(), body.documents);
     ensure!(results.len() == prepared.len(), "{} results for {} documents", results.len(), prepared.len());
     Ok(Called { preparing, time, prepared, results })
 }

@@ -1,10 +1,6 @@
 //! Makes the log of a cluster that enrols, certifies and binds credentials, signed by everybody who must sign.
 
 use anyhow::Context as _;
-use aws_lc_rs::encoding::{AsDer, PublicKeyX509Der};
-use aws_lc_rs::rand::SystemRandom;
-use aws_lc_rs::rsa::KeySize;
-use aws_lc_rs::signature::{KeyPair as _, RSA_PKCS1_SHA256, RsaKeyPair};
 use frost_ed25519::keys::dkg;
 use rand_chacha::ChaCha20Rng;
 use rand_core::{OsRng, SeedableRng as _};
@@ -13,11 +9,10 @@ use warifu_pki::{CertificateKey, CertificateSerial, assemble_csr, render_csr};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, CRL_CHUNK_BYTES};
 use warifu_protocol::{
-    AuthenticatorKind, Binding, Blob, CeremonyConfirm, CeremonyId, CertificateHash, Challenge, Command, CredentialId,
-    Enrolment, LogEntry, ObjectVersion, OrderBody, OrderCommand, OrderId, Round1, Round2Hashes, Sha256, SubjectFields,
-    UnixMillis,
+    Blob, CeremonyConfirm, CeremonyId, Command, CredentialId, Enrolment, LogEntry, ObjectVersion, OrderBody,
+    OrderCommand, OrderId, Round1, Round2Hashes, Sha256, SubjectFields, UnixMillis,
 };
-use warifu_testkit::{hashes_for, node};
+use warifu_testkit::{Card, hashes_for, node};
 use warifu_threshold::ed25519::identifier;
 
 use super::dealt::{DealtKeys, NODES, THRESHOLD};
@@ -54,7 +49,6 @@ pub struct Generator<'a> {
     /// Round-1 packages that each node sends in every ceremony: real ones, of keys that are not the dealt ones, since
     /// nobody finishes them here.
     round1: Vec<Vec<Blob>>,
-    card: RsaKeyPair,
     rng: ChaCha20Rng,
 }
 
@@ -70,8 +64,7 @@ impl<'a> Generator<'a> {
             };
             round1.push((0..CEREMONY_CREDENTIALS_MAX).map(|_| package(&mut rng)).collect::<anyhow::Result<_>>()?);
         }
-        let card = RsaKeyPair::generate(KeySize::Rsa2048).ok().context("a card's key")?;
-        Ok(Self { founding, keys, now, bound_every, round1, card, rng })
+        Ok(Self { founding, keys, now, bound_every, round1, rng })
     }
 
     /// The revocation lists, without which nothing is certified or bound.
@@ -158,28 +151,11 @@ impl<'a> Generator<'a> {
     }
 
     fn binding(&mut self, number: u64) -> anyhow::Result<Command> {
-        let spki = AsDer::<PublicKeyX509Der<'_>>::as_der(self.card.public_key()).ok().context("the card's key")?;
         let serial = CertificateSerial::new(&(CARD_SERIAL_FIRST + number).to_be_bytes())?;
-        let certificate = Blob(self.founding.jpki.issue_card_certificate(spki.as_ref(), &serial, self.validity())?);
-        let binding = Binding {
-            cluster: self.founding.genesis.cluster(),
-            credential: credential_id(number),
-            kind: AuthenticatorKind::MyNumberCard,
-            card: CertificateHash::new(sha256(certificate.as_slice())),
-            nonce: Challenge::new(rand::random()),
-        };
-        let mut signature = vec![0; self.card.public_modulus_len()];
-        self.card
-            .sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), &binding.message(), &mut signature)
-            .ok()
-            .context("the card's signature")?;
-        let command = OrderCommand::BindAuthenticator {
-            binding,
-            certificate,
-            intermediates: Vec::new(),
-            card_signature: Blob(signature),
-            bound_card: None,
-        };
+        let card = Card::rsa_from(CARD_SERIAL_FIRST + number, |spki| {
+            self.founding.jpki.issue_card_certificate(spki, &serial, self.validity())
+        })?;
+        let command = card.binding(self.founding.genesis.cluster(), credential_id(number), None);
         Ok(Command::Order(self.order(CERTIFIED, command)))
     }
 

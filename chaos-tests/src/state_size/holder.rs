@@ -148,7 +148,7 @@ impl Holder {
         let own = OwnKeys { node, tls_spki: entry.tls_spki, identity: entry.identity, store: local.meta().store };
         let database = StateDatabase::open(&directory.join(state), state_options(), genesis)?;
         let gate = Arc::new(Gate::new(local.meta().boot));
-        let standing = CurrentCluster::open(&database.view()?, None, own, true, BTreeMap::new(), Arc::clone(&gate))?;
+        let current = CurrentCluster::open(&database.view()?, None, own, true, BTreeMap::new(), Arc::clone(&gate))?;
         let applied = NodeState::new(
             node,
             database.clone(),
@@ -156,7 +156,7 @@ impl Holder {
             gate,
             Arc::new(Holds::new(Vec::new(), 0, clock::boot_millis())),
             NodeMetrics::new()?,
-            Arc::new(standing),
+            Arc::new(current),
             directory.to_owned(),
         );
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;

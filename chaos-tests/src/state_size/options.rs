@@ -13,6 +13,9 @@ pub struct Options {
     /// Credentials to load.
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     pub credentials: u64,
+    /// Measures so many credentials first, and says how costs grew; 0 for no comparison. Default: a tenth.
+    #[arg(long, value_name = "CREDENTIALS", value_parser = clap::value_parser!(u64).range(..=10_000_000))]
+    pub compare_with: Option<u64>,
     /// Binds a card to one of so many credentials; 0 for none. Each costs two RSA signatures to make.
     #[arg(long, default_value_t = 10)]
     pub bound_every: u64,

@@ -90,9 +90,28 @@ pub struct Report {
     pub load_average: [Option<LoadAverage>; 2],
     /// What was not made as a cluster makes it.
     pub simplified: Vec<String>,
+    /// The same with another number of credentials.
+    pub compared: Option<Box<Self>>,
 }
 
 impl Report {
+    /// What may grow with the credentials.
+    fn costs(&self) -> [(&'static str, f64); 9] {
+        let load = &self.load;
+        let p99 = |of: fn(Service) -> Spread| load.service.map_or(f64::NAN, |service| of(service).p99_us / 1e3);
+        [
+            ("credentials", self.credentials as f64),
+            ("applying the log, s", load.busy_seconds),
+            ("checking and opening the stores, s", self.reopen.seconds),
+            ("peak of memory, MB", self.peak_bytes() as f64 / 1e6),
+            ("snapshot, MB", load.sizes.snapshot_bytes as f64 / 1e6),
+            ("writing it, s", load.snapshot_seconds.unwrap_or(f64::NAN)),
+            ("installing it, s", self.install.seconds),
+            ("a signature's needs, p99 in ms", p99(|service| service.alone)),
+            ("the same beside a snapshot", p99(|service| service.beside_snapshot)),
+        ]
+    }
+
     /// The most that any of the processes ever had resident.
     pub fn peak_bytes(&self) -> u64 {
         [&self.load, &self.reopen, &self.install].iter().map(|holder| holder.end.peak_bytes).max().unwrap_or_default()
@@ -174,6 +193,9 @@ impl fmt::Display for Report {
                 mb(rss_bytes),
                 mb(peak_bytes)
             )?;
+        }
+        for ((what, other), (_, own)) in self.compared.iter().flat_map(|other| other.costs()).zip(self.costs()) {
+            writeln!(f, "  growth: {what:<36}{other:>10.1}{own:>10.1}{:>7.1} times", own / other)?;
         }
         for line in &self.simplified {
             writeln!(f, "  not as in a cluster: {line}")?;

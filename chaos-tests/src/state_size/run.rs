@@ -40,6 +40,12 @@ pub fn run_phase(options: &Options, phase: &Phase) -> anyhow::Result<()> {
 
 /// Runs the measurement.
 pub fn run(options: &Options) -> anyhow::Result<Report> {
+    let credentials = options.compare_with.unwrap_or(options.credentials / 10);
+    let compared = (credentials > 0).then(|| measure(&Options { credentials, ..options.clone() })).transpose()?;
+    Ok(Report { compared: compared.map(Box::new), ..measure(options)? })
+}
+
+fn measure(options: &Options) -> anyhow::Result<Report> {
     let before = load_average();
     let directory = options.common.working_directory(PROGRESS)?;
     let load = collect(spawn(options, "__load", directory.path())?)?;
@@ -57,6 +63,7 @@ pub fn run(options: &Options) -> anyhow::Result<Report> {
         load,
         reopen,
         install,
+        compared: None,
         load_average: [before, load_average()],
     })
 }

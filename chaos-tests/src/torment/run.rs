@@ -156,7 +156,7 @@ impl Course<'_> {
         let commands = Commands::of(&scene.cluster, &program);
         let sign = |sessions, rate| {
             let desk = desk.clone();
-            Load::start_with(sessions, rate, move |session, seq| {
+            Load::start_with(sessions, (rate, 1), move |session, seq| {
                 let desk = desk.clone();
                 async move { desk.sign(&session, seq).await }
             })

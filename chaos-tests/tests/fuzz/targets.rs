@@ -143,7 +143,14 @@ pub(crate) fn session_closing(bytes: &[u8]) -> bool {
 }
 
 pub(crate) fn request(bytes: &[u8]) -> bool {
-    json::<SignedRequest>(bytes).is_some()
+    let Some(signed) = json::<SignedRequest>(bytes) else { return false };
+    // A long signature is read as a tree's head and a proof.
+    let stranger = warifu_testkit::Signer::ed25519(0xfe).public();
+    for signature in [signed.signature.clone(), bytes.into()] {
+        let signed = SignedRequest { signature, ..signed.clone() };
+        assert!(signed.verify(&signed.request.message(), &stranger, &Default::default()).is_err());
+    }
+    true
 }
 
 /// A call of a coordinator for signature shares, through all that a node checks before it looks for a nonce.

@@ -1,0 +1,92 @@
+//! The figures of a run beside what they should be.
+
+use std::fmt::{self, Write as _};
+
+use serde::Serialize;
+
+use super::report::Report;
+use crate::open_loop::Phase;
+
+/// One row of the table of ratios. It does not decide the exit code: a shared machine misses goals by chance.
+#[derive(Debug, Clone, Serialize)]
+pub struct Goal {
+    pub what: &'static str,
+    pub measured: f64,
+    pub bound: Bound,
+    pub met: bool,
+}
+
+#[derive(Debug, Clone, Copy, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Bound {
+    AtLeast(f64),
+    AtMost(f64),
+}
+
+impl Goal {
+    fn new(what: &'static str, measured: f64, bound: Bound) -> Self {
+        let met = match bound {
+            Bound::AtLeast(least) => measured >= least,
+            Bound::AtMost(most) => measured <= most,
+        };
+        Self { what, measured, bound, met }
+    }
+
+    pub(super) fn all(report: &Report) -> Vec<Self> {
+        use Bound::{AtLeast, AtMost};
+        let idle = report.single.call.p50_us / (report.bare.total.p50_us + report.durable_write.p50_us);
+        let (singles, batches) = (&report.steady.phase, &report.steady_batches.phase);
+        let retried = |phase: &Phase| 100.0 * phase.retried as f64 / phase.attempted.max(1) as f64;
+        vec![
+            Self::new("saturated, % of the floor", 100.0 * report.of_floor, AtLeast(75.0)),
+            Self::new("idle, p50 over (arithmetic + a durable write)", idle, AtMost(3.0)),
+            Self::new("80 % load of single documents, p99 in ms", singles.call.p99_us / 1e3, AtMost(100.0)),
+            Self::new("80 % load of calls of 32, p99 in ms", batches.call.p99_us / 1e3, AtMost(100.0)),
+            Self::new("80 % load, calls that were refused", (singles.failed + batches.failed) as f64, AtMost(0.0)),
+            Self::new(
+                "80 % load, % of calls with a second signer set",
+                retried(singles).max(retried(batches)),
+                AtMost(1.0),
+            ),
+            Self::new("logins a second beside documents", report.logins.per_second, AtLeast(150.0)),
+            Self::new("two sites dead, % of the healthy figure", 100.0 * report.away.ratio, AtLeast(90.0)),
+        ]
+    }
+}
+
+impl fmt::Display for Goal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let bound = match self.bound {
+            Bound::AtLeast(least) => format!("at least {least}"),
+            Bound::AtMost(most) => format!("at most {most}"),
+        };
+        write!(f, "{:<48}{:>7.1}  {bound:<14}{}", self.what, self.measured, if self.met { "met" } else { "MISSED" })
+    }
+}
+
+/// Each throughput as a bar beside the floor's, in HTML.
+pub(super) fn bars(report: &Report) -> String {
+    let rows = report
+        .throughput
+        .iter()
+        .map(|one| (format!("{} × {} documents", one.clients, one.batch), one.documents_per_second));
+    let mut table = "<table>".to_owned();
+    for (what, rate) in rows.chain([("arithmetic alone".to_owned(), report.floor)]) {
+        let part = 100.0 * rate / report.floor;
+        let bar = format!("<div style='background:#36c;height:1em;width:{:.0}px'></div>", 6.0 * part);
+        let _ = write!(table, "<tr><td>{what}<td>{rate:.0}/s<td>{part:.0} %<td>{bar}");
+    }
+    table + "</table>"
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_goal_is_met_up_to_its_bound_and_never_by_what_was_not_measured() {
+        let met = |bound| [2.9, 3.0, 3.1, f64::NAN].map(|measured| Goal::new("a ratio", measured, bound).met);
+        assert_eq!(met(Bound::AtMost(3.0)), [true, true, false, false]);
+        assert_eq!(met(Bound::AtLeast(3.0)), [false, true, true, false]);
+    }
+}
