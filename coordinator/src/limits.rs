@@ -116,6 +116,11 @@ pub const CLIENT_BODY_DEADLINE: Duration = Duration::from_secs(30);
 pub const BODIES_MAX: usize = 16;
 /// How many of them one client may have, so that a slow one cannot keep the others out.
 pub const BODIES_PER_CLIENT_MAX: usize = 4;
+/// A small body counts as a part of one, down to this fraction: a platform has up to 128 calls of single documents under
+/// way, not four.
+pub const PARTS_PER_BODY: usize = 32;
+/// Bytes of a body for each part. So few that small calls bring about as many documents as full ones do.
+pub const BODY_PART_BYTES: usize = 4 * 1024;
 /// What is left of a body when its answer is there is read and dropped up to this many bytes, so that the caller hears
 /// the answer instead of a broken connection.
 pub const BODY_DROP_MAX: usize = 2 * warifu_api::limits::BODY_BYTES_MAX;

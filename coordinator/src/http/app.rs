@@ -12,7 +12,7 @@ use warifu_protocol::{Fault, Name};
 
 use super::clients::Clients;
 use crate::config::Limits;
-use crate::limits::BODIES_MAX;
+use crate::limits::{BODIES_MAX, PARTS_PER_BODY};
 use crate::nodes::{Nodes, Outlook, Stops};
 use crate::signing::Views;
 
@@ -42,7 +42,7 @@ impl App {
             documents: Arc::new(Semaphore::new(
                 usize::try_from(limits.documents_in_flight).unwrap_or(Semaphore::MAX_PERMITS),
             )),
-            bodies: Arc::new(Semaphore::new(BODIES_MAX)),
+            bodies: Arc::new(Semaphore::new(BODIES_MAX * PARTS_PER_BODY)),
             rates: DefaultKeyedRateLimiter::keyed(quota),
             is_stopping: AtomicBool::new(false),
         }

@@ -17,7 +17,7 @@ use warifu_protocol::Fault;
 use super::answer::ProblemAnswer;
 use super::app::App;
 use super::clients::Client;
-use crate::limits::CLIENT_BODY_DEADLINE;
+use crate::limits::{BODY_PART_BYTES, CLIENT_BODY_DEADLINE, PARTS_PER_BODY};
 
 /// A request whose body has not been read, to be read once it is known who calls.
 pub(crate) struct Unread(Request);
@@ -66,9 +66,10 @@ impl Unread {
         if announced.is_some_and(|size| size > BODY_BYTES_MAX) {
             return Err(too_large());
         }
+        let (parts, bytes_max) = (parts_of(announced), announced.unwrap_or(BODY_BYTES_MAX));
         let receive = async {
-            let permits = [permit(&client.bodies).await, permit(&app.bodies).await];
-            Ok(Received { value: read(request.into_body()).await?, permits })
+            let permits = [permit(&client.bodies, parts).await, permit(&app.bodies, parts).await];
+            Ok(Received { value: read(request.into_body(), bytes_max).await?, permits })
         };
         timeout(CLIENT_BODY_DEADLINE, receive).await.unwrap_or_else(|_| {
             let detail = format!(
@@ -110,18 +111,24 @@ fn with_plain_numbers(json: &[u8]) -> Vec<u8> {
     plain
 }
 
-async fn permit(semaphore: &Arc<Semaphore>) -> OwnedSemaphorePermit {
-    Arc::clone(semaphore).acquire_owned().await.expect("the semaphore is never closed")
+/// What a body counts as. One that does not announce its size may be of the largest.
+fn parts_of(announced: Option<usize>) -> u32 {
+    let parts = announced.unwrap_or(BODY_BYTES_MAX).div_ceil(BODY_PART_BYTES).clamp(1, PARTS_PER_BODY);
+    u32::try_from(parts).expect("a body has few parts")
 }
 
-/// Reads up to the bound.
-async fn read(body: Body) -> Result<Bytes, Problem> {
+async fn permit(semaphore: &Arc<Semaphore>, parts: u32) -> OwnedSemaphorePermit {
+    Arc::clone(semaphore).acquire_many_owned(parts).await.expect("the semaphore is never closed")
+}
+
+/// Reads no more than room was taken for.
+async fn read(body: Body, bytes_max: usize) -> Result<Bytes, Problem> {
     let mut stream = body.into_data_stream();
     let mut kept = BytesMut::new();
     while let Some(chunk) = stream.next().await {
         let chunk = chunk
             .map_err(|error| Problem::new(400, "malformed", Fault::Request, format!("the body broke off: {error}")))?;
-        if kept.len() + chunk.len() > BODY_BYTES_MAX {
+        if kept.len() + chunk.len() > bytes_max {
             return Err(too_large());
         }
         kept.extend_from_slice(&chunk);
@@ -141,6 +148,14 @@ fn too_large() -> Problem {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_body_counts_by_the_size_that_it_announces_and_has_no_more() {
+        let announced = [Some(0), Some(4_096), Some(4_097), Some(128 * 1024), Some(BODY_BYTES_MAX), None];
+        assert_eq!(announced.map(parts_of), [1, 1, 2, 32, 32, 32]);
+        assert!(read(Body::from("four"), 4).await.is_ok());
+        assert_eq!(read(Body::from("four"), 3).await, Err(too_large()));
+    }
 
     #[test]
     fn a_whole_number_may_have_a_fraction_of_zeros() {

@@ -9,7 +9,7 @@ use warifu_protocol::transport::{KnownKeys, spki_hash};
 use warifu_protocol::{Name, SpkiHash};
 
 use crate::config::{ClientEntry, ClientRole};
-use crate::limits::BODIES_PER_CLIENT_MAX;
+use crate::limits::{BODIES_PER_CLIENT_MAX, PARTS_PER_BODY};
 
 /// A client that has proved its key.
 #[derive(Debug)]
@@ -37,7 +37,7 @@ impl Clients {
         let client = |entry: &ClientEntry| Client {
             name: entry.name.clone(),
             role: entry.role,
-            bodies: Arc::new(Semaphore::new(BODIES_PER_CLIENT_MAX)),
+            bodies: Arc::new(Semaphore::new(BODIES_PER_CLIENT_MAX * PARTS_PER_BODY)),
             facilities: entry.facilities.clone(),
         };
         Self { by_spki: entries.iter().map(|entry| (entry.spki, Arc::new(client(entry)))).collect() }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use warifu_api::limits::BODY_BYTES_MAX;
 use warifu_api::paths;
-use warifu_coordinator::limits::CLIENT_HEAD_DEADLINE;
+use warifu_coordinator::limits::{BODIES_PER_CLIENT_MAX, CLIENT_HEAD_DEADLINE};
 
 use super::support::{Caller, must_signing_fixture};
 
@@ -153,4 +153,20 @@ async fn a_connection_that_was_idle_takes_the_next_request() {
     tokio::time::sleep(CLIENT_HEAD_DEADLINE + Duration::from_secs(1)).await;
     connection.send(request.as_bytes()).await.unwrap();
     assert_eq!(connection.answer().await.unwrap().status, 200);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_platforms_small_calls_do_not_wait_for_each_other() {
+    let fixture = must_signing_fixture("").await;
+    let mut begun = Vec::new();
+    for _ in 0..4 * BODIES_PER_CLIENT_MAX {
+        let mut connection = fixture.caller("clinic").connect().await.unwrap();
+        connection.send(head("POST", paths::SIGN, JSON, 2).as_bytes()).await.unwrap();
+        begun.push(connection);
+    }
+    // If the last had to wait for the first, the first would run into its deadline.
+    while let Some(mut connection) = begun.pop() {
+        connection.send(b"{}").await.unwrap();
+        assert_eq!(connection.answer().await.unwrap().status, 400);
+    }
 }
