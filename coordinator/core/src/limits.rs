@@ -32,8 +32,9 @@ pub const COMMITMENT_MARGIN_MILLIS: u64 = 3_000;
 pub const SPARE_COMMITMENTS: usize = 16;
 /// Commitments kept of one node at most; beyond it a reply's rest is dropped.
 pub const POOL_MAX: usize = 2_048;
-/// Time over which demand is measured. The pool is filled for the demand of as much time to come.
-pub const DEMAND_WINDOW_MILLIS: u64 = 1_000;
+/// Time over which demand is measured. The pool is filled for the demand of twice as much time, which is
+/// many round trips. When load sets in, nodes make all of these at once, and documents wait meanwhile.
+pub const DEMAND_WINDOW_MILLIS: u64 = 250;
 /// Part of the pool's life after which an idle pool is renewed.
 pub const COMMITMENT_RENEW_MILLIS: u64 = 8_000;
 
