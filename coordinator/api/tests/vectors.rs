@@ -8,8 +8,8 @@ use aws_lc_rs::signature::{ECDSA_P384_SHA384_FIXED, ECDSA_P384_SHA384_FIXED_SIGN
 use ed25519_dalek::{Signer as _, SigningKey};
 use serde_json::{Value, json};
 use warifu_protocol::{
-    Challenge, ClusterId, CredentialId, DocumentDigest, DocumentKind, PublicKey, Purpose, Request, Statement,
-    TerminalId, UnixMillis, closing_message,
+    Blob, Challenge, ClusterId, CredentialId, DocumentDigest, DocumentKind, PublicKey, Purpose, Request, SignedRequest,
+    Statement, TerminalId, UnixMillis, closing_message,
 };
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/vectors.json");
@@ -52,6 +52,11 @@ fn vectors() -> (Value, Vec<u8>) {
         digest: DocumentDigest::new([7; 32]),
         signing_time: UnixMillis(1_798_729_260_000),
     };
+    let (three, mut head) = ((1..=3).map(|seq| Request { seq, ..request.clone() }).collect(), Value::Null);
+    let together = SignedRequest::sign_all(three, |message| {
+        head = signed(&session_key, message);
+        Ok::<_, ()>(Blob(session_key.sign(message).to_vec()))
+    });
     let message = statement.message();
     let vectors = json!({
         "statement": statement,
@@ -61,6 +66,8 @@ fn vectors() -> (Value, Vec<u8>) {
         "possession": signed(&session_key, &statement.possession_message()),
         "request": request,
         "request_signed": signed(&session_key, &request.message()),
+        "tree_head_signed": head,
+        "requests_signed_together": together.unwrap(),
         "closing": signed(&session_key, &closing_message(statement.session())),
     });
     (vectors, message)
