@@ -93,13 +93,14 @@ async fn a_node_that_was_away_too_long_or_lost_its_disk_is_sent_a_snapshot() {
         // Without first members, as on a replaced disk.
         cluster.start_node(away, !wiped).await;
         cluster.must_agree_on(before + COMMANDS).await;
-        let status = cluster.nodes[&away].raft.status();
-        assert!(status.snapshot.is_some_and(|at| at.index as usize > before), "it came as a snapshot: {status:?}");
+        // Raft tells of a snapshot a moment after the state has it.
+        let has_snapshot = || cluster.nodes[&away].raft.status().snapshot.is_some_and(|at| at.index as usize > before);
+        cluster.eventually("it came as a snapshot", has_snapshot).await;
     }
     // A restart keeps the snapshot and needs nothing from the others.
     cluster.stop_node(away).await;
     cluster.start_node(away, true).await;
-    assert!(cluster.nodes[&away].raft.status().snapshot.is_some());
+    cluster.eventually("the snapshot is kept", || cluster.nodes[&away].raft.status().snapshot.is_some()).await;
     cluster.must_agree_on(2 * COMMANDS).await;
 }
 
