@@ -89,7 +89,7 @@ pub(super) enum LocalWrite {
     /// Destroyed credentials, up to a log index.
     Destroy(Vec<CredentialId>, u64, UnixMillis),
     /// What is said of those that are gone.
-    Gone(Vec<NodeSigned<DestructionReceipt>>),
+    Shredded(Vec<NodeSigned<DestructionReceipt>>),
     /// Shares of epochs that are over.
     Drop(Vec<(CredentialId, Epoch)>),
 }
@@ -266,7 +266,7 @@ impl LocalData {
                 }
                 self.destroyed_through = through;
             }
-            LocalWrite::Gone(gone) => {
+            LocalWrite::Shredded(gone) => {
                 for signed in gone {
                     self.unshredded.remove(&signed.body.credential);
                     self.audit

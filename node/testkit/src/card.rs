@@ -11,7 +11,6 @@ use aws_lc_rs::signature::{
     RsaKeyPair,
 };
 use der::Decode;
-use ed25519_dalek::Signer as _;
 use num_bigint::BigUint;
 use pkcs1::RsaPrivateKey;
 use pkcs8::PrivateKeyInfo;

@@ -42,7 +42,7 @@ impl World {
                     at: clock,
                 })
             };
-            LocalWrite::Gone(local.unshredded.iter().map(say).collect())
+            LocalWrite::Shredded(local.unshredded.iter().map(say).collect())
         };
         process.is_destroying = true;
         self.write_local(place, write, LocalWait::Destroyed);

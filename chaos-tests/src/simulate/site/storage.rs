@@ -290,7 +290,7 @@ fn deleted_by(write: &LocalWrite) -> Vec<(warifu_protocol::CredentialId, Option<
         | LocalWrite::Shares(_)
         | LocalWrite::Hold(_)
         | LocalWrite::EndHolds(..)
-        | LocalWrite::Gone(_) => Vec::new(),
+        | LocalWrite::Shredded(_) => Vec::new(),
     }
 }
 
