@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, bail};
 use curve25519_dalek::{EdwardsPoint, Scalar};
-use ed25519_dalek::Signer as _;
 use frost_ed25519::keys::repairable::repair_share_part1;
 use frost_ed25519::keys::{IdentifierList, KeyPackage, SecretShare, dkg, split};
 use frost_ed25519::{Ed25519Sha512, Identifier};
