@@ -2,7 +2,6 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
-use ed25519_dalek::Signer as _;
 use warifu_coordinator_core::{StopProgress, StopRules, StopState};
 use warifu_protocol::limits::NONCE_LIFE_MILLIS;
 use warifu_protocol::wire::StopAnswer;

@@ -1,6 +1,5 @@
 //! The rules of a genesis: each broken alone, and named by the error.
 
-use ed25519_dalek::Signer as _;
 use warifu_protocol::{
     AnchorKind, Blob, Genesis, GenesisBody, GenesisDocument, GenesisError, GenesisSignature, NodeEntry, NodeId,
     OfficerRole, PolicyError, PublicKey, Threshold,

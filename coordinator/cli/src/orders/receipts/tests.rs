@@ -1,6 +1,5 @@
 use std::collections::BTreeMap;
 
-use ed25519_dalek::Signer as _;
 use warifu_api::{StopReport, StopReportState};
 use warifu_protocol::{
     BootId, ClusterId, ClusterRecord, CredentialId, DestructionReceipt, Genesis, NodeEntry, NodeId, NodeSigned,

@@ -2,7 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use der::{Decode as _, Encode as _};
+use der::Decode as _;
 use rcgen::{CertificateParams, DnType, KeyPair, KeyUsagePurpose, PublicKeyData as _, SigningKey as _};
 use warifu::verify::{Report, VerifyOptions, verify};
 use warifu_document::{canonical_digest, embed, sample};

@@ -1,4 +1,3 @@
-use ed25519_dalek::Signer as _;
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;
 use warifu_protocol::canonical::sha256;
