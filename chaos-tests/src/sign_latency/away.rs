@@ -20,8 +20,13 @@ pub struct Away {
     pub ratio: f64,
 }
 
-/// Kills n - t sites, measures, and starts them again. `healthy` is the throughput with all of them.
-pub(super) async fn away(scene: &mut Scene, callers: (u32, u32), time: Duration, healthy: f64) -> anyhow::Result<Away> {
+/// Kills n - t sites, measures, and starts them again. All sites are measured just before and after.
+pub(super) async fn away(scene: &mut Scene, callers: (u32, u32), time: Duration) -> anyhow::Result<Away> {
+    let with_all = async |scene: &mut Scene| {
+        let sessions = scene.log_in_often(SESSIONS).await?;
+        anyhow::Ok(throughput(scene, sessions, callers, time / 2).await?.documents_per_second)
+    };
+    let before = with_all(scene).await?;
     let sessions = scene.log_in_often(SESSIONS).await?;
     let gone: Vec<NodeId> = (THRESHOLD + 1..=NODES).filter_map(NodeId::new).collect();
     gone.iter().for_each(|node| scene.cluster.kill_node(*node));
@@ -30,6 +35,7 @@ pub(super) async fn away(scene: &mut Scene, callers: (u32, u32), time: Duration,
         scene.cluster.start_node(node)?;
     }
     scene.cluster.wait_ready(READY_DEADLINE).await?;
+    let healthy = f64::midpoint(before, with_all(scene).await?);
     Ok(Away { ratio: throughput.documents_per_second / healthy, throughput })
 }
 

@@ -34,12 +34,11 @@ impl Goal {
 
     pub(super) fn all(report: &Report) -> Vec<Self> {
         use Bound::{AtLeast, AtMost};
-        let idle = report.single.call.p50_us / (report.bare.total.p50_us + report.durable_write.p50_us);
         let (singles, batches) = (&report.steady.phase, &report.steady_batches.phase);
         let retried = |phase: &Phase| 100.0 * phase.retried as f64 / phase.attempted.max(1) as f64;
         vec![
             Self::new("saturated, % of the floor", 100.0 * report.of_floor, AtLeast(75.0)),
-            Self::new("idle, p50 over (arithmetic + a durable write)", idle, AtMost(3.0)),
+            Self::new("idle, p50 over (arithmetic + a durable write)", report.idle_ratio, AtMost(3.0)),
             Self::new("80 % load of single documents, p99 in ms", singles.call.p99_us / 1e3, AtMost(100.0)),
             Self::new("80 % load of calls of 32, p99 in ms", batches.call.p99_us / 1e3, AtMost(100.0)),
             Self::new("80 % load, calls that were refused", (singles.failed + batches.failed) as f64, AtMost(0.0)),

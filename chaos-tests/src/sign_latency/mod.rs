@@ -9,6 +9,7 @@ mod away;
 mod bare;
 mod floor;
 mod goals;
+mod idle;
 mod logins;
 mod options;
 mod report;

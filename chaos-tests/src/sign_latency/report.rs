@@ -37,6 +37,8 @@ pub struct Report {
     pub ratio_p50: f64,
     /// The same at the 99th of 100.
     pub ratio_p99: f64,
+    /// Whole path over arithmetic and one durable write, at the median, measured in turn.
+    pub idle_ratio: f64,
     /// Callers that do not wait for each other.
     pub throughput: Vec<Throughput>,
     /// Signatures a second that the arithmetic would allow on all processors, with nothing else to do.

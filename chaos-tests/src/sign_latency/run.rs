@@ -9,6 +9,7 @@ use super::away::away;
 use super::bare::bare;
 use super::floor::floor;
 use super::goals::{Goal, bars};
+use super::idle::idle_ratio;
 use super::logins::logins;
 use super::options::Options;
 use super::report::{Daemons, Report};
@@ -54,6 +55,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     let durable_write = tokio::task::spawn_blocking(move || durable_writes(&place, DURABLE_WRITES)).await??;
     PROGRESS.tell(&format!("{} documents, one after the other", options.documents))?;
     let single = sequential(&mut session, options.documents).await?;
+    let idle_ratio = idle_ratio(&mut scene.log_in().await?, &floor_message, directory.path()).await?;
     PROGRESS.tell("the same through a clinic's agent")?;
     let by_agent = by_agent(&mut scene, &directory.path().join("agent"), options.documents).await?;
     let time = Duration::from_secs(options.seconds);
@@ -73,12 +75,12 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     // with.
     let floor = f64::midpoint(before_throughput, allowed().await??);
     PROGRESS.tell("documents at their own pace")?;
-    let steady_batches = steady(&mut scene, &measured[2], time).await?;
-    let steady = steady(&mut scene, &measured[0], time).await?;
+    let steady_batches = steady(&mut scene, THROUGHPUT[2], time).await?;
+    let steady = steady(&mut scene, THROUGHPUT[0], time).await?;
     PROGRESS.tell("logins")?;
     let logins = logins(&mut scene, options.logins).await?;
     PROGRESS.tell("two sites are killed")?;
-    let away = away(&mut scene, THROUGHPUT[2], time, measured[2].documents_per_second).await?;
+    let away = away(&mut scene, THROUGHPUT[2], time).await?;
     PROGRESS.tell("the same with an RSA key")?;
     scene.take_rsa_doctor().await?;
     let single_rsa = sequential(&mut scene.log_in().await?, options.documents).await?;
@@ -100,6 +102,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         load_average: [before, after],
         ratio_p50: single.call.p50_us / bare.total.p50_us,
         ratio_p99: single.call.p99_us / bare.total.p99_us,
+        idle_ratio,
         bare,
         durable_write,
         single,

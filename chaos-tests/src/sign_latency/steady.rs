@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
-use super::whole::{SESSIONS, Throughput, sign};
+use super::whole::{SESSIONS, sign, throughput};
 use crate::open_loop::{Load, NotSigned, Phase};
 use crate::plot::Plot;
 use crate::scene::Scene;
@@ -32,8 +32,11 @@ pub struct Steady {
     plot: String,
 }
 
-/// Has documents come at 80 % of a measured throughput for `time`, in calls of the same size, each at its own instant.
-pub(super) async fn steady(scene: &mut Scene, most: &Throughput, time: Duration) -> anyhow::Result<Steady> {
+/// Has documents come at 80 % of what these callers reach just before, in calls of the same size, each at its own
+/// instant.
+pub(super) async fn steady(scene: &mut Scene, callers: (u32, u32), time: Duration) -> anyhow::Result<Steady> {
+    let sessions = scene.log_in_often(SESSIONS).await?;
+    let most = throughput(scene, sessions, callers, time).await?;
     let (rate, batch) = (((most.documents_per_second * PART) as u32).max(1), most.batch);
     // Clinics check what they get on machines of their own, as in the other measurements.
     let load = Load::start_with(scene.log_in_often(SESSIONS).await?, (rate, batch), move |session, seq| async move {
