@@ -116,8 +116,8 @@ pub const CLIENT_BODY_DEADLINE: Duration = Duration::from_secs(30);
 pub const BODIES_MAX: usize = 16;
 /// How many of them one client may have, so that a slow one cannot keep the others out.
 pub const BODIES_PER_CLIENT_MAX: usize = 4;
-/// A small body counts as a part of one, down to this fraction: a platform has up to 128 calls of single documents under
-/// way, not four.
+/// A small body counts as a part of one, down to this fraction: while the sites keep up, a platform has about a
+/// hundred calls of single documents under way.
 pub const PARTS_PER_BODY: usize = 32;
 /// Bytes of a body for each part. So few that small calls bring about as many documents as full ones do.
 pub const BODY_PART_BYTES: usize = 4 * 1024;

@@ -66,9 +66,13 @@ impl Unread {
         if announced.is_some_and(|size| size > BODY_BYTES_MAX) {
             return Err(too_large());
         }
-        let (parts, bytes_max) = (parts_of(announced), announced.unwrap_or(BODY_BYTES_MAX));
+        let bytes_max = announced.unwrap_or(BODY_BYTES_MAX);
         let receive = async {
-            let permits = [permit(&client.bodies, parts).await, permit(&app.bodies, parts).await];
+            // What a body counts as is known when its turn has come: the window may have closed meanwhile.
+            let mut own = permit(&client.bodies, PARTS_PER_BODY).await;
+            let parts = parts_of(announced).max(client.window.parts_min());
+            drop(own.split(PARTS_PER_BODY - parts));
+            let permits = [own, permit(&app.bodies, parts).await];
             Ok(Received { value: read(request.into_body(), bytes_max).await?, permits })
         };
         timeout(CLIENT_BODY_DEADLINE, receive).await.unwrap_or_else(|_| {
@@ -112,12 +116,12 @@ fn with_plain_numbers(json: &[u8]) -> Vec<u8> {
 }
 
 /// What a body counts as. One that does not announce its size may be of the largest.
-fn parts_of(announced: Option<usize>) -> u32 {
-    let parts = announced.unwrap_or(BODY_BYTES_MAX).div_ceil(BODY_PART_BYTES).clamp(1, PARTS_PER_BODY);
-    u32::try_from(parts).expect("a body has few parts")
+fn parts_of(announced: Option<usize>) -> usize {
+    announced.unwrap_or(BODY_BYTES_MAX).div_ceil(BODY_PART_BYTES).clamp(1, PARTS_PER_BODY)
 }
 
-async fn permit(semaphore: &Arc<Semaphore>, parts: u32) -> OwnedSemaphorePermit {
+async fn permit(semaphore: &Arc<Semaphore>, parts: usize) -> OwnedSemaphorePermit {
+    let parts = u32::try_from(parts).expect("a body has few parts");
     Arc::clone(semaphore).acquire_many_owned(parts).await.expect("the semaphore is never closed")
 }
 

@@ -8,6 +8,7 @@ use tokio::sync::Semaphore;
 use warifu_protocol::transport::{KnownKeys, spki_hash};
 use warifu_protocol::{Name, SpkiHash};
 
+use super::call_window::CallWindow;
 use crate::config::{ClientEntry, ClientRole};
 use crate::limits::{BODIES_PER_CLIENT_MAX, PARTS_PER_BODY};
 
@@ -17,6 +18,7 @@ pub(crate) struct Client {
     pub(crate) name: Name,
     pub(crate) role: ClientRole,
     pub(crate) bodies: Arc<Semaphore>,
+    pub(super) window: CallWindow,
     facilities: BTreeSet<Name>,
 }
 
@@ -37,6 +39,7 @@ impl Clients {
         let client = |entry: &ClientEntry| Client {
             name: entry.name.clone(),
             role: entry.role,
+            window: CallWindow::new(),
             bodies: Arc::new(Semaphore::new(BODIES_PER_CLIENT_MAX * PARTS_PER_BODY)),
             facilities: entry.facilities.clone(),
         };

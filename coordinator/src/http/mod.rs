@@ -3,6 +3,7 @@
 mod answer;
 mod app;
 mod body;
+mod call_window;
 mod caller;
 mod clients;
 mod connections;

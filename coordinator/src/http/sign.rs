@@ -1,6 +1,7 @@
 //! Documents of platforms.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use axum::Json;
 use axum::extract::State;
@@ -50,7 +51,9 @@ pub(super) async fn sign(
         let (nodes, views, client) = (Arc::clone(&app.nodes), Arc::clone(&app.views), Arc::clone(&caller.client));
         let permits = Arc::clone(&permits);
         let signing = async move {
+            let since = Instant::now();
             let result = sign_document(&nodes, &views, document, |facility| client.has_facility(facility)).await;
+            client.window.document_took(since.elapsed());
             drop(permits);
             result
         };
