@@ -6,6 +6,7 @@ use axum::Json;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query, State};
 use http::StatusCode;
+use tokio::time::{Instant, sleep};
 use warifu_api::{OpenSessionsAnswer, OpenSessionsQuery, OrderAnswer, Problem, SessionAnswer, SessionOpened};
 use warifu_pki::enquiry;
 use warifu_protocol::wire::{Read, View};
@@ -22,6 +23,7 @@ use super::orders::parse_id;
 use super::stops;
 use crate::clock::wall_now;
 use crate::config::ClientRole;
+use crate::limits::{PROPOSE_CALL_DEADLINE, PROPOSE_PAUSE};
 
 /// Opens a session at one of the caller's facilities. Sent again while it is open, the same opening gets the same
 /// session.
@@ -46,7 +48,7 @@ pub(super) async fn open_session(
     let index = match proposed.outcome {
         Ok(_) => Some(proposed.index),
         // Sent again by us or by the caller, for whom the answer was lost.
-        Err(Refusal::StatementUsed) if exists(&app, session).await? => None,
+        Err(Refusal::StatementUsed) if is_open(&app, session).await? => None,
         Err(refusal) => return Err(Problem::from(&refusal).into()),
     };
     app.views.remember(statement);
@@ -142,7 +144,17 @@ pub(super) async fn close_session_by_card(
     })?))
 }
 
-async fn exists(app: &App, session: SessionId) -> Result<bool, Problem> {
-    let view = app.nodes.read(&Read::Session(session)).await.map_err(|error| crate::signing::read_problem(&error))?;
-    Ok(matches!(view, Some(View::Session(view)) if view.session == session && !view.closed))
+/// Whether a session is open whose statement a node has called used. In a rush of logins the others apply it later.
+async fn is_open(app: &App, session: SessionId) -> Result<bool, Problem> {
+    let until = Instant::now() + PROPOSE_CALL_DEADLINE;
+    while Instant::now() < until {
+        let view =
+            app.nodes.read(&Read::Session(session)).await.map_err(|error| crate::signing::read_problem(&error))?;
+        if let Some(View::Session(view)) = view {
+            return Ok(view.session == session && !view.closed);
+        }
+        sleep(PROPOSE_PAUSE).await;
+    }
+    let detail = "a node says that this login was made, and too few others know of it yet: send the same again";
+    Err(Problem::new(503, "outcome-unknown", Fault::Cluster, detail).retry_after(1))
 }

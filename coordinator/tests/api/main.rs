@@ -243,6 +243,21 @@ async fn a_command_whose_verdict_was_lost_is_found_applied() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_login_that_was_logged_twice_is_not_refused_because_sites_are_behind() {
+    let fixture = must_signing_fixture("").await;
+    let (client, opening) = (fixture.client("clinic"), fixture.opening(&fixture.statement));
+    client.open_session(&opening).await.unwrap();
+    (1..=5).for_each(|number| fixture.sites.fault(number, Some(Fault::HeardOfNoSession)));
+    assert_eq!(code(&client.open_session(&opening).await.unwrap_err()), ("outcome-unknown", 503));
+    let catch_up = async {
+        tokio::time::sleep(Duration::from_millis(500)).await;
+        (1..=5).for_each(|number| fixture.sites.fault(number, None));
+    };
+    let (again, ()) = tokio::join!(client.open_session(&opening), catch_up);
+    assert_eq!(again.unwrap().session, fixture.statement.session());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_command_that_the_leader_says_nothing_about_is_given_to_another_node_meanwhile() {
     for (fault, index) in [(Fault::Hang, Some(101)), (Fault::SwallowsVerdicts, None)] {
         let fixture = must_signing_fixture("").await;
