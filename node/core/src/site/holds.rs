@@ -3,7 +3,7 @@
 //! A stop reaches each node directly. It is judged as the log will judge it: cluster, approvals and time. What the
 //! state says of the object does not matter, since this node may be behind.
 //!
-//! 1. The object is held in memory, and no share is made for it from here on, whatever was checked before. *A
+//! 1. The object is held in memory, and no share is given for it from here on, whatever was checked before. *A
 //!    crash: nothing was said.*
 //! 2. Hold, receipt and audit entries are written in one transaction. *A crash: the hold is back with the start.*
 //! 3. The receipt is given. An unconfirmed node holds and gives none.
@@ -14,7 +14,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use parking_lot::{RwLock, RwLockReadGuard};
+use parking_lot::RwLock;
 use warifu_protocol::{Refusal, StopCommand, StopId, StopKind, StopObject, UnixMillis};
 
 use super::hold_record::{HoldEnd, HoldRecord};
@@ -25,8 +25,7 @@ use crate::signer::MonotonicMillis;
 /// for the disk.
 const REMEMBERED_MILLIS: u64 = 60_000;
 
-/// The holds of this node. A share that is being made delays the next hold until it is made, so that none is made after
-/// the receipt.
+/// The holds of this node.
 #[derive(Debug)]
 pub struct Holds {
     /// Place of this node in the roster.
@@ -74,10 +73,6 @@ pub struct HoldsDue {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct HoldMark(u64);
 
-/// While it lives no hold is taken.
-#[derive(Debug)]
-pub struct Signing<'a>(RwLockReadGuard<'a, Index>);
-
 impl Holds {
     /// Takes up what the disk remembers, for the node that is `rank`th in the roster.
     #[must_use]
@@ -95,13 +90,13 @@ impl Holds {
         HoldMark(self.index.read().taken)
     }
 
-    /// Keeps holds from being taken while a share is made.
+    /// Why no share may be given that has to do with these objects, with work that was checked after `since`.
     #[must_use]
-    pub fn signing(&self) -> Signing<'_> {
-        Signing(self.index.read())
+    pub fn refuses(&self, objects: &[StopObject], since: HoldMark) -> Option<Refusal> {
+        self.index.read().refuses(objects, since)
     }
 
-    /// Holds an object from now on, and waits for shares that are being made. Nothing for a command that stops nothing.
+    /// Holds an object from now on. Nothing for a command that stops nothing.
     pub fn hold(&self, stop: StopCommand, known: bool, now: MonotonicMillis) {
         let Some((object, kind)) = stop.target() else { return };
         let (id, schedule) = (stop.id(), HoldSchedule::new(now, self.rank));
@@ -221,14 +216,6 @@ impl Index {
     }
 }
 
-impl Signing<'_> {
-    /// Why no share may be made that has to do with these objects, with work that was checked after `since`.
-    #[must_use]
-    pub fn refuses(&self, objects: &[StopObject], since: HoldMark) -> Option<Refusal> {
-        self.0.refuses(objects, since)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -262,7 +249,7 @@ mod tests {
     }
 
     fn refused(holds: &Holds, since: HoldMark) -> Option<StopObject> {
-        match holds.signing().refuses(&[StopObject::Credential(CREDENTIAL), StopObject::Session(SESSION)], since) {
+        match holds.refuses(&[StopObject::Credential(CREDENTIAL), StopObject::Session(SESSION)], since) {
             Some(Refusal::Stopped { object }) => Some(object),
             Some(other) => panic!("{other}"),
             None => None,
@@ -276,15 +263,11 @@ mod tests {
         assert_eq!(refused(&holds, before), None);
         holds.hold(suspend(1), true, NOW);
         assert_eq!(refused(&holds, holds.mark()), Some(StopObject::Credential(CREDENTIAL)));
-        assert_eq!(holds.signing().refuses(&[StopObject::Credential(CredentialId::new([9; 16]))], before), None);
+        assert_eq!(holds.refuses(&[StopObject::Credential(CredentialId::new([9; 16]))], before), None);
         holds.hold(closing(), true, NOW);
         holds.end([suspend(1).id()], NOW);
         assert_eq!(refused(&holds, holds.mark()), Some(StopObject::Session(SESSION)));
-        assert_eq!(
-            holds.signing().refuses(&[StopObject::Credential(CREDENTIAL)], holds.mark()),
-            None,
-            "a CSR is of no session"
-        );
+        assert_eq!(holds.refuses(&[StopObject::Credential(CREDENTIAL)], holds.mark()), None, "a CSR is of no session");
         holds.end([closing().id()], NOW);
         assert_eq!(refused(&holds, holds.mark()), None);
         assert_eq!(holds.counts(), (0, 0));

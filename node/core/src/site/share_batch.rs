@@ -198,7 +198,7 @@ impl<M: MapItems> ShareGiver<'_, M> {
 
     /// Refuses what is held.
     fn unheld(&self, work: CheckedWork, since: HoldMark) -> Result<CheckedWork, SignAnswer> {
-        match self.holds.signing().refuses(&work.objects(), since) {
+        match self.holds.refuses(&work.objects(), since) {
             Some(refusal) => Err(SignAnswer::Refused(refusal)),
             None => Ok(work),
         }
@@ -213,15 +213,18 @@ impl<M: MapItems> ShareGiver<'_, M> {
         share: &impl Fn(CredentialId, Epoch) -> Result<KeyShare, SignAnswer>,
     ) -> SignAnswer {
         let work = prepared.work();
-        // Until the share is made, no stop is receipted.
-        let signing = self.holds.signing();
-        if let Some(refusal) = signing.refuses(&work.objects(), since) {
-            return SignAnswer::Refused(refusal);
+        let objects = work.objects();
+        let stopped = || self.holds.refuses(&objects, since).map(SignAnswer::Refused);
+        if let Some(refused) = stopped() {
+            return refused;
         }
-        match share(work.credential(), work.epoch()) {
+        let made = match share(work.credential(), work.epoch()) {
             Ok(share) => prepared.sign(boot_now(), &share, random()).unwrap_or_else(SignAnswer::from),
             Err(answer) => answer,
-        }
+        };
+        // A stop waits for no disk and no arithmetic, so its receipt may be out by now. Only what was finished before
+        // the hold may leave.
+        stopped().unwrap_or(made)
     }
 }
 

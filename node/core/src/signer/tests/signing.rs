@@ -3,10 +3,13 @@ use std::collections::BTreeSet;
 use ed25519_dalek::VerifyingKey;
 use warifu_protocol::limits::NONCE_LIFE_MILLIS;
 use warifu_protocol::wire::{CredentialState, NotYet, SignAnswer, SignCall, SignItem, SignReply, SignWork};
-use warifu_protocol::{AuditEvent, Epoch, NonceId, Refusal, RequestHash};
+use warifu_protocol::{AuditEvent, BootId, Epoch, NonceId, Refusal, RequestHash, StopObject};
 
 use super::fixture::{CREDENTIAL, Fixture, MONOTONIC, NOW, certificate_hash, coordinator, node, stored};
 use crate::signer::{MonotonicMillis, SignError};
+use crate::site::gate::{Confirmed, Gate};
+use crate::site::holds::Holds;
+use crate::site::{MapItems, RateBound, ShareGiver, SpendOutcome};
 use warifu_threshold::ed25519::{Commitments, identifier};
 
 fn must_share(answer: SignAnswer) -> [u8; 32] {
@@ -221,4 +224,31 @@ fn whoever_speaks_the_first_version_is_told_points_without_eighths_and_gets_its_
     let reply = SignReply { answers: Vec::new(), commitments: fresh };
     assert_eq!(reply.clone().in_version(2), reply);
     assert_eq!(reply.in_version(1).commitments[0].commitments.len(), Commitments::BYTES);
+}
+
+#[test]
+fn a_stop_does_not_wait_for_a_share_that_is_being_made_and_that_share_does_not_leave() {
+    struct InTurn;
+    impl MapItems for InTurn {
+        fn map_items<T: Send, U: Send>(&self, items: Vec<T>, map: impl Fn(T) -> U + Sync) -> Vec<U> {
+            items.into_iter().map(map).collect()
+        }
+    }
+    let mut fixture = Fixture::new();
+    let [first, second] = [fixture.good_item(), fixture.good_item()];
+    let (gate, holds) = (&Gate::new(BootId::new([1; BootId::LEN])), &Holds::new(Vec::new(), 0, MONOTONIC));
+    gate.confirm(gate.boot(), Confirmed { index: 1, by: Vec::new() });
+    let pools = &fixture.pools.remove(&node(1)).unwrap().into();
+    let giver = ShareGiver { node: node(1), gate, holds, pools, refusals: &RateBound::new(1), mapper: InTurn };
+    let beside_stop_of = |object, item| {
+        let (batch, _) = giver.prepare(|| Ok(fixture.store.clone()), &coordinator(), vec![item], NOW, MONOTONIC);
+        let unseal = |_, _| {
+            holds.note(object, MONOTONIC);
+            Ok(stored(&fixture.shares[&node(1)]))
+        };
+        giver.answer(batch, Some(vec![SpendOutcome::Recorded]), || MONOTONIC, || [0; 32], unseal).remove(0)
+    };
+    must_share(beside_stop_of(StopObject::Credential(warifu_protocol::CredentialId::new([9; 16])), first));
+    let object = StopObject::Credential(CREDENTIAL);
+    assert_eq!(beside_stop_of(object, second), SignAnswer::Refused(Refusal::Stopped { object }));
 }
