@@ -5,6 +5,9 @@ use std::cell::Cell;
 
 use tokio::task::JoinHandle;
 
+/// The niceness of work that must go on beside signing: it gets a tenth of a busy processor.
+pub(crate) const BEHIND_SIGNING: i32 = 10;
+
 thread_local! {
     static MAY_WAIT: Cell<bool> = const { Cell::new(false) };
 }
@@ -17,6 +20,25 @@ pub fn run<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Join
         let _end = End(MAY_WAIT.replace(true));
         work()
     })
+}
+
+/// As [`run`], for work that takes up to minutes, and that no signature waits for.
+pub(crate) fn run_behind_signing<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+    // A thread cannot take its priority back, so it is none of the runtime's.
+    let behind = move || {
+        step_back(BEHIND_SIGNING);
+        work()
+    };
+    run(move || std::thread::spawn(behind).join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+}
+
+/// Lowers the priority of this thread for good (`nice(2)`, which on Linux leaves the other threads alone).
+pub(crate) fn step_back(niceness: i32) {
+    if niceness > 0
+        && let Err(error) = rustix::process::nice(niceness)
+    {
+        tracing::warn!(%error, "the priority of background work cannot be lowered; signing may be slower beside it");
+    }
 }
 
 struct End(bool);

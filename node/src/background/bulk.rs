@@ -28,10 +28,7 @@ impl BulkThread {
     pub fn start() -> std::io::Result<Self> {
         let (queue, work) = sync_channel::<Work>(WAITING_MAX);
         std::thread::Builder::new().name("bulk".to_owned()).spawn(move || {
-            // On Linux a thread's own priority, not the process's. Without it bulk work is only less polite.
-            if let Err(error) = rustix::process::nice(NICE) {
-                tracing::warn!(%error, "the priority of bulk work cannot be lowered; signing may be slower during ceremonies");
-            }
+            crate::blocking::step_back(NICE);
             for piece in work {
                 piece();
             }

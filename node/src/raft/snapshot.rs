@@ -22,6 +22,10 @@ const MAGIC: [u8; 8] = *b"WRFSNAP1";
 /// Largest meta data: a membership of fifteen nodes is below 4 KiB.
 const META_BYTES_MAX: usize = 64 * 1024;
 
+/// Bytes of a snapshot between two fsyncs. An audit entry, and so a signature, may wait behind one of them:
+/// milliseconds for this much, and seconds for a whole snapshot.
+const SYNC_EVERY_BYTES: usize = 1024 * 1024;
+
 const SUFFIX: &str = "snapshot";
 
 /// A complete snapshot file. Removed when nothing refers to it, unless it is the kept one.
@@ -138,7 +142,7 @@ impl SnapshotDirectory {
         content: impl FnOnce(&mut dyn Write) -> io::Result<()>,
     ) -> io::Result<Arc<SnapshotFile>> {
         let file = self.temporary()?;
-        let mut out = BufWriter::new(file.as_file());
+        let mut out = BufWriter::new(SyncedInSteps { file: file.as_file(), unsynced: 0 });
         let bytes = postcard::to_stdvec(meta).map_err(io::Error::other)?;
         let len = u32::try_from(bytes.len()).map_err(io::Error::other)?;
         out.write_all(&MAGIC)?;
@@ -162,6 +166,25 @@ impl SnapshotFile {
         let file = tokio::fs::File::open(&self.path).await?;
         let len = file.metadata().await?.len();
         Ok((file, len))
+    }
+}
+
+struct SyncedInSteps<'a> {
+    file: &'a File,
+    unsynced: usize,
+}
+
+impl Write for SyncedInSteps<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.unsynced >= SYNC_EVERY_BYTES {
+            self.file.sync_data()?;
+            self.unsynced = 0;
+        }
+        self.file.write(bytes).inspect(|written| self.unsynced += written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
     }
 }
 

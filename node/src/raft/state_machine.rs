@@ -149,6 +149,6 @@ impl<V: StateSnapshot> RaftSnapshotBuilder<TypeConfig> for Builder<V> {
             let snapshot = snapshots.keep(&meta, &file)?;
             Ok(openraft::Snapshot { meta, snapshot })
         };
-        crate::blocking::run(write).await.map_err(io::Error::other)?
+        crate::blocking::run_behind_signing(write).await.map_err(io::Error::other)?
     }
 }

@@ -32,10 +32,6 @@ const MARKS: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("marks"
 /// and a crash may come between the two commits.
 const OUTCOMES: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("outcomes");
 
-/// How far its writer steps back. Signing reads what was applied and never waits for more of it, while one ceremony
-/// changes hundreds of records at once; a tenth of a busy processor is left for it.
-const WRITER_NICENESS: i32 = 10;
-
 /// Marks that are kept. A leader's snapshot is at most the configured number of entries behind, which may be half of
 /// this.
 pub const MARKS_KEPT: u64 = 65_536;
@@ -75,7 +71,8 @@ impl StateDatabase {
     /// # Errors
     /// When it cannot be opened or belongs to another cluster.
     pub fn open(path: &Path, options: DatabaseOptions, genesis: Arc<Genesis>) -> Result<Self, StoreError> {
-        let database = Database::open_nice(path, options, WRITER_NICENESS)?;
+        // Signing reads what was applied and never waits for more, while one ceremony changes hundreds of records.
+        let database = Database::open_nice(path, options, crate::blocking::BEHIND_SIGNING)?;
         let founder = Arc::clone(&genesis);
         database.write_blocking(move |transaction| {
             transaction.open_table(POSITION)?;

@@ -89,12 +89,7 @@ impl Database {
         let writer = {
             let (database, latch) = (Arc::clone(&database), Arc::clone(&latch));
             std::thread::Builder::new().name("store-writer".into()).spawn(move || {
-                // On Linux a thread's own priority, not the process's.
-                if niceness > 0
-                    && let Err(error) = rustix::process::nice(niceness)
-                {
-                    tracing::warn!(%error, "the priority of a store's writer cannot be lowered; signing may be slower while much is written");
-                }
+                crate::blocking::step_back(niceness);
                 writer::run(&database, commits, &latch, &mut queue);
             })
         }
