@@ -9,7 +9,6 @@ use std::time::{Duration, Instant};
 use warifu_chaos::preload::{
     Disk, ENTRIES, Fault, GENESIS, Loss, Occasion, Shim, WRITER_COMMAND, entries_in_stores, numbers,
 };
-use warifu_chaos::state_size::Founding;
 use warifu_node::raft::LogPosition;
 use warifu_node::store::{Database, DatabaseOptions, StoreError};
 
@@ -256,7 +255,8 @@ fn a_store_whose_fsync_is_slow_anywhere_acknowledges_nothing_before_it_is_over()
 
 #[test]
 fn a_nodes_stores_have_what_consensus_acknowledged_at_whichever_fsync_their_disk_fails() {
-    let genesis = Founding::new(warifu_node::clock::now()).expect("founds").genesis.document().to_toml();
+    let genesis =
+        warifu_testkit::Officers::default().found(|body| body.created = warifu_node::clock::now()).document().to_toml();
     std::thread::scope(|scope| {
         for fault in [
             Fault::SyncFails,

@@ -6,9 +6,10 @@ use warifu_chaos::command::Outcome as _;
 use warifu_chaos::state_size::Report;
 
 #[test]
-fn a_small_load_is_applied_read_reopened_and_installed_with_one_root() {
+fn a_small_load_is_applied_read_reopened_and_installed_with_one_root_and_daemons_sign_on_it() {
     let output = Command::new(env!("CARGO_BIN_EXE_state-size"))
         .args(["--credentials", "260", "--bound-every", "100", "--reads", "40", "--json"])
+        .args(["--compare-with", "0", "--rate", "5", "--seconds", "1"])
         .output()
         .expect("the program starts");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -16,9 +17,14 @@ fn a_small_load_is_applied_read_reopened_and_installed_with_one_root() {
     assert!(report.passes());
     assert_eq!((report.credentials, report.bound), (260, 3));
     assert_eq!(report.load.reads.expect("it reads").credential.count, 40);
-    // Two lists in two entries each; two ceremonies of an order and three messages of five nodes; certificates; cards.
-    assert_eq!(report.load.entries, 4 + 2 * 16 + 260 + 3);
-    assert!(report.to_string().contains("26.0     260.0   10.0 times"), "a tenth is measured first: {report}");
+    // Two ceremonies of an order and three messages of five nodes; certificates; cards.
+    assert_eq!(report.load.entries, 2 * 16 + 260 + 3);
+    assert!(report.daemons.beside_snapshot.attempted > 0, "{report}");
+    let grown = Report { credentials: 2_600, compared: Some(Box::new(report.clone())), ..report.clone() };
+    assert!(grown.to_string().contains("260.0    2600.0   10.0 times"), "{grown}");
+    let mut refused = report.clone();
+    refused.daemons.beside_snapshot.failed = 1;
+    assert!(!refused.passes(), "a document that was not signed fails");
     let mut too_large = report.clone();
     too_large.reopen.end.peak_bytes = 512_000_001;
     assert!(!too_large.passes(), "more memory than the bound fails");

@@ -56,6 +56,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     PROGRESS.tell(&format!("{} documents, one after the other", options.documents))?;
     let single = sequential(&mut session, options.documents).await?;
     let idle_ratio = idle_ratio(&mut scene.log_in().await?, &floor_message, directory.path()).await?;
+    PROGRESS.tell(&format!("  {}; {idle_ratio:.1} times arithmetic and a write", single.call))?;
     PROGRESS.tell("the same through a clinic's agent")?;
     let by_agent = by_agent(&mut scene, &directory.path().join("agent"), options.documents).await?;
     let time = Duration::from_secs(options.seconds);
@@ -69,18 +70,24 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     for (clients, batch) in THROUGHPUT {
         PROGRESS.tell(&format!("{clients} callers with {batch} documents a call"))?;
         let sessions = scene.log_in_often(SESSIONS).await?;
-        measured.push(throughput(&scene, sessions, (clients, batch), time).await?);
+        let reached = throughput(&scene, sessions, (clients, batch), time).await?;
+        PROGRESS.tell(&format!("  {:.0} a second", reached.documents_per_second))?;
+        measured.push(reached);
     }
     // A shared machine changes its speed within minutes, so that this is measured on both sides of what it is compared
     // with.
     let floor = f64::midpoint(before_throughput, allowed().await??);
-    PROGRESS.tell("documents at their own pace")?;
+    PROGRESS.tell(&format!("arithmetic allows {floor:.0} a second; documents at their own pace"))?;
     let steady_batches = steady(&mut scene, THROUGHPUT[2], time).await?;
+    PROGRESS.tell(&format!("  {steady_batches}"))?;
     let steady = steady(&mut scene, THROUGHPUT[0], time).await?;
+    PROGRESS.tell(&format!("  {steady}"))?;
     PROGRESS.tell("logins")?;
     let logins = logins(&mut scene, options.logins).await?;
+    PROGRESS.tell(&format!("  {:.0} a second", logins.per_second))?;
     PROGRESS.tell("two sites are killed")?;
     let away = away(&mut scene, THROUGHPUT[2], time).await?;
+    PROGRESS.tell(&format!("  {:.0} % of the healthy figure", 100.0 * away.ratio))?;
     PROGRESS.tell("the same with an RSA key")?;
     scene.take_rsa_doctor().await?;
     let single_rsa = sequential(&mut scene.log_in().await?, options.documents).await?;

@@ -8,15 +8,15 @@ use rand_core::SeedableRng as _;
 use warifu_protocol::Blob;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 
-pub(super) const NODES: u8 = 5;
-pub(super) const THRESHOLD: u8 = 3;
+use crate::scene::{NODES, THRESHOLD};
+
 /// The processes that make and hold the log derive the same keys from it.
 const SEED: u64 = 0x5ba1;
 
 /// As many keys as a ceremony has credentials, so that no two of one ceremony share a key; all ceremonies have the same
 /// keys. Nothing in the stores depends on keys being distinct: their sizes are equal, and every share is sealed under a
 /// nonce of its own.
-pub struct DealtKeys {
+pub(super) struct DealtKeys {
     keys: Vec<DealtKey>,
 }
 
@@ -33,7 +33,7 @@ pub(super) struct DealtKey {
 
 impl DealtKeys {
     /// Deals for the node with this FROST identifier.
-    pub fn deal(node: Identifier) -> anyhow::Result<Self> {
+    pub(super) fn deal(node: Identifier) -> anyhow::Result<Self> {
         let mut rng = ChaCha20Rng::seed_from_u64(SEED);
         let keys =
             (0..CEREMONY_CREDENTIALS_MAX).map(|_| DealtKey::deal(node, &mut rng)).collect::<anyhow::Result<_>>()?;

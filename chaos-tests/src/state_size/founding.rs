@@ -1,30 +1,48 @@
-//! A cluster that exists only as its genesis and the keys of everybody in it.
+//! The keys of everybody in a local cluster, as a measured process finds them in its directory.
 
+use std::path::Path;
+
+use warifu::keys::{OfficerKey, OfficerKeyFile, Passphrase};
 use warifu::trial_pki::{TrialHpki, TrialJpki};
 use warifu_core::identity::NodeIdentity;
-use warifu_protocol::{Genesis, UnixMillis};
-use warifu_testkit::{Officers, identity};
+use warifu_node::keys::NodeKeys;
+use warifu_protocol::{Genesis, Order, OrderBody};
 
-use super::dealt::NODES;
+use super::holder::{genesis, site};
 
-/// Genesis, trial CAs, operators and nodes.
-pub struct Founding {
-    /// The signed genesis.
-    pub genesis: Genesis,
+/// Genesis, trial CAs, officers and nodes.
+pub(super) struct Founding {
+    pub(super) genesis: Genesis,
     pub(super) hpki: TrialHpki,
     pub(super) jpki: TrialJpki,
-    /// The nodes' keys.
-    pub identities: Vec<NodeIdentity>,
-    pub(super) officers: Officers,
+    pub(super) identities: Vec<NodeIdentity>,
+    officers: Vec<OfficerKey>,
 }
 
 impl Founding {
-    /// Founds a cluster of five nodes, threshold three, with new trial CAs (RSA-2048, as the real ones).
-    pub fn new(now: UnixMillis) -> anyhow::Result<Self> {
-        let (hpki, jpki) = (TrialHpki::new(now)?, TrialJpki::new(now)?);
-        let officers = Officers::default();
-        let genesis = officers.found(|body| (body.created, body.anchors) = (now, vec![hpki.anchor(), jpki.anchor()]));
-        let identities = (1..=NODES).map(|number| identity(genesis.cluster(), number)).collect();
+    pub(super) fn read(directory: &Path) -> anyhow::Result<Self> {
+        let (genesis, desk) = (genesis(directory)?, directory.join("officers"));
+        let passphrase = Passphrase::new(std::fs::read_to_string(desk.join("passphrase"))?)?;
+        let (mut officers, mut identities) = (Vec::new(), Vec::new());
+        for officer in &genesis.body().officers {
+            officers.push(OfficerKeyFile::read(&desk.join(format!("{}.key", officer.id)))?.open(&passphrase)?);
+        }
+        for node in &genesis.body().nodes {
+            identities
+                .push(NodeKeys::load(&site(directory, node.id).join("keys"))?.identity(node.id, genesis.cluster()));
+        }
+        let hpki = TrialHpki::load(&directory.join("trial-hpki"))?;
+        let jpki = TrialJpki::load(&directory.join("trial-jpki"))?;
         Ok(Self { genesis, hpki, jpki, identities, officers })
+    }
+
+    pub(super) fn approve(&self, body: OrderBody) -> anyhow::Result<Order> {
+        let mut approvals = Vec::new();
+        for rule in self.genesis.body().policy.rules_for(body.command.class()) {
+            for key in self.officers.iter().filter(|key| key.officer().role == rule.role).take(rule.count.into()) {
+                approvals.push(key.approve(&body)?);
+            }
+        }
+        Ok(Order { body, approvals, consents: Vec::new() })
     }
 }

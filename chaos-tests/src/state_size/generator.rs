@@ -4,19 +4,21 @@ use anyhow::Context as _;
 use frost_ed25519::keys::dkg;
 use rand_chacha::ChaCha20Rng;
 use rand_core::{OsRng, SeedableRng as _};
+use warifu::clock::now;
 use warifu::trial_pki::Validity;
 use warifu_pki::{CertificateKey, CertificateSerial, assemble_csr, render_csr};
 use warifu_protocol::canonical::sha256;
-use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, CRL_CHUNK_BYTES};
+use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::{
     Blob, CeremonyConfirm, CeremonyId, Command, CredentialId, Enrolment, LogEntry, ObjectVersion, OrderBody,
-    OrderCommand, OrderId, Round1, Round2Hashes, Sha256, SubjectFields, UnixMillis,
+    OrderCommand, OrderId, Round1, Round2Hashes, Sha256, SubjectFields, UnixMillis, log_entry_version,
 };
 use warifu_testkit::{Card, hashes_for, node};
 use warifu_threshold::ed25519::identifier;
 
-use super::dealt::{DealtKeys, NODES, THRESHOLD};
+use super::dealt::DealtKeys;
 use super::founding::Founding;
+use crate::scene::{NODES, THRESHOLD};
 
 const HOUR_MILLIS: u64 = 60 * 60 * 1000;
 const DAY_MILLIS: u64 = 24 * HOUR_MILLIS;
@@ -32,7 +34,7 @@ const CEREMONY_MARK: u128 = 0xce << 120;
 
 /// One step of the log's making.
 #[derive(Debug)]
-pub enum Feed {
+pub(super) enum Feed {
     /// Apply these encoded entries in one transaction.
     Entries(Vec<Blob>),
     /// Seal and store the shares of the credentials with these numbers, `start..end`.
@@ -40,7 +42,7 @@ pub enum Feed {
 }
 
 /// The maker of the log.
-pub struct Generator<'a> {
+pub(super) struct Generator<'a> {
     founding: &'a Founding,
     keys: &'a DealtKeys,
     now: UnixMillis,
@@ -54,7 +56,7 @@ pub struct Generator<'a> {
 
 impl<'a> Generator<'a> {
     /// Prepares what all ceremonies share.
-    pub fn new(founding: &'a Founding, keys: &'a DealtKeys, now: UnixMillis, bound_every: u64) -> anyhow::Result<Self> {
+    pub(super) fn new(founding: &'a Founding, keys: &'a DealtKeys, bound_every: u64) -> anyhow::Result<Self> {
         let mut rng = ChaCha20Rng::from_rng(OsRng).context("randomness")?;
         let mut round1 = Vec::new();
         for identity in &founding.identities {
@@ -64,29 +66,13 @@ impl<'a> Generator<'a> {
             };
             round1.push((0..CEREMONY_CREDENTIALS_MAX).map(|_| package(&mut rng)).collect::<anyhow::Result<_>>()?);
         }
-        Ok(Self { founding, keys, now, bound_every, round1, rng })
-    }
-
-    /// The revocation lists, without which nothing is certified or bound.
-    pub fn lists(&mut self) -> anyhow::Result<Feed> {
-        let until = self.now.plus(DAY_MILLIS);
-        let mut commands = Vec::new();
-        for der in [self.founding.hpki.crl(1, &[], self.now, until)?, self.founding.jpki.crl(1, &[], self.now, until)?]
-        {
-            let announcement = OrderCommand::update_crl(&der, 1, None);
-            let order = self.order(ObjectVersion(0), announcement);
-            let id = order.body.id;
-            commands.push(Command::Order(order));
-            for (piece, index) in der.chunks(CRL_CHUNK_BYTES).zip(0..) {
-                commands.push(Command::CrlChunk { order: id, index, bytes: piece.into() });
-            }
-        }
-        self.entries(commands)
+        Ok(Self { founding, keys, now: now(), bound_every, round1, rng })
     }
 
     /// One ceremony for the credentials with the numbers `start..end`, their certificates, and the cards of some of
     /// them: what is fed, in order.
-    pub fn ceremony(&mut self, start: u64, end: u64) -> anyhow::Result<Vec<Feed>> {
+    pub(super) fn ceremony(&mut self, start: u64, end: u64) -> anyhow::Result<Vec<Feed>> {
+        self.now = now();
         let mut fed = vec![self.enrolment(start, end)?];
         // A node has its share on disk before it confirms.
         fed.push(Feed::Shares { start, end });
@@ -111,7 +97,7 @@ impl<'a> Generator<'a> {
             .collect::<anyhow::Result<_>>()?;
         let mut body = self.body(ObjectVersion(0), OrderCommand::Enrol { enrolments });
         body.id = OrderId::new(*Self::ceremony_of(start).as_bytes());
-        let mut commands = vec![Command::Order(self.founding.officers.approve(body, &[]))];
+        let mut commands = vec![Command::Order(self.founding.approve(body)?)];
         let ceremony = Self::ceremony_of(start);
         let count = usize::try_from(end - start)?;
         for (identity, packages) in self.founding.identities.iter().zip(&self.round1) {
@@ -147,7 +133,7 @@ impl<'a> Generator<'a> {
             certificate,
             intermediates: Vec::new(),
         };
-        Ok(Command::Order(self.order(GENERATED, command)))
+        Ok(Command::Order(self.founding.approve(self.body(GENERATED, command))?))
     }
 
     fn binding(&mut self, number: u64) -> anyhow::Result<Command> {
@@ -156,16 +142,12 @@ impl<'a> Generator<'a> {
             self.founding.jpki.issue_card_certificate(spki, &serial, self.validity())
         })?;
         let command = card.binding(self.founding.genesis.cluster(), credential_id(number), None);
-        Ok(Command::Order(self.order(CERTIFIED, command)))
+        Ok(Command::Order(self.founding.approve(self.body(CERTIFIED, command))?))
     }
 
     /// Whether a card is bound to the credential with this number.
-    pub const fn is_bound(&self, number: u64) -> bool {
+    const fn is_bound(&self, number: u64) -> bool {
         self.bound_every != 0 && number.is_multiple_of(self.bound_every)
-    }
-
-    fn order(&self, object_version: ObjectVersion, order: OrderCommand) -> warifu_protocol::Order {
-        self.founding.officers.approve(self.body(object_version, order), &[])
     }
 
     fn body(&self, object_version: ObjectVersion, order: OrderCommand) -> OrderBody {
@@ -185,7 +167,9 @@ impl<'a> Generator<'a> {
     }
 
     fn entries(&self, commands: Vec<Command>) -> anyhow::Result<Feed> {
-        let encoded = commands.into_iter().map(|command| Ok(Blob(LogEntry::new(self.now, command).encode()?)));
+        let encoded = commands
+            .into_iter()
+            .map(|command| Ok(Blob(LogEntry::new(self.now, command).in_version(log_entry_version()).encode()?)));
         Ok(Feed::Entries(encoded.collect::<anyhow::Result<_>>()?))
     }
 

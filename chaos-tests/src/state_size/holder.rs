@@ -13,6 +13,7 @@ use rand::Rng as _;
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;
 use tokio::runtime::Runtime;
+use tokio::task::block_in_place;
 use warifu_core::registry::Registry as _;
 use warifu_core::signer::ShareRecord;
 use warifu_core::site::AuditWrite;
@@ -24,12 +25,13 @@ use warifu_node::holds::Holds;
 use warifu_node::kek::FileKek;
 use warifu_node::local::LocalStore;
 use warifu_node::metrics::NodeMetrics;
-use warifu_node::raft::{AppliedEntry, AppliedPayload, LogPosition, ReplicatedState as _, StateSnapshot as _};
+use warifu_node::raft::{AppliedEntry, AppliedPayload, ReplicatedState as _, StateSnapshot as _};
 use warifu_node::replicated::NodeState;
 use warifu_node::state::StateDatabase;
 use warifu_node::store::DatabaseOptions;
 use warifu_protocol::wire::{NotYet, Verdict};
 use warifu_protocol::{AuditEntry, AuditEvent, Blob, Epoch, Genesis, NodeId};
+use warifu_testkit::node;
 use warifu_threshold::ed25519::identifier;
 
 use super::dealt::DealtKeys;
@@ -44,11 +46,15 @@ const READS_PER_WRITE: u64 = 10;
 /// Seed of the ids that are read: any, but the same each time.
 const READ_SEED: u64 = 7;
 
-pub(super) const GENESIS: &str = "genesis.toml";
-const KEK: &str = "kek";
-const STATE: &str = "state.redb";
-const LOCAL: &str = "local.redb";
+/// Shares that another site than the measured one is given in one transaction.
+const SHARES_PER_WRITE: usize = 16_384;
+
+/// Below the directory of a site.
+const KEK: &str = "keys/kek";
+const STATE: &str = "data/state.redb";
+const LOCAL: &str = "data/local.redb";
 const SNAPSHOT: &str = "snapshot";
+const POSITION: &str = "snapshot-position";
 const INSTALLED: &str = "installed.redb";
 
 /// Stores of one node, opened as its daemon opens them.
@@ -59,7 +65,8 @@ struct Holder {
     node: NodeState,
     keys: DealtKeys,
     runtime: Runtime,
-    index: u64,
+    /// Entries that were applied here.
+    entries: u64,
 }
 
 /// Applies what is fed, reads, and writes a snapshot.
@@ -69,7 +76,6 @@ pub(super) fn load(
     reads: u64,
     feeds: impl IntoIterator<Item = Feed>,
 ) -> anyhow::Result<HolderReport> {
-    FileKek::init(&directory.join(KEK)).context("the key-encryption key")?;
     let mut holder = Holder::open(directory, STATE)?;
     let (empty, start) = (Memory::own()?, Instant::now());
     let mut applying = Duration::ZERO;
@@ -77,7 +83,9 @@ pub(super) fn load(
         let since = Instant::now();
         match feed {
             Feed::Entries(entries) => holder.apply(entries)?,
-            Feed::Shares { start, end } => holder.store_shares(start, end)?,
+            Feed::Shares { start, end } => {
+                holder.runtime.block_on(holder.local.store_shares(&shares(&holder.keys, start..end)))?
+            }
         }
         applying += since.elapsed();
     }
@@ -100,15 +108,15 @@ pub(super) fn load(
         seconds: loading.as_secs_f64(),
         busy_seconds: applying.as_secs_f64(),
         snapshot_seconds: Some(snapshot.as_secs_f64()),
-        entries: holder.index,
+        entries: holder.entries,
         root: holder.database.root()?,
         certificate_bytes: 0,
         reads: Some(read),
         service: Some(Service { alone, beside_snapshot }),
         sizes: StoreSizes {
-            state_bytes: size(&directory.join(STATE))?,
-            local_bytes: size(&directory.join(LOCAL))?,
-            snapshot_bytes: size(&directory.join(SNAPSHOT))?,
+            state_bytes: size(&holder.directory.join(STATE))?,
+            local_bytes: size(&holder.directory.join(LOCAL))?,
+            snapshot_bytes: size(&holder.directory.join(SNAPSHOT))?,
         },
     })
 }
@@ -126,24 +134,51 @@ pub(super) fn reopen(directory: &Path, credentials: u64, reads: u64) -> anyhow::
 /// Installs the snapshot into an empty registry.
 pub(super) fn install(directory: &Path) -> anyhow::Result<HolderReport> {
     let holder = Holder::open(directory, INSTALLED)?;
-    let source = directory.join(SNAPSHOT);
-    let applied = {
-        let stored = StateDatabase::open(&directory.join(STATE), state_options(), genesis(directory)?)?.position()?;
-        postcard::from_bytes(&stored).context("the position of the stores")?
-    };
+    let source = holder.directory.join(SNAPSHOT);
+    let applied = postcard::from_bytes(&std::fs::read(holder.directory.join(POSITION))?)?;
     let start = Instant::now();
     let file = File::open(&source).with_context(|| format!("cannot open {}", source.display()))?;
     holder.runtime.block_on(holder.node.install(applied, Box::new(BufReader::new(file))))?;
-    holder.report(start.elapsed(), Memory::own()?, None)
+    let report = holder.report(start.elapsed(), Memory::own()?, None)?;
+    [SNAPSHOT, INSTALLED].iter().try_for_each(|file| std::fs::remove_file(holder.directory.join(file)))?;
+    Ok(report)
+}
+
+/// Gives another site the measured one's registry, as if it had applied the same log.
+pub(super) fn copy_registry(directory: &Path, to: NodeId) -> anyhow::Result<()> {
+    let copy = site(directory, to).join(STATE);
+    std::fs::copy(site(directory, node(1)).join(STATE), &copy).context("cannot copy the registry")?;
+    // It counts the commits of the store that was there.
+    std::fs::remove_file(copy.with_added_extension("acknowledged"))?;
+    Ok(File::open(copy)?.sync_all()?)
+}
+
+/// Gives another site its shares.
+pub(super) async fn deal_to(directory: &Path, node: NodeId, credentials: u64) -> anyhow::Result<()> {
+    let (local, keys) = (block_in_place(|| open_local(directory, node))?, DealtKeys::deal(identifier(node))?);
+    let mut numbers = Vec::from_iter(0..credentials);
+    numbers.sort_by_cached_key(|number| credential_id(*number));
+    for some in numbers.chunks(SHARES_PER_WRITE) {
+        local.store_shares(&shares(&keys, some.iter().copied())).await?;
+    }
+    Ok(())
+}
+
+fn shares(keys: &DealtKeys, numbers: impl Iterator<Item = u64>) -> Vec<ShareRecord> {
+    numbers.map(|number| ShareRecord::new(credential_id(number), Epoch(1), &keys.of(number).share)).collect()
+}
+
+fn open_local(directory: &Path, node: NodeId) -> anyhow::Result<LocalStore> {
+    let (own, options) =
+        (site(directory, node), DatabaseOptions { cache_bytes: StoreSection::default().local_cache_bytes });
+    let kek = Arc::new(FileKek::open(&own.join(KEK)).context("the key-encryption key")?);
+    Ok(LocalStore::open(&own.join(LOCAL), options, kek, node, genesis(directory)?.cluster())?)
 }
 
 impl Holder {
     fn open(directory: &Path, state: &str) -> anyhow::Result<Self> {
-        let node = NodeId::new(1).context("a node id")?;
-        let genesis = genesis(directory)?;
-        let kek = Arc::new(FileKek::open(&directory.join(KEK)).context("the key-encryption key")?);
-        let local_options = DatabaseOptions { cache_bytes: StoreSection::default().local_cache_bytes };
-        let local = Arc::new(LocalStore::open(&directory.join(LOCAL), local_options, kek, node, genesis.cluster())?);
+        let (node, genesis) = (node(1), Arc::new(genesis(directory)?));
+        let (local, directory) = (Arc::new(open_local(directory, node)?), site(directory, node));
         let entry = genesis.node(node).context("node 1 is not in the genesis")?;
         let own = OwnKeys { node, tls_spki: entry.tls_spki, identity: entry.identity, store: local.meta().store };
         let database = StateDatabase::open(&directory.join(state), state_options(), genesis)?;
@@ -157,22 +192,23 @@ impl Holder {
             Arc::new(Holds::new(Vec::new(), 0, clock::boot_millis())),
             NodeMetrics::new()?,
             Arc::new(current),
-            directory.to_owned(),
+            directory.clone(),
         );
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
         let keys = DealtKeys::deal(identifier(node))?;
-        Ok(Self { directory: directory.to_owned(), database, local, node: applied, keys, runtime, index: 0 })
+        Ok(Self { directory, database, local, node: applied, keys, runtime, entries: 0 })
     }
 
     fn apply(&mut self, entries: Vec<Blob>) -> anyhow::Result<()> {
         let mut entries = entries.into_iter();
+        let mut position = self.node.applied()?.position.context("the site has never run")?;
         loop {
             let batch: Vec<AppliedEntry> = entries
                 .by_ref()
                 .take(ENTRIES_PER_APPLY)
                 .map(|entry| {
-                    self.index += 1;
-                    let position = LogPosition { term: 1, leader: 1, index: self.index };
+                    self.entries += 1;
+                    position.index += 1;
                     AppliedEntry { position, payload: AppliedPayload::Command(entry.0) }
                 })
                 .collect();
@@ -188,17 +224,10 @@ impl Holder {
         }
     }
 
-    fn store_shares(&self, start: u64, end: u64) -> anyhow::Result<()> {
-        let records: Vec<ShareRecord> = (start..end)
-            .map(|number| ShareRecord::new(credential_id(number), Epoch(1), &self.keys.of(number).share))
-            .collect();
-        Ok(self.runtime.block_on(self.local.store_shares(&records))?)
-    }
-
     /// That everything is there, so that no figure is of an empty store.
     fn check(&self, credentials: u64) -> anyhow::Result<()> {
         let shares = self.local.share_count()?;
-        ensure!(shares == credentials, "{shares} shares are stored, not {credentials}");
+        ensure!(shares == credentials + 1, "{shares} shares are stored, not {credentials} and the physician's");
         let view = self.database.view()?;
         for number in [0, credentials / 2, credentials - 1] {
             let record =
@@ -249,6 +278,7 @@ impl Holder {
     }
 
     fn snapshot(&self) -> anyhow::Result<Duration> {
+        std::fs::write(self.directory.join(POSITION), self.database.position()?)?;
         let start = Instant::now();
         let mut file = File::create(self.directory.join(SNAPSHOT))?;
         self.node.snapshot()?.write_to(&mut file)?;
@@ -279,10 +309,14 @@ fn state_options() -> DatabaseOptions {
     DatabaseOptions { cache_bytes: StoreSection::default().state_cache_bytes }
 }
 
-fn genesis(directory: &Path) -> anyhow::Result<Arc<Genesis>> {
-    let path = directory.join(GENESIS);
+pub(super) fn site(directory: &Path, node: NodeId) -> PathBuf {
+    directory.join(format!("node-{node}"))
+}
+
+pub(super) fn genesis(directory: &Path) -> anyhow::Result<Genesis> {
+    let path = directory.join("genesis.toml");
     let text = std::fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
-    Ok(Arc::new(Genesis::from_toml(&text)?))
+    Ok(Genesis::from_toml(&text)?)
 }
 
 fn size(path: &Path) -> anyhow::Result<u64> {

@@ -1,10 +1,10 @@
-//! How much memory and disk one node's registry and shares need.
+//! What many credentials cost a site.
 //!
-//! A process of its own makes a cluster's log for any number of credentials and holds what a node holds: the registry
-//! under the real apply, the audit log and the sealed shares. Its memory is measured, with the few megabytes of what
-//! makes the log. Two further processes open the same stores again and install a snapshot of them, for a node does that
-//! too.
+//! A cluster is founded and stopped. A process of its own then makes the log of any number of credentials, and applies
+//! it to the first site's stores as a node does. Its memory is measured, with the few megabytes of what makes the log.
+//! Two further processes open the same stores again and install a snapshot of them. At last real daemons run on them.
 
+mod daemons;
 mod dealt;
 mod founding;
 mod generator;
@@ -13,9 +13,7 @@ mod options;
 mod report;
 mod run;
 
-pub use dealt::DealtKeys;
-pub use founding::Founding;
-pub use generator::{Feed, Generator};
+pub use daemons::Daemons;
 pub use options::{Options, Phase};
 pub use report::{HolderReport, MEMORY_MAX_BYTES, Reads, Report, StoreSizes};
 pub use run::{run, run_phase};

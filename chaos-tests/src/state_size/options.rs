@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 
-use crate::command::CommonOptions;
+use crate::command::ClusterOptions;
 
-/// Loads a registry and its shares as one node holds them, and measures memory, disk and reads.
+/// Loads a registry and its shares as one node holds them, and measures memory, disk, starts and snapshots.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "state-size", version)]
 pub struct Options {
@@ -22,9 +22,14 @@ pub struct Options {
     /// Reads of credentials, and of shares, by random ids.
     #[arg(long, default_value_t = 20_000)]
     pub reads: u64,
-    /// Directory and output.
+    /// Documents a second that are signed before and beside snapshots.
+    #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=1_000))]
+    pub rate: u32,
+    /// Seconds of signing before the snapshots.
+    #[arg(long, default_value_t = 15, value_parser = clap::value_parser!(u64).range(1..=60))]
+    pub seconds: u64,
     #[command(flatten)]
-    pub common: CommonOptions,
+    pub cluster: ClusterOptions,
     /// What this process is; set by the program itself.
     #[command(subcommand)]
     pub phase: Option<Phase>,

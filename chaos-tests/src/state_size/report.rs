@@ -5,6 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use warifu_protocol::Sha256;
 
+use super::daemons::Daemons;
 use crate::command::Outcome;
 use crate::measure::{LoadAverage, Memory, Spread, write_load_averages};
 
@@ -86,6 +87,7 @@ pub struct Report {
     pub reopen: HolderReport,
     /// Installing a snapshot.
     pub install: HolderReport,
+    pub daemons: Daemons,
     /// Load of the machine before and after.
     pub load_average: [Option<LoadAverage>; 2],
     /// What was not made as a cluster makes it.
@@ -96,8 +98,8 @@ pub struct Report {
 
 impl Report {
     /// What may grow with the credentials.
-    fn costs(&self) -> [(&'static str, f64); 9] {
-        let load = &self.load;
+    fn costs(&self) -> [(&'static str, f64); 14] {
+        let Self { load, daemons, .. } = self;
         let p99 = |of: fn(Service) -> Spread| load.service.map_or(f64::NAN, |service| of(service).p99_us / 1e3);
         [
             ("credentials", self.credentials as f64),
@@ -109,6 +111,11 @@ impl Report {
             ("installing it, s", self.install.seconds),
             ("a signature's needs, p99 in ms", p99(|service| service.alone)),
             ("the same beside a snapshot", p99(|service| service.beside_snapshot)),
+            ("a daemon, start to ready, s", daemons.ready_seconds),
+            ("the same by a snapshot, s", daemons.catching_up_seconds),
+            ("its peak of memory, MB", daemons.peak_bytes as f64 / 1e6),
+            ("a document, p99 in ms", daemons.alone.call.p99_us / 1e3),
+            ("the same beside three snapshots", daemons.beside_snapshot.call.p99_us / 1e3),
         ]
     }
 
@@ -119,11 +126,12 @@ impl Report {
 }
 
 impl Outcome for Report {
-    /// Memory stayed within the bound and all three processes had the same registry.
+    /// Memory stayed within the bound, all three processes had the same registry, and every document was signed.
     fn passes(&self) -> bool {
         self.peak_bytes() <= MEMORY_MAX_BYTES
             && self.load.root == self.reopen.root
             && self.load.root == self.install.root
+            && self.daemons.alone.failed + self.daemons.beside_snapshot.failed == 0
     }
 }
 
@@ -194,6 +202,7 @@ impl fmt::Display for Report {
                 mb(peak_bytes)
             )?;
         }
+        writeln!(f, "{}", self.daemons)?;
         for ((what, other), (_, own)) in self.compared.iter().flat_map(|other| other.costs()).zip(self.costs()) {
             writeln!(f, "  growth: {what:<36}{other:>10.1}{own:>10.1}{:>7.1} times", own / other)?;
         }

@@ -1,12 +1,12 @@
 //! The run: makes the log, feeds it to the measured process, and gathers the figures.
 
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Stdio;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
-use warifu::clock::now;
+use tokio::process::Command;
 use warifu_node::config::StoreSection;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::{Command as LogCommand, LogEntry, NodeId, OrderCommand};
@@ -15,16 +15,19 @@ use warifu_threshold::ed25519::identifier;
 use super::dealt::DealtKeys;
 use super::founding::Founding;
 use super::generator::{Feed, Generator};
-use super::holder::{self, GENESIS};
 use super::options::{Options, Phase};
 use super::report::{HolderReport, Report};
+use super::{daemons, holder};
 use crate::command::Progress;
 use crate::measure::load_average;
+use crate::scene::Scene;
 
 /// Frames made ahead of the holder, so that making and applying overlap; each has at most some megabytes.
 const FRAMES_AHEAD: usize = 4;
 /// Whose progress is told.
-const PROGRESS: Progress = Progress("state-size");
+pub(super) const PROGRESS: Progress = Progress("state-size");
+/// Several elections on a busy machine.
+const IN_STEP_DEADLINE: Duration = Duration::from_secs(60);
 /// How often progress is told.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -39,20 +42,23 @@ pub fn run_phase(options: &Options, phase: &Phase) -> anyhow::Result<()> {
 }
 
 /// Runs the measurement.
-pub fn run(options: &Options) -> anyhow::Result<Report> {
-    let credentials = options.compare_with.unwrap_or(options.credentials / 10);
-    let compared = (credentials > 0).then(|| measure(&Options { credentials, ..options.clone() })).transpose()?;
-    Ok(Report { compared: compared.map(Box::new), ..measure(options)? })
+pub async fn run(options: &Options) -> anyhow::Result<Report> {
+    let compared = match options.compare_with.unwrap_or(options.credentials / 10) {
+        0 => None,
+        credentials => Some(Box::new(measure(&Options { credentials, ..options.clone() }).await?)),
+    };
+    Ok(Report { compared, ..measure(options).await? })
 }
 
-fn measure(options: &Options) -> anyhow::Result<Report> {
+async fn measure(options: &Options) -> anyhow::Result<Report> {
     let before = load_average();
-    let directory = options.common.working_directory(PROGRESS)?;
-    let load = collect(spawn(options, "__load", directory.path())?)?;
-    PROGRESS.tell("opening the stores again")?;
-    let reopen = collect(spawn(options, "__reopen", directory.path())?)?;
-    PROGRESS.tell("installing the snapshot")?;
-    let install = collect(spawn(options, "__install", directory.path())?)?;
+    let directory = options.cluster.common.working_directory(PROGRESS)?;
+    let mut scene = Scene::set(directory.path(), &options.cluster.program()?).await?;
+    stop_in_step(&mut scene).await?;
+    let load = in_own_process(options, "load", directory.path()).await?;
+    let reopen = in_own_process(options, "reopen", directory.path()).await?;
+    let install = in_own_process(options, "install", directory.path()).await?;
+    let daemons = daemons::measure(&mut scene, options).await?;
     let caches = StoreSection::default();
     Ok(Report {
         credentials: options.credentials,
@@ -63,9 +69,25 @@ fn measure(options: &Options) -> anyhow::Result<Report> {
         load,
         reopen,
         install,
+        daemons,
         compared: None,
         load_average: [before, load_average()],
     })
+}
+
+/// Kills all sites once they have applied the same entries, after which the log that is made here goes on.
+async fn stop_in_step(Scene { cluster, .. }: &mut Scene) -> anyhow::Result<()> {
+    let since = Instant::now();
+    loop {
+        let all = futures::future::join_all(cluster.running().map(|site| cluster.node_status(site))).await;
+        let stands = Vec::from_iter(all.into_iter().map(|status| status.and_then(|it| Some((it.leader?, it.applied)))));
+        if stands.iter().all(|stand| stand.is_some() && *stand == stands[0]) {
+            cluster.kill_all_nodes();
+            return Ok(());
+        }
+        ensure!(since.elapsed() < IN_STEP_DEADLINE, "the sites do not come to one leader and entry: {stands:?}");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
 }
 
 fn simplified(options: &Options, certificate_bytes: u64) -> Vec<String> {
@@ -84,15 +106,14 @@ fn simplified(options: &Options, certificate_bytes: u64) -> Vec<String> {
             "certificates of {certificate_bytes} bytes are issued by a trial HPKI CA (RSA-2048), without the Japanese alternative name of real ones"
         ),
         bound,
-        "entries are handed to the node's own apply; there is no raft log (its cache is configured apart), no network and no session"
+        "the load is handed to one node's own apply, without raft and network; its holders have no sessions"
             .to_owned(),
     ]
 }
 
 /// Makes the log of a cluster, and applies it meanwhile.
 fn load(options: &Options, directory: &Path) -> anyhow::Result<HolderReport> {
-    let founding = Founding::new(now())?;
-    std::fs::write(directory.join(GENESIS), founding.genesis.document().to_toml())?;
+    let founding = Founding::read(directory)?;
     let (frames, waiting) = sync_channel::<Feed>(FRAMES_AHEAD);
     std::thread::scope(|scope| {
         let making = scope.spawn(|| make(options, &founding, frames));
@@ -106,9 +127,8 @@ fn load(options: &Options, directory: &Path) -> anyhow::Result<HolderReport> {
 /// Makes all frames. Returns the size of a certificate.
 fn make(options: &Options, founding: &Founding, frames: SyncSender<Feed>) -> anyhow::Result<u64> {
     let keys = DealtKeys::deal(identifier(NodeId::new(1).context("a node id")?))?;
-    let mut generator = Generator::new(founding, &keys, now(), options.bound_every)?;
+    let mut generator = Generator::new(founding, &keys, options.bound_every)?;
     let send = |frame| frames.send(frame).ok().context("the holder is gone");
-    send(generator.lists()?)?;
     let (start, mut told, mut certificate_bytes) = (Instant::now(), Instant::now(), 0);
     let mut number = 0;
     while number < options.credentials {
@@ -138,19 +158,19 @@ fn certificate_size(frame: &Feed) -> Option<u64> {
     }
 }
 
-fn spawn(options: &Options, phase: &str, directory: &Path) -> anyhow::Result<Child> {
-    Command::new(std::env::current_exe()?)
+async fn in_own_process(options: &Options, phase: &str, directory: &Path) -> anyhow::Result<HolderReport> {
+    let child = Command::new(std::env::current_exe()?)
         .args(["--credentials", &options.credentials.to_string(), "--reads", &options.reads.to_string()])
-        .args(["--bound-every", &options.bound_every.to_string(), phase])
+        .args(["--bound-every", &options.bound_every.to_string(), &format!("__{phase}")])
         .arg(directory)
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
-        .spawn()
-        .context("cannot start the measured process")
-}
-
-fn collect(child: Child) -> anyhow::Result<HolderReport> {
-    let output = child.wait_with_output()?;
+        .kill_on_drop(true)
+        .spawn();
+    let output = child.context("cannot start the measured process")?.wait_with_output().await?;
     ensure!(output.status.success(), "the measured process failed ({})", output.status);
-    serde_json::from_slice(&output.stdout).context("the measured process printed no report")
+    let report: HolderReport =
+        serde_json::from_slice(&output.stdout).context("the measured process printed no report")?;
+    PROGRESS.tell(&format!("{phase}: {:.1} s, at most {} MB", report.seconds, report.end.peak_bytes / 1_000_000))?;
+    Ok(report)
 }

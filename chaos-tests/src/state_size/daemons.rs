@@ -1,0 +1,136 @@
+//! Real daemons on the loaded stores: how long they take to be ready, and what a snapshot does to signing.
+
+use std::fmt;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::ensure;
+use serde::{Deserialize, Serialize};
+use tokio::task::block_in_place;
+use tokio::time::{Instant, sleep};
+use warifu::local_cluster::LocalCluster;
+use warifu_node::admin::{self, AdminRequest};
+use warifu_protocol::NodeId;
+use warifu_testkit::node;
+
+use super::holder::{copy_registry, deal_to};
+use super::options::Options;
+use super::run::PROGRESS;
+use crate::measure::Memory;
+use crate::open_loop::{Load, Phase};
+use crate::scene::Scene;
+
+/// Time for any one step. The longest is a snapshot on its way to another site, which a leader gives ten minutes.
+const DEADLINE: Duration = Duration::from_secs(1_800);
+const LOOK_EVERY: Duration = Duration::from_millis(20);
+/// The least time that counts as beside a snapshot, so that there are documents in it.
+const BESIDE_MIN: Duration = Duration::from_secs(1);
+
+/// Four sites of five; the last stays away, which spares its room on the disk.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Daemons {
+    /// From the start of a site that was killed until it may sign.
+    pub ready_seconds: f64,
+    /// The same for one that has missed the whole load, and is sent a snapshot.
+    pub catching_up_seconds: f64,
+    /// Until three sites have each made a snapshot, at the same time.
+    pub snapshot_seconds: f64,
+    /// Documents before that.
+    pub alone: Phase,
+    /// Documents meanwhile. Each needs all three sites.
+    pub beside_snapshot: Phase,
+    /// The most that one daemon ever had resident.
+    pub peak_bytes: u64,
+}
+
+/// Measures a cluster whose sites are all down, and whose first site has the load.
+pub(super) async fn measure(scene: &mut Scene, options: &Options) -> anyhow::Result<Daemons> {
+    let (directory, loaded, late) = (scene.cluster.directory().to_owned(), [1, 2, 3].map(node), node(4));
+    PROGRESS.tell("giving other sites their shares, and two of them the registry")?;
+    for site in [2, 3, 4].map(node) {
+        deal_to(&directory, site, options.credentials).await?;
+    }
+    block_in_place(|| loaded[1..].iter().try_for_each(|site| copy_registry(&directory, *site)))?;
+    // Each has more state than log, so this first start makes a snapshot, and is not the one that is measured.
+    PROGRESS.tell("starting three sites")?;
+    start(&mut scene.cluster, &loaded).await?;
+    let mut peak_bytes = peak(&scene.cluster)?;
+    scene.cluster.kill_node(loaded[0]);
+    let ready_seconds = start(&mut scene.cluster, &loaded[..1]).await?;
+    PROGRESS.tell(&format!("a site that was killed is ready after {ready_seconds:.1} s; signing"))?;
+
+    let sessions = scene.log_in_often(2).await?;
+    let (load, cluster) = (Load::start(sessions, options.rate), &mut scene.cluster);
+    let begun = Instant::now();
+    sleep(Duration::from_secs(options.seconds)).await;
+    let asked = Instant::now();
+    snapshot(cluster, &loaded).await?;
+    let snapshot_seconds = asked.elapsed().as_secs_f64();
+    tokio::time::sleep_until(asked + BESIDE_MIN).await;
+    let attempts = load.stop().await?;
+    let (alone, beside_snapshot) = (attempts.between(begun, asked), attempts.between(asked, Instant::now()));
+    PROGRESS
+        .tell(&format!("beside snapshots of {snapshot_seconds:.1} s: {beside_snapshot}; a fourth site catches up"))?;
+
+    let catching_up_seconds = start(cluster, &[late]).await?;
+    peak_bytes = peak_bytes.max(peak(cluster)?);
+    Ok(Daemons { ready_seconds, catching_up_seconds, snapshot_seconds, alone, beside_snapshot, peak_bytes })
+}
+
+/// Starts sites, and gives the seconds until all of them say that they may sign.
+async fn start(cluster: &mut LocalCluster, sites: &[NodeId]) -> anyhow::Result<f64> {
+    let since = Instant::now();
+    sites.iter().try_for_each(|site| cluster.start_node(*site))?;
+    for site in sites {
+        while !cluster.node_status(*site).await.is_some_and(|status| status.confirmed) {
+            wait(cluster, since, "to be confirmed").await?;
+        }
+    }
+    let seconds = since.elapsed().as_secs_f64();
+    cluster.wait_ready(DEADLINE).await?;
+    Ok(seconds)
+}
+
+async fn snapshot(cluster: &mut LocalCluster, sites: &[NodeId]) -> anyhow::Result<()> {
+    let (since, mut before) = (Instant::now(), Vec::new());
+    for site in sites {
+        before.push((*site, newest_snapshot(cluster, *site)?));
+        admin::ask(&cluster.admin_socket(*site), &AdminRequest::Snapshot).await?;
+    }
+    for (site, old) in before {
+        while newest_snapshot(cluster, site)? <= old {
+            wait(cluster, since, "to make a snapshot").await?;
+        }
+    }
+    Ok(())
+}
+
+/// Their names begin with their place in the log.
+fn newest_snapshot(cluster: &LocalCluster, site: NodeId) -> anyhow::Result<Option<PathBuf>> {
+    let files = std::fs::read_dir(cluster.node_directory(site).join("data/raft/snapshots"))?.flatten();
+    Ok(files.map(|file| file.path()).filter(|path| path.extension().is_some_and(|end| end == "snapshot")).max())
+}
+
+async fn wait(cluster: &mut LocalCluster, since: Instant, what: &str) -> anyhow::Result<()> {
+    ensure!(since.elapsed() < DEADLINE, "a site took more than {DEADLINE:?} {what}");
+    sleep(LOOK_EVERY).await;
+    Ok(cluster.check_processes()?)
+}
+
+fn peak(cluster: &LocalCluster) -> anyhow::Result<u64> {
+    let mut processes = cluster.running().filter_map(|site| cluster.node_process(site));
+    processes.try_fold(0, |most, process| Ok(Memory::of(process)?.peak_bytes.max(most)))
+}
+
+impl fmt::Display for Daemons {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { ready_seconds, catching_up_seconds, snapshot_seconds, alone, beside_snapshot, peak_bytes } = self;
+        writeln!(
+            f,
+            "  a daemon is ready    {ready_seconds:.1} s after a kill, {catching_up_seconds:.1} s by a snapshot"
+        )?;
+        writeln!(f, "  its peak of memory   {:.1} MB", *peak_bytes as f64 / 1e6)?;
+        writeln!(f, "  signing              {alone}")?;
+        write!(f, "  beside 3 snapshots   {beside_snapshot}, for {snapshot_seconds:.1} s")
+    }
+}
