@@ -44,7 +44,6 @@ pub struct ClusterOptions {
 pub struct Again {
     /// The commit that the working directory stands at, if git says so.
     pub commit: String,
-    /// The whole command.
     pub command: String,
 }
 
@@ -87,7 +86,6 @@ pub trait Outcome: Serialize + fmt::Display {
 pub(crate) struct Progress(pub(crate) &'static str);
 
 impl Progress {
-    /// One line.
     pub(crate) fn tell(self, what: &str) -> anyhow::Result<()> {
         Ok(writeln!(std::io::stderr().lock(), "{}: {what}", self.0)?)
     }
@@ -106,7 +104,6 @@ impl CommonOptions {
 }
 
 impl ClusterOptions {
-    /// The program whose daemons are started.
     pub(crate) fn program(&self) -> anyhow::Result<PathBuf> {
         self.program.clone().map_or_else(|| std::env::current_exe().context("this program's own path"), Ok)
     }

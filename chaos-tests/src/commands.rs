@@ -22,7 +22,6 @@ pub(crate) struct Commands {
     officers: Vec<(OfficerRole, PathBuf)>,
 }
 
-/// What a command did.
 #[derive(Debug, Clone)]
 pub(crate) struct Said {
     pub(crate) code: Option<i32>,
@@ -122,19 +121,16 @@ impl Commands {
 }
 
 impl Said {
-    /// Refuses what did not end well.
     pub(crate) fn must(self, arguments: &[&str]) -> anyhow::Result<Self> {
         ensure!(self.code == Some(0), "`{}` ended with {:?}: {}{}", arguments.join(" "), self.code, self.out, self.err);
         Ok(self)
     }
 
-    /// Its standard output, read as JSON.
     pub(crate) fn json<T: DeserializeOwned>(&self) -> anyhow::Result<T> {
         serde_json::from_str(&self.out).with_context(|| format!("not the JSON that was expected: {}", self.out))
     }
 }
 
-/// A path as an argument.
 pub(crate) fn text(path: &Path) -> anyhow::Result<&str> {
     path.to_str().with_context(|| format!("{} is not UTF-8", path.display()))
 }

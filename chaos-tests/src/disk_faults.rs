@@ -51,9 +51,7 @@ pub struct Options {
 
 /// A disk that fails has more ways to than one that is full or slow.
 const KINDS: [Nemesis; 4] = [Nemesis::DiskFails, Nemesis::DiskFull, Nemesis::DiskFails, Nemesis::DiskSlow];
-/// Clients that write into the log.
 const CLIENTS: u8 = 2;
-/// How long one fault is held.
 const HOLD: Duration = Duration::from_secs(2);
 /// Longest time of one round, with the node's start.
 const ROUND: Duration = Duration::from_secs(30);

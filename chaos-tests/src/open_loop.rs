@@ -26,7 +26,6 @@ pub struct Load {
     running: JoinHandle<anyhow::Result<Vec<Attempt>>>,
 }
 
-/// What became of one document.
 #[derive(Debug, Clone)]
 struct Attempt {
     request: (SessionId, u32),
@@ -36,7 +35,6 @@ struct Attempt {
     outcome: Result<u32, NotSigned>,
 }
 
-/// Why a document was not signed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum NotSigned {
     /// Somebody said no.
@@ -67,9 +65,7 @@ impl NotSigned {
 /// Signing in one stretch of the run, by the instants at which documents came.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Phase {
-    /// Documents that came.
     pub attempted: u64,
-    /// Documents that were not signed.
     pub failed: u64,
     /// Documents for which more than one set of sites was asked.
     pub retried: u64,
@@ -90,7 +86,6 @@ impl fmt::Display for Phase {
     }
 }
 
-/// All that came of a load.
 #[derive(Debug, Default)]
 pub struct Attempts(Vec<Attempt>);
 

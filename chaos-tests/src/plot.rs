@@ -5,19 +5,15 @@ use std::time::Duration;
 
 use crate::measure::Spread;
 
-/// Size of the picture.
 const WIDTH: f64 = 1_100.0;
 const HEIGHT: f64 = 420.0;
 const MARGIN: f64 = 50.0;
 
-/// What is drawn over time.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Plot<'a> {
     /// Time that one point stands for.
     pub(crate) slice: Duration,
-    /// Signing in each slice.
     pub(crate) slices: &'a [Spread],
-    /// What went on meanwhile.
     pub(crate) marks: &'a [(&'a str, Duration, Duration)],
     /// When documents came that were not signed.
     pub(crate) failures: &'a [Duration],
@@ -76,7 +72,6 @@ impl Plot<'_> {
         svg
     }
 
-    /// What the lines are, in words.
     pub(crate) fn legend(&self) -> String {
         format!(
             "<p>Time from a document's instant to its checked answer, in slices of {} s: p50 <span style='color:#36c'>blue</span>, \
@@ -87,7 +82,6 @@ impl Plot<'_> {
     }
 }
 
-/// A page of its own.
 pub(crate) fn page(title: &str, body: &str) -> String {
     format!(
         "<!doctype html><meta charset='utf-8'><title>{title}</title><style>text{{font:12px sans-serif}}body{{font:14px sans-serif}}\
@@ -95,7 +89,6 @@ pub(crate) fn page(title: &str, body: &str) -> String {
     )
 }
 
-/// Text in a page.
 pub(crate) fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }

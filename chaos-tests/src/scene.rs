@@ -125,7 +125,6 @@ impl Scene {
         Ok(sessions)
     }
 
-    /// Bulk work on this cluster's keys.
     pub(crate) fn bulk(&self, progress: Progress, batch: u32, deadline: Duration) -> Bulk<'_> {
         Bulk { cluster: &self.cluster, progress, batch: batch as usize, deadline }
     }
@@ -171,14 +170,12 @@ pub(crate) fn opening(
     Ok(prepare(&terms, &doctor.terminal, &key, card, pin, Vec::new())?)
 }
 
-/// Adds to a configuration.
 pub(crate) fn append(config: &Path, text: &str) -> anyhow::Result<()> {
     let mut file =
         OpenOptions::new().append(true).open(config).with_context(|| format!("cannot open {}", config.display()))?;
     Ok(file.write_all(text.as_bytes())?)
 }
 
-/// One more terminal of the clinic.
 async fn enrol_terminal(cluster: &LocalCluster) -> anyhow::Result<TerminalKey> {
     let (terminal, facility) = (TerminalKey::generate(KeyKind::Ed25519)?, LocalCluster::CLINIC.parse()?);
     cluster

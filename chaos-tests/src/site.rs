@@ -22,9 +22,7 @@ const POLL: Duration = Duration::from_millis(200);
 /// How often all credentials are listed, once a node has counted what it lacks, and before.
 const LIST_PAUSE: Duration = Duration::from_secs(1);
 const LIST_PAUSE_UNCOUNTED: Duration = Duration::from_secs(5);
-/// How often progress is told.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
-/// Time for one answer about credentials.
 const ANSWER_DEADLINE: Duration = Duration::from_secs(15);
 /// Ceremonies that are ordered before the first of them has ended: one computes while the messages of the other travel.
 /// More would wait and come to their deadlines.
@@ -256,9 +254,7 @@ pub(crate) struct OldDisk {
     pub(crate) words: String,
     /// Whether the process ended by itself.
     pub(crate) ended: bool,
-    /// Signature shares that it gave.
     pub(crate) shares_given: u64,
-    /// Whether it ever was confirmed.
     pub(crate) confirmed: bool,
 }
 
@@ -310,7 +306,6 @@ fn cluster_addresses(config: &str) -> BTreeSet<String> {
     values.map(|(_, value)| value.trim_matches('"').to_owned()).collect()
 }
 
-/// Every credential.
 pub(crate) async fn credentials(client: &ApiClient) -> anyhow::Result<Vec<CredentialView>> {
     let (mut all, mut after) = (Vec::new(), None);
     loop {

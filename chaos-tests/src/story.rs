@@ -27,7 +27,6 @@ const QUIET: Duration = Duration::from_secs(5);
 /// Time that one point of the plot stands for.
 const SLICE: Duration = Duration::from_secs(2);
 
-/// The story so far.
 pub(crate) struct Story {
     pub(crate) scene: Scene,
     pub(crate) commands: Commands,
@@ -153,25 +152,18 @@ impl Story {
     }
 }
 
-/// One step.
 #[derive(Debug, Clone, Serialize)]
 pub struct Step {
-    /// What was done.
     pub step: String,
-    /// How long it took, in seconds.
     pub seconds: f64,
     /// What came of it, or why it did not hold.
     pub result: String,
-    /// Whether it held.
     pub holds: bool,
-    /// Signing meanwhile.
     pub signing: Option<Phase>,
 }
 
-/// The whole run.
 #[derive(Debug, Clone, Serialize)]
 pub struct Report {
-    /// Which program ran.
     pub program: &'static str,
     pub nodes: u8,
     pub threshold: u8,
@@ -183,7 +175,6 @@ pub struct Report {
     pub steps: Vec<Step>,
     /// Signing from the first document to the last.
     pub signing: Phase,
-    /// Whole time, in seconds.
     pub seconds: f64,
 }
 

@@ -62,12 +62,10 @@ struct Proof {
     not_gone: Vec<NodeId>,
 }
 
-/// Lives through the years.
 pub async fn run(options: &Options) -> anyhow::Result<Report> {
     Story::tell(Progress("years"), &options.cluster, options.rate, None, async |story| live(story, options).await).await
 }
 
-/// What happens, in order.
 async fn live(story: &mut Story, options: &Options) -> anyhow::Result<()> {
     let condemned = &story.scene.physician("condemned").await?;
     let [loser, leaver, comer] = [LOSER, LEAVER, COMER].map(|id| NodeId::new(id).expect("a node id"));

@@ -17,7 +17,6 @@ pub const SECONDS_MAX: f64 = 300.0;
 /// Logins and memory with so many lists.
 #[derive(Debug, Clone, Serialize)]
 pub struct Logins {
-    /// Active lists.
     pub lists: usize,
     /// From the opening to its answer, at the client.
     pub login: Spread,
@@ -30,13 +29,11 @@ pub struct Logins {
 pub struct Day {
     /// From the order to the last list that became active.
     pub seconds: f64,
-    /// Bytes of all lists.
     pub bytes: usize,
     /// Documents that were signed meanwhile, one after the other.
     pub documents: Spread,
 }
 
-/// The whole measurement.
 #[derive(Debug, Clone, Serialize)]
 pub struct Report {
     /// Load of the machine before and after.

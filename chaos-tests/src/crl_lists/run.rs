@@ -22,7 +22,6 @@ use crate::measure::{Latencies, Memory, Spread, load_average};
 use crate::scene::{Scene, document_id, opening};
 use crate::sign_latency::throughput;
 
-/// Whose progress is told.
 const PROGRESS: Progress = Progress("crl-lists");
 /// Logins before those that are timed: connections are open.
 const WARM_UP: u32 = 20;

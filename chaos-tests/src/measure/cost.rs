@@ -24,7 +24,6 @@ pub(crate) struct Spent {
 pub struct PerDocument {
     /// Processor time of all sites together, in milliseconds.
     pub nodes_ms: f64,
-    /// Of the coordinators.
     pub coordinators_ms: f64,
     /// Of whoever hands the documents in, in this process.
     pub load_ms: f64,

@@ -18,13 +18,10 @@ pub struct Latencies(Histogram<u64>);
 /// Quantiles of a collection, in microseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub struct Spread {
-    /// Times collected.
     pub count: u64,
-    /// Half were at most this.
     pub p50_us: f64,
     /// 99 of 100 were at most this.
     pub p99_us: f64,
-    /// The longest.
     pub max_us: f64,
 }
 
@@ -48,7 +45,6 @@ impl Latencies {
         self.0.saturating_record(nanos(time).max(1));
     }
 
-    /// Adds all times of another collection.
     pub fn add(&mut self, other: &Self) {
         self.0.add(&other.0).expect("all collections have the same bounds");
     }

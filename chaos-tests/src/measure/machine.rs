@@ -21,7 +21,6 @@ pub fn load_average() -> Option<LoadAverage> {
     parse(&std::fs::read_to_string("/proc/loadavg").ok()?)
 }
 
-/// Processors that this process may use.
 pub fn processors() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }

@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-/// Resident memory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Memory {
     /// `VmRSS`: resident now, in bytes.
@@ -19,28 +18,19 @@ pub enum MemoryError {
     /// The process is gone, or this is not Linux.
     #[error("cannot read {}", path.display())]
     Read {
-        /// What was read.
         path: PathBuf,
         #[source]
         source: std::io::Error,
     },
-    /// The file says nothing of it.
     #[error("{} has no line `{field}`", path.display())]
-    Missing {
-        /// What was read.
-        path: PathBuf,
-        /// What is missing.
-        field: &'static str,
-    },
+    Missing { path: PathBuf, field: &'static str },
 }
 
 impl Memory {
-    /// Of this process.
     pub fn own() -> Result<Self, MemoryError> {
         Self::read("/proc/self/status".into())
     }
 
-    /// Of another process.
     pub fn of(process: u32) -> Result<Self, MemoryError> {
         Self::read(format!("/proc/{process}/status").into())
     }

@@ -51,7 +51,6 @@ pub struct Options {
     pub json: bool,
 }
 
-/// What notices weakenings.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
 pub enum By {
     /// Seeds of the simulator, in which an invariant breaks.

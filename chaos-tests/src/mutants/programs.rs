@@ -19,7 +19,6 @@ const TEST_DEADLINE: Duration = Duration::from_secs(240);
 /// The simulator, and its tests, with which cargo builds it.
 const SIMULATOR: &str = "simulate";
 
-/// What came of a test.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum TestOutcome {
     Passed,
@@ -28,7 +27,6 @@ pub(super) enum TestOutcome {
     Hung,
 }
 
-/// Programs that are built.
 pub(super) struct Programs {
     /// Each with the directory of its package.
     tests: BTreeMap<TestProgram, (PathBuf, PathBuf)>,
@@ -36,7 +34,6 @@ pub(super) struct Programs {
 }
 
 impl Programs {
-    /// Builds them.
     pub(super) fn build(tree: &Tree, wanted: &BTreeSet<TestProgram>, with_simulator: bool) -> anyhow::Result<Self> {
         let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
         cargo.current_dir(&tree.root).env("CARGO_TARGET_DIR", &tree.target).env("WARIFU_WEAKENED", "1");

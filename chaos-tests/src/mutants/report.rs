@@ -7,10 +7,8 @@ use serde::Serialize;
 use super::weakening::{Test, Weakening};
 use crate::command::Outcome;
 
-/// The report.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Report {
-    /// One for each weakening.
     pub entries: Vec<Entry>,
     /// Seeds that noticed one, and break nothing in a program that is not weakened.
     pub sound_seeds: usize,
@@ -25,11 +23,9 @@ pub struct Report {
     pub is_list: bool,
 }
 
-/// One weakening.
 #[derive(Clone, Debug, Serialize)]
 pub struct Entry {
     pub mutant: String,
-    /// What the program does differently.
     pub words: String,
     /// Seeds of the simulator, if they are to notice it.
     pub seeds: Option<Notice>,
@@ -39,7 +35,6 @@ pub struct Entry {
     expected: String,
 }
 
-/// What one search came to.
 #[derive(Clone, Debug, Serialize)]
 pub struct Notice {
     /// The invariant or test that noticed; nothing if it survived.
@@ -48,7 +43,6 @@ pub struct Notice {
     pub seed: Option<u64>,
     /// Seeds up to that one.
     pub tried: u64,
-    /// Real time.
     pub seconds: f64,
 }
 

@@ -14,7 +14,6 @@ use super::seeds::{Broken, Search, search, try_seed};
 use super::tree::Tree;
 use super::weakening::{BySeeds, SeedFocus, Test, Weakening, read_all};
 
-/// Runs what the options ask for.
 pub fn run(options: &Options) -> anyhow::Result<Report> {
     let all = read_all()?;
     let rows = choose(&all, options)?;

@@ -12,11 +12,9 @@ use serde::Deserialize;
 use super::programs::Programs;
 use super::weakening::BySeeds;
 
-/// A seed in which something broke.
 #[derive(Clone, Debug)]
 pub(super) struct Broken {
     pub(super) seed: u64,
-    /// The invariant.
     pub(super) what: String,
 }
 

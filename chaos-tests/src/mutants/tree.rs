@@ -15,9 +15,7 @@ const PLACE: &str = "target/mutants";
 
 /// A copy of the workspace with every weakening in it, each behind its switch.
 pub(super) struct Tree {
-    /// The copy.
     pub(super) root: PathBuf,
-    /// Where it is built.
     pub(super) target: PathBuf,
 }
 

@@ -14,25 +14,21 @@ pub(super) const VARIABLE: &str = "WARIFU_MUTANT";
 /// What stands in a replacement for "this weakening is on".
 const SWITCH: &str = "WEAKENED";
 
-/// One weakening.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Weakening {
     /// Name of its file.
     #[serde(skip)]
     pub(super) name: String,
-    /// What the program does differently.
     pub(super) about: String,
     /// Tests that must fail.
     pub(super) tests: Vec<Test>,
     /// Seeds of the simulator that must notice it too.
     pub(super) seeds: Option<BySeeds>,
-    /// Pieces of source that change.
     #[serde(rename = "change")]
     pub(super) changes: Vec<Change>,
 }
 
-/// One piece of source.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Change {
@@ -44,11 +40,9 @@ pub(super) struct Change {
     pub(super) replace: String,
 }
 
-/// What seeds are to notice.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct BySeeds {
-    /// What runs are mostly about.
     pub(super) focus: SeedFocus,
     /// The invariant that breaks: nothing else that breaks counts. Any, where that is to be found out.
     pub(super) invariant: Option<String>,
@@ -75,7 +69,6 @@ pub(super) struct Test {
     pub(super) name: String,
 }
 
-/// A program of tests.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum TestProgram {
     /// Those inside a library: the package.
@@ -98,7 +91,6 @@ impl TryFrom<String> for Test {
 }
 
 impl Test {
-    /// As people find it.
     pub(super) fn describe(&self) -> String {
         match &self.program {
             TestProgram::Library(package) => format!("{package} {}", self.name),
@@ -123,7 +115,6 @@ pub(super) fn workspace() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("this package is in the workspace's directory")
 }
 
-/// Every weakening, by name.
 pub(super) fn read_all() -> anyhow::Result<Vec<Weakening>> {
     let directory = workspace().join("chaos-tests/weakenings");
     let mut all = Vec::new();

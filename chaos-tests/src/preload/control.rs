@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// What goes wrong.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fault {
@@ -31,7 +30,6 @@ pub enum Fault {
     WriteTorn,
 }
 
-/// Where a fault is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Occasion<'a> {
     /// At which fsync from now, from 1, or in the writes that lead to it.
@@ -45,11 +43,9 @@ pub struct Occasion<'a> {
 /// What happened under the shim so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
 pub struct Counts {
-    /// Faults that were met.
     pub fired: u64,
     /// Fsyncs of files, failed ones too.
     pub syncs: u64,
-    /// Writes.
     pub writes: u64,
     /// Shared mappings of files, through which changes go by unseen: with any of them nothing else here can be
     /// believed.
@@ -58,7 +54,6 @@ pub struct Counts {
     pub matched: u64,
 }
 
-/// The open control file.
 #[derive(Debug)]
 pub(super) struct Control(File);
 

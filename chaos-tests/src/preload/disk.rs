@@ -24,7 +24,6 @@ pub struct Disk {
     control: Control,
 }
 
-/// What a power cut takes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Loss {
@@ -34,12 +33,10 @@ pub enum Loss {
     Pieces(u64),
 }
 
-/// What a power cut took.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
 pub struct Lost {
     /// Files with changes that were not durable.
     pub files: u64,
-    /// Such changes.
     pub changes: u64,
     /// How many of them were taken back, whole or in part.
     pub lost: u64,
@@ -48,7 +45,6 @@ pub struct Lost {
 }
 
 impl Lost {
-    /// With what another one took.
     pub(crate) const fn and(self, other: Self) -> Self {
         Self {
             files: self.files + other.files,
@@ -86,12 +82,10 @@ impl Disk {
         self.control.arm(fault, occasion)
     }
 
-    /// No fault from here on.
     pub fn disarm(&self) -> io::Result<()> {
         self.control.disarm()
     }
 
-    /// What happened so far.
     pub fn counts(&self) -> io::Result<Counts> {
         self.control.counts()
     }

@@ -11,18 +11,24 @@ use std::path::{Path, PathBuf};
 use rand_chacha::ChaCha8Rng;
 use rand_core::RngCore as _;
 
-/// One line of the shim.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Line {
-    /// A new name of a file.
-    Created { inode: u64, path: PathBuf },
-    /// A name that is gone.
-    Removed { inode: u64, path: PathBuf },
+    Created {
+        inode: u64,
+        path: PathBuf,
+    },
+    Removed {
+        inode: u64,
+        path: PathBuf,
+    },
     /// A name that became another, which may have been a file's before (0 if not).
-    Renamed { inode: u64, replaced: u64, from: PathBuf, to: PathBuf },
-    /// A directory was fsynced.
+    Renamed {
+        inode: u64,
+        replaced: u64,
+        from: PathBuf,
+        to: PathBuf,
+    },
     DirectorySynced(PathBuf),
-    /// A file was fsynced.
     FileSynced(u64),
 }
 

@@ -9,7 +9,6 @@ const SOURCE: &str = include_str!("../../preload/disk.c");
 /// Names another compiler than `cc`.
 const COMPILER: &str = "CC";
 
-/// The compiled library.
 #[derive(Debug, Clone)]
 pub struct Shim {
     pub(super) library: PathBuf,

@@ -20,10 +20,8 @@ pub(super) enum Record {
     Lost,
 }
 
-/// What became of a file's changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Undone {
-    /// Changes that were not durable.
     pub(super) changes: u64,
     /// How many of them were taken back, whole or in part.
     pub(super) lost: u64,
@@ -83,7 +81,6 @@ pub(super) fn take_back(file: &File, records: &[Record], mut pieces: Option<&mut
     Ok(undone)
 }
 
-/// Whether each record's change is durable.
 fn durable(records: &[Record]) -> Vec<bool> {
     let (mut durable, mut open) = (vec![false; records.len()], Vec::new());
     for (place, record) in records.iter().enumerate() {

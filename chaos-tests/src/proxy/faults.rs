@@ -33,9 +33,7 @@ pub struct Flapping {
 }
 
 impl Faults {
-    /// Nothing arrives.
     pub const CUT: Self = Self { cut: true, ..Self::CLEAR };
-    /// Everything arrives at once.
     pub const CLEAR: Self = Self {
         loss_permille: 0,
         duplicate_permille: 0,

@@ -15,7 +15,6 @@ use crate::simulate::Dice;
 /// some 27,000 a second.
 const WAITING_MAX: usize = 2_048;
 
-/// The datagrams on their way.
 #[derive(Debug)]
 pub struct Lane {
     from: Party,
@@ -37,7 +36,6 @@ struct Waiting {
 /// What is to be done with a datagram that came.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Sent {
-    /// It is to be sent now.
     Now,
     /// It, and its copy, are kept until they are due; or it is lost.
     Kept,

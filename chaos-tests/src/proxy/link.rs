@@ -32,20 +32,15 @@ pub struct Link {
     running: AbortHandle,
 }
 
-/// Between whom, and how.
 #[derive(Debug, Clone)]
 pub struct Route {
-    /// Who calls.
     pub from: Party,
-    /// Who is called.
     pub to: Party,
-    /// Where it listens.
     pub target: SocketAddr,
     /// The address of this machine that the link has its sockets at.
     pub at: Ipv4Addr,
     /// What happens to datagrams.
     pub weather: Arc<Weather>,
-    /// Where everything drawn comes from.
     pub seeds: SeedTree,
 }
 
@@ -64,7 +59,6 @@ impl Link {
         Ok(Self { address, running })
     }
 
-    /// Where the caller is to send.
     pub const fn address(&self) -> SocketAddr {
         self.address
     }

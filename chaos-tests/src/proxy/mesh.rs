@@ -17,14 +17,11 @@ pub struct Mesh {
     links: BTreeMap<(Party, NodeId), Link>,
 }
 
-/// A link cannot be opened.
 #[derive(Debug, thiserror::Error)]
 #[error("no socket for the link from {from} to node {to}")]
 pub struct MeshError {
     pub from: Party,
-    /// To which node.
     pub to: NodeId,
-    /// What the system said.
     #[source]
     pub source: std::io::Error,
 }
@@ -50,7 +47,6 @@ impl Mesh {
         Ok(Self { weather, links })
     }
 
-    /// Where a caller reaches each node.
     pub fn addresses_for(&self, caller: Party) -> BTreeMap<NodeId, SocketAddr> {
         self.links
             .iter()
@@ -59,12 +55,10 @@ impl Mesh {
             .collect()
     }
 
-    /// The faults of all pairs.
     pub const fn weather(&self) -> &Arc<Weather> {
         &self.weather
     }
 
-    /// Everybody who calls.
     pub fn parties(&self) -> Vec<Party> {
         let mut parties: Vec<Party> = self.links.keys().map(|(from, _)| *from).collect();
         parties.dedup();

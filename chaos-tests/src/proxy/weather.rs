@@ -11,10 +11,8 @@ use warifu_protocol::NodeId;
 
 use super::faults::Faults;
 
-/// Who sends or receives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Party {
-    /// A node.
     Node(NodeId),
     /// A coordinator, by its place from 0.
     Coordinator(u8),
@@ -54,18 +52,14 @@ pub(super) struct Counts {
     pub(super) overflowed: AtomicU64,
 }
 
-/// What happened to datagrams so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
 pub struct Injected {
-    /// Passed on.
     pub passed: u64,
     /// Lost by chance.
     pub lost: u64,
     /// Lost because the pair was cut.
     pub cut: u64,
-    /// Sent twice.
     pub doubled: u64,
-    /// Sent later than they came.
     pub delayed: u64,
     /// Of those, held back longer than those after them.
     pub held: u64,
@@ -79,13 +73,11 @@ impl Weather {
         self.pairs.write().insert((from, to), Front { faults, since: Instant::now() });
     }
 
-    /// The same in both directions.
     pub fn set_both(&self, one: Party, other: Party, faults: Faults) {
         self.set(one, other, faults);
         self.set(other, one, faults);
     }
 
-    /// Ends all faults.
     pub fn clear(&self) {
         self.pairs.write().clear();
     }
@@ -96,7 +88,6 @@ impl Weather {
         Faults { cut: front.faults.is_cut_after(now.saturating_duration_since(front.since)), ..front.faults }
     }
 
-    /// What happened so far.
     pub fn injected(&self) -> Injected {
         let read = |count: &AtomicU64| count.load(Ordering::Relaxed);
         let counts = &self.counts;
@@ -113,7 +104,6 @@ impl Weather {
 }
 
 impl Injected {
-    /// What happened since an earlier look.
     pub const fn since(&self, before: &Self) -> Self {
         Self {
             passed: self.passed - before.passed,
@@ -126,7 +116,6 @@ impl Injected {
         }
     }
 
-    /// Datagrams to which something happened.
     pub const fn faults(&self) -> u64 {
         self.lost + self.cut + self.doubled + self.delayed + self.overflowed
     }

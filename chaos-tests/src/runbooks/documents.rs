@@ -5,7 +5,6 @@ use std::fmt;
 
 use clap::{Arg, Command};
 
-/// A command, where it stands.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Written {
     /// Line of the document, from 1.

@@ -26,7 +26,6 @@ const START_DEADLINE: Duration = Duration::from_secs(30);
 /// Directory of what people carry from one machine to another, at each of them.
 pub(super) const PEOPLE: &str = "/home/people";
 
-/// All machines, by name.
 #[derive(Debug)]
 pub(super) struct Machines {
     pub(super) people: PathBuf,
@@ -37,7 +36,6 @@ pub(super) struct Machines {
 #[derive(Debug)]
 struct Machine {
     unshare: Child,
-    /// Its first process.
     first: u32,
 }
 
@@ -89,7 +87,6 @@ impl Machines {
         Ok(Self { people, programs: bin, machines })
     }
 
-    /// Installs a script at all machines.
     pub(super) fn install(&self, name: &str, script: &str) -> anyhow::Result<()> {
         let file = self.programs.join(name);
         fs::write(&file, script)?;

@@ -67,7 +67,6 @@ const SAID: &str = ".said";
 /// Set in the process that has a network of its own.
 const INSIDE: &str = "WARIFU_RUNBOOKS_INSIDE";
 
-/// A document that was lived through.
 #[derive(Debug, Clone, Serialize)]
 pub struct Chapter {
     pub document: String,
@@ -77,7 +76,6 @@ pub struct Chapter {
     pub seconds: f64,
 }
 
-/// What came of it.
 #[derive(Debug, Clone, Serialize)]
 pub struct Report {
     pub chapters: Vec<Chapter>,

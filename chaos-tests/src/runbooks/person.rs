@@ -25,7 +25,6 @@ const INTERRUPT: &[u8] = b"\x03";
 /// Longer than any command takes on a busy machine.
 const DEADLINE: Duration = Duration::from_secs(180);
 
-/// What a command did.
 #[derive(Debug)]
 pub(super) struct Done {
     pub(super) code: Option<i32>,

@@ -8,12 +8,10 @@ use serde::Deserialize;
 
 use super::documents::{Written, commands, is_whole};
 
-/// The documents for operators.
 pub(super) const DOCUMENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy");
 /// What is known of their commands, a file for each document; the files' names give the order.
 const WALKS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/runbooks");
 
-/// How one command is run.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(super) struct Step {
@@ -39,7 +37,6 @@ pub(super) struct Step {
     pub(super) code: i32,
 }
 
-/// A file of steps.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 struct File {
@@ -48,7 +45,6 @@ struct File {
     step: Vec<Step>,
 }
 
-/// A document with all its commands.
 #[derive(Debug)]
 pub(super) struct Walk {
     /// Its file below `deploy`.
@@ -94,7 +90,6 @@ pub(super) fn read() -> anyhow::Result<Vec<Walk>> {
     Ok(walks)
 }
 
-/// Each command with its step.
 fn together(written: Vec<Written>, steps: Vec<Step>) -> anyhow::Result<Vec<(Option<Written>, Step)>> {
     let mut written = written.into_iter();
     let mut both = Vec::new();

@@ -32,7 +32,6 @@ pub struct ByAgent {
     pub call: Spread,
     /// A coordinator's own call.
     pub direct: Spread,
-    /// One durable write.
     pub write: Spread,
     /// The call over the other two, at the median.
     pub ratio: f64,

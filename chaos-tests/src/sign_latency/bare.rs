@@ -18,7 +18,6 @@ const WARM_UP: u32 = 50;
 /// What one signature of t signers costs on one core, one step after the other.
 #[derive(Debug, Clone, Serialize)]
 pub struct Bare {
-    /// Bytes signed.
     pub message_bytes: usize,
     pub signers: u8,
     /// One signer's share; nonces and commitments were made before.

@@ -25,13 +25,11 @@ const PHYSICIANS: u32 = 128;
 /// Documents a second that are signed meanwhile.
 const DOCUMENTS: u32 = 50;
 
-/// Logins beside documents.
 #[derive(Debug, Clone, Serialize)]
 pub struct Logins {
     pub per_second: f64,
     /// From a statement that the card has signed to the open session.
     pub login: Spread,
-    /// The documents meanwhile.
     pub documents: Phase,
 }
 

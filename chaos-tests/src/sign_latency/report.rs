@@ -15,21 +15,17 @@ use super::whole::{Sequential, Throughput};
 use crate::command::Outcome;
 use crate::measure::{LoadAverage, Memory, Spread, write_load_averages};
 
-/// The whole measurement.
 #[derive(Debug, Clone, Serialize)]
 pub struct Report {
     pub nodes: u8,
     pub threshold: u8,
-    /// Processors that this process may use.
     pub processors: usize,
     /// Load of the machine before and after.
     pub load_average: [Option<LoadAverage>; 2],
-    /// The arithmetic alone.
     pub bare: Bare,
     /// One durable write to the disk of the cluster: each of the t sites waits for at least one before its share leaves
     /// it.
     pub durable_write: Spread,
-    /// The whole path for single documents.
     pub single: Sequential,
     /// The same through the agent of a clinic's machine.
     pub by_agent: ByAgent,
@@ -49,19 +45,15 @@ pub struct Report {
     pub steady: Steady,
     /// The same in calls of 32.
     pub steady_batches: Steady,
-    /// Logins beside documents.
     pub logins: Logins,
     /// As many sites gone as may be.
     pub away: Away,
-    /// The same with an RSA key.
     pub rsa: Rsa,
     /// Memory of the cluster's processes at the end.
     pub daemons: Daemons,
-    /// The figures above beside their goals.
     pub goals: Vec<Goal>,
 }
 
-/// Memory of the cluster's processes.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Daemons {
     /// One for each process, the largest first.

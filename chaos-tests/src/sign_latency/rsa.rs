@@ -23,7 +23,6 @@ const WARM_UP: u32 = 5;
 pub struct RsaBare {
     /// By a whole key with its primes, in AWS-LC, which has OpenSSL's arithmetic.
     pub whole_key: Spread,
-    /// One signer's part.
     pub part: Spread,
     /// The coordinator's own part, made while it waits for the others.
     pub public_part: Spread,
@@ -33,11 +32,9 @@ pub struct RsaBare {
     pub total: Spread,
 }
 
-/// RSA, bare and on the cluster.
 #[derive(Debug, Clone, Serialize)]
 pub struct Rsa {
     pub bare: RsaBare,
-    /// The whole path for single documents.
     pub single: Sequential,
     /// Callers that do not wait for each other.
     pub throughput: Vec<Throughput>,

@@ -21,7 +21,6 @@ use crate::measure::{Memory, durable_writes, load_average, processors};
 use crate::plot::{escaped, page};
 use crate::scene::{NODES, Scene, THRESHOLD};
 
-/// Whose progress is told.
 const PROGRESS: Progress = Progress("sign-latency");
 /// Callers and documents in a call, for throughput: 16 workplaces, one nightly job, several of these, and the same with
 /// the largest calls.
@@ -142,7 +141,6 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     Ok(report)
 }
 
-/// Processes that this one started.
 fn children() -> anyhow::Result<Vec<u32>> {
     let mut children = Vec::new();
     for thread in std::fs::read_dir("/proc/self/task")? {

@@ -19,7 +19,6 @@ const WARM_UP_TIME: Duration = Duration::from_secs(1);
 /// Time that one point of the plot stands for.
 const SLICE: Duration = Duration::from_millis(250);
 
-/// An open loop.
 #[derive(Debug, Clone, Serialize)]
 pub struct Steady {
     /// Documents a second.

@@ -27,7 +27,6 @@ pub(super) const SESSIONS: usize = 4;
 /// Time for which throughput runs before it is measured.
 const WARM_UP_TIME: Duration = Duration::from_secs(1);
 
-/// Single documents, one after the other.
 #[derive(Debug, Clone, Serialize)]
 pub struct Sequential {
     /// From the request to the whole answer, at the client.
@@ -43,11 +42,8 @@ pub struct Sequential {
 /// Callers that do not wait for each other.
 #[derive(Debug, Clone, Serialize)]
 pub struct Throughput {
-    /// Callers at the same time.
     pub clients: u32,
-    /// Documents in a call.
     pub batch: u32,
-    /// Signed documents a second.
     pub documents_per_second: f64,
     /// From the request of a call to its whole answer.
     pub call: Spread,

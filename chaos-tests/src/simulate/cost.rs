@@ -19,7 +19,6 @@ use warifu_protocol::{Command, OrderCommand, UnixMillis};
 use super::people::public;
 use super::pki::TrialPki;
 
-/// Processor time of a run.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub struct Cost {
     /// Seconds in key shares, nonces, signature shares and parts, aggregation and the checks of these, of both suites.
@@ -30,7 +29,6 @@ pub struct Cost {
     pub total: f64,
 }
 
-/// What is timed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Of {
     /// FROST and threshold RSA.
@@ -124,7 +122,6 @@ pub(super) fn signatures_in(command: &Command) -> (u64, u64) {
     }
 }
 
-/// Ends a run that began then.
 pub(super) fn end(began: Duration) -> Cost {
     let total = now().saturating_sub(began);
     let spent = SPENT.take();
@@ -139,7 +136,6 @@ pub(super) fn end(began: Duration) -> Cost {
 }
 
 impl Cost {
-    /// Adds another run's.
     pub(super) fn add(&mut self, other: &Self) {
         self.threshold += other.threshold;
         self.signatures += other.signatures;
@@ -152,7 +148,6 @@ impl Cost {
     }
 }
 
-/// What one of each takes.
 struct Units {
     ed25519: Duration,
     rsa: Duration,

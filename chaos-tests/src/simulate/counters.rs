@@ -7,13 +7,10 @@ use serde::Serialize;
 /// Sums over one run, or over many.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Counters {
-    /// Events of the queue.
     pub events: u64,
     /// Facts times invariants.
     pub checks: u64,
-    /// Messages.
     pub messages: u64,
-    /// Log entries.
     pub entries: u64,
     /// Documents and CSRs that were asked for.
     pub requests: u64,
@@ -25,7 +22,6 @@ pub struct Counters {
     pub failed: u64,
     /// Of all, without an answer: the coordinator died.
     pub unknown: u64,
-    /// Signature shares that sites gave.
     pub shares: u64,
     /// Orders and sessions that were told to be in the log.
     pub acknowledged: u64,
@@ -37,26 +33,22 @@ pub struct Counters {
     pub ceremonies: u64,
     /// Attempts at these that ended badly.
     pub attempts_failed: u64,
-    /// Faults by name.
     pub faults: BTreeMap<&'static str, u64>,
     /// Longest time without a signature while faults were on, in virtual milliseconds: from their beginning where
     /// holders could sign by then, otherwise from the first signature or, when there was none, all of it; to their end.
     pub longest_gap_millis: u64,
     /// From the end of faults until all was well.
     pub healed_after_millis: u64,
-    /// Virtual time.
     pub virtual_millis: u64,
 }
 
 impl Counters {
-    /// Counts a fault.
     pub fn injected(&mut self, fault: &'static str, times: u64) {
         if times > 0 {
             *self.faults.entry(fault).or_default() += times;
         }
     }
 
-    /// Adds another run's.
     pub fn add(&mut self, other: &Self) {
         self.events += other.events;
         self.checks += other.checks;

@@ -51,7 +51,6 @@ pub(super) fn trial_key() -> &'static SecretKey {
     &KEYS[0]
 }
 
-/// A key that is being dealt.
 pub(super) struct Dealing {
     order: OrderId,
     holder: usize,

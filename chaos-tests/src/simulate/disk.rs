@@ -18,16 +18,12 @@ use warifu_protocol::{
     RequestHash, SessionId, Sha256, StopId, StoreId, UnixMillis,
 };
 
-/// What belongs to the site alone.
 #[derive(Clone)]
 pub(super) struct LocalData {
-    /// Its starts.
     pub(super) starts: StartRecord,
-    /// Audit log.
     pub(super) audit: Vec<AuditEntry>,
     /// Numbers of sessions that are used.
     pub(super) spent: BTreeMap<(SessionId, u32), RequestHash>,
-    /// Shares.
     pub(super) shares: BTreeMap<(CredentialId, Epoch), ShareRecord>,
     /// Destroyed credentials.
     pub(super) tombstones: BTreeSet<CredentialId>,
@@ -37,14 +33,12 @@ pub(super) struct LocalData {
     pub(super) unshredded: BTreeSet<CredentialId>,
     /// What was said of those that are gone.
     pub(super) gone: BTreeMap<CredentialId, NodeSigned<DestructionReceipt>>,
-    /// Stops.
     pub(super) holds: BTreeMap<StopId, HoldRecord>,
 }
 
 /// The registry and where consensus stands.
 #[derive(Clone)]
 pub(super) struct StateData {
-    /// The registry.
     pub(super) registry: MemoryStore,
     /// The cluster as the registry has it: every message that arrives is judged by it.
     pub(super) cluster: Arc<ClusterRecord>,
@@ -54,12 +48,9 @@ pub(super) struct StateData {
     pub(super) marks: BTreeMap<u64, Sha256>,
 }
 
-/// One disk.
 #[derive(Clone)]
 pub(super) struct Disk {
-    /// Local store.
     pub(super) local: LocalData,
-    /// State store.
     pub(super) state: StateData,
     /// Last index in its raft log.
     pub(super) log_through: u64,
@@ -73,18 +64,13 @@ enum Left {
     State(StateWrite),
 }
 
-/// A write to the local store.
 #[derive(Clone)]
 pub(super) enum LocalWrite {
     /// Audit entries with the numbers that they use up.
     Audit(Vec<AuditWrite>),
-    /// The latest start was confirmed.
     Confirmed(AuditEntry),
-    /// Shares.
     Shares(Vec<ShareRecord>),
-    /// A stop that is obeyed.
     Hold(Box<HoldRecord>),
-    /// Ends of holds.
     EndHolds(Vec<(StopId, HoldEnd)>, UnixMillis),
     /// Destroyed credentials, up to a log index.
     Destroy(Vec<CredentialId>, u64, UnixMillis),
@@ -94,12 +80,9 @@ pub(super) enum LocalWrite {
     Drop(Vec<(CredentialId, Epoch)>),
 }
 
-/// A write to the state store.
 #[derive(Clone)]
 pub(super) struct StateWrite {
-    /// What changes.
     pub(super) changes: Changes,
-    /// Last entry in it.
     pub(super) applied: u64,
     /// The root after each entry.
     pub(super) roots: Vec<(u64, Sha256)>,
@@ -114,7 +97,6 @@ pub(super) struct LocalOutcome {
     pub(super) hold: Option<Box<HoldRecord>>,
     /// Audit entries that were appended: positions.
     pub(super) appended: std::ops::Range<usize>,
-    /// Shares that were stored.
     pub(super) stored: Vec<(CredentialId, Epoch)>,
 }
 
@@ -205,7 +187,6 @@ impl StateData {
         Self { cluster: read_cluster(&registry), registry, applied, marks }
     }
 
-    /// Carries a write out.
     pub(super) fn write(&mut self, write: &StateWrite) {
         self.registry.write(&write.changes);
         if changes_cluster(&write.changes) {
@@ -232,7 +213,6 @@ pub(super) fn changes_cluster(changes: &Changes) -> bool {
 }
 
 impl LocalData {
-    /// Carries a write out.
     pub(super) fn write(&mut self, write: LocalWrite) -> LocalOutcome {
         let from = self.audit.len();
         let mut outcome = LocalOutcome::default();

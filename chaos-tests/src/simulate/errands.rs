@@ -30,7 +30,6 @@ impl World {
         self.stop(coordinator, errand, stop);
     }
 
-    /// Brings an order into the log.
     pub(super) fn order(&mut self, holder: Option<usize>, order: OrderCommand) {
         let id = OrderId::new(self.workload.dice.bytes());
         let Ok(order) = self.people.order(self.log.truth(), self.unix(), id, order) else { return };

@@ -14,12 +14,9 @@ pub(super) struct Place {
     pub(super) copy: u8,
 }
 
-/// Who sends or waits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Party {
-    /// A site's process.
     Site(Place),
-    /// A coordinator.
     Coordinator(usize),
 }
 
@@ -39,45 +36,28 @@ pub(super) enum Request {
     Forward(Command),
 }
 
-/// What a site answers.
 #[derive(Clone, Debug)]
 pub(super) enum Reply {
-    /// To [`Request::Sign`].
     Sign(SignReply),
     /// To [`Request::Order`] and [`Request::Forward`].
     Order(OrderReply),
-    /// To [`Request::Ceremony`].
     Ceremony(CeremonyReply),
 }
 
-/// A message on its way.
 #[derive(Clone, Debug)]
 pub(super) enum Packet {
-    /// A call.
     Request { from: Party, to: NodeId, call: CallId, request: Request },
-    /// An answer.
-    Reply {
-        from: Place,
-        to: Party,
-        /// To which call.
-        call: CallId,
-        reply: Reply,
-    },
+    Reply { from: Place, to: Party, call: CallId, reply: Reply },
 }
 
-/// Whose call an answer belongs to.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ReplyTo {
-    /// Who asked.
     pub(super) party: Party,
-    /// Which call.
     pub(super) call: CallId,
 }
 
-/// A call that is waited for.
 #[derive(Debug)]
 pub(super) struct Call {
-    /// Who waits.
     pub(super) from: Party,
     /// Which process of it.
     pub(super) generation: u64,
@@ -89,7 +69,10 @@ pub(super) struct Call {
 #[derive(Debug)]
 pub(super) enum Then {
     /// A site: secret parts of a ceremony were taken.
-    Delivered { to: NodeId, parcel: Parcel },
+    Delivered {
+        to: NodeId,
+        parcel: Parcel,
+    },
     /// A site: shares of RSA keys that it lacks, and this peer holds.
     Shares(NodeId),
     /// A site: a peer's root.
@@ -103,43 +86,45 @@ pub(super) enum Then {
     /// A coordinator: fresh commitments.
     Commitments {
         node: NodeId,
-        /// How many were asked for.
         wanted: usize,
         asked: u64,
     },
     /// A coordinator: an item's answer.
     Item {
-        /// Which job.
         job: u64,
         /// How many further views it might have gathered by then: each gathering counts its signer sets from 0.
         views_left: u32,
-        /// Which signer set.
         attempt: AttemptId,
         node: NodeId,
-        /// Commitments that were asked for.
         wanted: usize,
         asked: u64,
     },
     /// A lying coordinator: commitments to keep, whatever else was asked for.
     Hoard(NodeId),
     /// A coordinator: a site's status.
-    Status { node: NodeId, asked: u64 },
+    Status {
+        node: NodeId,
+        asked: u64,
+    },
     /// A coordinator: a site's view of a credential.
-    View { node: NodeId, credential: CredentialId },
+    View {
+        node: NodeId,
+        credential: CredentialId,
+    },
     /// A coordinator: a stop's answer.
-    Stop { node: NodeId, stop: StopId },
+    Stop {
+        node: NodeId,
+        stop: StopId,
+    },
     /// A coordinator: a command's verdict for a client.
     Order {
-        /// Which errand.
         errand: u64,
         /// Sites that were tried.
         tried: u32,
     },
-    /// Nobody waits.
     Nothing,
 }
 
-/// Why a site proposes.
 #[derive(Debug)]
 pub(super) enum Proposal {
     /// To be confirmed under this boot id.
@@ -152,54 +137,50 @@ pub(super) enum Proposal {
     Own,
 }
 
-/// Which store.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Store {
-    /// The local store.
     Local,
-    /// The state store.
     State,
 }
 
-/// What comes at an instant.
 #[derive(Debug)]
 pub(super) enum Event {
-    /// A message arrives.
     Packet(Box<Packet>),
     /// Nobody answered.
     Expire(CallId),
-    /// A site's own clockwork.
-    Tick { place: Place, generation: u64 },
-    /// A write has ended.
-    Written { place: Place, generation: u64, store: Store },
+    Tick {
+        place: Place,
+        generation: u64,
+    },
+    Written {
+        place: Place,
+        generation: u64,
+        store: Store,
+    },
     /// A site hears of the log.
     Replicate(Place),
-    /// The leader commits.
     Commit,
-    /// A new leader is elected.
     Elect,
-    /// A site is to run.
     Start(Place),
     /// The copy of a site is found out, and switched off.
     EndCopy(NodeId),
     /// A site that was removed is switched off.
     SwitchOff(NodeId),
-    /// A coordinator is to run.
     StartCoordinator(usize),
-    /// A coordinator's own clockwork.
-    CoordinatorTick { coordinator: usize, generation: u64 },
+    CoordinatorTick {
+        coordinator: usize,
+        generation: u64,
+    },
     /// A job's instant has come.
     Job {
         coordinator: usize,
         generation: u64,
-        /// Which job.
         job: u64,
     },
     /// The people do something.
     Work,
     /// The adversary asks once more.
     Insist(Box<super::attack::Insistence>),
-    /// Something goes wrong.
     Fault(Fault),
 }
 
@@ -208,19 +189,14 @@ pub(super) enum Event {
 pub(super) enum Fault {
     /// A one-way cut.
     Cut,
-    /// A site's process dies.
     Crash,
-    /// A disk is full.
     Full,
     /// An image of a disk is taken, to be put back later.
     Restore,
     /// A copy of a site is started.
     Clone,
-    /// A clock jumps.
     Jump,
-    /// A coordinator's process dies.
     CoordinatorCrash,
-    /// Another leader.
     Election,
     /// The lying coordinator asks for what it should not.
     Attack,
@@ -233,7 +209,6 @@ pub(super) enum Fault {
 }
 
 impl Fault {
-    /// In words.
     pub(super) const fn name(self) -> &'static str {
         match self {
             Self::Cut => "cut",
@@ -255,7 +230,6 @@ impl Fault {
 /// What a stop is on its way as.
 #[derive(Clone, Debug)]
 pub(super) struct StopErrand {
-    /// The stop.
     pub(super) stop: StopCommand,
     /// Whether the client was told.
     pub(super) is_acknowledged: bool,

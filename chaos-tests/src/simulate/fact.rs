@@ -10,7 +10,6 @@ use warifu_protocol::{
     Sha256, StopId, StopKind, StopObject, StoreId, UnixMillis,
 };
 
-/// One thing that happened.
 #[derive(Clone, Debug, Serialize)]
 pub enum Fact {
     /// A site put a snapshot in the place of its state.
@@ -18,27 +17,21 @@ pub enum Fact {
         site: NodeId,
         /// Index of its last entry.
         index: u64,
-        /// Its state root.
         root: Sha256,
         /// Whether its sender had changed it.
         forged: bool,
     },
-    /// A site's process started.
     Started {
         site: NodeId,
         /// On which of its disks: 0, or a copy of that.
         copy: u8,
         store: StoreId,
-        /// Under which boot id.
         boot: BootId,
     },
-    /// A site's process died.
     Crashed {
         site: NodeId,
-        /// Its start.
         boot: BootId,
     },
-    /// Something happened to a disk.
     Disk {
         site: NodeId,
         /// Which of its disks: 0, or a copy of that.
@@ -48,13 +41,12 @@ pub enum Fact {
         is_less: bool,
     },
     /// A site was turned away by what its peers remember, before it joined.
-    TurnedAway { site: NodeId },
-    /// A site was confirmed.
+    TurnedAway {
+        site: NodeId,
+    },
     Confirmed {
         site: NodeId,
-        /// Store.
         store: StoreId,
-        /// Boot.
         boot: BootId,
         /// Index of its `NodeStarted`.
         index: u64,
@@ -68,45 +60,35 @@ pub enum Fact {
         /// The boot id that it starts again under.
         boot: BootId,
     },
-    /// A site stopped with an alarm.
     Alarmed {
         site: NodeId,
-        /// Its start.
         boot: BootId,
         text: String,
     },
     /// An entry is in the log, and this is what it comes to.
     Committed {
         index: u64,
-        /// Kind of its command.
         kind: &'static str,
         /// Why it must not take effect, if it must not.
         void: Option<&'static str>,
-        /// Why it was refused.
         refused: Option<String>,
         /// The stop that it is, if no site needs to hold that any longer: it took effect, or was refused for the sake
         /// of what it stops.
         settles: Option<StopId>,
-        /// State root after it.
         root: Sha256,
-        /// Its bytes.
         #[serde(skip)]
         bytes: Unshown,
     },
-    /// A site applied an entry, durably.
     Applied {
         site: NodeId,
         index: u64,
-        /// State root after it.
         root: Sha256,
     },
     /// A site told commitments to a coordinator.
     NoncesOffered {
         site: NodeId,
-        /// In which start of it.
         boot: BootId,
         coordinator: Name,
-        /// Which pairs.
         nonces: Vec<NonceId>,
     },
     /// An audit entry for a share is on a site's disk.
@@ -155,9 +137,7 @@ pub enum Fact {
     ScalarsSent {
         from: NodeId,
         to: NodeId,
-        /// In which ceremony.
         ceremony: CeremonyId,
-        /// In which attempt.
         attempt: u32,
         /// What they are parts of.
         what: Sent,
@@ -172,34 +152,28 @@ pub enum Fact {
         /// The scalars, one for each site.
         #[serde(skip)]
         scalars: Unshown<Vec<[u8; 32]>>,
-        /// The public key.
         group_key: Option<[u8; 32]>,
     },
     /// What is on the disks of all sites once everything is well: whose share of which epoch.
     SharesLeft {
-        /// Each.
         shares: Vec<(NodeId, CredentialId, Epoch)>,
     },
     /// Key shares were deleted from a site's disk.
     SharesDeleted {
         site: NodeId,
         store: StoreId,
-        /// Which credential's.
         credential: CredentialId,
         /// Which epoch's; `None` for all, as the credential is destroyed.
         epoch: Option<Epoch>,
     },
-    /// A site gave a receipt.
     ReceiptGiven {
         site: NodeId,
         /// On which store it remembers the stop.
         store: StoreId,
         /// In which start it was made.
         boot: BootId,
-        /// For which stop.
         stop: StopId,
         object: StopObject,
-        /// How it ends.
         kind: StopKind,
         /// Until when the log takes it; `None` for the end of a session, which it always takes.
         not_after: Option<UnixMillis>,
@@ -208,40 +182,38 @@ pub enum Fact {
     StopAcknowledged {
         stop: StopId,
         object: StopObject,
-        /// How it ends.
         kind: StopKind,
         /// Until when signatures that were begun may still be completed.
         until: UnixMillis,
     },
     /// A coordinator told a client that an order is in the log.
-    OrderAcknowledged { order: OrderId, index: u64 },
+    OrderAcknowledged {
+        order: OrderId,
+        index: u64,
+    },
     /// Somebody who has the session's key asked for a signature of a document.
     Asked {
-        /// For which request.
         request: AskedFor,
         /// Whether it was a client, by a coordinator; otherwise the adversary, of sites.
         by_client: bool,
     },
     /// A client heard nothing of what it asked for.
     Unanswered {
-        /// For which request.
         request: AskedFor,
     },
-    /// A coordinator gave a signature out.
     Signed(Box<Released>),
-    /// A coordinator gave no signature.
     NotSigned {
-        /// For which request.
         request: Option<AskedFor>,
         reason: String,
         /// Whether it is that sites have given the number to another document.
         is_number_used: bool,
     },
     /// A coordinator blamed a site for a false share.
-    Blamed { coordinator: Name, site: NodeId },
-    /// Faults are off from here on.
+    Blamed {
+        coordinator: Name,
+        site: NodeId,
+    },
     FaultsOff,
-    /// Everything is well again.
     Healed {
         /// Stops that honest sites hold and the log does not have.
         open_holds: Vec<StopId>,
@@ -253,12 +225,10 @@ pub enum Fact {
 /// A request: its session, its number and what it is of.
 pub type AskedFor = (SessionId, u32, RequestHash);
 
-/// What a request asks for.
 pub(super) fn asked_for(request: &Request) -> AskedFor {
     (request.session, request.seq, request.hash())
 }
 
-/// What a signature is of.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 pub enum SignatureOf {
     /// A document, by its request.
@@ -334,9 +304,7 @@ pub struct RepairOf {
 #[derive(Clone, Debug, Serialize)]
 pub struct ShareGiven {
     pub site: NodeId,
-    /// Its store.
     pub store: StoreId,
-    /// Its start.
     pub boot: BootId,
     pub coordinator: Name,
     /// What was asked, as it is judged.
@@ -355,7 +323,6 @@ pub struct ShareGiven {
 /// What a site's state said of a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Checked {
-    /// The site's clock.
     pub clock: UnixMillis,
     /// The last entry that the site had applied.
     pub applied: u64,
@@ -367,10 +334,8 @@ pub struct Checked {
     pub terminal_retired: bool,
 }
 
-/// A card.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CardLife {
-    /// Its serial.
     pub serial: u64,
     /// The end of its certificate.
     pub ends: UnixMillis,
@@ -385,7 +350,6 @@ pub struct Released {
     pub credential: CredentialId,
     /// The request; `None` for anything but a document.
     pub request: Option<AskedFor>,
-    /// What was signed.
     #[serde(skip)]
     pub message: Unshown,
     pub signature: Blob,

@@ -12,9 +12,7 @@ use super::plan::Faults;
 use super::workload::Acknowledged;
 use super::world::World;
 
-/// How long a cut lasts.
 const CUT_MILLIS: (u64, u64) = (300, 8_000);
-/// How long a disk is full.
 const FULL_MILLIS: (u64, u64) = (500, 6_000);
 /// How long a copy of a site runs.
 const COPY_MILLIS: (u64, u64) = (2_000, 12_000);

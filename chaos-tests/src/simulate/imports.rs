@@ -20,7 +20,6 @@ const BRING_DEADLINE: u64 = 2_000;
 /// An order that is not in the log by then never will be.
 const ORDERED_MILLIS: u64 = 60_000;
 
-/// An import that is not over.
 pub(super) struct Importing {
     order: OrderId,
     packets: Vec<ImportPacket>,

@@ -11,7 +11,6 @@ use super::attack::digest;
 use super::fact::CardLife;
 use super::world::World;
 
-/// See the module.
 #[derive(Default)]
 pub(super) struct Knowledge {
     /// Every card that was ever made.

@@ -31,10 +31,8 @@ const REFUSED_MILLIS_MAX: u64 = 3_000;
 /// From a leader's end to the next leader.
 const ELECTION_MILLIS: (u64, u64) = (600, 2_000);
 
-/// One entry.
 #[derive(Clone, Debug)]
 pub(super) enum Payload {
-    /// A command, as bytes.
     Command(Arc<[u8]>),
     /// Consensus reached what applied state asks of it.
     Membership,
@@ -46,9 +44,7 @@ pub(super) struct TheLog {
     /// How many signatures of each kind applying each entry verifies.
     signatures: Vec<(u64, u64)>,
     truth: MemoryStore,
-    /// The cluster in it.
     cluster: Arc<ClusterRecord>,
-    /// The membership in it.
     plans: MembershipPlans,
     pub(super) leader: Option<NodeId>,
     /// Whose elections are under way.

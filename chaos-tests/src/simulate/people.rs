@@ -29,14 +29,11 @@ const ORDER_MILLIS: u64 = 10 * 60 * 1000;
 /// Where all trial terminals stand.
 pub(super) const CLINIC: &str = "clinic-1";
 
-/// The `number`th terminal of the clinic.
 pub(super) const fn desk(number: u8) -> TerminalId {
     TerminalId::new([number; TerminalId::LEN])
 }
 
-/// The people around the cluster.
 pub(super) struct People {
-    /// What the cluster began as.
     pub(super) genesis: Genesis,
     officers: Officers,
     seed: u64,
@@ -45,7 +42,6 @@ pub(super) struct People {
 }
 
 impl People {
-    /// Founds the cluster of a plan.
     pub(super) fn found(plan: &Plan) -> anyhow::Result<Self> {
         let seed = plan.seed;
         let officers = Officers::with_keys(|id| Signer::Ed25519(key_of(seed, id, 0)));
@@ -71,7 +67,6 @@ impl People {
         Ok(Self { genesis: Genesis::new(officers.sign_genesis(body))?, officers, seed, keys: RefCell::default() })
     }
 
-    /// The cluster's id.
     pub(super) fn cluster(&self) -> ClusterId {
         self.genesis.cluster()
     }
@@ -86,7 +81,6 @@ impl People {
         node_entry(self.seed, site, store)
     }
 
-    /// The key of a terminal.
     pub(super) fn desk(&self, terminal: TerminalId) -> SigningKey {
         self.key("desk", u64::from(terminal.as_bytes()[0]))
     }
@@ -152,12 +146,10 @@ pub(super) fn policy() -> Policy {
     Policy { ceremony_millis_max: CEREMONY_MILLIS, binding_delay_millis: BINDING_DELAY_MILLIS, ..Policy::default() }
 }
 
-/// A coordinator's name.
 pub(super) fn coordinator_name(number: usize) -> anyhow::Result<Name> {
     Ok(format!("coordinator-{}", number + 1).parse()?)
 }
 
-/// Signs as people and terminals do.
 pub(super) fn sign(key: &SigningKey, message: &[u8]) -> Blob {
     cost::of(Of::Signatures, || Blob(key.sign(message).to_bytes().to_vec()))
 }

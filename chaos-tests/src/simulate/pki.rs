@@ -33,11 +33,9 @@ pub(super) struct TrialPki {
     lists: Mutex<BTreeMap<ListKey, Blob>>,
 }
 
-/// A card with its certificate.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Card {
     pub(super) der: Blob,
-    /// Its serial.
     pub(super) serial: u64,
     /// The end of its certificate, a whole second.
     pub(super) ends: UnixMillis,
@@ -72,7 +70,6 @@ impl TrialPki {
         })
     }
 
-    /// What a genesis pins.
     pub(super) fn anchors(&self) -> Vec<AnchorEntry> {
         vec![self.signing.anchor(), self.cards.anchor()]
     }
@@ -94,7 +91,6 @@ impl TrialPki {
         Ok(Card { der, serial, ends })
     }
 
-    /// As every trial card signs.
     pub(super) fn card_sign(&self, message: &[u8]) -> Blob {
         let mut signature = vec![0; self.card_key.public_modulus_len()];
         let sign = || self.card_key.sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), message, &mut signature);

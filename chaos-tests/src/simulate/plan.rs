@@ -35,23 +35,17 @@ const FOCUSED: u32 = 200;
 /// What a corrupt site does differently from an honest one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 pub enum Mischief {
-    /// Its signature shares are random.
     FalseShares,
     /// It refuses whatever it is asked to sign.
     Refuses,
-    /// Its commitments belong to nothing.
     FalseCommitments,
-    /// Its round-1 packages are changed.
     FalseRound1,
     /// It sends one recipient wrong round-2 packages.
     FalseRound2,
     /// It keeps round-2 packages and parts of repairs back.
     Withholds,
-    /// It accuses others without cause.
     AccusesFalsely,
-    /// It confirms another outcome.
     FalseConfirm,
-    /// Its parts of repairs are changed.
     FalseRepair,
     /// It signs a state root that it does not have.
     FalseRoot,
@@ -78,7 +72,6 @@ impl Mischief {
     ];
 }
 
-/// What a run is mostly about.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, ValueEnum)]
 pub enum Focus {
     /// Shares that are lost, sites that are replaced, come and go, and keys that are refreshed.
@@ -175,10 +168,8 @@ pub struct Faults {
     pub roster_every: u64,
 }
 
-/// One run.
 #[derive(Clone, Debug, Serialize)]
 pub struct Plan {
-    /// Its seed.
     pub seed: u64,
     pub nodes: u8,
     pub threshold: u8,
@@ -189,7 +180,6 @@ pub struct Plan {
     pub coordinators: u8,
     /// Commitments that coordinators keep of each site without any demand.
     pub spare: u8,
-    /// Holders.
     pub holders: u8,
     /// The first so many of these are dealt RSA keys while there are faults; the others have Ed25519 keys.
     pub rsa_holders: u8,
@@ -202,7 +192,6 @@ pub struct Plan {
     pub safety_millis: u64,
     /// Corrupt sites, at most t−1.
     pub corrupt: BTreeMap<NodeId, Mischief>,
-    /// What goes wrong.
     pub faults: Faults,
 }
 

@@ -18,12 +18,9 @@ use super::timeline::Timeline;
 use crate::command::commit;
 use crate::plot::{escaped, page};
 
-/// The report.
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
-    /// Seed of the first run.
     pub first_seed: u64,
-    /// Runs.
     pub seeds: u64,
     /// Of these, those in which something was signed with an RSA key.
     pub seeds_with_rsa: u64,
@@ -35,7 +32,6 @@ pub struct Report {
     pub seconds: f64,
     /// The commit that the working directory stands at, if git says so.
     pub commit: String,
-    /// Sums.
     pub counters: Counters,
     /// What went on in the seeds that had each fault.
     pub faults: BTreeMap<&'static str, UnderFault>,
@@ -43,9 +39,7 @@ pub struct Report {
     pub cost: Cost,
     /// Hash over the hashes of all runs, in the order of their seeds: equal for equal seeds and programs.
     pub hash: String,
-    /// Names of the invariants.
     pub invariants: Vec<&'static str>,
-    /// Runs in which one broke.
     pub failures: Vec<Outcome>,
     /// For a seed that was run twice: whether both runs were the same.
     pub same_twice: Option<bool>,
@@ -58,7 +52,6 @@ pub struct Report {
     drawn: Option<Drawn>,
 }
 
-/// A run over virtual time.
 #[derive(Clone, Debug)]
 struct Drawn {
     seed: u64,
@@ -95,7 +88,6 @@ pub struct UnderFault {
 }
 
 impl UnderFault {
-    /// Headings of its columns.
     const COLUMNS: [&'static str; 8] = [
         "times",
         "seeds",
@@ -180,13 +172,11 @@ impl Report {
         }
     }
 
-    /// All runs are in.
     pub(super) fn close(&mut self) {
         let all: String = self.hashes.values().map(String::as_str).collect();
         self.hash = hex::encode(sha256(all.as_bytes()));
     }
 
-    /// Whether nothing broke.
     pub fn passes(&self) -> bool {
         self.failures.is_empty() && self.same_twice != Some(false)
     }

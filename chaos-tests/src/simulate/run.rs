@@ -20,21 +20,16 @@ use super::timeline::Timeline;
 use super::world::World;
 use crate::command::Progress;
 
-/// What one seed came to.
 #[derive(Clone, Debug, Serialize)]
 pub struct Outcome {
     pub seed: u64,
-    /// What was drawn.
     pub plan: Plan,
     /// What broke; empty when all is well.
     pub violations: Vec<Violation>,
-    /// In numbers.
     pub counters: Counters,
-    /// Facts.
     pub facts: u64,
     /// Hash over all facts.
     pub hash: String,
-    /// Over virtual time.
     #[serde(skip)]
     pub(super) timeline: Timeline,
     /// The last facts, if something broke.
@@ -131,7 +126,6 @@ pub(super) fn run_with(
     })
 }
 
-/// Runs what the options ask for.
 pub fn run(options: &Options) -> anyhow::Result<Report> {
     let safety = options.seconds * 1_000;
     let report = match options.reproduce {

@@ -198,7 +198,6 @@ fn lists_that_their_senders_left_keep_the_list_of_a_lost_card_out_for_half_a_min
     assert!(world.violations.is_empty(), "{:?}", world.violations);
 }
 
-/// Changes who is in the roster.
 fn change_sites(world: &mut World, nodes: Vec<NodeEntry>) {
     let cluster = Arc::clone(world.log.cluster());
     let (coordinators, officers) = (cluster.coordinators.clone(), cluster.officers.clone());

@@ -23,7 +23,6 @@ impl Sealing {
         Self(sha256(&[&seed.to_be_bytes()[..], b"sealing", public].concat()))
     }
 
-    /// Seals for this context.
     pub(super) fn seal(&self, context: &[u8], plaintext: &[u8]) -> Blob {
         let mut sealed = self.mask(context, plaintext);
         sealed.extend_from_slice(&self.tag(context, &sealed));

@@ -9,7 +9,6 @@ use warifu_protocol::canonical::sha256;
 pub struct SeedTree(u64);
 
 impl SeedTree {
-    /// The tree of one run.
     pub const fn new(seed: u64) -> Self {
         Self(seed)
     }
@@ -46,7 +45,6 @@ impl Dice {
         if of.is_empty() { None } else { of.get(self.below(of.len() as u64) as usize) }
     }
 
-    /// So many random bytes.
     pub fn bytes<const LEN: usize>(&mut self) -> [u8; LEN] {
         let mut bytes = [0; LEN];
         self.0.fill_bytes(&mut bytes);

@@ -28,7 +28,6 @@ impl Timeline {
         if is_signed { self.signed.push((at, now - at)) } else { self.unsigned.push(at) }
     }
 
-    /// Something went wrong.
     pub(super) fn mark(&mut self, what: &'static str, at: u64) {
         self.marks.push((what, at, at + MARK.as_millis() as u64));
     }

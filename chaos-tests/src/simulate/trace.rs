@@ -10,7 +10,6 @@ use super::fact::Fact;
 /// Facts that are shown with a failure.
 const LAST_SHOWN: usize = 40;
 
-/// The record of one run.
 #[derive(Debug)]
 pub(super) struct Trace {
     hasher: Hasher,
@@ -25,7 +24,6 @@ impl Trace {
         Self { hasher: Hasher::new(), count: 0, last: VecDeque::new(), all: keep.then(Vec::new) }
     }
 
-    /// Takes a fact.
     pub(super) fn record(&mut self, at: u64, fact: Fact) {
         let bytes = postcard::to_stdvec(&(at, &fact)).expect("facts serialize");
         self.hasher.update((bytes.len() as u64).to_be_bytes());
@@ -40,7 +38,6 @@ impl Trace {
         self.last.push_back((at, fact));
     }
 
-    /// Facts so far.
     pub(super) const fn count(&self) -> u64 {
         self.count
     }

@@ -31,7 +31,6 @@ const WORK_MILLIS: (u64, u64) = (20, 200);
 const DOCUMENTS_AT_ONCE: (u64, u64) = (1, 3);
 /// Chance in a thousand that the holder of an RSA key writes any: its signatures cost as much as a dozen others.
 const RSA_SIGNS: u32 = 150;
-/// Signatures in one session.
 pub(super) const SESSION_SIGNATURES: u32 = 40;
 /// Of these, those that the holder asks for; few, so that holders log in again. The others are left to whoever steals
 /// the session.
@@ -105,7 +104,6 @@ pub(super) struct Workload {
     pub(super) last_signed_at: Option<u64>,
 }
 
-/// One holder.
 pub(super) struct Holder {
     number: u64,
     pub(super) credential: CredentialId,
@@ -125,13 +123,11 @@ pub(super) struct Holder {
 }
 
 impl Holder {
-    /// What officers order for this holder.
     pub(super) fn enrolment(&self) -> Option<Enrolment> {
         let holder = format!("holder-{}", self.number).parse().ok()?;
         Some(Enrolment { credential: self.credential, holder, subject: self.subject.clone() })
     }
 
-    /// What this holder signs.
     pub(super) const fn kind(&self) -> DocumentKind {
         if self.number.is_multiple_of(2) { DocumentKind::Prescription } else { DocumentKind::Dispensing }
     }
@@ -151,13 +147,10 @@ pub(super) struct OpenSession {
 pub(super) struct WantedList {
     /// Whether it is that of the cards' CA.
     pub(super) of_cards: bool,
-    /// Its number.
     pub(super) number: u64,
-    /// Serials on it.
     pub(super) revoked: Vec<u64>,
 }
 
-/// A command under way.
 pub(super) struct Errand {
     pub(super) holder: Option<usize>,
     pub(super) command: Command,
@@ -167,11 +160,8 @@ pub(super) struct Errand {
 /// Something that a client was told is in the log.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Acknowledged {
-    /// An order.
     Order(OrderId),
-    /// A session.
     Session(SessionId),
-    /// The end of a session.
     SessionEnd(SessionId),
     /// A stop that so many sites obey that none can be signed against it; they see to it that the log has it.
     Stop(StopId, StopObject, StopKind),
@@ -232,7 +222,6 @@ impl Workload {
 }
 
 impl World {
-    /// The people do one thing.
     pub(super) fn work(&mut self) {
         let (least, most) = WORK_MILLIS;
         let pause = self.workload.dice.between(least, most);

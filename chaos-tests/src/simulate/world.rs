@@ -34,12 +34,10 @@ const SWEPT_MILLIS: u64 = 5_000;
 /// What every run must do in the end.
 pub(super) const COMES_TO_REST: &str = "everything_is_well_again_once_faults_are_off";
 
-/// One run.
 pub(super) struct World {
     pub(super) plan: Plan,
     pub(super) tree: SeedTree,
     pub(super) people: People,
-    /// What goes wrong now.
     pub(super) faults: Faults,
     pub(super) now: u64,
     queue: BTreeMap<(u64, u64), Event>,
@@ -78,7 +76,6 @@ pub(super) struct World {
     pub(super) is_quiet: bool,
     /// Every site that is, or was, in the roster.
     pub(super) sites_ever: BTreeSet<NodeId>,
-    /// All credentials in the log's state.
     pub(super) credentials: Vec<(CredentialId, CredentialRecord)>,
 }
 
@@ -135,7 +132,6 @@ impl World {
         Ok(world)
     }
 
-    /// Has everybody begin.
     pub(super) fn start(&mut self) {
         let sites: Vec<Place> = self.sites.keys().copied().collect();
         for place in sites {
@@ -233,7 +229,6 @@ impl World {
         false
     }
 
-    /// Goes on for so long.
     #[cfg(test)]
     pub(super) fn run_for(&mut self, millis: u64) {
         self.run_until(self.now + millis, |_| false);
@@ -289,7 +284,6 @@ impl World {
         self.trace.record(self.now, fact);
     }
 
-    /// An entry has changed credentials.
     pub(super) fn read_credentials(&mut self) {
         self.credentials = self.log.truth().credentials(None, usize::MAX).unwrap_or_default();
     }
@@ -310,7 +304,6 @@ impl World {
         self.send(from, Party::Site(reached), Packet::Request { from, to, call, request });
     }
 
-    /// Answers a call.
     pub(super) fn reply(&mut self, from: Place, to: ReplyTo, reply: Reply) {
         let packet = Packet::Reply { from, to: to.party, call: to.call, reply };
         self.send(Party::Site(from), to.party, packet);

@@ -22,9 +22,7 @@ pub(super) struct DealtKeys {
 
 /// One key, whole, as only a dealer has it.
 pub(super) struct DealtKey {
-    /// The public half.
     pub(super) group_key: [u8; 32],
-    /// Serialized `PublicKeyPackage`.
     pub(super) public_key_package: Blob,
     /// The share of the node that is measured.
     pub(super) share: KeyPackage,

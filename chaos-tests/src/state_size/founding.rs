@@ -10,7 +10,6 @@ use warifu_protocol::{Genesis, Order, OrderBody};
 
 use super::holder::{genesis, site};
 
-/// Genesis, trial CAs, officers and nodes.
 pub(super) struct Founding {
     pub(super) genesis: Genesis,
     pub(super) hpki: TrialHpki,

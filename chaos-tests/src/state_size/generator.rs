@@ -32,7 +32,6 @@ const CARD_SERIAL_FIRST: u64 = 1 << 56;
 /// Keeps ids of ceremonies apart from other orders' random ones by more than chance.
 const CEREMONY_MARK: u128 = 0xce << 120;
 
-/// One step of the log's making.
 #[derive(Debug)]
 pub(super) enum Feed {
     /// Apply these encoded entries in one transaction.
@@ -41,7 +40,6 @@ pub(super) enum Feed {
     Shares { start: u64, end: u64 },
 }
 
-/// The maker of the log.
 pub(super) struct Generator<'a> {
     founding: &'a Founding,
     keys: &'a DealtKeys,
@@ -55,7 +53,6 @@ pub(super) struct Generator<'a> {
 }
 
 impl<'a> Generator<'a> {
-    /// Prepares what all ceremonies share.
     pub(super) fn new(founding: &'a Founding, keys: &'a DealtKeys, bound_every: u64) -> anyhow::Result<Self> {
         let mut rng = ChaCha20Rng::from_rng(OsRng).context("randomness")?;
         let mut round1 = Vec::new();

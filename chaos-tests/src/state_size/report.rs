@@ -12,7 +12,6 @@ use crate::measure::{LoadAverage, Memory, Spread, write_load_averages};
 /// The bound: 512 MB of resident memory for the registry and the shares of one node with 100,000 credentials.
 pub const MEMORY_MAX_BYTES: u64 = 512_000_000;
 
-/// One measured process.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct HolderReport {
     /// Memory with empty stores.
@@ -25,19 +24,14 @@ pub struct HolderReport {
     pub seconds: f64,
     /// The part of it in which the stores worked and did not wait for input.
     pub busy_seconds: f64,
-    /// Time of writing a snapshot.
     pub snapshot_seconds: Option<f64>,
-    /// Log entries applied.
     pub entries: u64,
-    /// State root.
     pub root: Sha256,
     /// Bytes of one certificate of the log.
     pub certificate_bytes: u64,
-    /// Reads by random ids.
     pub reads: Option<Reads>,
     /// What a signature needs of the stores.
     pub service: Option<Service>,
-    /// Sizes of files.
     pub sizes: StoreSizes,
 }
 
@@ -55,25 +49,20 @@ pub struct Reads {
 pub struct Service {
     /// While nothing else is done.
     pub alone: Spread,
-    /// While a snapshot is written.
     pub beside_snapshot: Spread,
 }
 
-/// Sizes of files in bytes.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 pub struct StoreSizes {
     /// Registry.
     pub state_bytes: u64,
     /// Shares and audit log.
     pub local_bytes: u64,
-    /// A snapshot.
     pub snapshot_bytes: u64,
 }
 
-/// The whole measurement.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Report {
-    /// Credentials loaded.
     pub credentials: u64,
     /// Those with a card.
     pub bound: u64,
@@ -81,11 +70,8 @@ pub struct Report {
     pub caches_bytes: [u64; 2],
     /// Bytes of one certificate of the load.
     pub certificate_bytes: u64,
-    /// Loading.
     pub load: HolderReport,
-    /// Opening again.
     pub reopen: HolderReport,
-    /// Installing a snapshot.
     pub install: HolderReport,
     pub daemons: Daemons,
     /// Load of the machine before and after.

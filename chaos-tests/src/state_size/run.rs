@@ -24,11 +24,9 @@ use crate::scene::Scene;
 
 /// Frames made ahead of the holder, so that making and applying overlap; each has at most some megabytes.
 const FRAMES_AHEAD: usize = 4;
-/// Whose progress is told.
 pub(super) const PROGRESS: Progress = Progress("state-size");
 /// Several elections on a busy machine.
 const IN_STEP_DEADLINE: Duration = Duration::from_secs(60);
-/// How often progress is told.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Does what a measured process does and prints its report as JSON.
@@ -41,7 +39,6 @@ pub fn run_phase(options: &Options, phase: &Phase) -> anyhow::Result<()> {
     Ok(serde_json::to_writer(std::io::stdout().lock(), &report)?)
 }
 
-/// Runs the measurement.
 pub async fn run(options: &Options) -> anyhow::Result<Report> {
     let compared = match options.compare_with.unwrap_or(options.credentials / 10) {
         0 => None,

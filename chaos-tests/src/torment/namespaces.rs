@@ -27,25 +27,15 @@ pub(crate) struct Namespaces {
     sites: BTreeMap<NodeId, String>,
 }
 
-/// Why there are none.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum NamespacesError {
-    /// `ip` cannot be run.
     #[error("--netns needs the program `ip` of iproute2")]
     NoProgram {
-        /// What the system said.
         #[source]
         source: std::io::Error,
     },
-    /// `ip` ended badly.
     #[error("--netns needs root and network namespaces; `ip {arguments}` says: {said}")]
-    Refused {
-        /// What it was told.
-        arguments: String,
-        /// What it said.
-        said: String,
-    },
-    /// Every network is in use.
+    Refused { arguments: String, said: String },
     #[error("no network of 198.18.0.0/15 is free for --netns")]
     NoNetwork,
 }
@@ -73,13 +63,11 @@ impl Namespaces {
         Ok(made)
     }
 
-    /// Where the others reach this machine.
     pub(super) const fn own(&self) -> Ipv4Addr {
         let [one, two, three] = self.network;
         Ipv4Addr::new(one, two, three, OWN)
     }
 
-    /// A node's address.
     pub(super) const fn address(&self, node: NodeId) -> Ipv4Addr {
         let [one, two, three] = self.network;
         Ipv4Addr::new(one, two, three, node.get())
@@ -91,7 +79,6 @@ impl Namespaces {
         namespace.flat_map(|namespace| ["ip", "netns", "exec", namespace].map(OsString::from)).collect()
     }
 
-    /// What they are called.
     pub(super) fn names(&self) -> Vec<String> {
         self.sites.values().cloned().collect()
     }

@@ -13,7 +13,6 @@ use super::writers::Write;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Oracle(Arc<Mutex<Said>>);
 
-/// The record.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Said {
     /// Every request, in the order in which their outcomes were known.
@@ -93,7 +92,6 @@ impl Oracle {
         self.0.lock().broken.push(what);
     }
 
-    /// Everything so far.
     pub(super) fn said(&self) -> Said {
         self.0.lock().clone()
     }

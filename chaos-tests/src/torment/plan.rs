@@ -18,18 +18,15 @@ pub(super) struct Plan {
     dice: Dice,
 }
 
-/// One round.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Planned {
     pub(crate) nemesis: Nemesis,
     /// What is wrong at another site meanwhile.
     pub(crate) second: Option<Nemesis>,
-    /// Whether lines are untidy on top.
     pub(crate) untidy: bool,
 }
 
 impl Planned {
-    /// In words.
     pub(super) fn title(&self) -> String {
         let second = self.second.map(|second| format!(" + {}", second.name())).unwrap_or_default();
         format!("{}{second}{}", self.nemesis.name(), if self.untidy { " + untidy" } else { "" })
@@ -41,7 +38,6 @@ impl Plan {
         Self { kinds, left: Vec::new(), dice }
     }
 
-    /// The next round.
     pub(super) fn draw(&mut self) -> Option<Planned> {
         if self.left.is_empty() {
             self.left.clone_from(&self.kinds);

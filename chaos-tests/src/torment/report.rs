@@ -30,23 +30,17 @@ const QUIET_P99: Duration = Duration::from_millis(100);
 const SLOWNESS_MAX: f64 = 3.0;
 /// Time that one point of the time-line stands for.
 pub(super) const SLICE: Duration = Duration::from_secs(1);
-/// Reasons of failures that are shown.
 const FAILURES_SHOWN: usize = 10;
 
 /// One round: one kind of fault, and what was wrong elsewhere meanwhile, until all sites serve again.
 #[derive(Debug, Clone, Serialize)]
 pub struct Round {
-    /// All of it in words.
     pub title: String,
-    /// What was done.
     pub nemesis: Nemesis,
     /// What was wrong at another site, from before until after.
     pub second: Option<Nemesis>,
-    /// Whether lines were untidy as well.
     pub untidy: bool,
-    /// How many sites were away.
     pub away: Away,
-    /// How often it was done.
     pub times: u32,
     /// How often the second was done, if there is one.
     pub second_times: Option<u32>,
@@ -85,14 +79,11 @@ pub struct Failure {
     pub reason: String,
 }
 
-/// The whole run.
 #[derive(Debug, Clone, Serialize)]
 pub struct Report {
-    /// Which program ran.
     pub program: &'static str,
     /// Whether times have goals; if not, a run must have met a fault.
     pub has_goals: bool,
-    /// Where everything drawn comes from.
     pub seed: u64,
     /// The same plan again.
     pub again: Again,
@@ -108,7 +99,6 @@ pub struct Report {
     pub quiet_gap: f64,
     /// Writes of the log then.
     pub quiet_writes: Spread,
-    /// The rounds, in order.
     pub rounds: Vec<Round>,
     /// Signing from the first document to the last.
     pub signing: Phase,
@@ -125,21 +115,17 @@ pub struct Report {
     pub slowness: f64,
     /// Times beyond three times their goals, and those by how slow the machine is.
     pub times_missed: Vec<String>,
-    /// The promises.
     pub checked: Vec<Checked>,
-    /// Whole time, in seconds.
     pub seconds: f64,
     /// Where the disks are, if they were kept.
     pub kept: Option<String>,
     /// The network namespaces of the sites, if they have any.
     pub namespaces: Vec<String>,
-    /// Signing over time.
     #[serde(skip)]
     pub over_time: Vec<Spread>,
 }
 
 impl Report {
-    /// Promises that were broken.
     pub fn violations(&self) -> impl Iterator<Item = &String> {
         self.checked.iter().flat_map(|checked| &checked.violations)
     }

@@ -40,9 +40,7 @@ use crate::simulate::SeedTree;
 const SETTLE: Duration = Duration::from_secs(2);
 /// Time for all sites to come to one entry once nothing happens any more.
 const LEVEL_DEADLINE: Duration = Duration::from_secs(60);
-/// Clients that write into the log.
 const CLIENTS: u8 = 2;
-/// How often they are looked at.
 const POLL: Duration = Duration::from_millis(100);
 /// Documents a second that a physician with an RSA key signs, beside the others: enough for one in every fault, at a
 /// hundredth of a core each.
@@ -76,7 +74,6 @@ pub(crate) struct Course<'a> {
     pub(crate) length: Duration,
     /// Documents a second.
     pub(crate) rate: u32,
-    /// Clients that write into the log.
     pub(crate) clients: u8,
     /// Time without faults, at the beginning.
     pub(crate) quiet: Duration,
@@ -123,7 +120,6 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
 }
 
 impl Course<'_> {
-    /// Founds, torments, heals, checks.
     pub(crate) async fn run(self) -> anyhow::Result<Report> {
         let Self { progress, seed, sites: [nodes, threshold], rate, has_goals, .. } = self;
         let (before, start) = (load_average(), Instant::now());

@@ -33,7 +33,6 @@ pub(super) struct Written {
     pub(super) ended: Instant,
 }
 
-/// The running task.
 #[derive(Debug)]
 pub(super) struct Sessions {
     stop: watch::Sender<bool>,

@@ -26,12 +26,9 @@ use crate::simulate::Dice;
 const SERVING_DEADLINE: Duration = Duration::from_secs(60);
 /// Time for the nodes to agree on a leader.
 const LEADER_DEADLINE: Duration = Duration::from_secs(30);
-/// How often nodes are looked at.
 const POLL: Duration = Duration::from_millis(50);
-/// Coordinators.
 pub(super) const COORDINATORS: u8 = 2;
 
-/// Everything that nemeses use.
 pub(super) struct Stage {
     pub(super) scene: Scene,
     pub(super) mesh: Mesh,
@@ -145,7 +142,6 @@ impl Stage {
         nodes.iter().for_each(|node| self.cluster().kill_node(*node));
     }
 
-    /// Starts these nodes.
     pub(super) fn start(&mut self, nodes: &[NodeId]) -> anyhow::Result<()> {
         for node in nodes {
             self.cluster().start_node(*node)?;
@@ -177,7 +173,6 @@ impl Stage {
         }
     }
 
-    /// As a party.
     pub(super) fn parties(nodes: &[NodeId]) -> Vec<Party> {
         nodes.iter().map(|node| Party::Node(*node)).collect()
     }

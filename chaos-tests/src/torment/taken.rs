@@ -34,7 +34,6 @@ impl Taken {
         &self.taken
     }
 
-    /// Every site of the cluster.
     pub(super) fn all(&self) -> &[NodeId] {
         &self.nodes
     }

@@ -30,7 +30,6 @@ const RETRY: Duration = Duration::from_millis(50);
 /// Longer than any run: an order that ended would be refused for that alone.
 const ORDER_LIFE_MILLIS: u64 = 24 * 3_600_000;
 
-/// An order of a client.
 #[derive(Debug, Clone)]
 pub(super) struct Write {
     pub(super) order: OrderId,

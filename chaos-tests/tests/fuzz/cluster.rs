@@ -25,7 +25,6 @@ pub(crate) struct Ground {
     pub(crate) life: Life,
     /// All that are pinned in the end.
     pub(crate) anchors: Vec<TrustAnchor>,
-    /// The certificates of these anchors.
     pub(crate) authorities: Vec<Certificate>,
     /// One signing share and one pair of commitments.
     pub(crate) share: KeyPackage,
@@ -34,7 +33,6 @@ pub(crate) struct Ground {
     pub(crate) witness: NodeIdentity,
     /// Opens what is sealed for a site.
     pub(crate) sealing: SealingKey,
-    /// A ceremony with a hostile participant.
     pub(crate) ceremony: Ceremony,
     /// The registry on disk, as founded, for whoever reads snapshots.
     pub(crate) store: (TempDir, StateDatabase),

@@ -28,7 +28,6 @@ use warifu_testkit::{coordinator_entry, node_entry_of};
 use super::dealing::deal as deal_keys;
 use super::trial::{HOUR, SECOND_KEYS, Trial, ceremony_of};
 
-/// Where the terminals stand.
 const CLINIC: &str = "clinic-1";
 
 /// What is left of it beside the log.
@@ -36,7 +35,6 @@ pub(crate) struct Life {
     pub(crate) doctor: CredentialId,
     /// The doctor's key, whole, as only a trial has it.
     pub(crate) key: SigningKey,
-    /// The certificate of the doctor's card.
     pub(crate) card: Vec<u8>,
     /// A session that is still open, and its key.
     pub(crate) session: (SessionId, LocalKey),
@@ -89,7 +87,6 @@ impl Card for TrialCard {
     }
 }
 
-/// Lets all of it happen.
 pub(crate) fn live(trial: &mut Trial) -> anyhow::Result<Life> {
     start(trial)?;
     pin_authorities(trial)?;

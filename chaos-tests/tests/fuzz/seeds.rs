@@ -48,7 +48,6 @@ pub(crate) const KEPT: [&str; 11] = [
 
 pub(crate) const CREDENTIAL: CredentialId = CredentialId::new([0xcd; CredentialId::LEN]);
 
-/// Inputs by target.
 pub(crate) type Seeds = BTreeMap<&'static str, Vec<Vec<u8>>>;
 
 pub(crate) fn postcard<T: Serialize>(value: &T) -> Vec<u8> {
@@ -63,7 +62,6 @@ fn key() -> ed25519_dalek::SigningKey {
     ed25519_dalek::SigningKey::from_bytes(&warifu_protocol::canonical::sha256(b"a seed that is no pattern"))
 }
 
-/// The latest entry of each kind.
 fn log_entries(ground: &Ground) -> Vec<Vec<u8>> {
     ground.trial.latest.values().map(|moment| moment.entry.clone()).collect()
 }
@@ -163,7 +161,6 @@ fn stop_commands(ground: &Ground) -> Vec<Vec<u8>> {
     commands(ground).iter().filter_map(Command::as_stop).map(|stop| postcard(&stop)).collect()
 }
 
-/// All of them.
 pub(crate) fn seeds() -> Seeds {
     let ground = Ground::get();
     let genesis = &ground.trial.genesis;

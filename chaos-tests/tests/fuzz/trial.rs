@@ -29,7 +29,6 @@ pub(crate) const HOUR: u64 = 60 * 60 * 1000;
 /// Added to a site's number for the seed of the keys of its second store.
 pub(crate) const SECOND_KEYS: u8 = 0xb0;
 
-/// Shares of one key, by holder.
 pub(crate) type Shares = BTreeMap<Identifier, SecretShare>;
 
 /// An entry of the log, and what it was applied to.

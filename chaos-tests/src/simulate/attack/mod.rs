@@ -28,7 +28,6 @@ const OVERHEARD: u32 = 10;
 /// Sessions that the adversary remembers the keys of.
 const STOLEN_MAX: usize = 60;
 
-/// What the adversary has.
 pub(super) struct Adversary {
     pub(super) dice: Dice,
     /// Sessions whose keys it has, oldest first.
@@ -42,7 +41,6 @@ pub(super) struct Adversary {
     numbers: u32,
 }
 
-/// A session whose key was stolen.
 #[derive(Clone, Debug)]
 pub(super) struct Stolen {
     pub(super) session: SessionId,
@@ -91,7 +89,6 @@ impl Adversary {
         self.forged_marks.get(&index).copied()
     }
 
-    /// Whether it made this command.
     pub(super) fn has_forged(&self, command: &Command) -> bool {
         self.forged.contains(&digest(command))
     }
@@ -105,7 +102,6 @@ pub(super) fn hoard(hoard: &mut Hoard, now: u64, fresh: impl IntoIterator<Item =
     }
 }
 
-/// What tells one command from another.
 pub(super) fn digest(command: &Command) -> [u8; 32] {
     sha256(&postcard::to_stdvec(command).expect("commands serialize"))
 }
@@ -125,7 +121,6 @@ impl World {
         self.coordinators.iter().position(|one| one.lies && one.is_up)
     }
 
-    /// The adversary does one thing.
     pub(super) fn attack(&mut self) {
         let Some(liar) = self.liar() else { return };
         self.gather_commitments(liar);

@@ -25,7 +25,6 @@ const UPKEEP_EVERY: u64 = 200;
 const STATUS_EVERY: u64 = 1_000;
 const STOP_PURSUE_PAUSE: u64 = 2_000;
 
-/// One coordinator.
 pub(in crate::simulate) struct Coordinator {
     pub(in crate::simulate) name: Name,
     pub(in crate::simulate) generation: u64,
@@ -48,9 +47,7 @@ pub(in crate::simulate) struct Coordinator {
 /// What a client asked to be signed.
 #[derive(Clone, Debug)]
 pub(in crate::simulate) enum Wish {
-    /// A document.
     Document(CredentialId, SignedRequest),
-    /// A CSR.
     Csr(CredentialId),
     /// The first signature of a dealt key.
     KeyTest {
@@ -84,7 +81,6 @@ struct Reading {
 }
 
 impl Wish {
-    /// Whose key is to sign.
     pub(in crate::simulate) const fn credential(&self) -> CredentialId {
         match self {
             Self::Document(credential, _) | Self::Csr(credential) | Self::KeyTest { credential, .. } => *credential,

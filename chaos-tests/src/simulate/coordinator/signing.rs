@@ -24,7 +24,6 @@ const VIEWS_MAX: u32 = 2;
 /// Signatures, of a thousand, that a lying coordinator keeps from its clients.
 const WITHHELD: u32 = 100;
 
-/// Why a client gets no signature.
 struct NoSignature {
     reason: String,
     is_number_used: bool,

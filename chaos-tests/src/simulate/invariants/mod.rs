@@ -69,19 +69,14 @@ pub struct Ground<'a> {
     /// Every signing share that a site ever had; of RSA keys the end of each share, and the seeds that shares are made
     /// of.
     pub secrets: &'a BTreeSet<[u8; 32]>,
-    /// Every card.
     pub cards: &'a BTreeMap<CertificateHash, CardLife>,
-    /// All credentials in the log's state.
     pub credentials: &'a [(CredentialId, CredentialRecord)],
 }
 
-/// One promise.
 pub trait Invariant {
-    /// Looks at what happened.
     fn check(&mut self, fact: &Fact, ground: &Ground<'_>) -> Result<(), String>;
 }
 
-/// A promise that was broken.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Violation {
     pub invariant: &'static str,
@@ -95,11 +90,9 @@ macro_rules! promises {
     };
 }
 
-/// All promises.
 pub struct Invariants(Vec<(&'static str, Box<dyn Invariant + Send>)>);
 
 impl Invariants {
-    /// Every invariant, with nothing seen yet.
     pub fn all() -> Self {
         Self(promises![
             acked_request_has_exactly_one_outcome,
@@ -136,12 +129,10 @@ impl Invariants {
         ])
     }
 
-    /// Their names.
     pub fn names() -> Vec<&'static str> {
         Self::all().0.into_iter().map(|(name, _)| name).collect()
     }
 
-    /// How many there are.
     pub fn count(&self) -> u64 {
         self.0.len() as u64
     }

@@ -73,7 +73,6 @@ pub(super) fn committed(
     Fact::Committed { index, kind, void, refused, settles: None, root: Sha256::new([0; 32]), bytes: Unshown(bytes) }
 }
 
-/// An order of officers.
 pub(super) fn order(id: u8, order: OrderCommand) -> Command {
     Command::Order(unapproved(order_body(ClusterId::new([7; 32]), id, NOW.plus(1), order)))
 }
@@ -178,7 +177,6 @@ pub(super) fn receipted(site: u8, stop: StopId, object: StopObject, kind: StopKi
     Fact::ReceiptGiven { site: node(site), store: store(site), boot, stop, object, kind, not_after }
 }
 
-/// The first store of a site.
 pub(super) fn store(site: u8) -> StoreId {
     StoreId::new([site; 16])
 }

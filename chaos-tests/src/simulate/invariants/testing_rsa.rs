@@ -40,7 +40,6 @@ impl RsaDealt {
         CredentialKey { group_key: self.state.key().id().0, public_key_package: Blob(self.state.encode()) }
     }
 
-    /// What a site stores.
     pub(super) fn record(&self, site: u8) -> Vec<u8> {
         self.shares[&site].encode().to_vec()
     }

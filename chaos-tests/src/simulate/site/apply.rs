@@ -17,7 +17,6 @@ use crate::simulate::world::World;
 /// Entries in one transaction.
 const ENTRIES_MAX: u64 = 32;
 
-/// Entries that are being applied.
 pub(super) struct AppliedBatch {
     through: u64,
     commands: Vec<(Vec<u8>, EntryOutcome)>,

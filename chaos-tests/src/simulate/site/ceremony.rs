@@ -188,7 +188,6 @@ impl World {
         taken.expect("a map in memory does not fail");
     }
 
-    /// Another site asks.
     pub(super) fn ceremony_called(&mut self, place: Place, from: ReplyTo, call: CeremonyCall) {
         let Party::Site(asker) = from.party else { return };
         let Some(site) = self.sites.get(&place) else { return };

@@ -35,17 +35,12 @@ const PROPOSE_DEADLINE: u64 = 8_000;
 /// Somebody starts a process again that died, after a while.
 const RESTART_MILLIS: (u64, u64) = (200, 6_000);
 
-/// A site.
 pub(in crate::simulate) struct Site {
-    /// Its keys.
     pub(in crate::simulate) identity: NodeIdentity,
-    /// Its TLS identity.
     pub(in crate::simulate) tls_spki: SpkiHash,
     /// Which of its stores this is, from 0.
     pub(in crate::simulate) store_number: u32,
-    /// Its disk.
     pub(in crate::simulate) disk: Disk,
-    /// What runs.
     pub(in crate::simulate) process: Option<Process>,
     /// Raised by each start and end of the process.
     pub(in crate::simulate) generation: u64,
@@ -103,7 +98,6 @@ impl World {
         }
     }
 
-    /// A site on a new store.
     pub(super) fn new_site(&self, node: NodeId, store_number: u32, roster: Option<Arc<ClusterRecord>>) -> Site {
         let mut dice = self.tree.rng("site", u64::from(node.get()) << 32 | u64::from(store_number));
         let store = self.store_id(node, store_number);
@@ -139,7 +133,6 @@ impl World {
         StoreId::new(self.tree.rng("store", u64::from(node.get()) << 32 | u64::from(store_number)).bytes())
     }
 
-    /// A site's wall clock.
     pub(super) fn clock_of(&self, place: Place) -> UnixMillis {
         let skew = self.sites.get(&place).map_or(0, |site| site.skew);
         UnixMillis(self.unix().0.saturating_add_signed(skew))
@@ -182,7 +175,6 @@ impl World {
             && entry.is_some_and(|entry| entry.identity == site.identity.public_key())
     }
 
-    /// The process dies here.
     pub(super) fn crash(&mut self, place: Place) {
         let Some(site) = self.sites.get_mut(&place) else { return };
         let Some(process) = site.process.take() else { return };
@@ -241,7 +233,6 @@ impl World {
         self.offer_checkpoint(place);
     }
 
-    /// A call reaches a site.
     pub(super) fn asked(&mut self, place: Place, from: ReplyTo, request: Request) {
         if !self.is_running(place) || self.dies_here(place) {
             return;

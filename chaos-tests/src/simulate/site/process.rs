@@ -24,13 +24,9 @@ use crate::simulate::sealing::{Sealing, TrialKeys};
 use crate::simulate::seed::Dice;
 use crate::simulate::world::World;
 
-/// A running process.
 pub(in crate::simulate) struct Process {
-    /// Whether it may sign.
     pub(in crate::simulate) gate: Gate,
-    /// What it holds.
     pub(in crate::simulate) holds: Holds,
-    /// Its nonces.
     pub(in crate::simulate) pools: Mutex<NoncePools>,
     pub(super) refusals: RateBound,
     pub(super) ceremonies: Ceremonies<Sealing, TrialKeys>,

@@ -22,7 +22,6 @@ use crate::simulate::world::World;
 /// Orders that are read from a snapshot, as the daemon's.
 const CHANGES_MAX: usize = 64;
 
-/// A snapshot that is being judged.
 pub(super) struct Judging {
     from: NodeId,
     index: u64,

@@ -52,7 +52,6 @@ pub(super) fn check(evidence: &Evidence) -> Finding {
     finding
 }
 
-/// The hashes of a log's tree.
 #[derive(Default)]
 struct Tree(Vec<Hash>);
 

@@ -53,11 +53,9 @@ pub(in crate::torment) struct Evidence {
     pub(super) identities: BTreeMap<NodeId, Vec<PublicKey>>,
     /// Disks that were read to their end.
     pub(super) disks: u64,
-    /// What is damaged on them.
     pub(super) damage: Vec<String>,
 }
 
-/// One disk's audit log.
 #[derive(Debug, Clone)]
 pub(super) struct AuditLog {
     pub(super) node: NodeId,
@@ -74,7 +72,6 @@ pub(in crate::torment) struct TriedDisk {
     pub(in crate::torment) copied: u64,
 }
 
-/// Its audit log.
 #[derive(Debug, Clone)]
 pub(super) struct TriedLog {
     pub(super) log: AuditLog,
@@ -97,7 +94,6 @@ pub(super) enum Spoken {
 }
 
 impl AuditLog {
-    /// The store that it is in.
     pub(super) fn store(&self) -> Option<StoreId> {
         self.entries.iter().rev().find_map(|entry| match &entry.event {
             AuditEvent::Started { store, .. } => Some(*store),
@@ -106,7 +102,6 @@ impl AuditLog {
     }
 }
 
-/// One node's registry.
 #[derive(Debug, Clone)]
 pub(super) struct State {
     pub(super) node: NodeId,
@@ -118,7 +113,6 @@ pub(super) struct State {
     pub(super) sessions: BTreeMap<SessionId, bool>,
     /// The facilities that clients know of, if they are there.
     pub(super) facilities: BTreeSet<Name>,
-    /// The state of each credential.
     pub(super) credentials: BTreeMap<CredentialId, CredentialState>,
 }
 

@@ -26,14 +26,11 @@ use serde::Serialize;
 
 pub(super) use evidence::{Evidence, TriedDisk, audit_size};
 
-/// What came of one check.
 #[derive(Debug, Clone, Serialize)]
 pub struct Checked {
-    /// The promise.
     pub invariant: &'static str,
     /// How many things were looked at; a check that looked at nothing proves nothing.
     pub looked_at: u64,
-    /// Where it was broken.
     pub violations: Vec<String>,
 }
 
@@ -53,7 +50,6 @@ impl fmt::Display for Checked {
     }
 }
 
-/// What a check found.
 #[derive(Debug, Default)]
 struct Finding {
     looked_at: u64,
@@ -61,7 +57,6 @@ struct Finding {
 }
 
 impl Finding {
-    /// Looks at one more thing.
     fn look(&mut self, holds: bool, violation: impl FnOnce() -> String) {
         self.looked_at += 1;
         if !holds {

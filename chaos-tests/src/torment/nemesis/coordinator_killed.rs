@@ -21,7 +21,6 @@ use super::Injection;
 use crate::scene::document_id;
 use crate::torment::stage::{COORDINATORS, Stage};
 
-/// Documents of one call.
 const BATCH: u32 = 32;
 /// Calls that are tried until a coordinator is killed in the middle of one: on a busy machine a slice may be longer
 /// than was asked for.

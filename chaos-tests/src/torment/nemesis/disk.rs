@@ -31,7 +31,6 @@ const READY: &str = "HTTP/1.1 200";
 /// The stores, as parts of their paths, and any.
 const FILES: [Option<&str>; 4] = [Some("local.redb"), Some("state.redb"), Some("raft.redb"), None];
 
-/// What is wrong with a disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     /// ENOSPC for every write.
@@ -57,7 +56,6 @@ pub(super) async fn strike(stage: &mut Stage, kind: Kind) -> anyhow::Result<Inje
     failing.end(stage).await
 }
 
-/// A node whose disk fails.
 #[derive(Debug)]
 pub(super) struct FailingDisk {
     node: NodeId,

@@ -37,7 +37,6 @@ pub(super) const MEANWHILE: &str = "meanwhile ";
 /// What is said where there is no C compiler.
 const NO_SHIM: &str = "the shim for disks is not there: not done";
 
-/// A kind of fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Nemesis {
@@ -97,7 +96,6 @@ pub enum Nemesis {
     Revoked,
 }
 
-/// How many sites are away.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Away {
@@ -107,7 +105,6 @@ pub enum Away {
     TooMany,
 }
 
-/// What was done.
 #[derive(Debug, Default)]
 pub(super) struct Injection {
     pub(super) times: u32,
@@ -122,7 +119,6 @@ pub(super) struct Injection {
     pub(super) dark: Vec<(Instant, Instant)>,
     /// When documents may fail: from the beginning of the dark until t sites gave shares again.
     pub(super) excused: Vec<(Instant, Instant)>,
-    /// What is worth telling.
     pub(super) notes: Vec<String>,
 }
 
@@ -157,7 +153,6 @@ impl Injection {
 }
 
 impl Nemesis {
-    /// How many sites it takes away.
     pub const fn away(self) -> Away {
         match self {
             Self::TooManyLost | Self::EverythingKilled | Self::PowerCut => Away::TooMany,
@@ -274,7 +269,6 @@ fn until_enough(recoveries: &BTreeMap<NodeId, Duration>, missing: usize) -> Dura
     times.into_iter().take(missing).next_back().unwrap_or_default()
 }
 
-/// Node ids in words.
 fn named(nodes: &[NodeId]) -> String {
     let ids: Vec<String> = nodes.iter().map(ToString::to_string).collect();
     format!("{} {}", if ids.len() == 1 { "node" } else { "nodes" }, ids.join(", "))

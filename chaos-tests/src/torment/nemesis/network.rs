@@ -95,12 +95,10 @@ pub(super) async fn slow_sites(stage: &mut Stage) -> anyhow::Result<Injection> {
     over(stage, 2, named(&nodes)).await
 }
 
-/// Bad lines everywhere.
 pub(super) async fn wide_area(stage: &mut Stage) -> anyhow::Result<Injection> {
     everywhere(stage, Faults::WIDE_AREA).await
 }
 
-/// Untidy lines everywhere.
 pub(super) async fn untidy(stage: &mut Stage) -> anyhow::Result<Injection> {
     everywhere(stage, Faults::UNTIDY).await
 }

@@ -9,7 +9,6 @@ use super::disk::{FailingDisk, Kind};
 use super::{Injection, NO_SHIM, Nemesis};
 use crate::torment::stage::Stage;
 
-/// The fault, while it is there.
 #[derive(Debug)]
 pub(super) struct Second {
     node: NodeId,
