@@ -1,6 +1,9 @@
 //! `disk-faults`: real nodes on disks that forget what was not fsynced and that fail on purpose. All lose their power
 //! at once, again and again; then one after the other meets a failing, full, torn or slow disk while the others sign
 //! on. It is a course of [`crate::torment`] through disks alone.
+//!
+//! The disks are those of a [shim](crate::preload), which needs `cc`. Damage to what was fsynced is tested in
+//! `node/tests/daemon/damage.rs`.
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -9,11 +9,8 @@ use std::time::Duration;
 use support::{TestCluster, name, node_id, page};
 use warifu_node::admin::{self, AdminRequest};
 use warifu_node::blocking::reads_by_async_code;
-use warifu_protocol::wire::{ObjectRef, OrderCall, Read};
+use warifu_protocol::wire::{CredentialView, ObjectRef, OrderCall, Read};
 use warifu_protocol::{Command, CredentialId, Enrolment, OrderCommand, SubjectFields};
-
-/// Time for a key to be generated, whose steps read and write much.
-const GENERATION: Duration = Duration::from_secs(20);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_store_is_read_by_async_code() -> anyhow::Result<()> {
@@ -24,16 +21,15 @@ async fn no_store_is_read_by_async_code() -> anyhow::Result<()> {
     let port = 32_000 + u16::try_from(std::process::id() % 700)?;
     cluster.config_mut(node_id(1)).listen.http = ([127, 0, 0, 1], port).into();
     cluster.config_mut(node_id(3)).raft.snapshot_entries = 8;
-    for node in 1..=3 {
-        cluster.start_node(node_id(node), true);
-    }
-    cluster.until_confirmed(&[1, 2, 3].map(node_id)).await?;
+    cluster.start_all().await?;
     let subject = SubjectFields::new("JP", None, "Taro Yamada", "123456")?;
     let enrolments = vec![Enrolment { credential: CredentialId::new([9; 16]), holder: name("doctor-1"), subject }];
-    let verdict =
-        cluster.propose(node_id(1), Command::Order(cluster.order(1, OrderCommand::Enrol { enrolments }, 1))).await?;
+    let verdict = cluster
+        .until_proposed(node_id(1), Command::Order(cluster.order(1, OrderCommand::Enrol { enrolments }, 1)))
+        .await?;
     assert!(verdict.outcome.is_ok(), "{verdict:?}");
-    tokio::time::sleep(GENERATION).await;
+    let is_generated = |view: &CredentialView| view.public_key_package.is_some();
+    cluster.until_credential(node_id(1), CredentialId::new([9; 16]), "generated", is_generated).await?;
     for read in [Read::Credential(CredentialId::new([9; 16])), Read::ObjectVersion(ObjectRef::Roster), Read::Crls] {
         cluster.call(node_id(2), &OrderCall::Read(read)).await?;
     }

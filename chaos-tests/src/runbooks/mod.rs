@@ -24,8 +24,9 @@ use warifu_document::sample;
 /// sites, two coordinators, the desk of the officers and a clinic, each with files, users and a network address of its
 /// own.
 ///
-/// Needs root, and util-linux and iproute2. chaos-tests/runbooks says of each command where it is run and what people do
-/// around it, or why it is not run. Exit code 1 if a command fails, or if it is neither run nor listed there.
+/// Needs root, `unshare`, `ip`, `openssl`, `curl` and `python3`. chaos-tests/runbooks says of each command where it is
+/// run and what people do around it, or why it is not run. Exit code 1 if a command fails, or if it is neither run nor
+/// listed there.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "runbooks", version)]
 #[command(after_help = "Examples:\n  runbooks\n  runbooks --list\n  runbooks --until runbooks/kek.md --wait")]

@@ -1,4 +1,7 @@
 //! What the arithmetic allows: the product's own, with nothing around it, on all processors at once.
+//!
+//! For each signature: t pairs of nonces, t checks of a request, t shares, aggregation and one strict verification. In
+//! the cluster, the requests of one call share one check.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};

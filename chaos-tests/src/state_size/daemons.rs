@@ -67,6 +67,7 @@ pub(super) async fn measure(scene: &mut Scene, options: &Options) -> anyhow::Res
     snapshot(cluster, &loaded).await?;
     let snapshot_seconds = asked.elapsed().as_secs_f64();
     tokio::time::sleep_until(asked + BESIDE_MIN).await;
+    ensure!(!load.is_spent(), "the sessions were used up before the snapshots were made: give a lower --rate");
     let attempts = load.stop().await?;
     let (alone, beside_snapshot) = (attempts.between(begun, asked), attempts.between(asked, Instant::now()));
     PROGRESS
@@ -80,7 +81,9 @@ pub(super) async fn measure(scene: &mut Scene, options: &Options) -> anyhow::Res
 /// Starts sites, and gives the seconds until all of them say that they may sign.
 async fn start(cluster: &mut LocalCluster, sites: &[NodeId]) -> anyhow::Result<f64> {
     let since = Instant::now();
-    sites.iter().try_for_each(|site| cluster.start_node(*site))?;
+    for site in sites {
+        cluster.start_node(*site)?;
+    }
     for site in sites {
         while !cluster.node_status(*site).await.is_some_and(|status| status.confirmed) {
             wait(cluster, since, "to be confirmed").await?;

@@ -1,4 +1,4 @@
-//! The measured processes: what a node holds, and nothing else.
+//! The stores of sites without their daemons: what the measured processes do with them, and what other sites are given.
 
 use std::collections::BTreeMap;
 use std::fs::File;

@@ -12,7 +12,8 @@ use crate::command::ClusterOptions;
 ///
 /// Five sites with threshold three and two coordinators, each a process, every call between them over a proxy of this
 /// program. Exit code 1 if a promise was broken, if a document was not signed while at most n - t sites were away, or
-/// if a time is beyond three times its goal.
+/// if a time is beyond three times its goal: 1 s without a signature, 3 s for a write of the log, 5 s from a site's
+/// start to its first share. Goals are longer by as much as documents without faults are slower than 0.1 s.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "torment", version)]
 #[command(

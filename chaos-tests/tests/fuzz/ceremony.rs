@@ -8,11 +8,12 @@ use frost_ed25519::keys::dkg::{self, round1};
 use rand::rngs::OsRng;
 use warifu_core::ceremony::round2_hash;
 use warifu_core::identity::NodeIdentity;
-use warifu_core::registry::{MemoryStore, Overlay, Registry as _, apply, found};
+use warifu_core::registry::{MemoryStore, Overlay, Registry as _, apply};
 use warifu_protocol::wire::Round2;
 use warifu_protocol::{
     Blob, CeremonyAccusation, CeremonyId, Command, CredentialId, LogEntry, NodeId, NodeSigned, Round1, Round2Hashes,
 };
+use warifu_testkit::{apply_to, founded_store};
 use warifu_threshold::ed25519::identifier;
 
 use super::cluster::NOW;
@@ -45,14 +46,10 @@ impl Ceremony {
             .iter()
             .position(|command| matches!(command, Command::CeremonyRound1(_)))
             .context("a ceremony is in the log")?;
-        let mut state = MemoryStore::default();
-        let mut overlay = Overlay::new(&state);
-        found(&mut overlay, &trial.genesis)?;
+        let mut state = founded_store(&trial.genesis);
         for (entry, index) in entries.iter().take(begun).zip(1..) {
-            apply(&mut overlay, index, entry)?;
+            apply_to(&mut state, index, entry);
         }
-        let changes = overlay.into_changes();
-        state.write(&changes);
         let [culprit, accuser] = [0, 1].map(|place| trial.sites.get(place).cloned());
         let (culprit, accuser) = (culprit.context("a node")?, accuser.context("another")?);
         let said = commands

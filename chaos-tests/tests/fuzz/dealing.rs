@@ -5,16 +5,13 @@ use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;
 use warifu_core::registry::Registry as _;
 use warifu_protocol::limits::DEALING_MILLIS_MAX;
-use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderCall, OrderReply, Read, SignAnswer, SignReply, View};
 use warifu_protocol::{
-    AuditEntry, AuditEvent, Blob, Command, CredentialId, DealingKeyView, DealingOverdue, DealingView, DealtKey, Epoch,
-    KeyMaking, KeyPacket, KeyToDeal, KeysReady, NodeId, OneTimeKey, OrderCommand, OrderId, Sha256, TestedKey,
+    Blob, Command, CredentialId, DealingOverdue, DealtKey, Epoch, KeyMaking, KeyToDeal, KeysReady, NodeId, OneTimeKey,
+    OrderCommand, OrderId, Sha256, TestedKey,
 };
 use warifu_threshold::rsa::{Dealt, Gathering, KeySize, KeyState, Members, SecretKey, Shares, SiteSet};
 
-use super::cluster::Ground;
 use super::life::enrolment;
-use super::seeds::{CREDENTIAL, postcard};
 use super::trial::{THRESHOLD, Trial};
 
 /// The first signature of a key, by the first t sites.
@@ -68,48 +65,4 @@ pub(crate) fn deal(trial: &mut Trial) -> anyhow::Result<(CredentialId, Epoch)> {
     let dealing = Blob(left.deal(members, &mut rng).order.encode());
     trial.say(Command::KeyDealt(DealtKey { order, credential, dealing }))?;
     Ok((credential, trial.state.dealing(order)?.context("a dealing")?.epoch))
-}
-
-/// What is said of dealings beside the log, by target.
-pub(crate) fn messages(ground: &Ground) -> [(&'static str, Vec<Vec<u8>>); 6] {
-    let (order, node, hash) = (OrderId::new([1; 16]), NodeId::new(1).expect("a node id"), Sha256::new([7; 32]));
-    let blob = || Blob(vec![7; 40]);
-    let one_time_keys = vec![ground.witness.sign(OneTimeKey { order: hash, public: blob() })];
-    let key = DealingKeyView { credential: CREDENTIAL, state: Some(blob()), ready: vec![node], in_use: false };
-    let view = DealingView { order, one_time_keys, nodes: vec![node], epoch: Epoch(1), keys: vec![key], ended: false };
-    let packet = KeyPacket { order, credential: CREDENTIAL, node, sealed: blob() };
-    let committed = SignAnswer::CommittedShare { share: [7; 32], commitment: [8; 32] };
-    let answers = vec![SignAnswer::Part(blob()), SignAnswer::Proof(blob()), committed];
-    let coordinator = "coordinator-1".parse().expect("a name");
-    let part = AuditEvent::KeyTestShare {
-        credential: CREDENTIAL,
-        epoch: Epoch(1),
-        rendered: hash,
-        signers: vec![node],
-        coordinator,
-    };
-    [
-        ("sign_reply", vec![postcard(&SignReply { answers, commitments: Vec::new() })]),
-        (
-            "order_call",
-            vec![
-                postcard(&OrderCall::Read(Read::Dealing(order))),
-                postcard(&OrderCall::Read(Read::RsaKeys)),
-                postcard(&OrderCall::KeyPacket(Box::new(packet))),
-            ],
-        ),
-        (
-            "order_reply",
-            vec![
-                postcard(&OrderReply::View(Some(View::Dealing(Box::new(view))))),
-                postcard(&OrderReply::View(Some(View::RsaKeys([(5, 3)].into())))),
-            ],
-        ),
-        (
-            "ceremony_call",
-            vec![postcard(&CeremonyCall::Shares { keys: vec![(CREDENTIAL, Epoch(1))], sealing: blob() })],
-        ),
-        ("ceremony_reply", vec![postcard(&CeremonyReply::Shares(vec![vec![blob()], Vec::new()]))]),
-        ("audit_entry", vec![postcard(&AuditEntry::new(ground.trial.now, part))]),
-    ]
 }

@@ -1,8 +1,10 @@
 //! Everything that takes bytes from outside a process, fed with anything.
 //!
 //! Each target says whether it took its input; it must never panic, and what it takes must mean the same when it is
-//! written and read again. Every run replays the inputs that are kept under `__fuzz__` and draws some at random; `cargo
-//! bolero test` searches for new ones.
+//! written and read again. Every run replays the inputs that are kept under `__fuzz__` and draws some at random.
+//!
+//! `WARIFU_FUZZ_INPUTS=100000` draws more inputs near valid ones. `WARIFU_SEED_CORPUS=1` writes valid inputs of today's
+//! formats anew. `cargo bolero test -p warifu-chaos --test fuzz corpus::document` searches one target by coverage.
 
 mod ceremony;
 mod cluster;

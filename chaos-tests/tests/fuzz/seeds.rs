@@ -4,29 +4,30 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use curve25519_dalek::{EdwardsPoint, Scalar};
 use ed25519_dalek::pkcs8::EncodePrivateKey as _;
+use rand::rngs::OsRng;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use warifu::orders::ReceiptsFile;
 use warifu::terminal::Prepared;
 use warifu_api::{PacketsBody, SignBody, SignDocument};
 use warifu_core::audit::checkpoint_note;
-use warifu_core::registry::{CredentialRecord, Registry as _, crls_after};
+use warifu_core::registry::{CredentialRecord, Registry as _};
 use warifu_core::signer::ShareRecord;
 use warifu_document::{canonical_digest, embed, sample};
 use warifu_pki::{CertificateKey, assemble_csr, encode_hc_roles, render_csr};
 use warifu_prescription::{SignatureFields, render};
 use warifu_protocol::transport::TlsIdentity;
 use warifu_protocol::wire::{
-    CrlDetails, CrlView, HolderView, OrderCall, OrderReply, Read, SignCall, SignItem, SignWork, SignerCommitments,
-    View, Whose, Workplace,
+    CeremonyCall, CeremonyReply, OrderCall, OrderReply, SignCall, SignItem, SignReply, SignWork, SignerCommitments,
 };
 use warifu_protocol::{
-    Blob, Checkpoint, Command, CredentialId, DocumentKind, Epoch, LogEntry, NodeId, NonceId, Order, RosterFile,
-    SessionClosing, SessionOpening, Sha256, StopCommand, SubjectFields, UnixMillis, seal_packet,
+    AuditEntry, Blob, Checkpoint, Command, CredentialId, DocumentKind, Epoch, LogEntry, NodeId, NonceId, Order,
+    RosterFile, SessionClosing, SessionOpening, Sha256, StopCommand, SubjectFields, seal_packet,
 };
+use warifu_threshold::ed25519::NonceHedge;
 
 use super::cluster::Ground;
 use super::corpus::{kept, kept_seeds};
-use super::dealing;
 use super::files::{backups, key_files, roster_entries};
 use super::life::sign;
 use super::targets::CONTEXT;
@@ -134,8 +135,7 @@ pub(crate) fn closing(ground: &Ground) -> SessionClosing {
 
 /// For shares of a document of the open session, and of the CSR of the imported key.
 fn sign_calls(ground: &Ground, document: &Prepared) -> Vec<Vec<u8>> {
-    let record =
-        ground.trial.state.credential(ground.life.doctor).expect("a store in memory").expect("the doctor is enrolled");
+    let record = doctor(ground);
     let certificate = record.certificate.expect("the doctor is certified").hash;
     let imported = ground.life.import.0.enrolment.credential;
     let nodes = (1..=3).filter_map(NodeId::new);
@@ -222,7 +222,10 @@ pub(crate) fn seeds() -> Seeds {
         ("coordinator_config", vec![include_bytes!("../../../deploy/config/coordinator.toml").to_vec()]),
         ("raft_frame", raft_frames()),
         ("group_key", vec![package.as_slice().to_vec()]),
-        ("commitments", vec![ground.commitments.clone()]),
+        (
+            "commitments",
+            vec![ground.commitments.clone(), NonceHedge::new(&mut OsRng).draw(&mut OsRng).encoded_commitments()],
+        ),
         ("round1_package", vec![ground.ceremony.right[0].as_slice().to_vec()]),
         ("round2_package", vec![ground.ceremony.right[1].as_slice().to_vec()]),
         ("repair_parts", repair_parts()),
@@ -247,48 +250,21 @@ pub(crate) fn seeds() -> Seeds {
             "enrolment_rows",
             vec![b"dr-1,TRIAL Ishi,1\n".to_vec(), b"sep=;\nid;name;number\ndr-1;\"Ishi; T\";1\n".to_vec()],
         ),
+        ("sign_reply", frozen::<SignReply>()),
+        ("order_call", frozen::<OrderCall>()),
+        ("order_reply", frozen::<OrderReply>()),
+        ("ceremony_call", frozen::<CeremonyCall>()),
+        ("ceremony_reply", frozen::<CeremonyReply>()),
+        ("audit_entry", frozen::<AuditEntry>()),
     ]);
-    seeds.extend(KEPT.map(|target| (target, kept_seeds(&kept(target)).into_values().collect())));
-    for (target, more) in dealing::messages(ground).into_iter().chain(crl_messages(ground)) {
-        seeds.entry(target).or_default().extend(more);
+    for target in KEPT {
+        seeds.entry(target).or_default().extend(kept_seeds(&kept(target)).into_values());
     }
-    let (call, reply) = holder(&seeds["order_reply"]);
-    seeds.entry("order_call").or_default().push(call);
-    seeds.entry("order_reply").or_default().push(reply);
     seeds
 }
 
-/// What a coordinator asks of the active lists, and is told.
-fn crl_messages(ground: &Ground) -> [(&'static str, Vec<Vec<u8>>); 2] {
-    let (place, crl) =
-        crls_after(&ground.trial.state, None, 1).expect("a store in memory").pop().expect("a list was taken");
-    let view = CrlView {
-        issuer: crl.issuer.clone(),
-        number: crl.number.to_string(),
-        this_update: crl.this_update,
-        next_update: crl.next_update,
-        revoked: crl.revoked,
-    };
-    let details = CrlDetails { place, view, hash: crl.hash, points: vec!["http://crl.example/1".to_owned()] };
-    [
-        ("order_call", vec![postcard(&OrderCall::Read(Read::CrlsAfter(Some(place))))]),
-        ("order_reply", vec![postcard(&OrderReply::View(Some(View::CrlsAfter(vec![details]))))]),
-    ]
-}
-
-/// A platform's question for a holder's credential, and an answer with a credential of the others.
-fn holder(replies: &[Vec<u8>]) -> (Vec<u8>, Vec<u8>) {
-    let credential = replies.iter().find_map(|reply| match postcard::from_bytes(reply) {
-        Ok(OrderReply::View(Some(View::Credential(view)))) => Some(*view),
-        _ => None,
-    });
-    let workplaces = vec![Workplace { facility: "clinic-1".parse().expect("a name"), last_login: UnixMillis(1) }];
-    let view = HolderView { credential: credential.expect("a credential"), workplaces };
-    let whose = Whose::Card(Sha256::new([7; 32]));
-    (
-        postcard(&OrderCall::Read(Read::CredentialOf(whose))),
-        postcard(&OrderReply::View(Some(View::CredentialOf(Box::new(view))))),
-    )
+fn frozen<T: Serialize + DeserializeOwned>() -> Vec<Vec<u8>> {
+    warifu_testkit::golden::<T>().iter().map(postcard).collect()
 }
 
 /// Members: none yet, some of whom one only learns, and in the middle of a change; the second and third with a place in

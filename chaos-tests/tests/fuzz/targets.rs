@@ -438,7 +438,9 @@ pub(crate) fn group_key(bytes: &[u8]) -> bool {
 }
 
 pub(crate) fn commitments(bytes: &[u8]) -> bool {
-    Commitments::parse(FreshCommitments { nonce: NonceId::new([0; 16]), commitments: Blob(bytes.to_vec()) }).is_ok()
+    warifu_threshold::ed25519::Commitments::decode(bytes).is_some()
+        & Commitments::parse(FreshCommitments { nonce: NonceId::new([0; 16]), commitments: Blob(bytes.to_vec()) })
+            .is_ok()
 }
 
 pub(crate) fn share_record(bytes: &[u8]) -> bool {

@@ -9,7 +9,7 @@ use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use rustix::net::netlink::{KOBJECT_UEVENT, SocketAddrNetlink};
@@ -23,6 +23,7 @@ use warifu_node::admin::{self, AdminReply, AdminRequest, CustodyStatus, Rotation
 use warifu_node::config::{KekProviderName, KekSection, NodeConfig};
 use warifu_node::local::BackupSummary;
 use warifu_protocol::{CredentialId, DocumentKind, NodeId, OrderCommand, Policy, SubjectFields};
+use warifu_testkit::until;
 
 const NODE_UNIT: &str = include_str!("../../../deploy/systemd/warifu-node.service");
 const COORDINATOR_UNIT: &str = include_str!("../../../deploy/systemd/warifu-coordinator.service");
@@ -35,7 +36,6 @@ const SOFTHSM: &str = "/usr/lib/softhsm/libsofthsm2.so";
 const INSIDE: &str = "WARIFU_UNITS_INSIDE";
 /// Longer than anything here takes on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(120);
-const POLL: Duration = Duration::from_millis(200);
 
 #[test]
 fn daemons_do_all_their_work_under_what_their_units_let_them() {
@@ -296,15 +296,6 @@ async fn rotate(socket: &Path) -> anyhow::Result<()> {
         Some(RotationOutcome::Done { destroyed, .. }) if !destroyed.is_empty() => Ok(()),
         other => bail!("not rotated: {other:?}"),
     }
-}
-
-async fn until(what: &str, mut holds: impl AsyncFnMut() -> anyhow::Result<bool>) -> anyhow::Result<()> {
-    let start = Instant::now();
-    while !holds().await? {
-        ensure!(start.elapsed() < PATIENCE, "never: {what}");
-        tokio::time::sleep(POLL).await;
-    }
-    Ok(())
 }
 
 fn page(cluster: &LocalCluster, node: NodeId, path: &str) -> anyhow::Result<String> {

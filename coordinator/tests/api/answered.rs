@@ -15,10 +15,9 @@ use warifu_api::{
 };
 use warifu_protocol::transport::TlsIdentity;
 use warifu_protocol::wire::ObjectRef;
-use warifu_protocol::{CredentialId, OrderCommand, OrderId, StopId};
+use warifu_protocol::{CredentialId, OrderId, SessionId, StopId};
 
-use super::description::bodies;
-use super::support::{Side, examples};
+use super::support::{Side, bodies, example};
 
 /// A client of a coordinator that gives the same answer to every call of a kind, each after `change`.
 async fn client_of(status: u16, change: impl Fn(&mut Value)) -> ApiClient {
@@ -127,17 +126,17 @@ async fn call_all(client: &ApiClient) -> Vec<(&'static str, Result<(), ApiError>
     let (credential, order) = (CredentialId::new([1; 16]), OrderId::new([1; 16]));
     let documents = SignBody { documents: Vec::new() };
     vec![
-        (paths::SESSIONS, client.open_session(&examples::opening()).await.map(drop)),
-        (paths::SESSION, client.session(examples::SESSION).await.map(drop)),
-        (paths::SESSION_CLOSE, client.close_session(&examples::closing()).await.map(drop)),
-        (paths::CREDENTIAL_BY_CARD, client.credential_by_card(&examples::card_shown()).await.map(drop)),
-        (paths::CREDENTIAL_OF_HOLDER, client.credential_of_holder(&examples::name("holder-1")).await.map(drop)),
+        (paths::SESSIONS, client.open_session(&example()).await.map(drop)),
+        (paths::SESSION, client.session(SessionId::new([1; 32])).await.map(drop)),
+        (paths::SESSION_CLOSE, client.close_session(&example()).await.map(drop)),
+        (paths::CREDENTIAL_BY_CARD, client.credential_by_card(&example()).await.map(drop)),
+        (paths::CREDENTIAL_OF_HOLDER, client.credential_of_holder(&warifu_testkit::name("holder-1")).await.map(drop)),
         (paths::SIGN, client.sign(&documents).await.map(drop)),
-        (paths::ORDERS, client.order(&examples::order(OrderCommand::Suspend { credential })).await.map(drop)),
+        (paths::ORDERS, client.order(&example()).await.map(drop)),
         (paths::CRL, client.upload_crl(order, vec![1]).await.map(drop)),
-        (paths::IMPORT, client.bring_packets(order, vec![examples::packet()]).await.map(drop)),
+        (paths::IMPORT, client.bring_packets(order, Vec::new()).await.map(drop)),
         (paths::DEALING, client.dealing(order).await.map(drop)),
-        (paths::DEALING, client.deal_key(order, &examples::deal_key()).await.map(drop)),
+        (paths::DEALING, client.deal_key(order, &example()).await.map(drop)),
         (paths::CRL_PIECE, client.upload_crl_piece(order, 0, vec![1]).await.map(drop)),
         (paths::CRL_DETAILS, client.crl_details().await.map(drop)),
         (paths::CRLS, client.crls().await.map(drop)),
@@ -223,8 +222,7 @@ async fn words_that_a_newer_coordinator_uses_are_shown_or_count_as_not_done() {
     assert_eq!(client.credentials(None, 1).await.unwrap().credentials[0].state.to_string(), "novel");
     assert_eq!(format!("{:?}", client.history(CredentialId::new([1; 16])).await.unwrap()[0].change), "novel");
     assert_eq!(client.stop(StopId::new([1; 32])).await.unwrap().state, StopReportState::Incomplete);
-    let order = examples::order(OrderCommand::Suspend { credential: CredentialId::new([1; 16]) });
-    assert_eq!(client.order(&order).await.unwrap().applied, warifu_protocol::wire::Applied::Done);
+    assert_eq!(client.order(&example()).await.unwrap().applied, warifu_protocol::wire::Applied::Done);
     let results = client.sign(&SignBody { documents: Vec::new() }).await.unwrap().results;
     let SignResult::Failed { seq: 1, problem, .. } = &results[0] else { panic!("{results:?}") };
     assert!(

@@ -32,6 +32,7 @@ use warifu_protocol::{
     CardClosing, CredentialId, DocumentKind, ImportPacket, NodeId, ObjectVersion, Order, OrderBody, OrderCommand,
     OrderId, SessionEnquiry, SessionId, SignedEnquiry, Statement, UnixMillis,
 };
+use warifu_testkit::until;
 
 async fn sign(fixture: &Fixture, documents: Vec<SignDocument>) -> Vec<SignResult> {
     fixture.client("clinic").sign(&SignBody { documents }).await.unwrap().results
@@ -524,11 +525,7 @@ async fn documents_whose_caller_went_away_count_until_they_are_done() {
     let again = SignBody { documents: vec![first] };
     assert_eq!(code(&client.sign(&again).await.unwrap_err()), ("busy", 503));
     (1..=5).for_each(|number| fixture.sites.fault(number, None));
-    let started = Instant::now();
-    while client.sign(&again).await.is_err() {
-        assert!(started.elapsed() < Duration::from_secs(30), "they count for ever");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    until("they count no more", async || Ok(client.sign(&again).await.is_ok())).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -595,13 +592,7 @@ async fn unconfirmed_nodes_are_not_counted_as_signers() {
     for number in 1..=3 {
         fixture.sites.fault(number, Some(Fault::Unconfirmed));
     }
-    for _ in 0..200 {
-        if fixture.page("/readyz").await.0 == 503 {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    panic!("still ready");
+    until("not ready", async || Ok(fixture.page("/readyz").await.0 == 503)).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -805,12 +796,10 @@ async fn stopping_lets_running_documents_end() {
     let mut fixture = must_signing_fixture("").await;
     fixture.must_open().await;
     let (client, document) = (fixture.client("clinic"), fixture.document(1));
-    // With its connection made, the client needs no time but for the document.
-    client.session(fixture.statement.session()).await.unwrap();
     *fixture.sites.delay.lock() = Duration::from_millis(400);
     let documents = vec![document.clone()];
     let signing = tokio::spawn(async move { client.sign(&SignBody { documents }).await });
-    tokio::time::sleep(Duration::from_millis(300)).await;
+    until("it is at the sites", async || Ok(fixture.sites.items.load(Ordering::Relaxed) > 0)).await.unwrap();
     fixture.running.take().unwrap().stop().await;
     let results = signing.await.unwrap().unwrap().results;
     must_be_signed(&fixture, &document, &results[0]);
@@ -832,14 +821,8 @@ async fn a_stop_is_answered_with_receipts_and_brought_to_the_nodes_that_were_awa
     assert_eq!(report.missing.iter().map(|missing| missing.node.get()).collect::<Vec<_>>(), [5]);
     assert!(report.until.is_some() && report.logged == answer.index);
     fixture.sites.fault(5, None);
+    until("it is pursued", async || Ok(client.stop(report.stop).await?.missing.is_empty())).await.unwrap();
     let again = client.stop(report.stop).await.unwrap();
-    for _ in 0..100 {
-        if client.stop(report.stop).await.unwrap().missing.is_empty() {
-            break;
-        }
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    assert!(client.stop(report.stop).await.unwrap().missing.is_empty(), "it was pursued: {again:?}");
     assert_eq!(again.until, report.until, "a late receipt does not begin it anew");
     assert_eq!(code(&client.stop(warifu_protocol::StopId::new([9; 32])).await.unwrap_err()), ("stop-unknown", 404));
     assert_eq!(

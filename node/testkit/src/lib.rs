@@ -6,6 +6,8 @@
 //! | a roster, a genesis, approved orders | [`cluster_record`], [`Officers`] |
 //! | a registry with holders, cards and sessions | [`World`] |
 //! | a token over PKCS#11 | [`with_softhsm`] |
+//! | a message of each kind | [`golden`] |
+//! | to wait for real processes | [`until`], [`eventually`] |
 //! | documents | `warifu_document::sample` |
 //! | a cluster of processes | `warifu::local_cluster::LocalCluster` |
 //!
@@ -16,10 +18,13 @@
 
 mod ca;
 mod card;
+pub mod deploy;
 mod officers;
 mod roster;
+mod samples;
 mod signer;
 mod softhsm;
+mod waiting;
 mod world;
 
 pub use ca::{
@@ -29,8 +34,10 @@ pub use ca::{
 pub use card::{Card, statement};
 pub use officers::{Officers, order_body, unapproved};
 pub use roster::{cluster_record, coordinator_entry, identity, name, node, node_entry, node_entry_of, node_key};
+pub use samples::{assert_each_variant, golden, golden_lines, variants};
 pub use signer::Signer;
 pub use softhsm::{SoftHsm, USER_PIN, with_softhsm};
+pub use waiting::{eventually, until};
 pub use world::{
     COUNTER, DESK, Holder, NODES, RETIRED, World, apply_to, bytes16, dealt, founded_store, hashes_for, rebuilt_root,
     reload, session_key,

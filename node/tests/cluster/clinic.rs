@@ -1,7 +1,6 @@
 //! A clinic on a cluster of whole nodes: a physician and a pharmacist with certificates and cards, who log in and sign.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use ed25519_dalek::SigningKey;
@@ -12,10 +11,7 @@ use warifu_node::clock;
 use warifu_prescription::{SignatureFields, render};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::CRL_CHUNK_BYTES;
-use warifu_protocol::wire::{
-    CredentialState, CredentialView, OrderCall, OrderReply, Read, SignAnswer, SignItem, SignWork, SignerCommitments,
-    View,
-};
+use warifu_protocol::wire::{CredentialState, CredentialView, SignAnswer, SignItem, SignWork, SignerCommitments};
 use warifu_protocol::{
     Blob, CertificateHash, Challenge, Command, CredentialId, DocumentDigest, DocumentKind, Enrolment, NodeId,
     OrderCommand, Request, SessionClosing, SessionOpening, SignedRequest, Statement, SubjectFields, TerminalId,
@@ -257,15 +253,6 @@ impl Orders<'_> {
         what: &str,
         reached: impl Fn(&CredentialView) -> bool,
     ) -> anyhow::Result<CredentialView> {
-        for _ in 0..1200 {
-            let read = OrderCall::Read(Read::Credential(credential));
-            if let OrderReply::View(Some(View::Credential(view))) = self.cluster.call(node_id(1), &read).await?
-                && reached(&view)
-            {
-                return Ok(*view);
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-        bail!("the credential is not {what} in time")
+        self.cluster.until_credential(node_id(1), credential, what, reached).await
     }
 }

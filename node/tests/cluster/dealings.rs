@@ -1,7 +1,5 @@
 //! An RSA key is dealt to whole nodes, signs, and comes back to a site that lost its disk.
 
-use std::time::{Duration, Instant};
-
 use anyhow::Context as _;
 use rand_core::OsRng;
 use warifu_pki::{CertificateKey, assemble_csr, render_csr, verify_csr};
@@ -13,6 +11,7 @@ use warifu_protocol::{
     Blob, Command, DealingView, DealtKey, Enrolment, KeyMaking, KeyPacket, KeyToDeal, NodeId, NonceId, OrderCommand,
     OrderId, Refusal, Sha256, SubjectFields, TestedKey, seal_packet,
 };
+use warifu_testkit::eventually;
 use warifu_threshold::PublicKeyBytes;
 use warifu_threshold::rsa::{Gathering, KeySize, KeyState, Members, Part, SecretKey, SiteSet};
 
@@ -21,8 +20,6 @@ use crate::signing::{CREDENTIAL, answer, until_credential};
 use crate::support::{TestCluster, name, node_id};
 
 const ORDER: OrderId = OrderId::new([1; 16]);
-/// For nodes to have what the log has, on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(90);
 
 fn subject() -> anyhow::Result<SubjectFields> {
     Ok(SubjectFields::new("JP", None, "Taro Yamada", "123456")?)
@@ -41,17 +38,11 @@ async fn until_dealing(
     what: &str,
     reached: impl Fn(&DealingView) -> bool,
 ) -> anyhow::Result<DealingView> {
-    let started = Instant::now();
-    while started.elapsed() < PATIENCE {
-        if let OrderReply::View(Some(View::Dealing(view))) =
-            cluster.call(node_id(1), &OrderCall::Read(Read::Dealing(ORDER))).await?
-            && reached(&view)
-        {
-            return Ok(*view);
-        }
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    anyhow::bail!("the dealing is not {what} in time")
+    let look = async || match cluster.call(node_id(1), &OrderCall::Read(Read::Dealing(ORDER))).await? {
+        OrderReply::View(Some(View::Dealing(view))) if reached(&view) => Ok(*view),
+        _ => anyhow::bail!("the dealing is not {what} in time"),
+    };
+    eventually(look).await
 }
 
 /// Cuts the key and brings everybody's part of it, as the officers' tool and a coordinator do.
@@ -90,16 +81,11 @@ async fn deal(cluster: &TestCluster, key: &SecretKey) -> anyhow::Result<DealingV
 
 /// Brings a packet until the node has applied what it needs.
 async fn bring(cluster: &TestCluster, to: NodeId, packet: KeyPacket) -> anyhow::Result<PacketAnswer> {
-    let (started, call) = (Instant::now(), OrderCall::KeyPacket(Box::new(packet)));
-    loop {
-        match cluster.call(to, &call).await? {
-            OrderReply::ImportPacket(PacketAnswer::NotYet) if started.elapsed() < PATIENCE => {
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
-            OrderReply::ImportPacket(answer) => return Ok(answer),
-            other => anyhow::bail!("no answer to a packet: {other:?}"),
-        }
-    }
+    let bring = async || match cluster.call(to, &OrderCall::KeyPacket(Box::new(packet.clone()))).await? {
+        OrderReply::ImportPacket(answer) if answer != PacketAnswer::NotYet => Ok(answer),
+        other => anyhow::bail!("no answer to a packet: {other:?}"),
+    };
+    eventually(bring).await
 }
 
 /// Has t sites sign `message`, which is what `work` stands for.
@@ -119,16 +105,11 @@ async fn sign(
     let item =
         SignItem { work, epoch: warifu_protocol::Epoch(state.epoch()), signers: nodes.iter().map(signer).collect() };
     for node in nodes {
-        let started = Instant::now();
-        let part = loop {
-            match answer(cluster, node_id(node), &item).await? {
-                SignAnswer::Part(part) => break part,
-                SignAnswer::NotYet { .. } if started.elapsed() < PATIENCE => {
-                    tokio::time::sleep(Duration::from_millis(50)).await
-                }
-                other => anyhow::bail!("node {node} gives no part: {other:?}"),
-            }
+        let ask = async || match answer(cluster, node_id(node), &item).await? {
+            SignAnswer::Part(part) => Ok(part),
+            other => anyhow::bail!("node {node} gives no part: {other:?}"),
         };
+        let part = eventually(ask).await?;
         gathering.take(node, Part::decode(state.key(), part.as_slice())?)?;
     }
     Ok(gathering.signature()?)

@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
+use anyhow::bail;
 use warifu_node::admin::{self, AdminReply, AdminRequest};
 use warifu_node::kek::FileKek;
 use warifu_protocol::wire::{CredentialState, OrderCall, OrderReply, StopAnswer};
 use warifu_protocol::{Command, NodeId, OrderCommand, Policy, StopCommand, StopKind, check_gone, check_receipts};
 
 use crate::signing::{CREDENTIAL, enrol, until_credential, until_generated_at};
-use crate::support::{TestCluster, name, node_id};
+use crate::support::{TestCluster, node_id};
 use crate::thief::Thief;
 
 const DELAY_MILLIS: u64 = 2_000;
@@ -74,21 +74,10 @@ async fn a_policy_that_destroys_revoked_keys_does_it_at_every_node_with_the_revo
 
     // Whatever is logged next settles it, once its time has come.
     tokio::time::sleep(Duration::from_millis(DELAY_MILLIS)).await;
-    let unrelated = cluster.order(3, OrderCommand::EnrolFacility { facility: name("clinic-9") }, 1);
-    cluster.until_proposed(node_id(2), Command::Order(unrelated)).await?;
+    cluster.write(node_id(2), 3).await?;
     for node in all {
         until_credential(&cluster, node, "destroyed", |view| view.state == CredentialState::Destroyed).await?;
-        let mut gone = None;
-        for _ in 0..1200 {
-            if let OrderReply::Receipts(Some(kept)) = cluster.call(node, &OrderCall::Receipts(stop.id())).await? {
-                gone = kept.gone;
-            }
-            if gone.is_some() {
-                break;
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-        let gone = gone.with_context(|| format!("node {node} says that nothing is left"))?;
+        let gone = crate::stops::gone(&cluster, node, stop.id()).await?;
         check_gone(id, nodes, &stop, &gone)?;
         assert_eq!(gone.body.destroyed, [1]);
     }

@@ -1,7 +1,5 @@
 //! A key that exists already comes to whole nodes in sealed packets, and then lives as any other does.
 
-use std::time::{Duration, Instant};
-
 use rand_core::OsRng;
 use warifu_core::import::{ImportSeed, prepare};
 use warifu_node::admin::{self, AdminReply, AdminRequest};
@@ -10,13 +8,10 @@ use warifu_protocol::{
     ClusterRecord, Command, Enrolment, ImportPacket, KeyImport, NodeId, OrderCommand, OrderId, Refusal, SubjectFields,
     canonical, seal_packet,
 };
+use warifu_testkit::until;
 
 use crate::signing::CREDENTIAL;
 use crate::support::{TestCluster, name, node_id};
-
-/// Time for nodes to confirm, or for the deadline of an import to pass and what was stored to be swept away, on a busy
-/// machine.
-const PATIENCE: Duration = Duration::from_secs(90);
 
 fn seed() -> anyhow::Result<ImportSeed> {
     Ok(ImportSeed::parse(&canonical::sha256(b"a key of many years"))?)
@@ -43,56 +38,23 @@ async fn bring(cluster: &TestCluster, packet: &ImportPacket) -> anyhow::Result<P
     }
 }
 
-/// Brings packets until their nodes take them: one that has not applied the order says so.
-async fn bring_all(cluster: &TestCluster, packets: &[ImportPacket]) -> anyhow::Result<()> {
-    let started = Instant::now();
-    for packet in packets {
-        loop {
-            match bring(cluster, packet).await? {
-                PacketAnswer::Taken => break,
-                PacketAnswer::NotYet if started.elapsed() < PATIENCE => {
-                    tokio::time::sleep(Duration::from_millis(50)).await
-                }
-                other => anyhow::bail!("node {}: {other:?}", packet.node),
-            }
-        }
-    }
-    Ok(())
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_without_one_node_comes_to_nothing_and_the_others_delete_what_they_stored() -> anyhow::Result<()> {
     let cluster = TestCluster::start_with(3, 2, |policy| policy.ceremony_millis_max = 1_000).await?;
     let (_, packets) = ordered(&cluster, 1).await?;
-    bring_all(&cluster, &packets[..2]).await?;
-    until(&cluster, "stored", 1, async |cluster| Ok(shares(cluster, node_id(1)).await? == 1)).await?;
+    for packet in &packets[..2] {
+        until("taken", async || Ok(bring(&cluster, packet).await? == PacketAnswer::Taken)).await?;
+    }
+    until("stored", async || Ok(shares(&cluster, node_id(1)).await? == 1)).await?;
     let read = OrderCall::Read(Read::Credential(CREDENTIAL));
     for node in [1, 2, 3] {
-        until(&cluster, "forgotten", node, async |cluster| {
-            Ok(cluster.call(node_id(node), &read).await? == OrderReply::View(None))
-        })
-        .await?;
+        until("forgotten", async || Ok(cluster.call(node_id(node), &read).await? == OrderReply::View(None))).await?;
     }
     for node in [1, 2] {
-        until(&cluster, "without the share", node, async |cluster| Ok(shares(cluster, node_id(node)).await? == 0))
-            .await?;
+        until("without the share", async || Ok(shares(&cluster, node_id(node)).await? == 0)).await?;
     }
     let late = bring(&cluster, &packets[2]).await?;
     assert!(matches!(late, PacketAnswer::Refused(Refusal::CeremonyStep)), "{late:?}");
-    Ok(())
-}
-
-async fn until(
-    cluster: &TestCluster,
-    what: &str,
-    node: u8,
-    reached: impl AsyncFn(&TestCluster) -> anyhow::Result<bool>,
-) -> anyhow::Result<()> {
-    let started = Instant::now();
-    while !reached(cluster).await? {
-        anyhow::ensure!(started.elapsed() < PATIENCE, "node {node} is not {what} in time");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
     Ok(())
 }
 

@@ -3,16 +3,15 @@
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use warifu_node::admin::{self, AdminReply, AdminRequest, CustodyStatus, RotationOutcome};
 use warifu_node::kek::KekGeneration;
 use warifu_protocol::wire::{SignAnswer, SignCall};
-use warifu_protocol::{Command, OrderCommand};
+use warifu_testkit::until;
 
 use crate::signing::{answer, csr_item, enrolled, sign, until_generated_at};
-use crate::support::{name, node_id};
+use crate::support::node_id;
 
 async fn custody(socket: &Path, request: AdminRequest) -> anyhow::Result<CustodyStatus> {
     match admin::ask(socket, &request).await? {
@@ -22,15 +21,9 @@ async fn custody(socket: &Path, request: AdminRequest) -> anyhow::Result<Custody
 }
 
 async fn rotate(socket: &Path) -> anyhow::Result<RotationOutcome> {
-    let mut status = custody(socket, AdminRequest::RotateKek).await?;
-    for _ in 0..600 {
-        if !status.rotation_pending {
-            return status.last.context("an outcome");
-        }
-        tokio::time::sleep(Duration::from_millis(50)).await;
-        status = custody(socket, AdminRequest::Kek).await?;
-    }
-    bail!("not ended: {status:?}")
+    custody(socket, AdminRequest::RotateKek).await?;
+    until("rotated", async || Ok(!custody(socket, AdminRequest::Kek).await?.rotation_pending)).await?;
+    custody(socket, AdminRequest::Kek).await?.last.context("an outcome")
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -48,10 +41,8 @@ async fn a_node_whose_kek_is_away_follows_says_why_and_signs_once_it_is_back() -
         status.reasons.iter().any(|reason| reason.contains("the shares are locked"))
     };
     cluster.until(victim, "up and locked", says_why).await?;
-    let order = cluster.order(77, OrderCommand::EnrolFacility { facility: name("clinic-7") }, 1);
-    let verdict = cluster.until_proposed(victim, Command::Order(order)).await?;
-    assert!(verdict.outcome.is_ok(), "{verdict:?}");
-    let status = cluster.until(victim, "up to date", |status| status.applied >= verdict.index).await?;
+    cluster.write(victim, 77).await?;
+    let status = cluster.status(victim).await?;
     assert!(!status.confirmed && says_why(&status), "{status:?}");
     let reply = sign(&cluster, victim, &SignCall::Commitments { count: 1 }).await?;
     assert!(reply.commitments.is_empty(), "it gives no commitments");

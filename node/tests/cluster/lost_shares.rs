@@ -1,12 +1,12 @@
 //! Shares that a disk has changed or forgotten: found without being asked for, said to be lost, and repaired.
 
 use std::path::Path;
-use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use redb::{ReadableDatabase as _, ReadableTable as _, TableDefinition};
 use warifu_node::admin::{self, AdminReply, AdminRequest};
 use warifu_protocol::{AuditEvent, NodeId};
+use warifu_testkit::until;
 
 use crate::signing::{csr, enrolled, until_credential, until_generated_at};
 use crate::support::{TestCluster, node_id};
@@ -77,12 +77,7 @@ async fn a_share_that_is_damaged_or_gone_is_found_said_to_be_lost_and_repaired()
         cluster.start_node(victim, false);
         cluster.until_confirmed(&[victim]).await?;
         // Nobody asks it to sign.
-        for _ in 0..600 {
-            if losses(&cluster, node_id(1)).await? > round {
-                break;
-            }
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
+        until("said to be lost", async || Ok(losses(&cluster, node_id(1)).await? > round)).await?;
         ensure!(losses(&cluster, node_id(1)).await? == round + 1, "said once, in the log of all");
         for node in [node_id(1), victim] {
             until_credential(&cluster, node, "whole again", |view| view.holders == all).await?;

@@ -6,29 +6,7 @@ use crate::support::{TestCluster, name, node_id};
 use warifu_protocol::{Command, OrderCommand};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_without_its_store_does_not_start_unless_told_to_found_one() -> anyhow::Result<()> {
-    let mut cluster = TestCluster::start(3, 2).await?;
-    cluster.stop_node(node_id(3)).await?;
-    std::fs::remove_dir_all(&cluster.config(node_id(3)).node.data)?;
-    cluster.start_node(node_id(3), false);
-    let error = cluster.stop_node(node_id(3)).await.expect_err("refuses to start");
-    assert!(format!("{error:#}").contains("repaired by order"), "{error:#}");
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_on_a_new_store_is_not_let_in_and_gives_nothing() -> anyhow::Result<()> {
-    let mut cluster = TestCluster::start(3, 2).await?;
-    cluster.stop_node(node_id(3)).await?;
-    std::fs::remove_dir_all(&cluster.config(node_id(3)).node.data)?;
-    cluster.start_node(node_id(3), true);
-    let error = cluster.ended_node(node_id(3)).await.expect_err("refuses to join");
-    assert!(format!("{error:#}").contains("another store"), "{error:#}");
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn yesterdays_store_is_recognised_and_gives_nothing() -> anyhow::Result<()> {
+async fn a_node_without_its_store_on_a_new_one_or_on_yesterdays_is_not_let_in() -> anyhow::Result<()> {
     let mut cluster = TestCluster::start(3, 2).await?;
     let victim = node_id(3);
     let data = cluster.config(victim).node.data.clone();
@@ -39,6 +17,12 @@ async fn yesterdays_store_is_recognised_and_gives_nothing() -> anyhow::Result<()
     cluster.until_confirmed(&[victim]).await?;
     cluster.stop_node(victim).await?;
 
+    std::fs::remove_dir_all(&data)?;
+    for (found, says) in [(false, "repaired by order"), (true, "another store")] {
+        cluster.start_node(victim, found);
+        let error = cluster.ended_node(victim).await.expect_err("refuses to start");
+        assert!(format!("{error:#}").contains(says), "{error:#}");
+    }
     std::fs::remove_dir_all(&data)?;
     copy_directory(&copy, &data)?;
     cluster.start_node(victim, false);
@@ -68,9 +52,7 @@ async fn what_a_leader_without_a_majority_had_to_keep_waiting_longer_than_clocks
     cluster.start_node(others[0], false);
     // It is confirmed only when its start is committed, after everything that waits.
     cluster.until_confirmed(&others[..1]).await?;
-    let verdict = cluster.until_proposed(leader, Command::Order(cluster.order(2, clinic(2), 1))).await?;
-    assert!(verdict.outcome.is_ok(), "{verdict:?}");
-    Ok(())
+    cluster.write(leader, 2).await.map(drop)
 }
 
 pub(crate) fn copy_directory(from: &std::path::Path, to: &std::path::Path) -> std::io::Result<()> {

@@ -10,12 +10,13 @@ use warifu_core::registry::{AuthenticatorRecord, ClusterRecord, CredentialRecord
 use warifu_node::keys::NodeKeys;
 use warifu_protocol::transport::{CallError, Role};
 use warifu_protocol::wire::{NotYet, OrderCall, OrderReply, Read, SignAnswer, View};
-use warifu_protocol::{AuthenticatorKind, CertificateHash, Command, NodeId, OrderCommand, Policy, Sha256, SpkiHash};
+use warifu_protocol::{AuthenticatorKind, CertificateHash, NodeId, OrderCommand, Policy, Sha256, SpkiHash};
+use warifu_testkit::until;
 
 use crate::corrupt_members::{changed, client};
 use crate::roster::{must, must_in_time, roster};
 use crate::signing::{CREDENTIAL, answer, csr_item, enrol, until_generated_at};
-use crate::support::{CALL, TestCluster, name, node_id};
+use crate::support::{CALL, TestCluster, node_id};
 
 /// Entries after which these nodes make a snapshot.
 const SNAPSHOT_ENTRIES: u64 = 12;
@@ -43,12 +44,9 @@ pub(crate) fn newest_snapshot(cluster: &TestCluster, node: NodeId) -> Option<(u6
 /// Enrols facilities until the nodes have made snapshots of this index or a later one.
 async fn log_until_snapshot(cluster: &TestCluster, at: &[NodeId], beyond: u64, first: u8) -> anyhow::Result<u64> {
     for number in first..first + 60 {
-        let order =
-            cluster.order(number, OrderCommand::EnrolFacility { facility: name(&format!("clinic-{number}")) }, 1);
-        let verdict = cluster.until_proposed(at[0], Command::Order(order)).await?;
-        ensure!(verdict.outcome.is_ok(), "{verdict:?}");
+        let last = cluster.write(at[0], number).await?;
         if at.iter().all(|node| newest_snapshot(cluster, *node).is_some_and(|(index, _)| index > beyond)) {
-            return Ok(verdict.index);
+            return Ok(last);
         }
     }
     bail!("no snapshot beyond {beyond} was made")
@@ -223,29 +221,9 @@ async fn a_forged_snapshot_that_a_running_leader_streams_costs_its_victim_nothin
     );
     assert_eq!((bound_cards(&cluster, victim).await?, after.term), (0, before.term));
     // Consensus goes on at the victim too.
-    let order = cluster.order(100, OrderCommand::EnrolFacility { facility: name("clinic-after") }, 1);
-    let verdict = cluster.until_proposed(victim, Command::Order(order)).await?;
-    assert!(verdict.outcome.is_ok(), "{verdict:?}");
-    cluster.until(victim, "up to date", |status| status.applied >= verdict.index).await?;
-    let left_over = std::fs::read_dir(cluster.config(victim).node.data.join("raft/snapshots"))?.count();
-    assert_eq!(left_over, 1, "what was refused is gone from the disk");
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_was_away_for_long_takes_a_snapshot_that_the_others_vouch_for() -> anyhow::Result<()> {
-    let mut cluster = cluster(5, 3).await?;
-    let away = node_id(5);
-    let missed = cluster.status(away).await?.applied;
-    cluster.stop_node(away).await?;
-    let others: Vec<NodeId> = (1..=4).map(node_id).collect();
-    let last = log_until_snapshot(&cluster, &others, missed + 2 * SNAPSHOT_ENTRIES, 10).await?;
-    cluster.start_node(away, false);
-    cluster.until_confirmed(&[away]).await?;
-    cluster.until(away, "up to date", |status| status.applied >= last).await?;
-    let installed = newest_snapshot(&cluster, away).context("a snapshot")?.0;
-    assert!(installed > missed, "it came as a snapshot: {installed} after {missed}");
-    Ok(())
+    cluster.write(victim, 100).await?;
+    let snapshots = cluster.config(victim).node.data.join("raft/snapshots");
+    until("what was refused is gone from the disk", async || Ok(std::fs::read_dir(&snapshots)?.count() == 1)).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -275,8 +253,6 @@ async fn a_node_that_was_away_while_the_members_changed_and_the_log_was_purged_c
     cluster.until_settled(away, 2).await?;
     // It votes in the new membership.
     cluster.stop_node(node_id(3)).await?;
-    let order = cluster.order(100, OrderCommand::EnrolFacility { facility: name("clinic-after") }, 1);
-    let verdict = cluster.until_proposed(away, Command::Order(order)).await?;
-    assert!(verdict.outcome.is_ok(), "{verdict:?}");
+    cluster.write(away, 100).await?;
     Ok(())
 }

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use warifu_protocol::wire::CredentialView;
-use warifu_protocol::{Command, Epoch, NodeId, OrderCommand};
+use warifu_protocol::{Epoch, NodeId};
 
 use crate::signing::{csr, enrol, until_credential};
-use crate::support::{TestCluster, name, node_id};
+use crate::support::{TestCluster, node_id};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_was_away_in_the_key_generation_is_completed_when_it_returns() -> anyhow::Result<()> {
@@ -35,8 +35,7 @@ async fn until_epoch(
     let entries = async {
         for id in first_order..first_order + 100 {
             tokio::time::sleep(Duration::from_secs(1)).await;
-            let clinic = OrderCommand::EnrolFacility { facility: name(&format!("clinic-{id}")) };
-            cluster.until_proposed(node, Command::Order(cluster.order(id, clinic, 1))).await?;
+            cluster.write(node, id).await?;
         }
         anyhow::bail!("never in {enough:?}")
     };

@@ -1,9 +1,8 @@
-//! Nodes come, go and are replaced by order, and nobody follows a leader that invents members.
+//! Sites consent to changes of the roster, and nobody follows a leader that invents members.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use warifu_core::registry::{MemoryStore, Overlay, Registry as _, found};
@@ -11,18 +10,17 @@ use warifu_node::admin::{self, AdminReply, AdminRequest};
 use warifu_node::cluster::current::{CurrentCluster, OwnKeys};
 use warifu_node::config::NodeConfig;
 use warifu_node::gate::Gate;
-use warifu_node::keys::NodeKeys;
 use warifu_node::raft::{InspectEntries as _, InspectedEntry, InspectedPayload, LogPosition, MembershipView};
 use warifu_node::replicated::{Inspector, members};
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
-use warifu_protocol::transport::{PeerClient, PeerEntry, PeerId, PeerRoster, Role};
 use warifu_protocol::wire::{OrderCall, OrderReply, Read, View};
 use warifu_protocol::{
     BootId, Command, LOG_ENTRY_VERSION, LogEntry, NodeEntry, NodeId, Order, OrderCommand, Policy, RosterFile, SpkiHash,
     StoreId, UnixMillis, verify_roster_chain,
 };
+use warifu_testkit::eventually;
 
-use crate::support::{CALL, TestCluster, name, node_id};
+use crate::support::{TestCluster, name, node_id};
 
 pub(crate) fn roster(cluster: &TestCluster, nodes: Vec<NodeEntry>) -> OrderCommand {
     let body = cluster.genesis.body();
@@ -39,14 +37,7 @@ pub(crate) async fn must(cluster: &TestCluster, at: u8, order: Order) -> anyhow:
 
 /// Again while consensus is still busy with the change before, or shares of a removed node still count.
 pub(crate) async fn must_in_time(cluster: &TestCluster, at: u8, order: &Order) -> anyhow::Result<u64> {
-    let passes = |error: &str| error.contains("has not followed") || error.contains("still count");
-    for _ in 0..300 {
-        match must(cluster, at, order.clone()).await {
-            Err(error) if passes(&error.to_string()) => tokio::time::sleep(Duration::from_millis(200)).await,
-            other => return other,
-        }
-    }
-    bail!("consensus does not follow")
+    eventually(async || must(cluster, at, order.clone()).await).await
 }
 
 /// As `warifu roster export` does.
@@ -64,74 +55,11 @@ pub(crate) async fn export(cluster: &TestCluster, from: u8, to: &Path) -> anyhow
     Ok(orders)
 }
 
-async fn admin_status(socket: &Path) -> anyhow::Result<warifu_protocol::wire::NodeStatus> {
+pub(crate) async fn admin_status(socket: &Path) -> anyhow::Result<warifu_protocol::wire::NodeStatus> {
     match admin::ask(socket, &AdminRequest::Status).await? {
         AdminReply::Status(status) => Ok(*status),
         other => bail!("no status: {other:?}"),
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_site_comes_and_votes_and_another_goes_and_is_let_in_nowhere() -> anyhow::Result<()> {
-    let mut cluster = TestCluster::start(4, 3).await?;
-    let founders = cluster.genesis.body().nodes.clone();
-    let fifth = cluster.prepare_node(node_id(5))?;
-    let five = [founders.clone(), vec![fifth]].concat();
-
-    let lacking = cluster.change(1, 1, roster(&cluster, five.clone()), &[1, 2]).await?;
-    let refusal = must(&cluster, 1, lacking).await.expect_err("two consents of three").to_string();
-    assert!(refusal.contains("2 of 3 consents"), "{refusal}");
-    let order = cluster.change(2, 1, roster(&cluster, five.clone()), &[1, 2, 4]).await?;
-    let index = must(&cluster, 1, order).await?;
-    cluster.until(node_id(2), "past the order", |status| status.applied >= index).await?;
-    let file = cluster.directory.path().join("roster.json");
-    let orders = export(&cluster, 2, &file).await?;
-    assert_eq!(verify_roster_chain(&cluster.genesis, &orders)?.nodes, five);
-
-    cluster.know(&five);
-    cluster.start_node(node_id(5), true);
-    let error = format!("{:#}", cluster.ended_node(node_id(5)).await.expect_err("it does not stand in the genesis"));
-    assert!(error.contains("roster export"), "{error}");
-    cluster.config_mut(node_id(5)).node.roster = Some(file.clone());
-    cluster.start_node(node_id(5), true);
-    cluster.until_confirmed(&[node_id(5)]).await?;
-
-    // Founder 1 goes. Two more founders stop: what is left has a majority of four only if the fifth votes.
-    let four: Vec<_> = five[1..].to_vec();
-    let order = cluster.change(3, 2, roster(&cluster, four), &[2, 3, 4]).await?;
-    let index = must_in_time(&cluster, 2, &order).await?;
-    for id in 2..=5 {
-        cluster.until(node_id(id), "past the removal", |status| status.applied >= index).await?;
-    }
-    let removed = NodeKeys::load(&cluster.config(node_id(1)).node.keys)?;
-    let peers = five
-        .iter()
-        .map(|node| (PeerId::Node(node.id), PeerEntry { spki: node.tls_spki, address: node.address.clone() }));
-    let client = PeerClient::new(&removed.tls, Arc::new(PeerRoster::new(cluster.genesis.cluster(), peers.collect())))?;
-    for role in [Role::Raft, Role::Ceremony, Role::Order] {
-        client.call(node_id(2), role, &postcard::to_stdvec(&OrderCall::Status)?, CALL).await.expect_err("removed");
-    }
-    let mut last = Vec::new();
-    for _ in 0..100 {
-        last = admin_status(&cluster.config(node_id(1)).admin_socket()).await?.reasons;
-        if last.iter().any(|reason| reason.contains("removed from the roster")) {
-            break;
-        }
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-    // It may have been cut off before it heard of its own end; what matters is that it can do nothing.
-    cluster.stop_node(node_id(1)).await?;
-    // It may answer the start with the order that removed it, or hang on unheard.
-    cluster.start_node(node_id(1), false);
-    tokio::time::sleep(Duration::from_secs(3)).await;
-    if let Ok(status) = admin_status(&cluster.config(node_id(1)).admin_socket()).await {
-        assert!(!status.confirmed, "{last:?} {:?}", status.reasons);
-    }
-    cluster.stop_node(node_id(3)).await?;
-    let clinic = cluster.order(4, OrderCommand::EnrolFacility { facility: name("clinic-1") }, 1);
-    let verdict = cluster.until_proposed(node_id(5), Command::Order(clinic)).await?;
-    assert!(verdict.outcome.is_ok(), "{verdict:?}");
-    Ok(())
 }
 
 /// The node's disk is lost, an order admits it on an empty one with new keys, and it starts on that. Gives where the
@@ -165,8 +93,7 @@ pub(crate) async fn replace(
     tokio::task::spawn_blocking(move || fill(&filled)).await??;
     let command = OrderCommand::ReplaceStore { node: replacement.node.clone(), store: replacement.store };
     let other = if victim == node_id(1) { 2 } else { 1 };
-    let index = must(cluster, other, cluster.order_at(0xa0 + version as u8, version, command, 2)).await?;
-    cluster.until(node_id(other), "past the order", |status| status.applied >= index).await?;
+    must(cluster, other, cluster.order_at(0xa0 + version as u8, version, command, 2)).await?;
     let file = cluster.directory.path().join(format!("roster-{version}.json"));
     let orders = export(cluster, other, &file).await?;
     cluster.know(&verify_roster_chain(&cluster.genesis, &orders)?.nodes);
@@ -175,46 +102,6 @@ pub(crate) async fn replace(
     cluster.start_node(victim, false);
     cluster.until_confirmed(&[victim]).await?;
     Ok(lost)
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_lost_store_is_replaced_by_order_and_the_old_disk_is_let_in_nowhere() -> anyhow::Result<()> {
-    let mut cluster = TestCluster::start(3, 2).await?;
-    let victim = node_id(3);
-    let old = cluster.config(victim).clone();
-    let founders = cluster.genesis.body().nodes.clone();
-    let lost = lose_and_replace(&mut cluster, victim, 1).await?;
-
-    cluster.stop_node(victim).await?;
-    let mut back = old;
-    back.node.data = lost;
-    *cluster.config_mut(victim) = back.clone();
-    cluster.start_node(victim, false);
-    let keys = NodeKeys::load(&back.node.keys)?;
-    let peers = founders
-        .iter()
-        .map(|node| (PeerId::Node(node.id), PeerEntry { spki: node.tls_spki, address: node.address.clone() }));
-    let client = PeerClient::new(&keys.tls, Arc::new(PeerRoster::new(cluster.genesis.cluster(), peers.collect())))?;
-    for (id, role) in [(1, Role::Raft), (1, Role::Ceremony), (2, Role::Raft), (2, Role::Order)] {
-        client
-            .call(node_id(id), role, &postcard::to_stdvec(&OrderCall::Status)?, CALL)
-            .await
-            .expect_err("the old keys count no more");
-    }
-    let (mut told, mut last) = (false, Vec::new());
-    for look in 0..150 {
-        if told && look >= 20 {
-            break;
-        }
-        tokio::time::sleep(Duration::from_millis(200)).await;
-        if let Ok(status) = admin_status(&back.admin_socket()).await {
-            assert!(!status.confirmed && status.shares_given == 0, "{:?}", status.reasons);
-            told |= status.reasons.iter().any(|reason| reason.contains("keys are not those in their roster"));
-            last = status.reasons;
-        }
-    }
-    assert!(told, "it says why, and what to do: {last:?}");
-    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]

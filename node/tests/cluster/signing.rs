@@ -11,10 +11,10 @@ use frost_ed25519::{SigningPackage, round2};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr, verify_csr};
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{
-    CredentialView, FreshCommitments, NotYet, OrderCall, OrderReply, Read, SignAnswer, SignCall, SignItem, SignReply,
-    SignWork, SignerCommitments, View,
+    CredentialView, FreshCommitments, NotYet, SignAnswer, SignCall, SignItem, SignReply, SignWork, SignerCommitments,
 };
 use warifu_protocol::{Command, CredentialId, Enrolment, Epoch, NodeId, OrderCommand, Policy, SubjectFields};
+use warifu_testkit::eventually;
 use warifu_threshold::ed25519::{Commitments, identifier};
 
 pub(crate) const CREDENTIAL: CredentialId = CredentialId::new([9; 16]);
@@ -42,16 +42,7 @@ pub(crate) async fn until_credential(
     what: &str,
     reached: impl Fn(&CredentialView) -> bool,
 ) -> anyhow::Result<CredentialView> {
-    for _ in 0..2400 {
-        let read = OrderCall::Read(Read::Credential(CREDENTIAL));
-        if let OrderReply::View(Some(View::Credential(view))) = cluster.call(node, &read).await?
-            && reached(&view)
-        {
-            return Ok(*view);
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    }
-    bail!("the credential is not {what} in time")
+    cluster.until_credential(node, CREDENTIAL, what, reached).await
 }
 
 pub(crate) async fn sign(cluster: &TestCluster, node: NodeId, call: &SignCall) -> anyhow::Result<SignReply> {
@@ -123,15 +114,8 @@ async fn a_node_says_why_it_is_not_ready_and_the_first_signature_of_a_key_is_its
 
 /// Waits until a page is as it should be, and returns what stands on it.
 async fn until_page(port: u16, path: &str, reached: impl Fn(u16, &str) -> bool) -> anyhow::Result<String> {
-    for _ in 0..1200 {
-        if let Ok((status, body)) = page(port, path).await
-            && reached(status, &body)
-        {
-            return Ok(body);
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    }
-    bail!("{path} is not as it should be in time: {:?}", page(port, path).await)
+    let judge = |(status, body): (u16, String)| if reached(status, &body) { Ok(body) } else { bail!("{path}: {body}") };
+    eventually(async || judge(page(port, path).await?)).await
 }
 
 async fn metric(port: u16, name: &str) -> anyhow::Result<u64> {

@@ -1,12 +1,18 @@
 //! What a change of the sites does to votes and shares: a site on a new store, one that goes, one that comes.
 
-use anyhow::{Context as _, ensure};
-use warifu_protocol::wire::{CredentialView, SignAnswer};
-use warifu_protocol::{Command, Epoch, NodeId, OrderCommand, Refusal};
+use std::sync::Arc;
+use std::time::Duration;
 
-use crate::roster::{export, lose_and_replace, must, must_in_time, roster};
+use anyhow::{Context as _, ensure};
+use warifu_node::keys::NodeKeys;
+use warifu_protocol::transport::{PeerClient, PeerRoster, Role};
+use warifu_protocol::wire::{CredentialView, OrderCall, SignAnswer};
+use warifu_protocol::{Epoch, NodeEntry, NodeId, Order, Refusal, verify_roster_chain};
+use warifu_testkit::until;
+
+use crate::roster::{admin_status, export, lose_and_replace, must, must_in_time, roster};
 use crate::signing::{answer, csr, csr_item, enrolled, until_credential, until_generated_at};
-use crate::support::{TestCluster, name, node_id};
+use crate::support::{CALL, TestCluster, node_id, peer_entries};
 
 /// Waits until each of these nodes sees that exactly these hold shares of this epoch.
 async fn until_held(cluster: &TestCluster, at: &[NodeId], epoch: Epoch, by: &[u8]) -> anyhow::Result<CredentialView> {
@@ -19,19 +25,38 @@ async fn until_held(cluster: &TestCluster, at: &[NodeId], epoch: Epoch, by: &[u8
     seen.context("a node to ask")
 }
 
-async fn write(cluster: &TestCluster, at: NodeId, id: u8) -> anyhow::Result<()> {
-    let order = cluster.order(id, OrderCommand::EnrolFacility { facility: name(&format!("clinic-{id}")) }, 1);
-    let verdict = cluster.until_proposed(at, Command::Order(order)).await?;
-    ensure!(verdict.outcome.is_ok(), "{verdict:?}");
+/// Starts the fifth site, which an order has admitted to these, with the roster that node 1 exports.
+async fn join(cluster: &mut TestCluster, five: &[NodeEntry]) -> anyhow::Result<()> {
+    let file = cluster.directory.path().join("roster.json");
+    assert_eq!(verify_roster_chain(&cluster.genesis, &export(cluster, 1, &file).await?)?.nodes, five);
+    cluster.know(five);
+    cluster.config_mut(node_id(5)).node.roster = Some(file);
+    cluster.start_node(node_id(5), true);
+    cluster.until_confirmed(&[node_id(5)]).await
+}
+
+/// Starts a stopped node on keys that count no more: node 2 lets it in to nothing, and it does not come to sign.
+async fn start_shut_out(cluster: &mut TestCluster, node: NodeId) -> anyhow::Result<()> {
+    let peers = PeerRoster::new(cluster.genesis.cluster(), peer_entries(&cluster.genesis.body().nodes));
+    let client = PeerClient::new(&NodeKeys::load(&cluster.config(node).node.keys)?.tls, Arc::new(peers))?;
+    for role in [Role::Raft, Role::Ceremony, Role::Order] {
+        client.call(node_id(2), role, &postcard::to_stdvec(&OrderCall::Status)?, CALL).await.expect_err("shut out");
+    }
+    cluster.start_node(node, false);
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    // One that has heard of its own end does not start at all.
+    let status = admin_status(&cluster.config(node).admin_socket()).await;
+    ensure!(!status.is_ok_and(|status| status.confirmed || status.shares_given > 0));
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replaced_store_votes_and_signs_so_that_another_node_may_go() -> anyhow::Result<()> {
+async fn a_replaced_store_votes_and_signs_and_the_old_disk_is_let_in_nowhere() -> anyhow::Result<()> {
     let (mut cluster, _) = enrolled(3, 2).await?;
     let (victim, other) = (node_id(3), node_id(2));
     until_generated_at(&cluster, &[node_id(1), other, victim]).await?;
-    lose_and_replace(&mut cluster, victim, 1).await?;
+    let mut old = cluster.config(victim).clone();
+    old.node.data = lose_and_replace(&mut cluster, victim, 1).await?;
     // Out of the voters, then in again.
     for node in [node_id(1), victim] {
         cluster.until_settled(node, 3).await?;
@@ -42,33 +67,41 @@ async fn a_replaced_store_votes_and_signs_so_that_another_node_may_go() -> anyho
 
     cluster.stop_node(other).await?;
     for round in 0..3 {
-        write(&cluster, node_id(1), 10 + round).await?;
-        write(&cluster, victim, 20 + round).await?;
+        cluster.write(node_id(1), 10 + round).await?;
+        cluster.write(victim, 20 + round).await?;
         csr(&cluster, &credential, &signers).await?;
     }
     // And with a leader that it has to elect, or be, itself.
     cluster.start_node(other, false);
     cluster.until_confirmed(&[other]).await?;
     cluster.stop_node(node_id(1)).await?;
-    write(&cluster, victim, 30).await?;
-    csr(&cluster, &credential, &[other, victim]).await
+    cluster.write(victim, 30).await?;
+    csr(&cluster, &credential, &[other, victim]).await?;
+
+    cluster.start_node(node_id(1), false);
+    cluster.until_confirmed(&[node_id(1)]).await?;
+    cluster.stop_node(victim).await?;
+    *cluster.config_mut(victim) = old.clone();
+    start_shut_out(&mut cluster, victim).await?;
+    let reasons = async || anyhow::Ok(admin_status(&old.admin_socket()).await?.reasons.concat());
+    until("the old disk says why", async || Ok(reasons().await?.contains("keys are not those in their roster"))).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_site_is_given_shares_and_signs_and_a_removed_one_signs_with_nobody() -> anyhow::Result<()> {
+async fn a_new_site_votes_and_signs_and_a_removed_one_is_let_in_nowhere() -> anyhow::Result<()> {
     let (mut cluster, _) = enrolled(4, 3).await?;
     let founders = cluster.genesis.body().nodes.clone();
     let fifth = cluster.prepare_node(node_id(5))?;
     let five = [founders, vec![fifth]].concat();
     let order = cluster.change(2, 1, roster(&cluster, five.clone()), &[1, 2, 3]).await?;
-    let index = must(&cluster, 1, order).await?;
-    cluster.until(node_id(2), "past the order", |status| status.applied >= index).await?;
-    let file = cluster.directory.path().join("roster.json");
-    export(&cluster, 2, &file).await?;
-    cluster.know(&five);
-    cluster.config_mut(node_id(5)).node.roster = Some(file);
+    let lacking = Order { consents: order.consents[..2].to_vec(), ..order.clone() };
+    let refusal = must(&cluster, 1, lacking).await.expect_err("two consents of three").to_string();
+    assert!(refusal.contains("2 of 3 consents"), "{refusal}");
+    must(&cluster, 1, order).await?;
     cluster.start_node(node_id(5), true);
-    cluster.until_confirmed(&[node_id(5)]).await?;
+    let error = format!("{:#}", cluster.ended_node(node_id(5)).await.expect_err("it does not stand in the genesis"));
+    assert!(error.contains("roster export"), "{error}");
+    join(&mut cluster, &five).await?;
     let all = [1, 2, 3, 4, 5].map(node_id);
     let credential = until_held(&cluster, &all, Epoch(1), &[1, 2, 3, 4, 5]).await?;
     csr(&cluster, &credential, &[2, 4, 5].map(node_id)).await?;
@@ -90,7 +123,12 @@ async fn a_new_site_is_given_shares_and_signs_and_a_removed_one_signs_with_nobod
     }
     // What it had is worth nothing soon, without an order for it.
     let credential = until_held(&cluster, &all[1..], Epoch(2), &[2, 3, 4, 5]).await?;
-    csr(&cluster, &credential, &[2, 3, 5].map(node_id)).await
+    csr(&cluster, &credential, &[2, 3, 5].map(node_id)).await?;
+    cluster.stop_node(node_id(1)).await?;
+    start_shut_out(&mut cluster, node_id(1)).await?;
+    // What is left has a majority of four only if the fifth votes.
+    cluster.stop_node(node_id(3)).await?;
+    cluster.write(node_id(5), 4).await.map(drop)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -109,16 +147,10 @@ async fn a_site_is_replaced_by_removing_and_adding_it_and_what_the_old_one_had_i
     let another = cluster.prepare_node(node_id(5))?;
     let five = [&founders[..4], &[another]].concat();
     let order = cluster.change(3, 2, roster(&cluster, five.clone()), &[1, 2, 3]).await?;
-    let index = must_in_time(&cluster, 1, &order).await?;
+    must_in_time(&cluster, 1, &order).await?;
     let refreshed = until_held(&cluster, &all[..4], Epoch(2), &[1, 2, 3, 4]).await?;
     ensure!(before.public_key_package != refreshed.public_key_package, "new shares");
-    cluster.until(node_id(2), "past the order", |status| status.applied >= index).await?;
-    let file = cluster.directory.path().join("roster.json");
-    export(&cluster, 2, &file).await?;
-    cluster.know(&five);
-    cluster.config_mut(node_id(5)).node.roster = Some(file);
-    cluster.start_node(node_id(5), true);
-    cluster.until_confirmed(&[node_id(5)]).await?;
+    join(&mut cluster, &five).await?;
     let credential = until_held(&cluster, &all, Epoch(2), &[1, 2, 3, 4, 5]).await?;
     csr(&cluster, &credential, &[1, 3, 5].map(node_id)).await
 }

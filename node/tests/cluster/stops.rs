@@ -1,8 +1,6 @@
 //! Stops that go to a node directly: obeyed at once, with or without a leader, and brought into the log when there is
 //! one.
 
-use std::time::Duration;
-
 use crate::signing::{CREDENTIAL, answer, csr_item, enrolled, until_generated_at};
 use crate::support::{CALL, TestCluster, node_id};
 use anyhow::{Context as _, bail};
@@ -12,9 +10,11 @@ use warifu_node::store::{Database, DatabaseOptions};
 use warifu_protocol::transport::{CallError, PeerClient, PeerEntry, PeerId, PeerRoster, Role};
 use warifu_protocol::wire::{CredentialState, OrderCall, OrderReply, Read, SignAnswer, StopAnswer, StopReceipts, View};
 use warifu_protocol::{
-    ClusterId, Command, NodeId, NodeSigned, OrderCommand, Receipt, Refusal, StopCommand, StopId, StopKind, StopObject,
-    check_gone, check_receipt,
+    ClusterId, Command, DestructionReceipt, NodeId, NodeSigned, OrderCommand, Receipt, Refusal, StopCommand, StopId,
+    StopKind, StopObject, check_gone, check_receipt,
 };
+use warifu_testkit::eventually;
+use warifu_testkit::until;
 
 async fn stop(cluster: &TestCluster, node: NodeId, stop: &StopCommand) -> anyhow::Result<StopAnswer> {
     match cluster.call(node, &OrderCall::Stop(Box::new(stop.clone()))).await? {
@@ -38,13 +38,16 @@ async fn kept(cluster: &TestCluster, node: NodeId, stop: StopId) -> anyhow::Resu
 }
 
 async fn until_logged(cluster: &TestCluster, node: NodeId, stop: StopId) -> anyhow::Result<()> {
-    for _ in 0..600 {
-        if kept(cluster, node, stop).await?.is_some_and(|kept| kept.logged.is_some()) {
-            return Ok(());
-        }
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    bail!("the log does not have the stop in time")
+    until("logged", async || Ok(kept(cluster, node, stop).await?.is_some_and(|kept| kept.logged.is_some()))).await
+}
+
+/// A node's word that nothing is left of what a stop destroyed.
+pub(crate) async fn gone(
+    cluster: &TestCluster,
+    at: NodeId,
+    stop: StopId,
+) -> anyhow::Result<NodeSigned<DestructionReceipt>> {
+    eventually(async || kept(cluster, at, stop).await?.and_then(|kept| kept.gone).context("something is left")).await
 }
 
 async fn state(cluster: &TestCluster, node: NodeId) -> anyhow::Result<CredentialState> {
@@ -185,15 +188,7 @@ async fn a_destroyed_key_is_deleted_and_shredded_at_every_node_also_at_one_that_
     cluster.until_confirmed(&all).await?;
     must_obey(&cluster, node_id(3), &command).await?;
     for node in all {
-        let mut gone = None;
-        for _ in 0..600 {
-            gone = kept(&cluster, node, command.id()).await?.and_then(|kept| kept.gone);
-            if gone.is_some() {
-                break;
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-        let gone = gone.with_context(|| format!("node {node} says that nothing is left"))?;
+        let gone = gone(&cluster, node, command.id()).await?;
         check_gone(cluster.genesis.cluster(), &cluster.genesis.body().nodes, &command, &gone)?;
         assert!(!gone.body.destroyed.is_empty() && !gone.body.proves_destruction, "a KEK in a file proves nothing");
         assert_eq!(state(&cluster, node).await?, CredentialState::Destroyed);

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::net::UdpSocket;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use rand_core::RngCore as _;
@@ -18,11 +18,12 @@ use warifu_node::config::NodeConfig;
 use warifu_node::keys::NodeKeys;
 use warifu_node::{clock, daemon};
 use warifu_protocol::transport::{PeerClient, PeerEntry, PeerId, PeerRoster, Role, TlsIdentity};
-use warifu_protocol::wire::{Applied, NodeStatus, OrderCall, OrderReply, Verdict};
+use warifu_protocol::wire::{Applied, CredentialView, NodeStatus, OrderCall, OrderReply, Read, Verdict, View};
 use warifu_protocol::{
-    AnchorKind, Command, Genesis, NodeEntry, NodeId, ObjectVersion, Order, OrderCommand, Policy, Refusal, Threshold,
+    AnchorKind, Command, CredentialId, Genesis, NodeEntry, NodeId, ObjectVersion, Order, OrderCommand, Policy, Refusal,
+    Threshold,
 };
-use warifu_testkit::{Ca, Officers, order_body};
+use warifu_testkit::{Ca, Officers, eventually, order_body, until};
 pub(crate) use warifu_testkit::{name, node as node_id};
 
 /// Time for one call of a test.
@@ -162,14 +163,11 @@ impl TestCluster {
     /// Waits until a node that has ended can be started again. Requests that were abandoned keep its socket and its
     /// stores until they end by themselves; with a process of its own they would end with it.
     async fn until_free(&self, id: NodeId) -> anyhow::Result<()> {
-        let (config, started) = (&self.configs[&id], Instant::now());
+        let config = &self.configs[&id];
         let stores = ["local.redb", "state.redb", "raft/raft.redb"].map(|store| config.node.data.join(store));
         let is_locked = |store: &PathBuf| File::open(store).is_ok_and(|file| file.try_lock().is_err());
-        while UdpSocket::bind(config.listen.quic).is_err() || stores.iter().any(is_locked) {
-            anyhow::ensure!(started.elapsed() < PATIENCE, "node {id} has ended, but its socket or a store is not free");
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-        Ok(())
+        let is_free = async || Ok(UdpSocket::bind(config.listen.quic).is_ok() && !stores.iter().any(is_locked));
+        until("the socket and the stores of a node that has ended are free", is_free).await
     }
 
     pub(crate) fn config(&self, id: NodeId) -> &NodeConfig {
@@ -208,17 +206,8 @@ impl TestCluster {
     }
 
     async fn until_work(&self, node: NodeId, what: &str, reached: impl Fn(&Work) -> bool) -> anyhow::Result<()> {
-        let started = Instant::now();
-        loop {
-            let last = self.work(node).await;
-            if last.as_ref().is_ok_and(&reached) {
-                return Ok(());
-            }
-            if started.elapsed() >= PATIENCE {
-                bail!("not at node {node} that {what}; last seen: {last:?}");
-            }
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
+        let judge = |work| if reached(&work) { Ok(()) } else { bail!("not at node {node} that {what}: {work:?}") };
+        eventually(async || judge(self.work(node).await?)).await
     }
 
     pub(crate) async fn propose(&self, node: NodeId, command: Command) -> anyhow::Result<Verdict> {
@@ -231,15 +220,9 @@ impl TestCluster {
     /// Proposes again until there is a verdict, since a new leader may have to be found first, and waits until the node
     /// has applied what was logged: as long as it has not heard of it, it refuses what builds on it.
     pub(crate) async fn until_proposed(&self, node: NodeId, command: Command) -> anyhow::Result<Verdict> {
-        let (started, mut after_unknown) = (Instant::now(), false);
-        let mut verdict = loop {
-            match self.propose(node, command.clone()).await {
-                Err(error) if started.elapsed() >= PATIENCE => return Err(error),
-                Err(_) => after_unknown = true,
-                Ok(verdict) => break verdict,
-            }
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        };
+        let mut after_unknown = false;
+        let propose = async || self.propose(node, command.clone()).await.inspect_err(|_| after_unknown = true);
+        let mut verdict = eventually(propose).await?;
         if after_unknown && verdict.outcome.as_ref().is_err_and(says_applied_before) {
             let applied = self.until(node, "there", |_| true).await?.applied;
             verdict = Verdict { index: verdict.index.max(applied), outcome: Ok(Applied::Done) };
@@ -248,6 +231,27 @@ impl TestCluster {
             self.until(node, "past what it was asked to propose", |status| status.applied >= verdict.index).await?;
         }
         Ok(verdict)
+    }
+
+    /// Has one more entry logged, and applied at this node. Gives its index.
+    pub(crate) async fn write(&self, node: NodeId, id: u8) -> anyhow::Result<u64> {
+        let order = self.order(id, OrderCommand::EnrolFacility { facility: name(&format!("clinic-{id}")) }, 1);
+        let verdict = self.until_proposed(node, Command::Order(order)).await?;
+        Ok(verdict.outcome.map(|_| verdict.index)?)
+    }
+
+    pub(crate) async fn until_credential(
+        &self,
+        node: NodeId,
+        credential: CredentialId,
+        what: &str,
+        reached: impl Fn(&CredentialView) -> bool,
+    ) -> anyhow::Result<CredentialView> {
+        let look = async || match self.call(node, &OrderCall::Read(Read::Credential(credential))).await? {
+            OrderReply::View(Some(View::Credential(view))) if reached(&view) => Ok(*view),
+            other => bail!("the credential is not {what}: {other:?}"),
+        };
+        eventually(look).await
     }
 
     /// An order that changes the cluster: approved by the security officers and with the consents of these sites, each
@@ -295,16 +299,8 @@ impl TestCluster {
         what: &str,
         reached: impl Fn(&NodeStatus) -> bool,
     ) -> anyhow::Result<NodeStatus> {
-        let started = Instant::now();
-        let mut last = None;
-        while started.elapsed() < PATIENCE {
-            match self.status(node).await {
-                Ok(status) if reached(&status) => return Ok(status),
-                other => last = Some(other),
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-        bail!("node {node} is not {what} in time; last seen: {last:?}")
+        let judge = |seen| if reached(&seen) { Ok(seen) } else { bail!("node {node} is not {what}: {seen:?}") };
+        eventually(async || judge(self.status(node).await?)).await
     }
 }
 
@@ -330,7 +326,7 @@ fn quiet_port() -> anyhow::Result<u16> {
         .context("no free port")
 }
 
-fn peer_entries(nodes: &[NodeEntry]) -> BTreeMap<PeerId, PeerEntry> {
+pub(crate) fn peer_entries(nodes: &[NodeEntry]) -> BTreeMap<PeerId, PeerEntry> {
     nodes
         .iter()
         .map(|node| (PeerId::Node(node.id), PeerEntry { spki: node.tls_spki, address: node.address.clone() }))

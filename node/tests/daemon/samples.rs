@@ -1,46 +1,24 @@
 //! What operators begin with is whole and holds: the sample configuration, the alert rules on a node's metrics, and
 //! what starts and scrapes nodes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
 use warifu_node::config::{ConfigError, LogFormat, NodeConfig, RaftSection, StoreSection};
 use warifu_node::daemon::STOP_DEADLINE;
 use warifu_node::metrics::NodeMetrics;
+use warifu_testkit::deploy::{
+    ALERTS, COMPOSE, alerted, compose_list, compose_setting, fields_not_shown, scraped_ports, seconds, uncommented,
+    unit_setting,
+};
 
 const SAMPLE: &str = include_str!("../../../deploy/config/node.toml");
-const ALERTS: &str = include_str!("../../../deploy/observability/alerts.yml");
-const PROMETHEUS: &str = include_str!("../../../deploy/observability/prometheus.yml");
 const UNIT: &str = include_str!("../../../deploy/systemd/warifu-node.service");
-const COMPOSE: &str = include_str!("../../../deploy/compose/compose.yaml");
 const DOCKERFILE: &str = include_str!("../../../deploy/compose/Dockerfile");
 const STAGE: &str = include_str!("../../../deploy/compose/stage.sh");
 /// What clap ends a program with that was called wrongly.
 const WRONG_USAGE: i32 = 2;
-
-/// Every setting, those too that are commented out: a `#` without a space after it.
-fn must_uncomment(text: &str) -> String {
-    text.lines()
-        .map(|line| line.strip_prefix('#').filter(|rest| !rest.starts_with(' ')).unwrap_or(line))
-        .collect::<Vec<_>>()
-        .join("\n")
-}
-
-/// The fields that the program knows in a table, told by the parser when it meets one that it does not know.
-fn must_know_fields(table: &str) -> Vec<String> {
-    let mut document: toml::Table = toml::from_str(&must_uncomment(SAMPLE)).expect("the sample is TOML");
-    let target = match table {
-        "" => &mut document,
-        name => document.get_mut(name).and_then(toml::Value::as_table_mut).expect("the sample has the table"),
-    };
-    target.insert("surprise".to_owned(), toml::Value::Integer(1));
-    let text = toml::to_string(&document).expect("TOML is written");
-    let error = NodeConfig::from_toml(&text).expect_err("an unknown field is refused").to_string();
-    let (_, expected) = error.split_once("expected ").expect("the parser says what it expected");
-    expected.split('`').skip(1).step_by(2).map(str::to_owned).collect()
-}
 
 #[test]
 fn the_sample_is_accepted_and_shows_the_defaults() {
@@ -53,7 +31,7 @@ fn the_sample_is_accepted_and_shows_the_defaults() {
 
 #[test]
 fn the_settings_that_are_commented_out_are_accepted_too() {
-    let config = NodeConfig::from_toml(&must_uncomment(SAMPLE)).expect("the whole sample is accepted");
+    let config = NodeConfig::from_toml(&uncommented(SAMPLE)).expect("the whole sample is accepted");
     assert_eq!(config.peers.len(), 1);
     assert!(config.listen.admin.is_some());
     assert!(config.kek_directory().ends_with("kek"));
@@ -82,25 +60,11 @@ fn the_settings_of_the_other_kek_are_accepted_too() {
 
 #[test]
 fn every_field_that_the_program_knows_stands_in_the_sample() {
-    let whole: toml::Table = toml::from_str(&must_uncomment(SAMPLE)).expect("the sample is TOML");
-    let tables = ["", "node", "listen", "store", "kek", "raft", "background", "log"];
-    // What stands in `peers` is named by the operator.
-    let of_names = ["peers"];
-    let left_out: Vec<_> =
-        whole.keys().filter(|name| !tables.contains(&name.as_str()) && !of_names.contains(&name.as_str())).collect();
-    assert!(left_out.is_empty(), "tables that are not looked at: {left_out:?}");
-    for table in tables {
-        let alternatives = alternatives(table);
-        let shown = if table.is_empty() { &whole } else { whole[table].as_table().expect("a table") };
-        let known = must_know_fields(table);
-        assert!(!known.is_empty(), "[{table}]");
-        for field in known {
-            assert!(
-                shown.contains_key(&field) || alternatives.contains_key(field.as_str()),
-                "[{table}] lacks `{field}`"
-            );
-        }
-    }
+    let missing = fields_not_shown(SAMPLE, "peers", |text| NodeConfig::from_toml(text).expect_err(text).to_string());
+    assert!(
+        missing.is_subset(&alternatives("kek").keys().map(|field| format!("kek.{field}")).collect()),
+        "{missing:?}"
+    );
 }
 
 #[test]
@@ -113,14 +77,8 @@ fn every_alert_is_on_a_metric_that_exists() -> anyhow::Result<()> {
     metrics.crl_missing.with_label_values(&["CN=CA"]).set(1);
     metrics.snapshots_refused.with_label_values(&["forged"]).inc();
     let page = metrics.render()?;
-    let named: BTreeSet<&str> = ALERTS
-        .split(|c: char| !c.is_ascii_alphanumeric() && c != '_')
-        .filter(|word| word.starts_with("warifu_node_"))
-        .map(|word| word.trim_end_matches("_bucket"))
-        .collect();
-    assert!(named.len() > 5, "{named:?}");
-    for name in named {
-        assert!(page.contains(&format!("# TYPE {name} ")), "no metric {name}");
+    for name in alerted("warifu_node_") {
+        assert!(page.contains(&format!("# TYPE warifu_node_{name} ")), "no metric {name}");
     }
     Ok(())
 }
@@ -194,35 +152,6 @@ fn a_file_that_is_too_large_or_no_text_is_refused_with_its_name() {
     assert!(matches!(NodeConfig::load(&path), Err(ConfigError::Read { path: named, .. }) if named == path));
 }
 
-/// The settings of a unit; a name that is there several times has several values.
-fn unit_settings(unit: &str) -> BTreeMap<&str, Vec<&str>> {
-    let mut settings: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for line in unit.lines().filter(|line| !line.is_empty() && !line.starts_with(['#', '['])) {
-        let (name, value) = line.split_once('=').unwrap_or_else(|| panic!("no setting: {line}"));
-        settings.entry(name).or_default().push(value);
-    }
-    settings
-}
-
-/// The lines below a key of the compose file, less their indentation: those that are indented deeper than it is.
-fn compose_block<'a>(text: &'a str, key: &str) -> Vec<&'a str> {
-    let indentation = |line: &str| line.len() - line.trim_start().len();
-    let mut lines = text.lines().filter(|line| !line.trim_start().starts_with('#') && !line.trim().is_empty());
-    let head =
-        lines.find(|line| line.trim_start().starts_with(&format!("{key}:"))).unwrap_or_else(|| panic!("no {key}"));
-    lines.take_while(|line| indentation(line) > indentation(head)).map(str::trim_start).collect()
-}
-
-/// A setting in a block.
-fn compose_setting<'a>(block: &[&'a str], name: &str) -> Option<&'a str> {
-    block.iter().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
-}
-
-/// A list of words in YAML's or a Dockerfile's short form, which is JSON too.
-fn must_list(text: &str) -> Vec<String> {
-    serde_json::from_str(text).unwrap_or_else(|error| panic!("{text}: {error}"))
-}
-
 /// Calls the program as the line does, with every path below an empty directory instead: it must know the arguments and
 /// miss the file.
 fn must_be_a_right_call(line: &[String]) {
@@ -241,39 +170,23 @@ fn must_be_a_right_call(line: &[String]) {
     assert!(said.contains(&nowhere.path().display().to_string()), "{line:?}: it does not miss its file: {said}");
 }
 
-/// The file that a command line configures the program with is one of those that operators begin with.
-fn must_have_a_sample(line: &[String]) {
-    let place = line.iter().position(|argument| argument == "--config").expect("a configuration");
-    let name = Path::new(&line[place + 1]).file_name().expect("a file");
-    let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/config").join(name);
-    assert!(sample.is_file(), "{}", sample.display());
-}
-
-fn must_seconds(text: &str) -> Duration {
-    Duration::from_secs(text.trim_end_matches('s').parse().expect("seconds"))
-}
-
 #[test]
 fn the_unit_calls_the_program_rightly_and_gives_it_time_to_stop() {
-    let settings = unit_settings(UNIT);
-    let one = |name: &str| match settings.get(name).map(Vec::as_slice) {
-        Some([value]) => *value,
-        other => panic!("{name}: {other:?}"),
-    };
+    let one = |name| unit_setting(UNIT, name);
     let line: Vec<String> = one("ExecStart").split(' ').map(str::to_owned).collect();
     must_be_a_right_call(&line);
-    must_have_a_sample(&line);
-    assert!(must_seconds(one("TimeoutStopSec")) > STOP_DEADLINE);
+    assert!(line.iter().any(|argument| argument.ends_with("/node.toml")), "named as the sample is: {line:?}");
+    assert!(seconds(one("TimeoutStopSec")) > STOP_DEADLINE);
     assert_eq!((one("KillSignal"), one("Restart")), ("SIGTERM", "on-failure"));
     let wrong = Command::new(env!("CARGO_BIN_EXE_warifu-node")).arg("--surprise").output().expect("runs");
     assert_eq!(wrong.status.code(), Some(WRONG_USAGE));
     assert_eq!(one("RestartPreventExitStatus"), WRONG_USAGE.to_string());
-    let config = NodeConfig::from_toml(&must_uncomment(SAMPLE)).expect("the sample is accepted");
+    let config = NodeConfig::from_toml(&uncommented(SAMPLE)).expect("the sample is accepted");
     assert_eq!(config.node.data, Path::new("/var/lib").join(one("StateDirectory")));
     assert_eq!(config.admin_socket().parent(), Some(Path::new("/run").join(one("RuntimeDirectory")).as_path()));
     // A rotation writes to wherever the samples have the KEK.
     let writable: Vec<&str> = one("ReadWritePaths").split(' ').map(|path| path.trim_start_matches('-')).collect();
-    for sample in [SAMPLE.to_owned(), must_uncomment(SAMPLE)] {
+    for sample in [SAMPLE.to_owned(), uncommented(SAMPLE)] {
         let directory = NodeConfig::from_toml(&sample).expect("the sample is accepted").kek_directory();
         assert!(writable.contains(&directory.to_str().expect("text")), "{}: {writable:?}", directory.display());
     }
@@ -281,20 +194,18 @@ fn the_unit_calls_the_program_rightly_and_gives_it_time_to_stop() {
 
 #[test]
 fn the_compose_file_calls_the_program_rightly_and_gives_it_time_to_stop() {
-    let common = compose_block(COMPOSE, "x-node");
-    let grace = compose_setting(&common, "stop_grace_period").expect("a time to stop");
-    assert!(must_seconds(grace) > STOP_DEADLINE, "{grace}");
+    let grace = compose_setting("x-node", "stop_grace_period").expect("a time to stop");
+    assert!(seconds(grace) > STOP_DEADLINE, "{grace}");
     for number in 1..=5 {
-        let service = compose_block(COMPOSE, &format!("node-{number}"));
+        let service = format!("node-{number}");
         assert_eq!(compose_setting(&service, "<<"), Some("*node"), "node-{number}");
         assert_eq!(compose_setting(&service, "stop_grace_period"), None, "node-{number}");
-        let line = must_list(compose_setting(&service, "command").expect("a command"));
+        let line = compose_list(&service, "command");
         must_be_a_right_call(&line);
-        must_have_a_sample(&line);
-        let volumes = compose_setting(&service, "volumes").expect("volumes");
-        assert_eq!(must_list(volumes), [format!("./members/node-{number}:/member")]);
+        assert!(line.iter().any(|argument| argument.ends_with("/node.toml")), "named as the sample is: {line:?}");
+        assert_eq!(compose_list(&service, "volumes"), [format!("./members/node-{number}:/member")]);
     }
-    let check = must_list(compose_setting(&common, "test").expect("a health check"));
+    let check = compose_list("x-node", "test");
     assert_eq!(check[0], "CMD");
     must_be_a_right_call(&check[1..]);
     let mut config = NodeConfig::from_toml(SAMPLE).expect("the sample is accepted");
@@ -305,7 +216,7 @@ fn the_compose_file_calls_the_program_rightly_and_gives_it_time_to_stop() {
 #[test]
 fn the_image_has_the_programs_that_are_called_in_it() {
     let command = DOCKERFILE.lines().find_map(|line| line.strip_prefix("CMD ")).expect("a command");
-    let line = must_list(command);
+    let line: Vec<String> = serde_json::from_str(command).expect("a list");
     assert_eq!(line[0], "/usr/bin/warifu-node");
     assert!(DOCKERFILE.lines().any(|line| line == "COPY image/ /"));
     let help = Command::new(env!("CARGO_BIN_EXE_warifu-node")).args(&line[1..]).output().expect("runs");
@@ -322,13 +233,5 @@ fn the_image_has_the_programs_that_are_called_in_it() {
 #[test]
 fn nodes_are_scraped_where_the_sample_has_their_pages() {
     let config = NodeConfig::from_toml(SAMPLE).expect("the sample is accepted");
-    let (_, job) = PROMETHEUS.split_once("job_name: warifu-node\n").expect("the job");
-    let job = job.split("job_name: ").next().expect("its lines");
-    let targets: Vec<&str> =
-        job.lines().filter_map(|line| line.trim().strip_prefix("- targets: [\"")?.strip_suffix("\"]")).collect();
-    assert_eq!(targets.len(), 5, "{targets:?}");
-    for target in targets {
-        let (_, port) = target.rsplit_once(':').expect("host and port");
-        assert_eq!(port.parse(), Ok(config.listen.http.port()), "{target}");
-    }
+    assert_eq!(scraped_ports("warifu-node"), [config.listen.http.port(); 5]);
 }

@@ -20,6 +20,7 @@ use warifu_protocol::transport::{
 };
 use warifu_protocol::versions::PROTOCOL_VERSION as V;
 use warifu_testkit::node;
+use warifu_testkit::until;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -84,19 +85,16 @@ fn coordinator() -> PeerId {
     PeerId::Coordinator("c1".parse().unwrap())
 }
 
+fn serve(address: SocketAddr, identity: &TlsIdentity, roster: &Arc<PeerRoster>, echo: &Arc<Echo>) -> Server {
+    Server::start(address, identity, Arc::clone(roster) as _, &Role::ALL, Arc::clone(echo)).unwrap()
+}
+
 impl World {
     fn start() -> Self {
         let [server_identity, node_identity, coordinator_identity] = [(); 3].map(|()| TlsIdentity::generate().unwrap());
         let roster = Arc::new(PeerRoster::new(CLUSTER, BTreeMap::new()));
         let echo = Arc::new(Echo::default());
-        let server = Server::start(
-            "127.0.0.1:0".parse().unwrap(),
-            &server_identity,
-            Arc::clone(&roster) as _,
-            &Role::ALL,
-            Arc::clone(&echo),
-        )
-        .unwrap();
+        let server = serve("127.0.0.1:0".parse().unwrap(), &server_identity, &roster, &echo);
         let world =
             Self { roster, echo, server, server_identity, node: node_identity, coordinator: coordinator_identity };
         world.roster.replace(world.entries());
@@ -122,16 +120,8 @@ impl World {
 
     /// What the handler heard of refusals, which it does after the peer, once there are so many.
     async fn refused(&self, count: usize) -> Vec<Refused> {
-        let heard = async {
-            loop {
-                let refused = self.echo.refused.lock().unwrap().clone();
-                if refused.len() >= count {
-                    return refused;
-                }
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-        };
-        tokio::time::timeout(PATIENCE, heard).await.unwrap()
+        until("it is heard of", async || Ok(self.echo.refused.lock().unwrap().len() >= count)).await.unwrap();
+        self.echo.refused.lock().unwrap().clone()
     }
 }
 
@@ -284,14 +274,7 @@ async fn a_server_that_restarts_is_called_again_without_waiting_for_silence() {
     world.server.shutdown().await;
     let answer = client.call(node(1), Role::Raft, b"hello", Duration::from_secs(2)).await;
     assert!(matches!(answer, Err(CallError::Unreachable { .. } | CallError::Lost { .. })), "{answer:?}");
-    let _server = Server::start(
-        address,
-        &world.server_identity,
-        Arc::clone(&world.roster) as _,
-        &Role::ALL,
-        Arc::clone(&world.echo),
-    )
-    .unwrap();
+    let _server = serve(address, &world.server_identity, &world.roster, &world.echo);
     let started = std::time::Instant::now();
     while client.call(node(1), Role::Raft, b"hello", Duration::from_secs(2)).await.is_err() {
         assert!(started.elapsed() < Duration::from_secs(15), "it must be found again soon");
@@ -379,14 +362,7 @@ impl World {
 async fn a_server_that_was_killed_and_restarted_disowns_the_old_connection_at_once() {
     let world = World::start();
     let (client, target) = world.relayed().await;
-    let restarted = Server::start(
-        "127.0.0.1:0".parse().unwrap(),
-        &world.server_identity,
-        Arc::clone(&world.roster) as _,
-        &Role::ALL,
-        Arc::clone(&world.echo),
-    )
-    .unwrap();
+    let restarted = serve("127.0.0.1:0".parse().unwrap(), &world.server_identity, &world.roster, &world.echo);
     *target.lock().unwrap() = Some(restarted.local_addr());
     let answer = client.call(node(1), Role::Raft, b"hello", Duration::from_secs(10)).await;
     assert!(matches!(answer, Err(CallError::Lost { .. })), "{answer:?}");

@@ -64,7 +64,7 @@ fn expelled_from(repair: CeremonyId, ground: &Ground<'_>) -> Vec<NodeId> {
 mod tests {
     use super::super::testing::*;
     use super::*;
-    use warifu_core::registry::{CeremonyStep, Holding, MemoryStore, encode, key, table};
+    use warifu_core::registry::{Holding, MemoryStore, encode, key, table};
     use warifu_protocol::{
         Blob, BootId, CeremonyAccusation, Epoch, NodeSigned, RepairAccusation, RepairCommitments, RepairPart,
         RepairPartKind, UnixMillis,
@@ -97,21 +97,8 @@ mod tests {
             let holding = |site: &u8| Holding { node: node(*site), store_number: 0 };
             let mut truth = with_credential(|record| record.share_nodes = holders.iter().map(holding).collect());
             truth.0.insert(key(table::CLUSTER, &[]), encode(&cluster_of(&[1, 2, 3, 4, SUSPECT])));
-            let record = CeremonyRecord {
-                kind,
-                opened_by: None,
-                candidates: Vec::new(),
-                attempt: 2,
-                credentials: vec![CREDENTIAL],
-                participants: participants.iter().map(|site| node(*site)).collect(),
-                deadline: UnixMillis(0),
-                step: CeremonyStep::Round1,
-                round1: Vec::new(),
-                round2: Vec::new(),
-                confirmed: Vec::new(),
-                outcomes: Vec::new(),
-                receipts: Vec::new(),
-            };
+            let mut record = CeremonyRecord::opened(kind, vec![CREDENTIAL], Vec::new(), UnixMillis(0));
+            (record.attempt, record.participants) = (2, participants.iter().map(|site| node(*site)).collect());
             truth.0.insert(key(table::CEREMONY, &[CEREMONY.as_ref()]), encode(&record));
             let fact = if is_refused { refused(7, &accusation) } else { logged(7, &accusation) };
             Promise.check(&fact, &ground(&truth))

@@ -13,9 +13,9 @@ use warifu_core::registry::{
 };
 use warifu_protocol::wire::{CredentialState, SignItem, SignWork, SignerCommitments};
 use warifu_protocol::{
-    AuthenticatorKind, Blob, BootId, CeremonyId, CertificateHash, ClusterId, Command, CredentialId, DocumentDigest,
-    DocumentKind, Epoch, LogEntry, Name, NodeId, NonceId, ObjectVersion, OrderCommand, OrderId, Request, SessionId,
-    Sha256, SignedRequest, SpkiHash, Statement, StopId, StopKind, StopObject, StoreId, SubjectFields, UnixMillis,
+    AuthenticatorKind, Blob, BootId, CertificateHash, ClusterId, Command, CredentialId, DocumentDigest, DocumentKind,
+    Epoch, LogEntry, Name, NodeId, NonceId, OrderCommand, OrderId, Origin, Request, SessionId, Sha256, SignedRequest,
+    SpkiHash, Statement, StopId, StopKind, StopObject, StoreId, SubjectFields, UnixMillis,
 };
 use warifu_testkit::{cluster_record, order_body, unapproved};
 pub(super) use warifu_testkit::{node, node_entry as entry};
@@ -317,27 +317,17 @@ pub(super) fn with_credential(change: impl FnOnce(&mut CredentialRecord)) -> Mem
 }
 
 pub(super) fn add_credential(truth: &mut MemoryStore, id: CredentialId, change: impl FnOnce(&mut CredentialRecord)) {
+    let subject = SubjectFields::new("JP", None, "Trial Holder", "TRIAL-1").expect("a subject");
     let mut record = CredentialRecord {
-        holder: "holder-1".parse().expect("a name"),
-        subject: SubjectFields::new("JP", None, "Trial Holder", "TRIAL-1").expect("a subject"),
         state: CredentialState::Active,
-        suspended_by_order: false,
-        certificate_listed: false,
-        certificate_ended: false,
-        version: ObjectVersion(1),
-        epoch: Epoch(1),
         epoch_made: warifu_core::registry::EpochMade { index: 1, at: NOW, given: Vec::new() },
-        enrolled_by: OrderId::new([1; 16]),
-        ceremony: CeremonyId::new([1; 16]),
-        share_nodes: Vec::new(),
-        previous: None,
-        key: None,
-        certificate: None,
-        authenticators: Vec::new(),
         ever_bound: true,
-        pending: Vec::new(),
-        origin: warifu_protocol::Origin::Generated,
-        destroy_at: None,
+        ..CredentialRecord::enrolled(
+            warifu_testkit::name("holder-1"),
+            subject,
+            OrderId::new([1; 16]),
+            Origin::Generated,
+        )
     };
     change(&mut record);
     truth.0.insert(key(table::CREDENTIAL, &[id.as_ref()]), encode(&record));

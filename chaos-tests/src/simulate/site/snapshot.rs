@@ -13,7 +13,7 @@ use warifu_node::raft::{MembershipView, RosterNode};
 use warifu_node::service::explain;
 use warifu_node::state::{Examined, mark};
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CredentialState};
-use warifu_protocol::{AuthenticatorKind, NodeId, NodeSigned, Sha256, StateMark};
+use warifu_protocol::{AuthenticatorKind, NodeId, Sha256};
 
 use crate::simulate::event::{Party, Place, Reply, Request, Then};
 use crate::simulate::fact::Fact;
@@ -122,15 +122,12 @@ impl World {
         self.ask_for_marks(place);
     }
 
+    fn judging(&mut self, place: Place) -> Option<&mut Judging> {
+        self.sites.get_mut(&place)?.process.as_mut()?.judging.as_deref_mut()
+    }
+
     fn ask_for_marks(&mut self, place: Place) {
-        let Some(judging) = self
-            .sites
-            .get_mut(&place)
-            .and_then(|site| site.process.as_mut())
-            .and_then(|process| process.judging.as_mut())
-        else {
-            return;
-        };
+        let Some(judging) = self.judging(place) else { return };
         let index = judging.index;
         let nodes: Vec<NodeId> = judging.tally.silent().iter().map(|node| node.id).collect();
         judging.waits = nodes.iter().copied().collect();
@@ -142,20 +139,12 @@ impl World {
 
     pub(super) fn mark_answered(&mut self, place: Place, node: NodeId, reply: Option<Reply>) {
         let again_at = self.now + RETRY_MILLIS;
-        let Some(judging) = self
-            .sites
-            .get_mut(&place)
-            .and_then(|site| site.process.as_mut())
-            .and_then(|process| process.judging.as_mut())
-        else {
-            return;
-        };
+        let Some(judging) = self.judging(place) else { return };
         if !judging.waits.remove(&node) {
             return;
         }
         judging.again_at = again_at;
         if let Some(Reply::Ceremony(CeremonyReply::StateMark(signed))) = reply {
-            let signed: NodeSigned<StateMark> = signed;
             judging.tally.hear(node, &signed);
         }
         self.look_at_snapshot(place);

@@ -78,7 +78,8 @@ pub enum Nemesis {
     CoordinatorKilled,
     /// Every node stopped in order and started, one after the other.
     RollingRestart,
-    /// Every node stopped in order and started with the program of the next version, one after the other.
+    /// Every node stopped in order and started with the program of the next version, one after the other. In
+    /// builds for tests only.
     RollingUpgrade,
     /// A site loses its disk and is replaced by order.
     DiskWiped,
@@ -90,7 +91,7 @@ pub enum Nemesis {
     DiskFails,
     /// Every fsync of a site takes five seconds.
     DiskSlow,
-    /// A site's wall clock is wrong.
+    /// A site's wall clock is wrong. Needs libfaketime.
     ClockSkew,
     /// A physician's key is revoked while lines are untidy.
     Revoked,

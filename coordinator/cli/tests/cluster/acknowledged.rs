@@ -8,9 +8,9 @@ use anyhow::{Context as _, ensure};
 use warifu::keys::KeyKind;
 use warifu::local_cluster::{Holder, LocalCluster, LocalClusterOptions};
 use warifu::terminal;
-use warifu_api::{ApiClient, StopReport, StopReportState};
+use warifu_api::StopReportState;
 use warifu_protocol::wire::{NotYet, SignAnswer};
-use warifu_protocol::{NodeId, OrderCommand, Policy, StopId};
+use warifu_protocol::{NodeId, OrderCommand, Policy};
 use warifu_testkit::node;
 
 use crate::hammer::{Hammer, SharedSession};
@@ -28,8 +28,6 @@ const HOARD: usize = 8;
 /// Documents that a platform may have signed in one session: more than it can ask for here.
 const SIGNATURES: u32 = 10_000;
 const CALL: Duration = Duration::from_secs(20);
-/// Time for anything that a busy machine must come to.
-const PATIENCE: Duration = Duration::from_secs(120);
 
 /// A holder whose session is hammered and whose signatures are hoarded until it is stopped.
 struct Victim {
@@ -103,26 +101,7 @@ async fn hammered(run: &Running, holder: &Holder, file: &str) -> anyhow::Result<
 }
 
 async fn until(what: &str, reached: impl AsyncFn() -> bool) -> anyhow::Result<()> {
-    let started = Instant::now();
-    while !reached().await {
-        ensure!(started.elapsed() < PATIENCE, "not in time: {what}");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-    Ok(())
-}
-
-/// Looks until the stop is over; whoever gives no receipt meanwhile is the node that is cut off.
-async fn until_done(client: &ApiClient, stop: StopId) -> anyhow::Result<StopReport> {
-    let started = Instant::now();
-    loop {
-        let report = client.stop(stop).await?;
-        if report.state == StopReportState::Done {
-            ensure!(report.missing.iter().map(|missing| missing.node).eq([node(LOST)]), "{:?}", report.missing);
-            return Ok(report);
-        }
-        ensure!(started.elapsed() < PATIENCE, "not over: {report:?}");
-        tokio::time::sleep(Duration::from_millis(500)).await;
-    }
+    warifu_testkit::until(what, async || Ok(reached().await)).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -188,7 +167,9 @@ async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_ack
     }
 
     for stop in &stops {
-        until_done(&ca, *stop).await?;
+        until("over", async || ca.stop(*stop).await.is_ok_and(|report| report.state == StopReportState::Done)).await?;
+        let missing = ca.stop(*stop).await?.missing;
+        ensure!(missing.iter().map(|missing| missing.node).eq([node(LOST)]), "{missing:?}");
     }
     let done = Instant::now();
     ensure!(

@@ -91,17 +91,8 @@ impl Desk<'_> {
         for place in officers {
             let key = self.run.cluster.officers.files[*place].display().to_string();
             let passphrase = self.run.cluster.officers.passphrase_file.display().to_string();
-            self.json(&[
-                "officer",
-                "approve",
-                "--order",
-                order,
-                "--key",
-                &key,
-                "--passphrase-file",
-                &passphrase,
-                "--yes",
-            ])?;
+            let files = vec![order, "--key", &key, "--passphrase-file", &passphrase];
+            self.json(&[words("officer approve --yes --order"), files].concat())?;
         }
         Ok(())
     }
@@ -136,6 +127,11 @@ impl Desk<'_> {
         ensure!(again.out.contains("was applied before"), "an order is applied once: {}", again.out);
         self.json(&["roster", "export", "--out", "roster.json"])
     }
+}
+
+/// The arguments of a line in which none has a space.
+pub(crate) fn words(line: &str) -> Vec<&str> {
+    line.split(' ').collect()
 }
 
 fn read(path: &Path) -> anyhow::Result<Value> {
@@ -258,16 +254,8 @@ async fn security_officers_and_sites_change_policy_anchors_and_roster_and_termin
     crate::terminal::follows_policy_and_anchors(&run).await?;
     let desk = Desk { run: &run };
 
-    let made = Ended::of(&mut desk.command(&[
-        NODE_COMMAND,
-        "init",
-        "--dir",
-        "keys-5",
-        "--id",
-        "5",
-        "--address",
-        "127.0.0.1:19999",
-    ]))?;
+    let made =
+        Ended::of(desk.command(&[NODE_COMMAND]).args(words("init --dir keys-5 --id 5 --address 127.0.0.1:19999")))?;
     ensure!(made.code == Some(0), "{}", made.err);
     std::fs::write(desk.path("n5.toml"), made.out)?;
     let refused = desk.ends(1, &["roster", "add-node", "policy.toml", "--order-out", "no.json"])?;
@@ -291,32 +279,11 @@ async fn a_card_without_a_bound_cards_word_takes_four_officers_and_a_delay() -> 
     let jpki = run.cluster.directory().join("trial-jpki").display().to_string();
     desk.ends(
         0,
-        &[
-            "card",
-            "new-trial",
-            "--kind",
-            "mnc",
-            "--p384",
-            "--trial-ca",
-            &jpki,
-            "--out",
-            "card-2.json",
-            "--pin-file",
-            "pin-2",
-        ],
+        &[words("card new-trial --kind mnc --p384 --out card-2.json --pin-file pin-2 --trial-ca"), vec![&jpki]]
+            .concat(),
     )?;
-    let bind = [
-        "credential",
-        "bind",
-        &credential,
-        "--kind",
-        "mnc",
-        "--card",
-        "card-2.json",
-        "--pin-file",
-        "pin-2",
-        "--with-notice",
-    ];
+    let bind = format!("credential bind {credential} --kind mnc --card card-2.json --pin-file pin-2 --with-notice");
+    let bind = words(&bind);
     desk.json(&[bind.as_slice(), &["--order-out", "bind.json"]].concat())?;
     desk.approve("bind.json", &[0, 1, 2])?;
     let refused = desk.ends(1, &["officer", "submit", "--order", "bind.json"])?;

@@ -12,12 +12,10 @@ use warifu_api::ApiClient;
 use warifu_document::sample;
 use warifu_pki::TrustAnchor;
 use warifu_protocol::{DocumentKind, SessionId, SignedRequest, UnixMillis};
+use warifu_testkit::until;
 
 /// Rest between two documents of one platform: many are always under way, and the machine has room for the nodes.
 const REST: Duration = Duration::from_millis(20);
-
-/// Time for some documents on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// How far ahead of the nodes' clocks a signing time may be, with a second to spare.
 const AHEAD_MILLIS: u64 = 29_000;
@@ -101,12 +99,8 @@ impl Hammer {
 
     /// Waits until so many more are signed.
     pub(crate) async fn sign_on(&self, count: usize) -> anyhow::Result<()> {
-        let (enough, end) = (self.signed() + count, Instant::now() + PATIENCE);
-        while self.signed() < enough {
-            anyhow::ensure!(Instant::now() < end, "no {count} further documents are signed");
-            tokio::time::sleep(REST).await;
-        }
-        Ok(())
+        let enough = self.signed() + count;
+        until("further documents are signed", async || Ok(self.signed() >= enough)).await
     }
 
     /// How many were asked for after an instant and refused.

@@ -148,16 +148,8 @@ async fn what_is_no_seed_is_refused_before_anything_is_written() -> anyhow::Resu
 fn import(run: &Running, holder: &str, seed: &str, out: &str) -> Command {
     let path = |file: String| run.directory.path().join(file);
     let mut command = warifu(&run.cluster, LocalCluster::CLIENT_CA);
-    command.args([
-        "credential",
-        "import",
-        "--holder",
-        holder,
-        "--common-name",
-        "TRIAL Hanako Iryo",
-        "--serial-number",
-        "OLD-1",
-    ]);
+    command.args(["credential", "import", "--holder", holder]);
+    command.args(["--common-name", "TRIAL Hanako Iryo", "--serial-number", "OLD-1"]);
     command.arg("--seed").arg(path(seed.to_owned())).arg("--packets-out").arg(path(format!("{out}.packets")));
     if out != "again" {
         command.arg("--order-out").arg(path(format!("{out}.json")));

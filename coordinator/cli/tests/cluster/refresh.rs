@@ -8,14 +8,12 @@ use warifu::keys::KeyKind;
 use warifu::local_cluster::LocalCluster;
 use warifu::quickstart::Load;
 use warifu_protocol::{Epoch, OrderCommand, Policy};
+use warifu_testkit::until;
 
 use crate::{ALONE, running_under};
 
 /// Longer than several elections, shorter than an attempt at the refresh.
 const DOWN: Duration = Duration::from_secs(4);
-/// By then the refresh must have ended: several attempts on a busy machine. The load has numbers for less, so it is
-/// stopped before.
-const PATIENCE: Duration = Duration::from_secs(90);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_is_killed_during_a_refresh_costs_no_request_and_the_refresh_ends() -> anyhow::Result<()> {
@@ -48,14 +46,7 @@ async fn a_leader_that_is_killed_during_a_refresh_costs_no_request_and_the_refre
     ensure!(summary.attempted > 200 && summary.signed_during_outage > 0, "{summary:?}");
     ensure!(summary.failed == 0, "{summary:?}");
     for credential in credentials {
-        loop {
-            let view = client.credential(credential).await?;
-            if view.epoch == Epoch(2) {
-                break;
-            }
-            ensure!(back_at.elapsed() < PATIENCE, "still in {:?}", view.epoch);
-            tokio::time::sleep(Duration::from_millis(200)).await;
-        }
+        until("refreshed", async || Ok(client.credential(credential).await?.epoch == Epoch(2))).await?;
     }
     Ok(())
 }

@@ -11,6 +11,7 @@ use warifu::keys::{KeyKind, TerminalKey};
 use warifu::local_cluster::{Holder, LocalCluster};
 use warifu_protocol::{CredentialId, DocumentKind};
 
+use crate::commands::words;
 use crate::token::{must_run, warifu};
 use crate::{Running, running};
 
@@ -118,18 +119,7 @@ async fn a_new_rsa_key_is_made_dealt_and_forgotten_and_says_so() -> anyhow::Resu
     let run = running().await?;
     let enrol = |run: &Running| {
         let mut command = warifu(&run.cluster, LocalCluster::CLIENT_CA);
-        command.args([
-            "credential",
-            "enrol",
-            "--suite",
-            "rsa-3072",
-            "--holder",
-            "dr-1",
-            "--common-name",
-            "TRIAL Ishi",
-            "--serial-number",
-            "1",
-        ]);
+        command.args(words("credential enrol --suite rsa-3072 --holder dr-1 --serial-number 1 --common-name Ishi"));
         command
     };
     let alone = enrol(&run).output()?;

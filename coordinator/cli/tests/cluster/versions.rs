@@ -2,25 +2,22 @@
 //! too old says so.
 
 use std::ffi::OsString;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use warifu::keys::KeyKind;
 use warifu::local_cluster::{Holder, LocalCluster, LocalClusterOptions};
 use warifu_protocol::{LOG_ENTRY_VERSION, NodeId, Policy, versions};
 use warifu_testkit::node;
+use warifu_testkit::until;
 
 use crate::hammer::{Hammer, SharedSession};
 use crate::{ALONE, READY, Running};
 
 /// More documents than the load comes to while five sites are upgraded.
 const SIGNATURES: u32 = 10_000;
-/// Time for a node to follow the log to where it cannot go on, or to end by itself.
-const TOLD: Duration = Duration::from_secs(60);
 /// How long a node that cannot go on is watched: it stays up and signs nothing.
 const WATCHED: Duration = Duration::from_secs(3);
-/// Pause between two looks.
-const POLL: Duration = Duration::from_millis(100);
 
 /// The environment of the program of the next version.
 fn next() -> Vec<(OsString, OsString)> {
@@ -75,18 +72,9 @@ async fn five_sites_are_upgraded_one_by_one_under_load_and_an_older_program_says
     run.cluster.start_node(node(4))?;
     let (says, knows) =
         (format!("uses version {} of log entries", LOG_ENTRY_VERSION + 1), format!("knows {LOG_ENTRY_VERSION};"));
-    let end = Instant::now() + TOLD;
-    loop {
-        let told = run.cluster.node_status(node(4)).await;
-        if told
-            .as_ref()
-            .is_some_and(|told| told.reasons.iter().any(|reason| reason.contains(&says) && reason.contains(&knows)))
-        {
-            break;
-        }
-        ensure!(Instant::now() < end, "the older program does not say what it lacks: {told:?}");
-        tokio::time::sleep(POLL).await;
-    }
+    let reasons = async || run.cluster.node_status(node(4)).await.map(|told| told.reasons).unwrap_or_default();
+    let says_so = |reason: &String| reason.contains(&says) && reason.contains(&knows);
+    until("the older program says what it lacks", async || Ok(reasons().await.iter().any(says_so))).await?;
     // What was proposed before all knew more is still of the older version.
     tokio::time::sleep(WATCHED).await;
     let told = run.cluster.node_status(node(4)).await.context("it stays up")?;
@@ -111,11 +99,7 @@ async fn five_sites_are_upgraded_one_by_one_under_load_and_an_older_program_says
     assert!(asked.len() > 100, "only {} documents", asked.len());
 
     install(&mut run.cluster, node(4), Vec::new())?;
-    let end = Instant::now() + TOLD;
-    while run.cluster.check_node(node(4)).is_ok() {
-        ensure!(Instant::now() < end, "the older program runs on a newer state");
-        tokio::time::sleep(POLL).await;
-    }
+    until("the older program ends on a newer state", async || Ok(run.cluster.check_node(node(4)).is_err())).await?;
     let log = std::fs::read_to_string(run.cluster.node_directory(node(4)).join("log"))?;
     let last = log
         .rfind("replaced by an older one")

@@ -16,6 +16,7 @@ use warifu_protocol::{
     AnchorKind, ClusterRecord, CredentialId, DocumentKind, Genesis, PublicKey, Request, SessionClosing, SessionOpening,
     SignedRequest, SpkiHash, Statement, UnixMillis, closing_message,
 };
+use warifu_testkit::until;
 use warifu_testkit::{Ca, Officers, name, statement};
 
 use super::sites::{CARDS, DOCTORS};
@@ -211,13 +212,7 @@ impl Fixture {
     }
 
     pub async fn must_become_ready(&self) {
-        for _ in 0..100 {
-            if self.page("/readyz").await.0 == 200 {
-                return;
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-        panic!("not ready: {}", self.page("/readyz").await.1);
+        until("ready", async || Ok(self.page("/readyz").await.0 == 200)).await.unwrap();
     }
 }
 

@@ -25,21 +25,8 @@ pub(super) fn start<S: StateStore>(
     credentials: Vec<CredentialId>,
     candidates: Vec<NodeId>,
 ) {
-    let record = CeremonyRecord {
-        kind,
-        opened_by,
-        attempt: 1,
-        credentials,
-        participants: candidates.clone(),
-        candidates,
-        deadline: context.now.plus(context.cluster.policy.ceremony_millis_max),
-        step: CeremonyStep::Round1,
-        round1: Vec::new(),
-        round2: Vec::new(),
-        confirmed: Vec::new(),
-        outcomes: Vec::new(),
-        receipts: Vec::new(),
-    };
+    let deadline = context.now.plus(context.cluster.policy.ceremony_millis_max);
+    let record = CeremonyRecord { opened_by, ..CeremonyRecord::opened(kind, credentials, candidates, deadline) };
     write(state, id, &record);
     state.put(key(table::CEREMONY_OPEN, &[id.as_ref()]), Vec::new());
 }

@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{
-    AnchorKind, Blob, CeremonyId, CredentialId, Effect, Enrolment, Epoch, ObjectVersion, OrderId, Origin, Refusal,
-    SubjectFields, UnixMillis,
+    AnchorKind, Blob, CeremonyId, CredentialId, Effect, Enrolment, OrderId, Origin, Refusal, SubjectFields, UnixMillis,
 };
 
 use super::bindings;
@@ -14,7 +13,7 @@ use super::cards;
 use super::context::{ApplyAbort, Context};
 use super::due::{self, Due};
 use super::reader::{Registry, encode, key, table};
-use super::records::{CeremonyKind, CertificateRecord, CredentialKey, CredentialRecord, EpochMade, SerialOwner};
+use super::records::{CeremonyKind, CertificateRecord, CredentialKey, CredentialRecord, SerialOwner};
 use super::store::{Overlay, StateStore, StateStoreError};
 use super::{ceremonies, sessions, workplaces};
 use warifu_pki::{Certificate, check_signing_certificate};
@@ -69,28 +68,7 @@ pub(super) fn admit<S: StateStore>(
     if state.credential_of(holder)?.is_some() {
         return Err(Refusal::HolderHasCredential { holder: holder.clone() }.into());
     }
-    let record = CredentialRecord {
-        holder: holder.clone(),
-        subject: subject.clone(),
-        state: CredentialState::Generating,
-        suspended_by_order: false,
-        certificate_listed: false,
-        certificate_ended: false,
-        version: ObjectVersion(1),
-        epoch: Epoch(1),
-        epoch_made: EpochMade::default(),
-        enrolled_by: order,
-        ceremony: CeremonyId::new(*order.as_bytes()),
-        share_nodes: Vec::new(),
-        previous: None,
-        key: None,
-        certificate: None,
-        authenticators: Vec::new(),
-        ever_bound: false,
-        pending: Vec::new(),
-        origin,
-        destroy_at: None,
-    };
+    let record = CredentialRecord::enrolled(holder.clone(), subject.clone(), order, origin);
     write(state, *credential, &record);
     state.put(key(table::HOLDER, &[holder.as_str().as_bytes()]), encode(credential));
     Ok(())

@@ -348,6 +348,33 @@ pub struct CeremonyRecord {
     pub receipts: Vec<NodeId>,
 }
 
+impl CeremonyRecord {
+    /// The first attempt of a ceremony that an order opened, with all candidates in it.
+    #[must_use]
+    pub fn opened(
+        kind: CeremonyKind,
+        credentials: Vec<CredentialId>,
+        candidates: Vec<NodeId>,
+        deadline: UnixMillis,
+    ) -> Self {
+        Self {
+            kind,
+            opened_by: None,
+            attempt: 1,
+            credentials,
+            participants: candidates.clone(),
+            candidates,
+            deadline,
+            step: CeremonyStep::Round1,
+            round1: Vec::new(),
+            round2: Vec::new(),
+            confirmed: Vec::new(),
+            outcomes: Vec::new(),
+            receipts: Vec::new(),
+        }
+    }
+}
+
 /// A repair that is under way. It is forgotten when it ends.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct RepairRecord {
@@ -532,6 +559,33 @@ pub struct CrlSetUpload {
 }
 
 impl CredentialRecord {
+    /// A credential that has no key yet.
+    #[must_use]
+    pub fn enrolled(holder: Name, subject: SubjectFields, order: OrderId, origin: Origin) -> Self {
+        Self {
+            holder,
+            subject,
+            state: CredentialState::Generating,
+            suspended_by_order: false,
+            certificate_listed: false,
+            certificate_ended: false,
+            version: ObjectVersion(1),
+            epoch: Epoch(1),
+            epoch_made: EpochMade::default(),
+            enrolled_by: order,
+            ceremony: CeremonyId::new(*order.as_bytes()),
+            share_nodes: Vec::new(),
+            previous: None,
+            key: None,
+            certificate: None,
+            authenticators: Vec::new(),
+            ever_bound: false,
+            pending: Vec::new(),
+            origin,
+            destroy_at: None,
+        }
+    }
+
     /// Sets the state that follows from key, certificate, cards and suspensions. Each reason for a suspension ends by
     /// itself: neither officers nor a new certificate undo the other's. A revoked credential stays revoked.
     pub fn settle(&mut self) {

@@ -9,8 +9,8 @@ use rand_core::{RngCore as _, SeedableRng as _};
 use warifu_protocol::wire::{CeremonyReply, CredentialState, RepairScalars, Round2};
 use warifu_protocol::{
     BootId, CeremonyAbort, CeremonyAccusation, CeremonyId, ClusterId, Command, CredentialId, Epoch, LogEntry,
-    NodeEntry, NodeId, NodeSigned, ObjectVersion, OrderId, Origin, Policy, RetiredNode, SealingKey, StoreId,
-    SubjectFields, UnixMillis,
+    NodeEntry, NodeId, NodeSigned, OrderId, Origin, Policy, RetiredNode, SealingKey, StoreId, SubjectFields,
+    UnixMillis,
 };
 pub(in crate::ceremony) use warifu_testkit::node;
 use warifu_testkit::{cluster_record, node_entry, node_key};
@@ -21,8 +21,8 @@ use crate::ceremony::repair::Repairs;
 use crate::ceremony::{CeremonyEffect, Dkg, Imports, OpenShare};
 use crate::identity::NodeIdentity;
 use crate::registry::{
-    CeremonyKind, CeremonyRecord, CeremonyStep, ClusterRecord, CredentialRecord, EpochMade, MemoryStore, NodeRecord,
-    Overlay, Registry, apply, encode, key, table,
+    CeremonyKind, CeremonyRecord, CeremonyStep, ClusterRecord, CredentialRecord, MemoryStore, NodeRecord, Overlay,
+    Registry, apply, encode, key, table,
 };
 use crate::signer::ShareRecord;
 
@@ -228,21 +228,8 @@ impl Cluster {
 
     pub(in crate::ceremony) fn open_refresh_of(&mut self, id: CeremonyId, credentials: &[CredentialId]) {
         let candidates = self.holders(1, credentials[0]);
-        let record = CeremonyRecord {
-            kind: CeremonyKind::Refresh,
-            opened_by: None,
-            participants: candidates.clone(),
-            candidates,
-            attempt: 1,
-            deadline: self.now.plus(Policy::default().ceremony_millis_max),
-            step: CeremonyStep::Round1,
-            credentials: credentials.to_vec(),
-            round1: Vec::new(),
-            round2: Vec::new(),
-            confirmed: Vec::new(),
-            outcomes: Vec::new(),
-            receipts: Vec::new(),
-        };
+        let deadline = self.now.plus(Policy::default().ceremony_millis_max);
+        let record = CeremonyRecord::opened(CeremonyKind::Refresh, credentials.to_vec(), candidates, deadline);
         self.put_ceremony(id, &record);
         for site in self.sites.values_mut() {
             for credential in credentials {
@@ -251,28 +238,21 @@ impl Cluster {
         }
     }
 
+    fn logged<T>(&self, pick: fn(Command) -> Option<T>) -> Vec<T> {
+        self.log.iter().filter_map(|bytes| pick(LogEntry::decode(bytes).unwrap().command)).collect()
+    }
+
     pub(in crate::ceremony) fn aborts(&self) -> Vec<NodeSigned<CeremonyAbort>> {
-        let commands = self.log.iter().map(|bytes| LogEntry::decode(bytes).unwrap().command);
-        commands
-            .filter_map(|command| if let Command::CeremonyAbort(abort) = command { Some(abort) } else { None })
-            .collect()
+        self.logged(|command| if let Command::CeremonyAbort(abort) = command { Some(abort) } else { None })
     }
 
     pub(in crate::ceremony) fn accusations(&self) -> Vec<NodeSigned<CeremonyAccusation>> {
-        let commands = self.log.iter().map(|bytes| LogEntry::decode(bytes).unwrap().command);
-        commands
-            .filter_map(
-                |command| if let Command::CeremonyAccused(accusation) = command { Some(accusation) } else { None },
-            )
-            .collect()
+        self.logged(|command| if let Command::CeremonyAccused(said) = command { Some(said) } else { None })
     }
 
     /// Nodes that said that a deadline has passed.
     pub(in crate::ceremony) fn overdue(&self) -> Vec<NodeId> {
-        let commands = self.log.iter().map(|bytes| LogEntry::decode(bytes).unwrap().command);
-        commands
-            .filter_map(|command| if let Command::CeremonyOverdue(said) = command { Some(said.node) } else { None })
-            .collect()
+        self.logged(|command| if let Command::CeremonyOverdue(said) = command { Some(said.node) } else { None })
     }
 
     /// A new process with the same disk.
@@ -416,23 +396,9 @@ fn founded(sealing: &[SealingKey]) -> MemoryStore {
         .zip(sealing)
         .map(|(number, key)| NodeEntry { sealing_key: key.public().clone(), ..node_entry(number) })
         .collect();
-    let policy = Policy::default();
     let mut store = MemoryStore::default();
-    let ceremony = CeremonyRecord {
-        kind: CeremonyKind::Generate,
-        opened_by: None,
-        candidates: (1..=NODES).map(node).collect(),
-        attempt: 1,
-        credentials: CREDENTIALS.to_vec(),
-        participants: (1..=NODES).map(node).collect(),
-        deadline: START.plus(policy.ceremony_millis_max),
-        step: CeremonyStep::Round1,
-        round1: Vec::new(),
-        round2: Vec::new(),
-        confirmed: Vec::new(),
-        outcomes: Vec::new(),
-        receipts: Vec::new(),
-    };
+    let (all, deadline) = ((1..=NODES).map(node).collect(), START.plus(Policy::default().ceremony_millis_max));
+    let ceremony = CeremonyRecord::opened(CeremonyKind::Generate, CREDENTIALS.to_vec(), all, deadline);
     let cluster = ClusterRecord { nodes, ..cluster_record(CLUSTER) };
     store.0.insert(key(table::CLUSTER, &[]), encode(&cluster));
     store.0.insert(key(table::TIME, &[]), encode(&START));
@@ -440,28 +406,9 @@ fn founded(sealing: &[SealingKey]) -> MemoryStore {
     store.0.insert(key(table::CEREMONY, &[CEREMONY.as_ref()]), encode(&ceremony));
     store.0.insert(key(table::CEREMONY_OPEN, &[CEREMONY.as_ref()]), Vec::new());
     for id in CREDENTIALS {
-        let credential = CredentialRecord {
-            holder: format!("holder-{}", id.as_bytes()[0]).parse().unwrap(),
-            subject: SubjectFields::new("JP", None, "Taro Shinryo", "HPKI-1").unwrap(),
-            state: CredentialState::Generating,
-            suspended_by_order: false,
-            certificate_listed: false,
-            certificate_ended: false,
-            version: ObjectVersion(1),
-            epoch: Epoch(1),
-            epoch_made: EpochMade::default(),
-            enrolled_by: OrderId::new([1; 16]),
-            ceremony: CEREMONY,
-            share_nodes: Vec::new(),
-            previous: None,
-            key: None,
-            certificate: None,
-            authenticators: Vec::new(),
-            ever_bound: false,
-            pending: Vec::new(),
-            origin: Origin::Generated,
-            destroy_at: None,
-        };
+        let holder = format!("holder-{}", id.as_bytes()[0]).parse().unwrap();
+        let subject = SubjectFields::new("JP", None, "Taro Shinryo", "HPKI-1").unwrap();
+        let credential = CredentialRecord::enrolled(holder, subject, OrderId::new([0xce; 16]), Origin::Generated);
         store.0.insert(key(table::CREDENTIAL, &[id.as_ref()]), encode(&credential));
     }
     store

@@ -11,16 +11,16 @@ use rand_core::SeedableRng as _;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::{CredentialState, SignAnswer, SignItem, SignWork, SignerCommitments};
 use warifu_protocol::{
-    Blob, CeremonyId, CertificateHash, ClusterId, CredentialId, DocumentDigest, DocumentKind, Epoch, Name, NodeEntry,
-    NodeId, ObjectVersion, OrderId, Origin, PublicKey, Request, RetiredNode, SessionId, Sha256, SignedRequest,
-    SpkiHash, Statement, SubjectFields, UnixMillis,
+    Blob, CertificateHash, ClusterId, CredentialId, DocumentDigest, DocumentKind, Epoch, Name, NodeEntry, NodeId,
+    ObjectVersion, OrderId, Origin, PublicKey, Request, RetiredNode, SessionId, Sha256, SignedRequest, SpkiHash,
+    Statement, SubjectFields, UnixMillis,
 };
 pub(super) use warifu_testkit::{HOUR, node};
-use warifu_testkit::{cluster_record, node_entry};
+use warifu_testkit::{cluster_record, name, node_entry};
 
 use crate::registry::{
-    CertificateRecord, CredentialKey, CredentialRecord, CrlRecord, EpochMade, Holding, MemoryStore, Registry as _,
-    SessionRecord, TerminalRecord, encode, key, table,
+    CertificateRecord, CredentialKey, CredentialRecord, CrlRecord, Holding, MemoryStore, Registry as _, SessionRecord,
+    TerminalRecord, encode, key, table,
 };
 use crate::signer::{CheckContext, CheckError, CheckedWork, MonotonicMillis, NoncePools, check};
 use warifu_pki::CrlScope;
@@ -141,20 +141,12 @@ impl Fixture {
     }
 
     pub(super) fn put_credential(&mut self, change: impl FnOnce(&mut CredentialRecord)) {
+        let subject = SubjectFields::new("JP", None, "Taro Shinryo", "HPKI-1").unwrap();
         let mut record = CredentialRecord {
-            holder: "holder-1".parse().unwrap(),
-            subject: SubjectFields::new("JP", None, "Taro Shinryo", "HPKI-1").unwrap(),
             state: CredentialState::Active,
-            suspended_by_order: false,
-            certificate_listed: false,
-            certificate_ended: false,
             version: ObjectVersion(4),
             epoch: Epoch(2),
-            epoch_made: EpochMade::default(),
-            enrolled_by: OrderId::new([1; 16]),
-            ceremony: CeremonyId::new([1; 16]),
             share_nodes: holdings(&[1, 2, 3, 4, 5]),
-            previous: None,
             key: Some(CredentialKey {
                 group_key: self.public.verifying_key().serialize().unwrap().try_into().unwrap(),
                 public_key_package: Blob(self.public.serialize().unwrap()),
@@ -167,11 +159,7 @@ impl Fixture {
                 roles: vec!["Medical Doctor".to_owned()],
                 issuer: CERTIFICATE_ISSUER,
             }),
-            authenticators: Vec::new(),
-            ever_bound: false,
-            pending: Vec::new(),
-            origin: Origin::Generated,
-            destroy_at: None,
+            ..CredentialRecord::enrolled(name("holder-1"), subject, OrderId::new([1; 16]), Origin::Generated)
         };
         change(&mut record);
         self.store.0.insert(key(table::CREDENTIAL, &[CREDENTIAL.as_ref()]), encode(&record));

@@ -6,7 +6,7 @@ use warifu_protocol::wire::{CredentialState, NotYet, SignAnswer, SignCall, SignI
 use warifu_protocol::{AuditEvent, BootId, Epoch, NonceId, Refusal, RequestHash, StopObject};
 
 use super::fixture::{CREDENTIAL, Fixture, MONOTONIC, NOW, certificate_hash, coordinator, node, stored};
-use crate::signer::{MonotonicMillis, SignError};
+use crate::signer::{MonotonicMillis, SignError, UnusedNonces};
 use crate::site::gate::{Confirmed, Gate};
 use crate::site::holds::Holds;
 use crate::site::{MapItems, RateBound, ShareGiver, SpendOutcome};
@@ -28,6 +28,10 @@ fn must_sign(fixture: &mut Fixture, item: &SignItem) -> (Vec<u8>, [u8; 64]) {
     let shares = [1, 3, 4].map(|number| (number, must_share(fixture.share(number, MONOTONIC, item))));
     let signature = fixture.aggregate(item, &message, &shares).unwrap();
     (message, signature.serialize().unwrap().try_into().unwrap())
+}
+
+fn take_pair(fixture: &mut Fixture, nonce: NonceId) -> UnusedNonces {
+    fixture.pools.get_mut(&node(1)).unwrap().take(MONOTONIC, &coordinator(), nonce).unwrap()
 }
 
 fn group_key(fixture: &Fixture) -> VerifyingKey {
@@ -103,7 +107,7 @@ fn a_pair_of_another_name_is_refused() {
     let item = fixture.good_item();
     let work = fixture.check_at(1, NOW, &item).unwrap();
     let other = fixture.signers(&[1]).remove(0).nonce;
-    let pair = fixture.pools.get_mut(&node(1)).unwrap().take(MONOTONIC, &coordinator(), other).unwrap();
+    let pair = take_pair(&mut fixture, other);
     assert_eq!(work.take(pair).err(), Some(Refusal::CommitmentsChanged));
 }
 
@@ -148,12 +152,7 @@ fn a_share_of_another_key_or_node_or_threshold_is_not_used() {
     for wrong in [foreign, fixture.shares[&node(3)].clone(), lower] {
         let item = fixture.good_item();
         let work = fixture.check_at(1, NOW, &item).unwrap();
-        let pair = fixture
-            .pools
-            .get_mut(&node(1))
-            .unwrap()
-            .take(MONOTONIC, &coordinator(), work.own_nonce().unwrap())
-            .unwrap();
+        let pair = take_pair(&mut fixture, work.own_nonce().unwrap());
         assert_eq!(work.take(pair).unwrap().sign(MONOTONIC, &stored(&wrong), [0; 32]), Err(SignError::WrongShare));
     }
 }
@@ -164,12 +163,7 @@ fn work_that_waited_until_its_nonces_died_gives_no_share() {
     for (waited, share) in [(NONCE_LIFE_MILLIS, true), (NONCE_LIFE_MILLIS + 1, false)] {
         let item = fixture.good_item();
         let work = fixture.check_at(1, NOW, &item).unwrap();
-        let pair = fixture
-            .pools
-            .get_mut(&node(1))
-            .unwrap()
-            .take(MONOTONIC, &coordinator(), work.own_nonce().unwrap())
-            .unwrap();
+        let pair = take_pair(&mut fixture, work.own_nonce().unwrap());
         let later = MonotonicMillis(MONOTONIC.0 + waited);
         let outcome = work.take(pair).unwrap().sign(later, &stored(&fixture.shares[&node(1)]), [0; 32]);
         assert_eq!(outcome.is_ok(), share, "{outcome:?}");
@@ -182,8 +176,7 @@ fn the_audit_event_names_what_will_be_signed() {
     let item = fixture.good_item();
     let work = fixture.check_at(1, NOW, &item).unwrap();
     let rendered = warifu_protocol::canonical::sha256(work.message()).into();
-    let pair =
-        fixture.pools.get_mut(&node(1)).unwrap().take(MONOTONIC, &coordinator(), work.own_nonce().unwrap()).unwrap();
+    let pair = take_pair(&mut fixture, work.own_nonce().unwrap());
     let prepared = work.take(pair).unwrap();
     let SignWork::Document { request, .. } = &item.work else { panic!("a document") };
     let hash: RequestHash = request.request.hash();

@@ -1,0 +1,29 @@
+//! Waiting for what real processes do in their own time.
+
+use std::time::{Duration, Instant};
+
+/// Several elections and a ceremony on a busy machine.
+const PATIENCE: Duration = Duration::from_secs(120);
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+
+/// Looks until it succeeds.
+///
+/// # Errors
+/// The last one, after two minutes.
+pub async fn eventually<T>(mut look: impl AsyncFnMut() -> anyhow::Result<T>) -> anyhow::Result<T> {
+    let since = Instant::now();
+    loop {
+        match look().await {
+            Err(_) if since.elapsed() < PATIENCE => tokio::time::sleep(LOOK_EVERY).await,
+            outcome => return outcome,
+        }
+    }
+}
+
+/// Looks until it is so.
+///
+/// # Errors
+/// After two minutes.
+pub async fn until(what: &str, mut is_so: impl AsyncFnMut() -> anyhow::Result<bool>) -> anyhow::Result<()> {
+    eventually(async || if is_so().await? { Ok(()) } else { anyhow::bail!("not in time: {what}") }).await
+}
