@@ -70,10 +70,12 @@ pub(crate) fn note_read() {
 #[cfg(debug_assertions)]
 mod noted {
     use std::backtrace::Backtrace;
+    use std::collections::BTreeSet;
 
     use parking_lot::Mutex;
 
-    /// Reads that are noted with where they come from, which takes milliseconds.
+    /// Reads that are noted with where they come from, which takes milliseconds. Those from one place count one by
+    /// one, for tests and tools read thousands of times from theirs.
     const NOTED_MAX: usize = 64;
     /// Calls of this program that are kept of each, from the store upwards.
     const CALLS: usize = 8;
@@ -90,14 +92,10 @@ mod noted {
             .map(str::trim)
             .filter(|line| line.contains("warifu_node::") && !line.contains("::blocking::"));
         let calls: Vec<&str> = ours.take(CALLS).collect();
-        let text = calls.join(" < ");
-        let mut noted = NOTED.lock();
-        if !noted.contains(&text) {
-            noted.push(text);
-        }
+        NOTED.lock().push(calls.join(" < "));
     }
 
     pub(super) fn all() -> Vec<String> {
-        NOTED.lock().clone()
+        BTreeSet::from_iter(NOTED.lock().clone()).into_iter().collect()
     }
 }

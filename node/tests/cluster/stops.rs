@@ -13,8 +13,7 @@ use warifu_protocol::{
     ClusterId, Command, DestructionReceipt, NodeId, NodeSigned, OrderCommand, Receipt, Refusal, StopCommand, StopId,
     StopKind, StopObject, check_gone, check_receipt,
 };
-use warifu_testkit::eventually;
-use warifu_testkit::until;
+use warifu_testkit::{eventually, until};
 
 async fn stop(cluster: &TestCluster, node: NodeId, stop: &StopCommand) -> anyhow::Result<StopAnswer> {
     match cluster.call(node, &OrderCall::Stop(Box::new(stop.clone()))).await? {
