@@ -10,6 +10,7 @@ use tokio::process::Command;
 use warifu_node::config::StoreSection;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::{Command as LogCommand, LogEntry, NodeId, OrderCommand};
+use warifu_testkit::eventually;
 use warifu_threshold::ed25519::identifier;
 
 use super::dealt::DealtKeys;
@@ -25,8 +26,6 @@ use crate::scene::Scene;
 /// Frames made ahead of the holder, so that making and applying overlap; each has at most some megabytes.
 const FRAMES_AHEAD: usize = 4;
 pub(super) const PROGRESS: Progress = Progress("state-size");
-/// Several elections on a busy machine.
-const IN_STEP_DEADLINE: Duration = Duration::from_secs(60);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Does what a measured process does and prints its report as JSON.
@@ -74,17 +73,16 @@ async fn measure(options: &Options) -> anyhow::Result<Report> {
 
 /// Kills all sites once they have applied the same entries, after which the log that is made here goes on.
 async fn stop_in_step(Scene { cluster, .. }: &mut Scene) -> anyhow::Result<()> {
-    let since = Instant::now();
-    loop {
+    let in_step = async || {
         let all = futures::future::join_all(cluster.running().map(|site| cluster.node_status(site))).await;
         let stands = Vec::from_iter(all.into_iter().map(|status| status.and_then(|it| Some((it.leader?, it.applied)))));
-        if stands.iter().all(|stand| stand.is_some() && *stand == stands[0]) {
-            cluster.kill_all_nodes();
-            return Ok(());
-        }
-        ensure!(since.elapsed() < IN_STEP_DEADLINE, "the sites do not come to one leader and entry: {stands:?}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+        let agree = stands.iter().all(|stand| stand.is_some() && *stand == stands[0]);
+        ensure!(agree, "the sites do not come to one leader and entry: {stands:?}");
+        Ok(())
+    };
+    eventually(in_step).await?;
+    cluster.kill_all_nodes();
+    Ok(())
 }
 
 fn simplified(options: &Options, certificate_bytes: u64) -> Vec<String> {

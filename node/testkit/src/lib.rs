@@ -37,7 +37,7 @@ pub use roster::{cluster_record, coordinator_entry, identity, name, node, node_e
 pub use samples::{assert_each_variant, golden, golden_lines, variants};
 pub use signer::Signer;
 pub use softhsm::{SoftHsm, USER_PIN, with_softhsm};
-pub use waiting::{eventually, until};
+pub use waiting::{eventually, until, until_some};
 pub use world::{
     COUNTER, DESK, Holder, NODES, RETIRED, World, apply_to, bytes16, dealt, founded_store, hashes_for, rebuilt_root,
     reload, session_key,

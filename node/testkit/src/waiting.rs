@@ -20,7 +20,15 @@ pub async fn eventually<T>(mut look: impl AsyncFnMut() -> anyhow::Result<T>) -> 
     }
 }
 
-/// Looks until it is so.
+/// Looks until there is something.
+///
+/// # Errors
+/// The first that a look gives, or after two minutes.
+pub async fn until_some<T>(what: &str, mut look: impl AsyncFnMut() -> anyhow::Result<Option<T>>) -> anyhow::Result<T> {
+    eventually(async || look().await.transpose().ok_or_else(|| anyhow::anyhow!("not in time: {what}"))).await?
+}
+
+/// Looks until it is so. Who does not answer is asked again.
 ///
 /// # Errors
 /// After two minutes.

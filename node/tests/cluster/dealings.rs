@@ -11,7 +11,7 @@ use warifu_protocol::{
     Blob, Command, DealingView, DealtKey, Enrolment, KeyMaking, KeyPacket, KeyToDeal, NodeId, NonceId, OrderCommand,
     OrderId, Refusal, Sha256, SubjectFields, TestedKey, seal_packet,
 };
-use warifu_testkit::eventually;
+use warifu_testkit::{eventually, until_some};
 use warifu_threshold::PublicKeyBytes;
 use warifu_threshold::rsa::{Gathering, KeySize, KeyState, Members, Part, SecretKey, SiteSet};
 
@@ -82,10 +82,10 @@ async fn deal(cluster: &TestCluster, key: &SecretKey) -> anyhow::Result<DealingV
 /// Brings a packet until the node has applied what it needs.
 async fn bring(cluster: &TestCluster, to: NodeId, packet: KeyPacket) -> anyhow::Result<PacketAnswer> {
     let bring = async || match cluster.call(to, &OrderCall::KeyPacket(Box::new(packet.clone()))).await? {
-        OrderReply::ImportPacket(answer) if answer != PacketAnswer::NotYet => Ok(answer),
+        OrderReply::ImportPacket(answer) => Ok((answer != PacketAnswer::NotYet).then_some(answer)),
         other => anyhow::bail!("no answer to a packet: {other:?}"),
     };
-    eventually(bring).await
+    until_some("an answer to a packet", bring).await
 }
 
 /// Has t sites sign `message`, which is what `work` stands for.
@@ -106,10 +106,11 @@ async fn sign(
         SignItem { work, epoch: warifu_protocol::Epoch(state.epoch()), signers: nodes.iter().map(signer).collect() };
     for node in nodes {
         let ask = async || match answer(cluster, node_id(node), &item).await? {
-            SignAnswer::Part(part) => Ok(part),
+            SignAnswer::Part(part) => Ok(Some(part)),
+            SignAnswer::NotYet { .. } => Ok(None),
             other => anyhow::bail!("node {node} gives no part: {other:?}"),
         };
-        let part = eventually(ask).await?;
+        let part = until_some("a part", ask).await?;
         gathering.take(node, Part::decode(state.key(), part.as_slice())?)?;
     }
     Ok(gathering.signature()?)

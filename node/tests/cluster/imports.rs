@@ -8,7 +8,7 @@ use warifu_protocol::{
     ClusterRecord, Command, Enrolment, ImportPacket, KeyImport, NodeId, OrderCommand, OrderId, Refusal, SubjectFields,
     canonical, seal_packet,
 };
-use warifu_testkit::until;
+use warifu_testkit::{until, until_some};
 
 use crate::signing::CREDENTIAL;
 use crate::support::{TestCluster, name, node_id};
@@ -32,10 +32,11 @@ async fn ordered(cluster: &TestCluster, id: u8) -> anyhow::Result<(KeyImport, Ve
 }
 
 async fn bring(cluster: &TestCluster, packet: &ImportPacket) -> anyhow::Result<PacketAnswer> {
-    match cluster.call(packet.node, &OrderCall::ImportPacket(Box::new(packet.clone()))).await? {
-        OrderReply::ImportPacket(answer) => Ok(answer),
+    let bring = async || match cluster.call(packet.node, &OrderCall::ImportPacket(Box::new(packet.clone()))).await? {
+        OrderReply::ImportPacket(answer) => Ok((answer != PacketAnswer::NotYet).then_some(answer)),
         other => anyhow::bail!("no answer to a packet: {other:?}"),
-    }
+    };
+    until_some("an answer to a packet", bring).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -43,7 +44,7 @@ async fn an_import_without_one_node_comes_to_nothing_and_the_others_delete_what_
     let cluster = TestCluster::start_with(3, 2, |policy| policy.ceremony_millis_max = 1_000).await?;
     let (_, packets) = ordered(&cluster, 1).await?;
     for packet in &packets[..2] {
-        until("taken", async || Ok(bring(&cluster, packet).await? == PacketAnswer::Taken)).await?;
+        assert_eq!(bring(&cluster, packet).await?, PacketAnswer::Taken);
     }
     until("stored", async || Ok(shares(&cluster, node_id(1)).await? == 1)).await?;
     let read = OrderCall::Read(Read::Credential(CREDENTIAL));

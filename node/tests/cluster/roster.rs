@@ -18,7 +18,7 @@ use warifu_protocol::{
     BootId, Command, LOG_ENTRY_VERSION, LogEntry, NodeEntry, NodeId, Order, OrderCommand, Policy, RosterFile, SpkiHash,
     StoreId, UnixMillis, verify_roster_chain,
 };
-use warifu_testkit::eventually;
+use warifu_testkit::until_some;
 
 use crate::support::{TestCluster, name, node_id};
 
@@ -37,7 +37,12 @@ pub(crate) async fn must(cluster: &TestCluster, at: u8, order: Order) -> anyhow:
 
 /// Again while consensus is still busy with the change before, or shares of a removed node still count.
 pub(crate) async fn must_in_time(cluster: &TestCluster, at: u8, order: &Order) -> anyhow::Result<u64> {
-    eventually(async || must(cluster, at, order.clone()).await).await
+    let passes = |error: &str| error.contains("has not followed") || error.contains("still count");
+    let propose = async || match must(cluster, at, order.clone()).await {
+        Err(error) if passes(&error.to_string()) => Ok(None),
+        outcome => outcome.map(Some),
+    };
+    until_some("consensus follows", propose).await
 }
 
 /// As `warifu roster export` does.

@@ -43,10 +43,12 @@ async fn start_shut_out(cluster: &mut TestCluster, node: NodeId) -> anyhow::Resu
         client.call(node_id(2), role, &postcard::to_stdvec(&OrderCall::Status)?, CALL).await.expect_err("shut out");
     }
     cluster.start_node(node, false);
-    tokio::time::sleep(Duration::from_secs(3)).await;
-    // One that has heard of its own end does not start at all.
-    let status = admin_status(&cluster.config(node).admin_socket()).await;
-    ensure!(!status.is_ok_and(|status| status.confirmed || status.shares_given > 0));
+    for _ in 0..60 {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+        // One that has heard of its own end does not start at all.
+        let status = admin_status(&cluster.config(node).admin_socket()).await;
+        ensure!(!status.is_ok_and(|status| status.confirmed || status.shares_given > 0));
+    }
     Ok(())
 }
 

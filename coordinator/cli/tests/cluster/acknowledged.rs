@@ -11,7 +11,7 @@ use warifu::terminal;
 use warifu_api::StopReportState;
 use warifu_protocol::wire::{NotYet, SignAnswer};
 use warifu_protocol::{NodeId, OrderCommand, Policy};
-use warifu_testkit::node;
+use warifu_testkit::{node, until};
 
 use crate::hammer::{Hammer, SharedSession};
 use crate::hoarder::{Begun, Hoarder};
@@ -100,10 +100,6 @@ async fn hammered(run: &Running, holder: &Holder, file: &str) -> anyhow::Result<
     Ok((session, hammer))
 }
 
-async fn until(what: &str, reached: impl AsyncFn() -> bool) -> anyhow::Result<()> {
-    warifu_testkit::until(what, async || Ok(reached().await)).await
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_acknowledgement() -> anyhow::Result<()> {
     let _alone = ALONE.lock().await;
@@ -121,22 +117,22 @@ async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_ack
         [Victim::at_work(&run, &revoked, "revoked.json").await?, Victim::at_work(&run, &closed, "closed.json").await?];
     let (_session, going_on) = hammered(&run, &bystander, "bystander.json").await?;
     for victim in &victims {
-        until("documents are signed", async || victim.hammer.signed() > 10).await?;
+        until("documents are signed", async || Ok(victim.hammer.signed() > 10)).await?;
     }
 
     // Nobody reaches the node any more but the hoarder, which knows the node's own address.
     partition.cut();
     let operations = run.cluster.client(LocalCluster::CLIENT_OPERATIONS, CALL)?;
     let is_lost = async || {
-        let Ok(status) = operations.status().await else { return false };
-        status.nodes.iter().any(|report| report.node == node(LOST) && report.unreachable.is_some())
+        let status = operations.status().await?;
+        Ok(status.nodes.iter().any(|report| report.node == node(LOST) && report.unreachable.is_some()))
     };
     until("the node is lost to the coordinators", is_lost).await?;
     let hoarder = &victims[0].hoarder;
     let lost_at = hoarder.status(node(LOST)).await?.applied;
     for victim in &victims {
         let before = victim.hammer.signed();
-        until("signing goes on without it", async || victim.hammer.signed() > before + 10).await?;
+        until("signing goes on without it", async || Ok(victim.hammer.signed() > before + 10)).await?;
     }
     for victim in &mut victims {
         victim.hoard(HOARD).await?;
@@ -167,7 +163,7 @@ async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_ack
     }
 
     for stop in &stops {
-        until("over", async || ca.stop(*stop).await.is_ok_and(|report| report.state == StopReportState::Done)).await?;
+        until("over", async || Ok(ca.stop(*stop).await?.state == StopReportState::Done)).await?;
         let missing = ca.stop(*stop).await?.missing;
         ensure!(missing.iter().map(|missing| missing.node).eq([node(LOST)]), "{missing:?}");
     }
@@ -184,18 +180,15 @@ async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_ack
         // It never heard of the stop; it has forgotten the nonces.
         let is_dead = |answer: &&SignAnswer| matches!(answer, SignAnswer::NotYet { reason: NotYet::NonceUnknown, .. });
         ensure!(!lost.is_empty() && lost.iter().all(is_dead), "{said:?}");
-        until("platforms are refused", async || victim.hammer.refused_since(done) > 5).await?;
+        until("platforms are refused", async || Ok(victim.hammer.refused_since(done) > 5)).await?;
     }
     let signed = going_on.signed();
-    until("others sign on", async || going_on.signed() > signed + 5).await?;
+    until("others sign on", async || Ok(going_on.signed() > signed + 5)).await?;
 
     // Back again, the node obeys too.
     partition.heal();
     for stop in &stops {
-        until("all five obey", async || {
-            ca.stop(*stop).await.is_ok_and(|report| report.receipts.len() == usize::from(NODES))
-        })
-        .await?;
+        until("all five obey", async || Ok(ca.stop(*stop).await?.receipts.len() == usize::from(NODES))).await?;
     }
     for victim in victims {
         for asked in victim.hammer.end().await {
