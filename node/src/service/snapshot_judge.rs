@@ -3,12 +3,12 @@
 //! Whoever claims to lead can send one, so its sender's word is worth nothing: the state that its content makes is
 //! computed beside the registry, and the other nodes are asked what theirs was at that position.
 //!
-//! An incoming snapshot goes into a file of its own, and its tree is computed in a scratch store that is never
-//! committed. The orders in it that changed the cluster since the applied revision are followed, each under the
-//! officers and sites before it; they must lead to the cluster and the membership plan in it. The nodes of that
-//! cluster are asked for the root that they noted at that position. Only a snapshot that f + 1 vouch for reaches
-//! raft and replaces the registry, in one transaction. *A crash before that leaves the old state, and files that
-//! the next start removes.*
+//! An incoming snapshot goes into a file of its own. Its root is computed as it is read; what it says of the cluster
+//! goes into a scratch store that is never committed. The orders in it that changed the cluster since the applied
+//! revision are followed, each under the officers and sites before it; they must lead to the cluster and the membership
+//! plan in it. The nodes of that cluster are asked for the root that they noted at that position. Only a snapshot that
+//! f + 1 vouch for reaches raft and replaces the registry, in one transaction. *A crash before that leaves the old
+//! state, and files that the next start removes.*
 
 use std::collections::BTreeMap;
 use std::io::Read;

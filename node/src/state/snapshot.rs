@@ -29,8 +29,13 @@ const KEY_BYTES_MAX: usize = 1 << 10;
 const VALUE_BYTES_MAX: usize = 1 << 20;
 const _: () = assert!(LOG_ENTRY_BYTES_MAX <= VALUE_BYTES_MAX);
 
-/// Memory for cached pages while a snapshot is examined: as much as the inner pages of a large one.
+/// The tables that [`Examined`] is read from. All others are only hashed.
+const EXAMINED: [u8; 3] = [table::CLUSTER, table::MEMBERSHIP_PLAN, table::ROSTER_ORDER];
+/// Memory for cached pages while a snapshot is examined: all that an honest one has in [`EXAMINED`].
 const SCRATCH_CACHE_BYTES: usize = 32 * 1024 * 1024;
+/// Memory for entries of the tree's buckets, which are written in sorted runs. As they come, each would fall on another
+/// page of a table that is larger than the cache.
+const RUN_BYTES: usize = 48 * 1024 * 1024;
 
 /// Orders that changed the cluster while a node was away, of which it reads so many out of a snapshot: their sender may
 /// be lying, and each may be as large as a value. A node that has missed more is replaced on a new store.
@@ -135,7 +140,7 @@ impl StateDatabase {
                 .map_err(|error| engine(error.into()))?;
             let transaction = database.begin_write().map_err(|error| engine(error.into()))?;
             let view = WriteView::open(&transaction)?;
-            load(&view, PairReader::new(content)?)?;
+            load_examined(&view, PairReader::new(content)?)?;
             self.check_cluster(&view)?;
             let examined = Examined {
                 root: state_root::root(&view).map_err(corrupt)?,
@@ -179,8 +184,10 @@ impl StateDatabase {
         let result = self.database.write_blocking(move |transaction| {
             transaction.delete_table(REGISTRY)?;
             let view = WriteView::open(transaction)?;
-            let loaded =
-                open().map_err(SnapshotError::from).and_then(PairReader::new).and_then(|reader| load(&view, reader));
+            let loaded = open()
+                .map_err(SnapshotError::from)
+                .and_then(PairReader::new)
+                .and_then(|reader| load(&view, reader, RUN_BYTES));
             loaded.and_then(|()| this.check_cluster(&view)).map_err(|error| match error {
                 SnapshotError::Store(error) => error,
                 SnapshotError::Io(_) | SnapshotError::Malformed { .. } => StoreError::declined(error.to_string()),
@@ -199,17 +206,42 @@ impl StateDatabase {
 }
 
 /// Fills an empty registry.
-fn load<R: Read>(view: &WriteView<'_>, mut reader: PairReader<R>) -> Result<(), SnapshotError> {
-    let mut loader = state_root::Loader::default();
-    loop {
-        let (page, mut overlay) = (reader.page()?, Overlay::new(view));
-        if page.is_empty() {
-            loader.finish(&mut overlay).map_err(corrupt)?;
-            return Ok(view.write(&overlay.into_changes())?);
+fn load<R: Read>(view: &WriteView<'_>, mut reader: PairReader<R>, run_bytes: usize) -> Result<(), SnapshotError> {
+    let (mut loader, mut run, mut bytes) = (state_root::Loader::default(), Vec::new(), 0);
+    while !reader.ended {
+        for (key, value) in reader.page()? {
+            let entry = loader.take(&key, &value).map_err(corrupt)?;
+            bytes += size_of_val(&entry) + entry.0.capacity();
+            run.push(entry);
+            view.put(&key, &value)?;
         }
-        loader.take(&mut overlay, page).map_err(corrupt)?;
-        view.write(&overlay.into_changes())?;
+        if bytes >= run_bytes || reader.ended {
+            run.sort_unstable();
+            run.drain(..).try_for_each(|(entry, value_hash)| view.put(&entry, &value_hash))?;
+            bytes = 0;
+        }
     }
+    finish(view, loader)
+}
+
+/// Fills an empty registry with [`EXAMINED`] and the root of everything.
+fn load_examined<R: Read>(view: &WriteView<'_>, mut reader: PairReader<R>) -> Result<(), SnapshotError> {
+    let mut loader = state_root::Loader::default();
+    while !reader.ended {
+        for (key, value) in reader.page()? {
+            loader.take(&key, &value).map_err(corrupt)?;
+            if key.first().is_some_and(|table| EXAMINED.contains(table)) {
+                view.put(&key, &value)?;
+            }
+        }
+    }
+    finish(view, loader)
+}
+
+fn finish(view: &WriteView<'_>, loader: state_root::Loader) -> Result<(), SnapshotError> {
+    let mut overlay = Overlay::new(view);
+    loader.finish(&mut overlay).map_err(corrupt)?;
+    Ok(view.write(&overlay.into_changes())?)
 }
 
 struct Hashing<W> {
@@ -315,7 +347,39 @@ mod tests {
         for field in pairs.iter().flat_map(|(key, value)| [key, value]) {
             write_field(&mut content, field).expect("memory");
         }
+        write_field(&mut content, &[]).expect("memory");
+        content.extend(Sha256::digest(&content));
         PairReader::new(std::io::Cursor::new(content)).expect("it begins as it must")
+    }
+
+    #[test]
+    fn a_snapshot_gives_the_store_that_entries_made_in_any_number_of_runs_and_its_root_when_examined()
+    -> anyhow::Result<()> {
+        // So many that buckets have several.
+        let pairs = Vec::from_iter(
+            (0..=2 * PAGE).map(|id| (registry::key(table::FACILITY, &[&id.to_be_bytes()]), id.to_le_bytes().to_vec())),
+        );
+        let changes: registry::Changes = pairs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))).collect();
+        let empty = registry::MemoryStore::default();
+        let mut applied = Overlay::new(&empty);
+        applied.absorb(changes.clone());
+        let root = state_root::update(&mut applied, &changes)?;
+        let database = redb::Builder::new().create_with_backend(redb::backends::InMemoryBackend::new())?;
+        for run_bytes in [1, RUN_BYTES] {
+            let transaction = database.begin_write()?;
+            let view = WriteView::open(&transaction)?;
+            load(&view, reader(&pairs), run_bytes)?;
+            assert!(
+                view.scan(&[], &[u8::MAX], usize::MAX)? == applied.scan(&[], &[u8::MAX], usize::MAX)?,
+                "{run_bytes}"
+            );
+        }
+        let transaction = database.begin_write()?;
+        let view = WriteView::open(&transaction)?;
+        load_examined(&view, reader(&pairs))?;
+        assert_eq!(state_root::root(&view)?, root);
+        assert_eq!(view.scan(&[table::HASHED_FROM], &[u8::MAX], 1)?, [], "only hashed");
+        Ok(())
     }
 
     #[test]

@@ -50,6 +50,11 @@ impl<'txn> WriteView<'txn> {
         Ok(Self { table: RefCell::new(transaction.open_table(REGISTRY)?) })
     }
 
+    pub(super) fn put(&self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
+        self.table.borrow_mut().insert(key, value)?;
+        Ok(())
+    }
+
     pub(super) fn write(&self, changes: &Changes) -> Result<(), StoreError> {
         let mut table = self.table.borrow_mut();
         for (key, value) in changes {

@@ -4,7 +4,7 @@
 //! order; four levels of sixteen children each lead from the buckets to the root. An absent bucket or subtree counts as
 //! 32 zero bytes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use sha2::{Digest, Sha256 as Hasher};
 use warifu_protocol::Sha256;
@@ -30,12 +30,6 @@ const EMPTY: [u8; 32] = [0; 32];
 /// When the store fails.
 pub fn update<S: StateStore>(state: &mut Overlay<'_, S>, changes: &Changes) -> Result<Sha256, StateStoreError> {
     let mut buckets = BTreeSet::new();
-    place(state, changes, &mut buckets);
-    rehash(state, buckets)
-}
-
-/// Puts changes into their buckets, and notes which these are.
-fn place<S: StateStore>(state: &mut Overlay<'_, S>, changes: &Changes, buckets: &mut BTreeSet<u16>) {
     for (changed, value) in changes {
         if changed.first().is_none_or(|table| *table < table::HASHED_FROM) {
             continue;
@@ -48,13 +42,16 @@ fn place<S: StateStore>(state: &mut Overlay<'_, S>, changes: &Changes, buckets: 
         }
         buckets.insert(bucket);
     }
+    let hashes = buckets.into_iter().map(|bucket| Ok((u32::from(bucket), hash_bucket(state, bucket)?)));
+    let hashes = hashes.collect::<Result<_, StateStoreError>>()?;
+    rehash(state, hashes)
 }
 
-fn rehash<S: StateStore>(state: &mut Overlay<'_, S>, buckets: BTreeSet<u16>) -> Result<Sha256, StateStoreError> {
-    let mut children = Vec::with_capacity(buckets.len());
-    for bucket in buckets {
-        children.push((u32::from(bucket), hash_bucket(state, bucket)?));
-    }
+/// Carries the hashes of buckets, in their order, up to the root.
+fn rehash<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    mut children: Vec<(u32, [u8; 32])>,
+) -> Result<Sha256, StateStoreError> {
     for level in (0..LEVELS).rev() {
         children = update_level(state, level, &children)?;
     }
@@ -70,46 +67,50 @@ pub fn root<S: StateStore>(state: &S) -> Result<Sha256, StateStoreError> {
     Ok(Sha256::new(hash_node(0, &node)))
 }
 
-/// Builds a state and its tree from the pairs of a snapshot, page by page. Each bucket is hashed once, at the end:
-/// after each page, the time would grow with the square of the state.
+/// Makes the tree over the pairs of a snapshot. They come in key order, so that each bucket is hashed as they pass, in
+/// some ten megabytes for a state of any size.
 #[derive(Default)]
 pub struct Loader {
-    buckets: BTreeSet<u16>,
+    buckets: BTreeMap<u16, Hasher>,
 }
 
 impl Loader {
-    /// Takes a page into `state`.
+    /// Takes the pair with the next higher key. Returns its entry in its bucket, which a store needs for [`update`].
     ///
     /// # Errors
-    /// When a key is of a table that a snapshot does not carry.
-    pub fn take<S: StateStore>(&mut self, state: &mut Overlay<'_, S>, pairs: Pairs) -> Result<(), StateStoreError> {
-        if pairs.iter().any(|(key, _)| key.first().is_none_or(|table| *table < table::HASHED_FROM)) {
+    /// When the key is of a table that a snapshot does not carry.
+    pub fn take(&mut self, taken: &[u8], value: &[u8]) -> Result<(Vec<u8>, [u8; 32]), StateStoreError> {
+        if taken.first().is_none_or(|table| *table < table::HASHED_FROM) {
             return Err(StateStoreError {
                 reason: "a snapshot carries a table that only a node itself may make".to_owned(),
             });
         }
-        let changes = pairs.into_iter().map(|(key, value)| (key, Some(value))).collect();
-        place(state, &changes, &mut self.buckets);
-        state.absorb(changes);
-        Ok(())
+        let (bucket, value_hash) = (bucket_of(taken), sha256(value));
+        hash_entry(self.buckets.entry(bucket).or_insert_with(|| tagged(LEVELS)), taken, &value_hash);
+        Ok((key(table::BUCKET, &[&bucket.to_be_bytes(), taken]), value_hash))
     }
 
-    /// Makes the tree over all pages, which are in `state`, and returns its root.
+    /// Puts the inner nodes into `state`, which has none, and returns the root.
     ///
     /// # Errors
     /// When the store fails.
     pub fn finish<S: StateStore>(self, state: &mut Overlay<'_, S>) -> Result<Sha256, StateStoreError> {
-        rehash(state, self.buckets)
+        let hashes = self.buckets.into_iter().map(|(bucket, hasher)| (u32::from(bucket), hasher.finalize().into()));
+        rehash(state, hashes.collect())
     }
 }
 
-/// A [`Loader`] of one page.
+/// Fills an empty state with pairs in any order, and their tree.
 ///
 /// # Errors
 /// As [`Loader::take`] and [`Loader::finish`].
 pub fn load<S: StateStore>(state: &mut Overlay<'_, S>, pairs: Pairs) -> Result<Sha256, StateStoreError> {
     let mut loader = Loader::default();
-    loader.take(state, pairs)?;
+    for (key, value) in BTreeMap::from_iter(pairs) {
+        let (entry, value_hash) = loader.take(&key, &value)?;
+        state.put(entry, value_hash.to_vec());
+        state.put(key, value);
+    }
     loader.finish(state)
 }
 
@@ -149,10 +150,7 @@ fn hash_bucket<S: StateStore>(state: &S, bucket: u16) -> Result<[u8; 32], StateS
     loop {
         let entries = state.scan(&from, &to, BUCKET_PAGE)?;
         for (entry, value_hash) in &entries {
-            let key = entry.get(prefix.len()..).unwrap_or_default();
-            hasher.update((key.len() as u64).to_be_bytes());
-            hasher.update(key);
-            hasher.update(value_hash);
+            hash_entry(&mut hasher, entry.get(prefix.len()..).unwrap_or_default(), value_hash);
         }
         match entries.last() {
             Some((last, _)) if entries.len() == BUCKET_PAGE => from = [last.as_slice(), &[0]].concat(),
@@ -160,6 +158,12 @@ fn hash_bucket<S: StateStore>(state: &S, bucket: u16) -> Result<[u8; 32], StateS
             _ => return Ok(hasher.finalize().into()),
         }
     }
+}
+
+fn hash_entry(bucket: &mut Hasher, key: &[u8], value_hash: &[u8]) {
+    bucket.update((key.len() as u64).to_be_bytes());
+    bucket.update(key);
+    bucket.update(value_hash);
 }
 
 fn hash_node(level: u8, node: &[u8]) -> [u8; 32] {

@@ -128,15 +128,41 @@ impl<S: StateStore> StateStore for Overlay<'_, S> {
             return Ok(Vec::new());
         }
         let changed: Vec<_> = self.changes.range(from.to_vec()..to.to_vec()).collect();
-        // Deleted keys may hide up to that many of the base's pairs.
-        let mut merged: BTreeMap<Vec<u8>, Vec<u8>> =
-            self.base.scan(from, to, limit.saturating_add(changed.len()))?.into_iter().collect();
-        for (key, change) in changed {
-            match change {
-                Some(value) => merged.insert(key.clone(), value.clone()),
-                None => merged.remove(key),
-            };
+        if changed.is_empty() {
+            return self.base.scan(from, to, limit);
         }
-        Ok(merged.into_iter().take(limit).collect())
+        // Deleted keys may hide up to that many of the base's pairs.
+        let mut base = self.base.scan(from, to, limit.saturating_add(changed.len()))?.into_iter().peekable();
+        let mut merged = Vec::with_capacity(base.len() + changed.len());
+        for (key, change) in changed {
+            merged.extend(std::iter::from_fn(|| base.next_if(|(before, _)| before < key)));
+            base.next_if(|(replaced, _)| replaced == key);
+            merged.extend(change.clone().map(|value| (key.clone(), value)));
+        }
+        merged.extend(base);
+        merged.truncate(limit);
+        Ok(merged)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_overlay_is_scanned_as_the_store_that_it_would_make() {
+        // Each of four keys is there or not, and is left, put or deleted.
+        for case in 0..6_u32.pow(4) {
+            let of = |key: u8| case / 6_u32.pow(key.into()) % 6;
+            let base = || MemoryStore((0..4).filter(|key| of(*key) < 3).map(|key| (vec![key], vec![0])).collect());
+            let changed = (0..4).filter(|key| of(*key) % 3 > 0);
+            let changes: Changes = changed.map(|key| (vec![key], (of(key) % 3 == 1).then(|| vec![1]))).collect();
+            let mut written = base();
+            written.write(&changes);
+            let overlay = Overlay { base: &base(), changes };
+            for limit in 0..5 {
+                assert_eq!(overlay.scan(&[0], &[4], limit), written.scan(&[0], &[4], limit), "{case}, {limit}");
+            }
+        }
     }
 }
