@@ -121,9 +121,10 @@ impl Pool {
         wanted
     }
 
-    /// Whether a call for commitments alone is worth it.
+    /// Whether a call for commitments alone is worth it. Not sooner: demand seems highest just after a stall, when nodes
+    /// have no time to spare.
     pub(crate) fn is_low(&self, spare: usize, now: MonotonicMillis) -> bool {
-        self.lacks(spare, now) * 4 >= self.target(spare, now)
+        self.lacks(spare, now) * 2 >= self.target(spare, now)
     }
 
     fn lacks(&self, spare: usize, now: MonotonicMillis) -> usize {

@@ -119,12 +119,12 @@ impl Fleet {
         }
     }
 
-    /// As [`Self::commitments_wanted`], beside a call with so many items: up to twice what they use, so that no
-    /// document waits for a whole pool to be filled, and none beside a single one.
+    /// As [`Self::commitments_wanted`], beside a call with so many items: a little more than they use, so that
+    /// no document waits for a whole pool to be filled, and none beside a single one.
     pub fn commitments_beside(&mut self, node: NodeId, items: usize, now: MonotonicMillis) -> usize {
         match self.nodes.get_mut(&node) {
             Some(member) if !member.health.is_excluded(now) => {
-                member.pool.ask_up_to(2 * items.saturating_sub(1), self.spare, now)
+                member.pool.ask_up_to(if items > 1 { items + items / 4 } else { 0 }, self.spare, now)
             }
             Some(_) | None => 0,
         }
