@@ -23,7 +23,8 @@ pub struct DistinguishedName {
     /// Equal for equal names.
     compared: Vec<u8>,
     attributes: Vec<(ObjectIdentifier, Option<String>)>,
-    display: String,
+    /// Put into words only when it is shown: that searches all known OIDs for each attribute.
+    parsed: Name,
 }
 
 /// Why a name is not the subject of a holder's certificate.
@@ -67,7 +68,7 @@ impl DistinguishedName {
             Profile::First => der.clone(),
             Profile::Current => name_match::prepared(name)?,
         };
-        Ok(Self { der, compared, attributes, display: name.to_string() })
+        Ok(Self { der, compared, attributes, parsed: name.clone() })
     }
 
     /// DER of the name.
@@ -156,7 +157,7 @@ impl DistinguishedName {
 
 impl fmt::Display for DistinguishedName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.display)
+        write!(f, "{}", self.parsed)
     }
 }
 
