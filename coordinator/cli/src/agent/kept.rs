@@ -128,7 +128,10 @@ impl Kept {
         };
         let place = volume.add(head, xml).map_err(|source| files::system("write", &path, source))?;
         let head = place.head.clone();
-        all.today.retain(|earlier| is_same_day(earlier.signing_time, head.signing_time));
+        // All in there are of one day.
+        if all.today.last().is_some_and(|earlier| !is_same_day(earlier.signing_time, head.signing_time)) {
+            all.today.clear();
+        }
         all.today.push(head);
         all.take(place);
         Ok(())
