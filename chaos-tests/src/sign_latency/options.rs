@@ -22,6 +22,9 @@ pub struct Options {
     /// Logins of each of 128 physicians.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     pub logins: u32,
+    /// Leaves out the agent and RSA keys, which a --program of the first release cannot serve.
+    #[arg(long)]
+    pub basic: bool,
     /// Writes a page with the figures and plots to this file.
     #[arg(long)]
     pub html: Option<std::path::PathBuf>,

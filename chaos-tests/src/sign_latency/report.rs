@@ -28,7 +28,7 @@ pub struct Report {
     pub durable_write: Spread,
     pub single: Sequential,
     /// The same through the agent of a clinic's machine.
-    pub by_agent: ByAgent,
+    pub by_agent: Option<ByAgent>,
     /// Whole path over arithmetic, at the median.
     pub ratio_p50: f64,
     /// The same at the 99th of 100.
@@ -48,7 +48,7 @@ pub struct Report {
     pub logins: Logins,
     /// As many sites gone as may be.
     pub away: Away,
-    pub rsa: Rsa,
+    pub rsa: Option<Rsa>,
     /// Memory of the cluster's processes at the end.
     pub daemons: Daemons,
     pub goals: Vec<Goal>,
@@ -63,7 +63,7 @@ pub struct Daemons {
 impl Outcome for Report {
     /// A document that is not signed ends the run with an error.
     fn passes(&self) -> bool {
-        self.by_agent.is_quick()
+        self.by_agent.as_ref().is_none_or(ByAgent::is_quick)
     }
 }
 
@@ -92,7 +92,7 @@ impl fmt::Display for Report {
         line(f, "terminal's own work", single.terminal)?;
         writeln!(f, "    asked a second set of sites for {} of {}", single.retried, single.call.count)?;
         writeln!(f, "  ratio, whole path to arithmetic: p50 {:.1}, p99 {:.1}", self.ratio_p50, self.ratio_p99)?;
-        write!(f, "{}", self.by_agent)?;
+        self.by_agent.iter().try_for_each(|by_agent| write!(f, "{by_agent}"))?;
         writeln!(f, "  throughput, each caller sending its next call when it has its last answer")?;
         for one in &self.throughput {
             writeln!(
@@ -117,7 +117,7 @@ impl fmt::Display for Report {
         writeln!(f, "    {}", self.logins)?;
         writeln!(f, "  two sites killed")?;
         writeln!(f, "    {}", self.away)?;
-        write!(f, "{}", self.rsa)?;
+        self.rsa.iter().try_for_each(|rsa| write!(f, "{rsa}"))?;
         let megabytes: Vec<String> =
             self.daemons.memory.iter().map(|memory| format!("{:.0}", memory.rss_bytes as f64 / 1e6)).collect();
         write!(f, "  memory of the {} daemons at the end, MB: {}", megabytes.len(), megabytes.join(" "))?;

@@ -56,8 +56,14 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     let single = sequential(&mut session, options.documents).await?;
     let idle_ratio = idle_ratio(&mut scene.log_in().await?, &floor_message, directory.path()).await?;
     PROGRESS.tell(&format!("  {}; {idle_ratio:.1} times arithmetic and a write", single.call))?;
-    PROGRESS.tell("the same through a clinic's agent")?;
-    let by_agent = by_agent(&mut scene, &directory.path().join("agent"), options.documents).await?;
+    let by_agent = if options.basic {
+        None
+    } else {
+        PROGRESS.tell("the same through a clinic's agent")?;
+        let by_agent = by_agent(&mut scene, &directory.path().join("agent"), options.documents).await?;
+        PROGRESS.tell(&format!("  {:.2} times a coordinator's own call and a write", by_agent.ratio))?;
+        Some(by_agent)
+    };
     let time = Duration::from_secs(options.seconds);
     let allowed = || {
         let message = floor_message.clone();
@@ -87,15 +93,19 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     PROGRESS.tell("two sites are killed")?;
     let away = away(&mut scene, THROUGHPUT[2], time).await?;
     PROGRESS.tell(&format!("  {:.0} % of the healthy figure", 100.0 * away.ratio))?;
-    PROGRESS.tell("the same with an RSA key")?;
-    scene.take_rsa_doctor().await?;
-    let single_rsa = sequential(&mut scene.log_in().await?, options.documents).await?;
-    let mut measured_rsa = Vec::new();
-    for (clients, batch) in [THROUGHPUT[0], THROUGHPUT[2]] {
-        let sessions = scene.log_in_often(1).await?;
-        measured_rsa.push(throughput(&scene, sessions, (clients, batch), time).await?);
-    }
-    let rsa = Rsa::new(rsa_bare, single_rsa, measured_rsa, processors(), durable_write);
+    let rsa = if options.basic {
+        None
+    } else {
+        PROGRESS.tell("the same with an RSA key")?;
+        scene.take_rsa_doctor().await?;
+        let single_rsa = sequential(&mut scene.log_in().await?, options.documents).await?;
+        let mut measured_rsa = Vec::new();
+        for (clients, batch) in [THROUGHPUT[0], THROUGHPUT[2]] {
+            let sessions = scene.log_in_often(1).await?;
+            measured_rsa.push(throughput(&scene, sessions, (clients, batch), time).await?);
+        }
+        Some(Rsa::new(rsa_bare, single_rsa, measured_rsa, processors(), durable_write))
+    };
     scene.cluster.check_processes()?;
     let mut memory: Vec<Memory> = children()?.into_iter().filter_map(|child| Memory::of(child).ok()).collect();
     memory.sort_unstable_by_key(|memory| std::cmp::Reverse(memory.rss_bytes));
