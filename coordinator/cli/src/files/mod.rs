@@ -15,6 +15,7 @@ use zeroize::Zeroizing;
 
 mod certificates;
 pub(crate) mod crls;
+mod journal;
 pub(crate) mod owner_only;
 pub(crate) mod pem;
 
@@ -22,6 +23,7 @@ pub use certificates::{
     CERTIFICATES_BYTES_MAX, read_as_pem, read_authority, read_certificates, read_holders_certificate,
 };
 pub use crls::read_crls;
+pub(crate) use journal::Journal;
 
 /// Mode of files that hold a secret.
 pub const MODE_SECRET: u32 = 0o600;
@@ -211,23 +213,6 @@ pub fn replace(path: &Path, content: &[u8], mode: u32) -> Result<(), FileError> 
         sync_directory(path)
     };
     write().map_err(|source| system("write", path, source))
-}
-
-/// Starts a log with nothing in it, in place of the one that may be there, for its owner alone.
-///
-/// # Errors
-/// [`FileError::System`].
-pub fn start_log(path: &Path) -> Result<File, FileError> {
-    replace(path, b"", MODE_SECRET)?;
-    OpenOptions::new().append(true).open(path).map_err(|source| system("open", path, source))
-}
-
-/// Adds to a log, durably when this returns.
-///
-/// # Errors
-/// [`FileError::System`].
-pub fn append(log: &mut File, path: &Path, content: &[u8]) -> Result<(), FileError> {
-    log.write_all(content).and_then(|()| log.sync_data()).map_err(|source| system("write", path, source))
 }
 
 /// Pretty JSON with a final line end.

@@ -15,7 +15,7 @@ use warifu_protocol::{
 
 use super::error::TerminalError;
 use super::sign::{Draft, Prepared};
-use crate::files::{self, FileError, MODE_SECRET};
+use crate::files::{self, FileError, Journal, MODE_SECRET};
 use crate::keys::{LocalKey, danger_plain};
 
 /// A session with the key that signs its requests.
@@ -173,7 +173,7 @@ pub struct SessionFile {
     pub secret: SessionSecret,
     _lock: File,
     /// Requests since the file was written, one a line.
-    journal: Option<File>,
+    journal: Option<Journal>,
 }
 
 impl SessionFile {
@@ -255,7 +255,7 @@ impl SessionFile {
             }
         }
         self.save()?;
-        self.journal = Some(files::start_log(&path)?);
+        self.journal = Some(Journal::start(path)?);
         Ok(())
     }
 
@@ -267,7 +267,7 @@ impl SessionFile {
             serde_json::to_writer(&mut lines, request).expect("requests serialize to JSON");
             lines.push(b'\n');
         }
-        files::append(journal, &journal_path(&self.path), &lines)
+        journal.append(&lines)
     }
 
     /// Takes the next `count` numbers, durably: after a crash they are not used again, for what was sent under them is
@@ -543,7 +543,7 @@ mod tests {
         // The last line is cut off.
         let journal = journal_path(&path);
         let bytes = std::fs::read(&journal).expect("reads");
-        std::fs::write(&journal, &bytes[..bytes.len() - 9]).expect("writes");
+        std::fs::write(&journal, &bytes[..bytes.trim_ascii_end().len() - 9]).expect("writes");
         let mut file = open();
         assert_eq!((file.secret.next_seq, file.secret.pending.len()), (3, 2));
         let again = file.prepare_all(drafts(&["b", "c"]), UnixMillis(1000), true).expect("writes");

@@ -122,7 +122,7 @@ impl Agent {
         let file =
             files.find(|path| path.extension().is_some_and(|extension| extension == "json")).context("a session")?;
         let journal = std::fs::read_to_string(file.with_extension("journal"))?;
-        let last = journal.lines().last().map(serde_json::from_str).transpose()?;
+        let last = journal.trim_end().lines().last().map(serde_json::from_str).transpose()?;
         Ok((serde_json::from_slice(&std::fs::read(&file)?)?, last))
     }
 
