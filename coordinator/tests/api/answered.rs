@@ -13,22 +13,18 @@ use tokio_rustls::TlsAcceptor;
 use warifu_api::{
     API_VERSION, API_VERSION_HEADER, ApiClient, ApiClientConfig, ApiError, SignBody, SignResult, StopReportState, paths,
 };
-use warifu_protocol::transport::TlsIdentity;
 use warifu_protocol::wire::ObjectRef;
 use warifu_protocol::{CredentialId, OrderId, SessionId, StopId};
 
-use super::support::{Side, bodies, example};
+use super::support::{Side, bodies, example, must_client};
 
 /// A client of a coordinator that gives the same answer to every call of a kind, each after `change`.
 async fn client_of(status: u16, change: impl Fn(&mut Value)) -> ApiClient {
     let mut answers = BTreeMap::new();
     for (method, path, side, values) in bodies() {
         if let (Side::Answer, Some(value)) = (side, values.into_iter().next()) {
-            let mut value = if status < 300 {
-                value
-            } else {
-                json!({ "type": "urn:warifu:problem:busy", "title": "Busy", "detail": "later" })
-            };
+            let problem = json!({ "type": "urn:warifu:problem:busy", "title": "Busy", "detail": "later" });
+            let mut value = if status < 300 { value } else { problem };
             change(&mut value);
             answers.insert((method.to_uppercase(), path), value.to_string());
         }
@@ -45,13 +41,12 @@ async fn client_of(status: u16, change: impl Fn(&mut Value)) -> ApiClient {
     let port = listener.local_addr().expect("an address").port();
     tokio::spawn(answer_all(listener, TlsAcceptor::from(Arc::new(config)), status, Arc::new(answers)));
     let directory = tempfile::tempdir().expect("a directory");
-    let (certificate, key) = (directory.path().join("certificate"), directory.path().join("key"));
-    TlsIdentity::generate().and_then(|identity| identity.save(&certificate, &key)).expect("an identity");
+    let (_, (certificate_pem, key_pem)) = must_client(directory.path(), "client");
     let config = ApiClientConfig {
         base: format!("https://localhost:{port}"),
         ca_pem: server.cert.pem().into_bytes(),
-        certificate_pem: std::fs::read(certificate).expect("read"),
-        key_pem: std::fs::read(key).expect("read"),
+        certificate_pem,
+        key_pem,
         deadline: Duration::from_secs(20),
     };
     ApiClient::new(&config).expect("a client")
@@ -186,11 +181,8 @@ async fn a_field_more_in_a_problem_leaves_it_a_problem() {
     let client = client_of(503, add_fields).await;
     for (path, outcome) in call_all(&client).await {
         let error = outcome.expect_err(path);
-        assert_eq!(
-            error.problem().map(|problem| (problem.code(), problem.detail.as_str())),
-            Some(("busy", "later")),
-            "{path}: {error}"
-        );
+        let problem = error.problem().map(|problem| (problem.code(), problem.detail.as_str()));
+        assert_eq!(problem, Some(("busy", "later")), "{path}: {error}");
     }
 }
 
@@ -215,10 +207,8 @@ async fn words_that_a_newer_coordinator_uses_are_shown_or_count_as_not_done() {
     })
     .await;
     let credential = client.credential(CredentialId::new([1; 16])).await.unwrap();
-    assert_eq!(
-        (credential.state.to_string(), format!("{:?}", credential.authenticators[0].kind)),
-        ("novel".to_owned(), "novel".to_owned())
-    );
+    assert_eq!(credential.state.to_string(), "novel");
+    assert_eq!(format!("{:?}", credential.authenticators[0].kind), "novel");
     assert_eq!(client.credentials(None, 1).await.unwrap().credentials[0].state.to_string(), "novel");
     assert_eq!(format!("{:?}", client.history(CredentialId::new([1; 16])).await.unwrap()[0].change), "novel");
     assert_eq!(client.stop(StopId::new([1; 32])).await.unwrap().state, StopReportState::Incomplete);

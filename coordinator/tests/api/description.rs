@@ -11,7 +11,7 @@ use warifu_protocol::{
 };
 use warifu_testkit::variants;
 
-use super::support::{CREDENTIAL, Description, Fixture, Side, bodies, must_signing_fixture};
+use super::support::{CREDENTIAL, Description, Fixture, Side, bodies, must_signing_fixture, order};
 
 pub async fn must_describe(fixture: &Fixture) -> Description {
     Description::new(serde_json::from_slice(&fixture.caller("watch").get(paths::OPENAPI).await.body).unwrap())
@@ -116,7 +116,7 @@ async fn parameters_are_taken_where_the_description_allows_them_and_nowhere_else
 async fn what_is_served_is_as_the_description_says() {
     let fixture = must_signing_fixture("").await;
     let mut description = must_describe(&fixture).await;
-    let revoke = super::order(&fixture, 1, OrderCommand::Revoke { credential: CREDENTIAL });
+    let revoke = order(&fixture, 1, OrderCommand::Revoke { credential: CREDENTIAL });
     let close = paths::SESSION_CLOSE.replace("{session}", &fixture.statement.session().to_string());
     let sign = SignBody { documents: vec![fixture.document(1), fixture.document(1)] };
     let calls = [
@@ -131,9 +131,8 @@ async fn what_is_served_is_as_the_description_says() {
         let answer = fixture.caller(client).post_json(&called, body.to_string().as_bytes()).await;
         assert!((200..300).contains(&answer.status), "{called}: {answer:?}");
         let schema = description.json("post", path, Side::Answer).expect("described");
-        description
-            .check(&schema, &serde_json::from_slice(&answer.body).unwrap())
-            .unwrap_or_else(|error| panic!("{called}: {error}"));
+        let body = serde_json::from_slice(&answer.body).unwrap();
+        description.check(&schema, &body).unwrap_or_else(|error| panic!("{called}: {error}"));
     }
     let session = paths::SESSION.replace("{session}", &fixture.statement.session().to_string());
     let stop = paths::STOP.replace("{stop}", &warifu_protocol::StopCommand::Order(revoke).id().to_string());
@@ -155,9 +154,8 @@ async fn what_is_served_is_as_the_description_says() {
         let answer = fixture.caller(client).get(&called).await;
         assert_eq!(answer.status, 200, "{called}: {answer:?}");
         let schema = description.json("get", path, Side::Answer).expect("described");
-        description
-            .check(&schema, &serde_json::from_slice(&answer.body).unwrap())
-            .unwrap_or_else(|error| panic!("{called}: {error}"));
+        let body = serde_json::from_slice(&answer.body).unwrap();
+        description.check(&schema, &body).unwrap_or_else(|error| panic!("{called}: {error}"));
     }
     let refused = json(&fixture.caller("watch").get("/v1/nothing").await.must_problem());
     description.check(&Description::component("Problem"), &refused).unwrap();

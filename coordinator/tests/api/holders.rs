@@ -2,11 +2,11 @@
 
 use rcgen::{CertificateParams, DistinguishedName, DnType, Issuer, KeyPair, PKCS_ECDSA_P384_SHA384};
 use warifu_api::{CardShown, HolderCredential};
+use warifu_protocol::Blob;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{Blob, Name};
+use warifu_testkit::name;
 
-use super::code;
-use super::support::{CARDS, CREDENTIAL, Fixture, must_signing_fixture};
+use super::support::{CARDS, CREDENTIAL, code, must_signing_fixture};
 
 /// A card's certificate, of a CA with this name.
 fn must_card(issuer: &str) -> Blob {
@@ -30,42 +30,30 @@ async fn a_card_leads_to_its_credential_whoever_has_it() {
     let fixture = must_signing_fixture("").await;
     let card = must_card(CARDS);
     let show = |card: &Blob| CardShown { card_certificate: card.clone(), intermediates: Vec::new() };
-    let refused = async |shown: CardShown| {
-        let error = fixture.client("clinic").credential_by_card(&shown).await.unwrap_err();
-        let (code, status) = code(&error);
-        (code.to_owned(), status)
-    };
-    assert_eq!(refused(show(&card)).await, ("card-unknown".to_owned(), 404), "it is bound to nobody");
+    let refused = async |shown: CardShown| fixture.client("clinic").credential_by_card(&shown).await.unwrap_err();
+    assert_eq!(code(&refused(show(&card)).await), ("card-unknown", 404), "it is bound to nobody");
     fixture.sites.bind(&card);
     for client in ["clinic", "rival"] {
         must_be_found(&fixture.client(client).credential_by_card(&show(&card)).await.unwrap());
     }
-    assert_eq!(refused(show(&must_card(CARDS))).await, ("card-unknown".to_owned(), 404), "another certificate");
-    assert_eq!(refused(show(&must_card("Strangers"))).await, ("card-refused".to_owned(), 403));
-    assert_eq!(refused(show(&Blob(vec![1]))).await, ("card-refused".to_owned(), 403));
-    assert_eq!(
-        refused(CardShown { intermediates: vec![card.clone(); 3], ..show(&card) }).await,
-        ("too-large".to_owned(), 400)
-    );
-}
-
-async fn ask(fixture: &Fixture, client: &str, holder: &str) -> Result<HolderCredential, (String, u16)> {
-    let holder: Name = holder.parse().unwrap();
-    fixture.client(client).credential_of_holder(&holder).await.map_err(|error| {
-        let (code, status) = code(&error);
-        (code.to_owned(), status)
-    })
+    assert_eq!(code(&refused(show(&must_card(CARDS))).await), ("card-unknown", 404), "another certificate");
+    assert_eq!(code(&refused(show(&must_card("Strangers"))).await), ("card-refused", 403));
+    assert_eq!(code(&refused(show(&Blob(vec![1]))).await), ("card-refused", 403));
+    let long = CardShown { intermediates: vec![card.clone(); 3], ..show(&card) };
+    assert_eq!(code(&refused(long).await), ("too-large", 400));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_holder_is_known_to_the_platforms_of_the_facilities_where_they_logged_in() {
     let fixture = must_signing_fixture("").await;
-    let unknown = Err(("holder-unknown".to_owned(), 404));
-    assert_eq!(ask(&fixture, "clinic", "holder-1").await, unknown, "before the first login");
+    let ask = async |client: &str, holder: &str| fixture.client(client).credential_of_holder(&name(holder)).await;
+    let unknown = ("holder-unknown", 404);
+    assert_eq!(code(&ask("clinic", "holder-1").await.unwrap_err()), unknown, "before the first login");
     fixture.must_open().await;
-    must_be_found(&ask(&fixture, "clinic", "holder-1").await.unwrap());
-    assert_eq!(ask(&fixture, "rival", "holder-1").await, unknown, "another facility's platform learns nothing");
-    assert_eq!(ask(&fixture, "clinic", "holder-2").await, unknown);
+    must_be_found(&ask("clinic", "holder-1").await.unwrap());
+    // Another facility's platform learns nothing.
+    assert_eq!(code(&ask("rival", "holder-1").await.unwrap_err()), unknown);
+    assert_eq!(code(&ask("clinic", "holder-2").await.unwrap_err()), unknown);
     let odd = fixture.caller("clinic").get("/v1/holders/Dr%20One/credential").await.must_problem();
     assert_eq!((odd.code(), odd.status), ("malformed", 400));
 }

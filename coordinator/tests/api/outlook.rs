@@ -5,8 +5,7 @@ use std::time::{Duration, Instant};
 use warifu_api::StatusAnswer;
 use warifu_protocol::UnixMillis;
 
-use super::support::{CARDS, DOCTORS, Fault, Fixture, crl, must_signing_fixture};
-use super::{failed, must_be_signed, sign};
+use super::support::{CARDS, DOCTORS, Fault, Fixture, crl, failed, must_fixture_with_session, must_sign, sign_one};
 
 /// How soon a change is told.
 const TOLD: Duration = Duration::from_secs(10);
@@ -49,29 +48,17 @@ async fn must_all_say(fixture: &Fixture, signing: bool, logins: bool) -> Said {
         if said.all_say(signing, logins) {
             return said;
         }
-        let Said { status, ready, .. } = &said;
-        assert!(
-            started.elapsed() < TOLD,
-            "signing {signing}, logins {logins}: {:?} {:?} {ready:?}",
-            status.reasons,
-            status.login_reasons
-        );
+        assert!(started.elapsed() < TOLD, "signing {signing}, logins {logins}: {:?} {:?}", said.status, said.ready);
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
 
-async fn must_sign(fixture: &Fixture, seq: u32) {
-    let document = fixture.document(seq);
-    must_be_signed(fixture, &document, &sign(fixture, vec![document.clone()]).await[0]);
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn status_page_and_metrics_say_what_a_document_meets() {
-    let fixture = must_signing_fixture("").await;
-    fixture.must_open().await;
+    let fixture = must_fixture_with_session().await;
     let well = must_all_say(&fixture, true, true).await;
     assert_eq!((well.status.signers_ready, well.ready.1.ends_with("\r\n\r\nready\n")), (5, true), "{well:?}");
-    must_sign(&fixture, 1).await;
+    must_sign(&fixture, &fixture.document(1)).await;
 
     fixture.sites.said.lock().now = UnixMillis(60_001);
     let stale = must_all_say(&fixture, false, false).await;
@@ -82,24 +69,24 @@ async fn status_page_and_metrics_say_what_a_document_meets() {
         );
     }
     assert_eq!(stale.status.signers_ready, 5, "the sites themselves are well");
-    assert_eq!(failed(&sign(&fixture, vec![fixture.document(2)]).await[0]), ("crl-stale", 503));
+    assert_eq!(failed(&sign_one(&fixture, fixture.document(2)).await), ("crl-stale", 503));
     fixture.sites.said.lock().crls = [DOCTORS, CARDS].map(|name| crl(name, UnixMillis(90_000))).into();
     // A list that another coordinator brought in is found when the log has gone on.
     fixture.sites.advance();
     must_all_say(&fixture, true, true).await;
-    must_sign(&fixture, 3).await;
+    must_sign(&fixture, &fixture.document(3)).await;
 
     fixture.sites.said.lock().followers = [1, 3].into();
     let cut = must_all_say(&fixture, true, false).await;
     assert!(cut.ready.1.contains("2 of 5 nodes follow one leader"), "{cut:?}");
-    must_sign(&fixture, 4).await;
+    must_sign(&fixture, &fixture.document(4)).await;
     fixture.sites.said.lock().followers = (1..=5).collect();
     must_all_say(&fixture, true, true).await;
 
-    [1, 2, 3].into_iter().for_each(|number| fixture.sites.fault(number, Some(Fault::Hang)));
+    fixture.sites.faults(1..=3, Some(Fault::Hang));
     let few = must_all_say(&fixture, false, false).await;
     assert_eq!(few.status.signers_ready, 2, "{few:?}");
     assert!(few.ready.1.contains("a signature needs 3") && few.ready.1.contains("node 2 does not answer"), "{few:?}");
     assert!(few.metrics.contains("warifu_coordinator_node_up{node=\"2\"} 0"), "{}", few.metrics);
-    assert_eq!(failed(&sign(&fixture, vec![fixture.document(5)]).await[0]), ("signers-unavailable", 503));
+    assert_eq!(failed(&sign_one(&fixture, fixture.document(5)).await), ("signers-unavailable", 503));
 }

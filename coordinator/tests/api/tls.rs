@@ -68,15 +68,12 @@ fn is_there(program: &str) -> bool {
 
 /// What curl says of the call: the TLS version by its option, the HTTP status.
 fn curl(fixture: &Fixture, ca: &Path, platform: &Platform, options: &[&str]) -> (bool, String) {
-    let url = format!("https://localhost:{}{}", fixture.address().port(), paths::STATUS);
+    let url = format!("https://localhost:{}{}", fixture.address.port(), paths::STATUS);
     let mut command = Command::new("curl");
     command.args(["--silent", "--show-error", "--output", "/dev/null", "--write-out", "%{http_code}"]).args(options);
     command.arg("--cacert").arg(ca).arg("--cert").arg(&platform.certificate).arg("--key").arg(&platform.key).arg(url);
     let output = command.output().unwrap();
-    (
-        output.status.success(),
-        [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).concat(),
-    )
+    (output.status.success(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -95,7 +92,7 @@ async fn platforms_call_over_tls_1_2_and_1_3_with_the_keys_that_they_have() {
     let entries: String = platforms.iter().map(Platform::entry).collect();
     let fixture = must_signing_fixture(&entries).await;
     let ca = directory.path().join("ca.pem");
-    std::fs::write(&ca, fixture.server_pem()).unwrap();
+    std::fs::write(&ca, &fixture.server_pem).unwrap();
     for platform in &platforms {
         for version in [["--tlsv1.2", "--tls-max", "1.2"], ["--tlsv1.3", "--tls-max", "1.3"]] {
             let (is_done, said) = curl(&fixture, &ca, platform, &version);
@@ -115,7 +112,7 @@ async fn a_client_that_shows_anothers_certificate_is_refused_over_tls_1_2() {
     let (_, other_key) = fixture.identity("stranger");
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_slice(fixture.server_pem()).unwrap()).unwrap();
+    roots.add(CertificateDer::from_pem_slice(&fixture.server_pem).unwrap()).unwrap();
     for (key, is_taken) in [(own_key, true), (other_key, false)] {
         let signer = provider.key_provider.load_private_key(PrivateKeyDer::from_pem_slice(key).unwrap()).unwrap();
         let shown = CertifiedKey::new(vec![CertificateDer::from_pem_slice(certificate).unwrap()], signer);
@@ -124,7 +121,7 @@ async fn a_client_that_shows_anothers_certificate_is_refused_over_tls_1_2() {
             .unwrap()
             .with_root_certificates(roots.clone())
             .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(shown)));
-        let stream = TcpStream::connect(fixture.address()).await.unwrap();
+        let stream = TcpStream::connect(fixture.address).await.unwrap();
         let outcome = TlsConnector::from(Arc::new(config)).connect("localhost".try_into().unwrap(), stream).await;
         assert_eq!(outcome.is_ok(), is_taken, "{:?}", outcome.err());
     }
@@ -155,7 +152,7 @@ async fn older_versions_and_suites_without_forward_secrecy_or_authenticated_encr
         return;
     }
     let fixture = must_signing_fixture("").await;
-    let address = format!("localhost:{}", fixture.address().port());
+    let address = format!("localhost:{}", fixture.address.port());
     let handshake = |options: &[&str]| {
         let mut command = Command::new("openssl");
         command.args(["s_client", "-connect", &address]).args(options).stdin(Stdio::null());

@@ -19,10 +19,8 @@ fn fields(answer: &Answer) -> Vec<String> {
 async fn new_fields_go_only_to_callers_that_ask_for_them() {
     let fixture = must_signing_fixture("").await;
     let caller = fixture.caller("watch");
-    let status = |version: &'static str| {
-        let caller = caller.clone();
-        async move { caller.get_with(paths::STATUS, &format!("{API_VERSION_HEADER}: {version}")).await }
-    };
+    let status =
+        async |version: &str| caller.get_with(paths::STATUS, &format!("{API_VERSION_HEADER}: {version}")).await;
     let newest = API_VERSION.number();
     let unasked = caller.get(paths::STATUS).await;
     assert_eq!(fields(&unasked), FIRST_STATUS);

@@ -1,5 +1,6 @@
 //! HTTP/1.1 by hand, for what a well-behaved client cannot send.
 
+use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -59,19 +60,13 @@ impl Caller {
     }
 
     /// A connection for requests that the test writes itself.
-    pub async fn connect(&self) -> std::io::Result<Connection> {
+    pub async fn connect(&self) -> io::Result<Connection> {
         let tcp = TcpStream::connect(self.address).await?;
         let name = ServerName::try_from("localhost").expect("a name");
         Ok(Connection(TlsConnector::from(Arc::clone(&self.tls)).connect(name, tcp).await?))
     }
 
-    pub async fn call(
-        &self,
-        method: &str,
-        path: &str,
-        content_type: Option<&str>,
-        body: &[u8],
-    ) -> std::io::Result<Answer> {
+    pub async fn call(&self, method: &str, path: &str, content_type: Option<&str>, body: &[u8]) -> io::Result<Answer> {
         let Connection(mut stream) = self.connect().await?;
         let content_type = content_type.map(|media| format!("content-type: {media}\r\n")).unwrap_or_default();
         let length = body.len();
@@ -83,16 +78,10 @@ impl Caller {
         stream.flush().await?;
         let mut answer = Vec::new();
         stream.read_to_end(&mut answer).await?;
-        let end = answer
-            .windows(4)
-            .position(|bytes| bytes == b"\r\n\r\n")
-            .ok_or_else(|| std::io::Error::other("no answer"))?;
+        let end = answer.windows(4).position(|bytes| bytes == b"\r\n\r\n");
+        let end = end.ok_or_else(|| io::Error::other("no answer"))?;
         let head = String::from_utf8_lossy(&answer[..end]).into_owned();
-        let status = head
-            .split(' ')
-            .nth(1)
-            .and_then(|status| status.parse().ok())
-            .ok_or_else(|| std::io::Error::other("no status"))?;
+        let status = status_of(&head)?;
         Ok(Answer { status, head, body: answer[end + 4..].to_vec() })
     }
 
@@ -113,27 +102,27 @@ impl Caller {
     }
 }
 
+fn status_of(head: &str) -> io::Result<u16> {
+    head.split(' ').nth(1).and_then(|status| status.parse().ok()).ok_or_else(|| io::Error::other("no status"))
+}
+
 /// A connection that is kept for further requests.
 pub struct Connection(TlsStream<TcpStream>);
 
 impl Connection {
-    pub async fn send(&mut self, bytes: &[u8]) -> std::io::Result<()> {
+    pub async fn send(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.0.write_all(bytes).await?;
         self.0.flush().await
     }
 
     /// The next answer, of which the head says how long its body is.
-    pub async fn answer(&mut self) -> std::io::Result<Answer> {
+    pub async fn answer(&mut self) -> io::Result<Answer> {
         let mut answer = Vec::new();
         while !answer.ends_with(b"\r\n\r\n") {
             answer.push(self.0.read_u8().await?);
         }
         let head = String::from_utf8_lossy(&answer).trim_end().to_ascii_lowercase();
-        let status = head
-            .split(' ')
-            .nth(1)
-            .and_then(|status| status.parse().ok())
-            .ok_or_else(|| std::io::Error::other("no status"))?;
+        let status = status_of(&head)?;
         let length =
             head.lines().find_map(|line| line.strip_prefix("content-length: ")).and_then(|length| length.parse().ok());
         let mut body = vec![0; length.unwrap_or(0)];

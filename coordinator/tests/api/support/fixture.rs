@@ -1,13 +1,14 @@
 //! A cluster of sites, a coordinator, its clients, and a session at a clinic.
 
 use std::collections::BTreeMap;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ed25519_dalek::{Signer, SigningKey};
 use tempfile::TempDir;
-use warifu_api::{ApiClient, ApiClientConfig, SignDocument};
+use warifu_api::{ApiClient, ApiClientConfig, ApiError, SessionOpened, SignDocument};
 use warifu_coordinator::config::Config;
 use warifu_coordinator::{Running, start};
 use warifu_document::{canonical_digest, sample};
@@ -16,14 +17,12 @@ use warifu_protocol::{
     AnchorKind, ClusterRecord, CredentialId, DocumentKind, Genesis, PublicKey, Request, SessionClosing, SessionOpening,
     SignedRequest, SpkiHash, Statement, UnixMillis, closing_message,
 };
-use warifu_testkit::until;
-use warifu_testkit::{Ca, Officers, name, statement};
+use warifu_testkit::{Ca, Officers, name, statement, until};
 
 use super::sites::{CARDS, DOCTORS};
 use super::{Caller, Link, Sites};
 
 pub const CREDENTIAL: CredentialId = CredentialId::new([0xcd; 16]);
-const CERTIFICATE: &[u8] = b"a certificate that nobody here parses";
 /// Clients, roles and facilities of the configuration.
 const CLIENTS: &[(&str, &str, &str)] = &[
     ("clinic", "platform", "\"clinic-1\", \"clinic-2\""),
@@ -39,9 +38,11 @@ pub struct Fixture {
     pub running: Option<Running>,
     pub session_key: SigningKey,
     pub statement: Statement,
-    address: std::net::SocketAddr,
+    /// Where the interface is.
+    pub address: std::net::SocketAddr,
     metrics: std::net::SocketAddr,
-    server_pem: Vec<u8>,
+    /// PEM of the server's certificate.
+    pub server_pem: Vec<u8>,
     files: BTreeMap<String, (Vec<u8>, Vec<u8>)>,
     directory: TempDir,
 }
@@ -51,6 +52,13 @@ pub async fn must_signing_fixture(extra: &str) -> Fixture {
     must_fixture_with_liars(1, extra).await
 }
 
+/// With the session of [`Fixture::statement`] open.
+pub async fn must_fixture_with_session() -> Fixture {
+    let fixture = must_signing_fixture("").await;
+    fixture.must_open().await;
+    fixture
+}
+
 /// Five sites, three of which sign, so many of which may lie.
 pub async fn must_fixture_with_liars(liars: u8, extra: &str) -> Fixture {
     let directory = tempfile::tempdir().expect("a directory");
@@ -58,12 +66,13 @@ pub async fn must_fixture_with_liars(liars: u8, extra: &str) -> Fixture {
     let anchors = [(AnchorKind::HpkiSigning, DOCTORS), (AnchorKind::JpkiUserAuthentication, CARDS)]
         .map(|(kind, name)| Ca::named(kind, name).anchor());
     let genesis = Officers::default().found(|body| (body.liars, body.anchors) = (liars, anchors.into()));
-    let sites = Sites::new(5, 3, genesis.cluster(), CREDENTIAL, CERTIFICATE);
+    let sites = Sites::new(genesis.cluster());
 
     let server = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).expect("a certificate");
     let server_pem = server.cert.pem().into_bytes();
     std::fs::write(path.join("server.pem"), &server_pem).expect("written");
-    must_write_key(&path.join("server.key"), server.signing_key.serialize_pem().as_bytes());
+    std::fs::write(path.join("server.key"), server.signing_key.serialize_pem()).expect("written");
+    std::fs::set_permissions(path.join("server.key"), PermissionsExt::from_mode(0o600)).expect("made private");
 
     let mut files = BTreeMap::new();
     let mut clients = String::new();
@@ -86,7 +95,9 @@ pub async fn must_fixture_with_liars(liars: u8, extra: &str) -> Fixture {
     let running =
         start(config, ClusterRecord::founded(&genesis), Arc::new(Link(Arc::clone(&sites)))).await.expect("starts");
     let session_key = SigningKey::from_bytes(&[5; 32]);
-    let statement = must_statement(&genesis, &session_key, "clinic-1");
+    let key = PublicKey::Ed25519(session_key.verifying_key().to_bytes());
+    let usual = statement(genesis.cluster(), CREDENTIAL, key, UnixMillis(1_800_000_000_000));
+    let statement = Statement { facility: name("clinic-1"), max_signatures: 1_000, ..usual };
     let (address, metrics) = (running.https, running.metrics);
     let fixture = Fixture {
         sites,
@@ -122,11 +133,6 @@ impl Fixture {
         Caller::new(self.address, &self.server_pem, Some((certificate, key)))
     }
 
-    /// Where the interface is.
-    pub const fn address(&self) -> std::net::SocketAddr {
-        self.address
-    }
-
     /// Puts these into the files of the server's certificate and key, and has them read again.
     pub fn renew(&mut self, certificate: &str, key: &str) -> bool {
         let directory = self.directory.path();
@@ -143,11 +149,6 @@ impl Fixture {
     pub fn identity(&self, name: &str) -> (&[u8], &[u8]) {
         let (certificate, key) = &self.files[name];
         (certificate, key)
-    }
-
-    /// PEM of the server's certificate.
-    pub fn server_pem(&self) -> &[u8] {
-        &self.server_pem
     }
 
     pub fn nobody(&self) -> Caller {
@@ -168,14 +169,16 @@ impl Fixture {
 
     pub fn closing(&self) -> SessionClosing {
         let session = self.statement.session();
-        SessionClosing {
-            session,
-            signature: self.session_key.sign(&closing_message(session)).to_bytes().as_slice().into(),
-        }
+        let signature = self.session_key.sign(&closing_message(session)).to_bytes();
+        SessionClosing { session, signature: signature.as_slice().into() }
+    }
+
+    pub async fn open(&self) -> Result<SessionOpened, ApiError> {
+        self.client("clinic").open_session(&self.opening(&self.statement)).await
     }
 
     pub async fn must_open(&self) {
-        self.client("clinic").open_session(&self.opening(&self.statement)).await.expect("opens");
+        self.open().await.expect("opens");
     }
 
     /// A prescription with the request for it.
@@ -216,22 +219,10 @@ impl Fixture {
     }
 }
 
-pub fn must_statement(genesis: &Genesis, session_key: &SigningKey, facility: &str) -> Statement {
-    let key = PublicKey::Ed25519(session_key.verifying_key().to_bytes());
-    let usual = statement(genesis.cluster(), CREDENTIAL, key, UnixMillis(1_800_000_000_000));
-    Statement { facility: name(facility), max_signatures: 1_000, ..usual }
-}
-
-fn must_client(directory: &Path, name: &str) -> (SpkiHash, (Vec<u8>, Vec<u8>)) {
+/// A fresh key: its hash, and PEM of its certificate and of itself.
+pub fn must_client(directory: &Path, name: &str) -> (SpkiHash, (Vec<u8>, Vec<u8>)) {
     let identity = TlsIdentity::generate().expect("generated");
     let (certificate, key) = (directory.join(format!("{name}.pem")), directory.join(format!("{name}.key")));
     identity.save(&certificate, &key).expect("saved");
     (identity.spki_hash(), (std::fs::read(certificate).expect("read"), std::fs::read(key).expect("read")))
-}
-
-fn must_write_key(path: &Path, pem: &[u8]) {
-    use std::io::Write;
-    use std::os::unix::fs::OpenOptionsExt;
-    let mut file = std::fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(path).expect("created");
-    file.write_all(pem).expect("written");
 }

@@ -12,7 +12,7 @@ use frost_ed25519::{Identifier, SigningPackage, round2};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use rand::RngCore;
+use rand::Rng as _;
 use rand::rngs::OsRng;
 use warifu_coordinator::{CallFailure, CallNode};
 use warifu_pki::{CertificateKey, render_csr};
@@ -25,10 +25,13 @@ use warifu_protocol::wire::{
 };
 use warifu_protocol::{
     AuthenticatorKind, Blob, BootId, CardClosing, CeremonyId, CertificateHash, Checkpoint, ClusterId, ClusterRecord,
-    Command, CredentialId, Epoch, NodeId, NodeSigned, NonceId, ObjectVersion, OpenSession, OrderCommand, Origin,
-    Receipt, Refusal, RequestHash, SessionId, Sha256, SpkiHash, Statement, StopCommand, StopId, StoreId, SubjectFields,
+    Command, Epoch, NodeId, NodeSigned, NonceId, ObjectVersion, OpenSession, OrderCommand, Origin, Receipt, Refusal,
+    RequestHash, SessionClosing, SessionId, Sha256, SpkiHash, Statement, StopCommand, StopId, StoreId, SubjectFields,
     UnixMillis, canonical, closing_message,
 };
+use warifu_testkit::node;
+
+use super::CREDENTIAL;
 
 /// What is wrong with a site.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -59,9 +62,9 @@ pub enum Fault {
     HeardOfNoSession,
 }
 
+#[derive(Default)]
 struct Site {
     fault: Option<Fault>,
-    key: KeyPackage,
     nonces: BTreeMap<NonceId, SigningNonces>,
     shares: u64,
     credential_reads: u64,
@@ -82,6 +85,8 @@ struct Registry {
     role: Option<warifu_protocol::DocumentKind>,
 }
 
+const NODES: u8 = 5;
+const CERTIFICATE: &[u8] = b"a certificate that nobody here parses";
 /// Common name of the CA that certifies holders.
 pub const DOCTORS: &str = "Doctors";
 /// Common name of the CA of the cards.
@@ -112,6 +117,7 @@ pub struct Sites {
     cluster: ClusterId,
     pub said: Mutex<Said>,
     sites: BTreeMap<NodeId, Mutex<Site>>,
+    keys: BTreeMap<NodeId, KeyPackage>,
     registry: Mutex<Registry>,
     public: PublicKeyPackage,
     pub delay: Mutex<Duration>,
@@ -120,33 +126,15 @@ pub struct Sites {
 }
 
 impl Sites {
-    pub fn new(
-        nodes: u8,
-        threshold: u8,
-        cluster: ClusterId,
-        credential: CredentialId,
-        certificate: &[u8],
-    ) -> Arc<Self> {
+    /// Five sites, three of which sign for the one credential.
+    pub fn new(cluster: ClusterId) -> Arc<Self> {
         let (shares, public) =
-            generate_with_dealer(u16::from(nodes), u16::from(threshold), IdentifierList::Default, OsRng)
-                .expect("valid sizes");
-        let sites = (1..=nodes)
-            .map(|number| {
-                let identifier = Identifier::try_from(u16::from(number)).expect("not zero");
-                let key = KeyPackage::try_from(shares[&identifier].clone()).expect("dealt correctly");
-                let site = Site {
-                    fault: None,
-                    key,
-                    nonces: BTreeMap::new(),
-                    shares: 0,
-                    credential_reads: 0,
-                    stops: BTreeMap::new(),
-                };
-                (NodeId::new(number).expect("in range"), Mutex::new(site))
-            })
-            .collect();
+            generate_with_dealer(NODES.into(), 3, IdentifierList::Default, OsRng).expect("valid sizes");
+        let key_of = |number| KeyPackage::try_from(shares[&identifier(number)].clone()).expect("dealt correctly");
+        let keys = (1..=NODES).map(|number| (node(number), key_of(number))).collect();
+        let sites = (1..=NODES).map(|number| (node(number), Mutex::default())).collect();
         let view = CredentialView {
-            credential,
+            credential: CREDENTIAL,
             holder: "holder-1".parse().expect("a name"),
             subject: SubjectFields::new("JP", None, "Hanako Ishi", "0001").expect("valid"),
             state: CredentialState::Active,
@@ -154,20 +142,21 @@ impl Sites {
             epoch: Epoch(1),
             ceremony: CeremonyId::new([3; 16]),
             public_key_package: Some(public.serialize().expect("serializes").into()),
-            certificate: Some(certificate.into()),
+            certificate: Some(CERTIFICATE.into()),
             authenticators: Vec::new(),
             pending: Vec::new(),
             destroy_at: None,
-            holders: (1..=nodes).filter_map(NodeId::new).collect(),
+            holders: (1..=NODES).filter_map(NodeId::new).collect(),
             origin: Origin::Generated,
         };
         let registry = Registry { index: 100, credential: Some(view), ..Registry::default() };
         let crls = [DOCTORS, CARDS].map(|name| crl(name, UnixMillis(CRL_MILLIS))).into();
-        let said = Mutex::new(Said { now: UnixMillis(0), followers: (1..=nodes).collect(), crls });
+        let said = Mutex::new(Said { now: UnixMillis(0), followers: (1..=NODES).collect(), crls });
         Arc::new(Self {
             cluster,
             said,
             sites,
+            keys,
             registry: Mutex::new(registry),
             public,
             delay: Mutex::default(),
@@ -176,7 +165,11 @@ impl Sites {
     }
 
     pub fn fault(&self, number: u8, fault: Option<Fault>) {
-        self.site(NodeId::new(number).expect("in range")).lock().fault = fault;
+        self.site(node(number)).lock().fault = fault;
+    }
+
+    pub fn faults(&self, numbers: impl IntoIterator<Item = u8>, fault: Option<Fault>) {
+        numbers.into_iter().for_each(|number| self.fault(number, fault));
     }
 
     pub fn group_key(&self) -> [u8; 32] {
@@ -228,12 +221,16 @@ impl Sites {
     }
 
     pub fn shares(&self, number: u8) -> u64 {
-        self.site(NodeId::new(number).expect("in range")).lock().shares
+        self.site(node(number)).lock().shares
+    }
+
+    pub fn all_shares(&self) -> u64 {
+        (1..=NODES).map(|number| self.shares(number)).sum()
     }
 
     /// How often a node was asked for a credential.
     pub fn credential_reads(&self, number: u8) -> u64 {
-        self.site(NodeId::new(number).expect("in range")).lock().credential_reads
+        self.site(node(number)).lock().credential_reads
     }
 
     fn site(&self, node: NodeId) -> &Mutex<Site> {
@@ -246,14 +243,10 @@ impl Sites {
             return Err(CallFailure { reason: format!("node {node} cannot be reached") });
         }
         let reply = match role {
-            Role::Sign => {
-                postcard::to_stdvec(&self.handle_sign(node, postcard::from_bytes(request).expect("a sign call")))
+            Role::Sign => postcard::to_stdvec(&self.handle_sign(node, postcard::from_bytes(request).expect("a call"))),
+            Role::Order => {
+                postcard::to_stdvec(&self.handle_order(node, fault, postcard::from_bytes(request).expect("a call")))
             }
-            Role::Order => postcard::to_stdvec(&self.handle_order(
-                node,
-                fault,
-                postcard::from_bytes(request).expect("an order call"),
-            )?),
             Role::Raft | Role::Ceremony => panic!("a coordinator may not call {role}"),
         };
         Ok(reply.expect("serializes"))
@@ -268,10 +261,8 @@ impl Sites {
         let mut site = self.site(node).lock();
         let commitments = (0..count)
             .map(|_| {
-                let (nonces, commitments) = frost_ed25519::round1::commit(site.key.signing_share(), &mut OsRng);
-                let mut name = [0; 16];
-                OsRng.fill_bytes(&mut name);
-                let nonce = NonceId::new(name);
+                let (nonces, commitments) = frost_ed25519::round1::commit(self.keys[&node].signing_share(), &mut OsRng);
+                let nonce = NonceId::new(OsRng.r#gen());
                 site.nonces.insert(nonce, nonces);
                 let bytes = if site.fault == Some(Fault::FalseCommitments) {
                     vec![7; 69]
@@ -298,12 +289,13 @@ impl Sites {
             .signers
             .iter()
             .map(|signer| {
-                let identifier = Identifier::try_from(u16::from(signer.node.get())).expect("not zero");
-                (identifier, SigningCommitments::deserialize(signer.commitments.as_slice()).expect("well-formed"))
+                let commitments = SigningCommitments::deserialize(signer.commitments.as_slice()).expect("well-formed");
+                (identifier(signer.node.get()), commitments)
             })
             .collect();
         let message = if site.fault == Some(Fault::FalseShare) { b"another message".to_vec() } else { message };
-        let share = round2::sign(&SigningPackage::new(commitments, &message), &nonces, &site.key).expect("a share");
+        let share =
+            round2::sign(&SigningPackage::new(commitments, &message), &nonces, &self.keys[&node]).expect("a share");
         site.shares += 1;
         SignAnswer::Share(share.serialize().try_into().expect("32 bytes"))
     }
@@ -354,20 +346,17 @@ impl Sites {
         }
     }
 
-    fn handle_order(&self, node: NodeId, fault: Option<Fault>, call: OrderCall) -> Result<OrderReply, CallFailure> {
+    fn handle_order(&self, node: NodeId, fault: Option<Fault>, call: OrderCall) -> OrderReply {
         match call {
-            OrderCall::Stop(stop) if fault == Some(Fault::Unconfirmed) => {
-                drop(stop);
-                Ok(OrderReply::Stop(StopAnswer::Unconfirmed))
-            }
-            OrderCall::Stop(stop) => Ok(OrderReply::Stop(match self.check_stop(&stop) {
+            OrderCall::Stop(_) if fault == Some(Fault::Unconfirmed) => OrderReply::Stop(StopAnswer::Unconfirmed),
+            OrderCall::Stop(stop) => OrderReply::Stop(match self.check_stop(&stop) {
                 Ok(()) => StopAnswer::Obeyed(self.obey(node, *stop)),
                 Err(refusal) => StopAnswer::Refused(refusal),
-            })),
+            }),
             OrderCall::Receipts(stop) => {
-                Ok(OrderReply::Receipts(self.site(node).lock().stops.get(&stop).cloned().map(Box::new)))
+                OrderReply::Receipts(self.site(node).lock().stops.get(&stop).cloned().map(Box::new))
             }
-            OrderCall::ImportPacket(packet) => Ok(OrderReply::ImportPacket(match fault {
+            OrderCall::ImportPacket(packet) => OrderReply::ImportPacket(match fault {
                 Some(Fault::Unconfirmed) => PacketAnswer::NotYet,
                 _ if packet.node != node => PacketAnswer::Refused(Refusal::PacketRefused {
                     node: packet.node,
@@ -375,9 +364,9 @@ impl Sites {
                 }),
                 _ if packet.sealed.is_empty() => PacketAnswer::Refused(Refusal::CeremonyStep),
                 _ => PacketAnswer::Taken,
-            })),
-            OrderCall::KeyPacket(_) => Ok(OrderReply::ImportPacket(PacketAnswer::NotYet)),
-            OrderCall::Status => Ok(OrderReply::Status(Box::new(self.status(node, fault)))),
+            }),
+            OrderCall::KeyPacket(_) => OrderReply::ImportPacket(PacketAnswer::NotYet),
+            OrderCall::Status => OrderReply::Status(Box::new(self.status(node, fault))),
             OrderCall::Read(read) => {
                 let mut view = self.read(&read);
                 if matches!(read, Read::Credential(_)) {
@@ -391,7 +380,7 @@ impl Sites {
                     view.certificate = Some(vec![6; 6].into());
                     view.version.0 += 50;
                 }
-                Ok(OrderReply::View(view))
+                OrderReply::View(view)
             }
             OrderCall::Propose(command) => {
                 let mut registry = self.registry.lock();
@@ -401,31 +390,26 @@ impl Sites {
                     _ => None,
                 };
                 if let Some(outcome) = invented {
-                    return Ok(OrderReply::Verdict(Verdict { index: registry.index + 1, outcome }));
+                    return OrderReply::Verdict(Verdict { index: registry.index + 1, outcome });
                 }
                 registry.index += 1;
                 let verdict = Verdict { index: registry.index, outcome: registry.apply(*command) };
                 if fault == Some(Fault::LosesVerdicts) {
-                    return Ok(OrderReply::Unknown { reason: "the leader went away".to_owned() });
+                    return OrderReply::Unknown { reason: "the leader went away".to_owned() };
                 }
-                Ok(OrderReply::Verdict(verdict))
+                OrderReply::Verdict(verdict)
             }
         }
     }
 
     fn check_stop(&self, stop: &StopCommand) -> Result<(), Refusal> {
         let registry = self.registry.lock();
-        let closing = match stop {
-            StopCommand::SessionClosing(closing) => closing,
-            StopCommand::CardClosing(closing) => return registry.check_card(closing),
-            StopCommand::Order(order) if registry.undone.contains(&order.body.digest()) => {
-                return Err(Refusal::OrderReplayed);
-            }
-            StopCommand::Order(_) => return Ok(()),
-        };
-        let (statement, _) = registry.sessions.get(&closing.session).ok_or(Refusal::SessionUnknown)?;
-        let verified = statement.session_key.verify(&closing_message(closing.session), closing.signature.as_slice());
-        verified.map_err(|_| Refusal::SignatureInvalid { signer: "the session key".to_owned() })
+        match stop {
+            StopCommand::SessionClosing(closing) => registry.check_session_key(closing),
+            StopCommand::CardClosing(closing) => registry.check_card(closing),
+            StopCommand::Order(order) if registry.undone.contains(&order.body.digest()) => Err(Refusal::OrderReplayed),
+            StopCommand::Order(_) => Ok(()),
+        }
     }
 
     /// Gives the receipt that it gave before, or a new one.
@@ -518,12 +502,22 @@ impl Sites {
     }
 }
 
+fn identifier(number: u8) -> Identifier {
+    Identifier::try_from(u16::from(number)).expect("not zero")
+}
+
 /// The card that opens every session here, see `Fixture::opening`.
 fn card() -> CertificateHash {
     CertificateHash::new(canonical::sha256(&[1]))
 }
 
 impl Registry {
+    fn check_session_key(&self, closing: &SessionClosing) -> Result<(), Refusal> {
+        let (statement, _) = self.sessions.get(&closing.session).ok_or(Refusal::SessionUnknown)?;
+        let verified = statement.session_key.verify(&closing_message(closing.session), closing.signature.as_slice());
+        verified.map_err(|_| Refusal::SignatureInvalid { signer: "the session key".to_owned() })
+    }
+
     fn check_card(&self, closing: &CardClosing) -> Result<(), Refusal> {
         if !self.sessions.contains_key(&closing.session) {
             return Err(Refusal::SessionUnknown);
@@ -543,14 +537,11 @@ impl Registry {
                 Ok(Applied::SessionOpened(session))
             }
             Command::SessionClosed(closing) => {
-                let (statement, is_closed) = self.sessions.get_mut(&closing.session).ok_or(Refusal::SessionUnknown)?;
-                if *is_closed {
+                if self.sessions.get(&closing.session).is_some_and(|(_, is_closed)| *is_closed) {
                     return Err(Refusal::SessionClosed);
                 }
-                let key = statement.session_key;
-                key.verify(&closing_message(closing.session), closing.signature.as_slice())
-                    .map_err(|_| Refusal::SignatureInvalid { signer: "the session key".to_owned() })?;
-                *is_closed = true;
+                self.check_session_key(&closing)?;
+                self.sessions.entry(closing.session).and_modify(|(_, is_closed)| *is_closed = true);
                 Ok(Applied::Done)
             }
             Command::SessionClosedByCard(closing) => {

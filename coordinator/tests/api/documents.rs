@@ -1,0 +1,141 @@
+//! Documents: what is signed, and what is refused before or by the nodes.
+
+use warifu_api::{DocumentToSign, DocumentsToSign, SignDocument, SignResult};
+use warifu_document::{canonical_digest, embed, sample};
+use warifu_prescription::{SignatureFields, render};
+use warifu_protocol::{CredentialId, DocumentKind, OrderCommand, Request, SessionId, UnixMillis};
+
+use super::support::{code, failed, give_order, must_be_signed, must_fixture_with_session, must_sign, sign, sign_one};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_prescription_is_signed_and_signed_again_and_not_another_one_under_its_number() {
+    let fixture = must_fixture_with_session().await;
+    for _ in 0..2 {
+        must_sign(&fixture, &fixture.document(1)).await;
+    }
+    let other = Request { seq: 1, ..fixture.document(2).request.request };
+    let other = SignDocument { xml: fixture.document(2).xml, request: fixture.sign(other) };
+    assert_eq!(failed(&sign_one(&fixture, other).await), ("seq-used", 409));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_batch_is_signed_document_by_document() {
+    let fixture = must_fixture_with_session().await;
+    let mut documents: Vec<_> = (1..=40).map(|seq| fixture.document(seq)).collect();
+    documents[7].xml = documents[7].xml.replace("U0ox", "U0oy");
+    let results = sign(&fixture, documents.clone()).await;
+    assert_eq!(results.len(), documents.len());
+    for (index, (document, result)) in documents.iter().zip(&results).enumerate() {
+        if index == 7 {
+            assert_eq!(failed(result), ("digest-mismatch", 400));
+        } else {
+            must_be_signed(&fixture, document, result);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn documents_that_are_not_what_the_request_says_reach_no_node() {
+    let fixture = must_fixture_with_session().await;
+    let good = fixture.document(1);
+    let with = |change: &dyn Fn(&mut Request)| {
+        let mut request = good.request.request.clone();
+        change(&mut request);
+        SignDocument { xml: good.xml.clone(), request: fixture.sign(request) }
+    };
+    let xml = |xml: String| SignDocument { xml, request: good.request.clone() };
+    let in_place = |text: &str| good.xml.replace("<PrescriptionSign></PrescriptionSign>", text);
+    let undeclared = good.xml.split_once("?>").map_or(good.xml.as_str(), |(_, rest)| rest);
+    let signed = "<PrescriptionSign><Signature xmlns=\"http://www.w3.org/2000/09/xmldsig#\"/></PrescriptionSign>";
+    let mut long_signature = good.clone();
+    long_signature.request.signature = vec![0; 4096].into();
+    let table = [
+        (with(&|request| request.digest = warifu_protocol::DocumentDigest::new([0; 32])), ("digest-mismatch", 400)),
+        (with(&|request| request.kind = DocumentKind::Dispensing), ("document-kind", 400)),
+        (with(&|request| request.session = SessionId::new([0; 32])), ("session-unknown", 404)),
+        (xml(String::new()), ("document-refused", 400)),
+        (xml("<Document".to_owned()), ("document-refused", 400)),
+        (xml(format!("<!DOCTYPE Document>{undeclared}")), ("document-refused", 400)),
+        (xml(good.xml.replace("UHJ", "UHK").replace("U0ox", "U0oy")), ("digest-mismatch", 400)),
+        (long_signature, ("malformed", 400)),
+        (xml(in_place(signed)), ("document-signed", 400)),
+        (xml(in_place("<PrescriptionSign>x</PrescriptionSign>")), ("document-refused", 400)),
+        (xml(in_place("<PrescriptionSign/><PrescriptionSign/>")), ("document-refused", 400)),
+        (xml(in_place("<PrescriptionSign id=\"PrescriptionSign\"/>")), ("document-refused", 400)),
+        (xml(in_place(&format!("{}<PrescriptionSign/>", "<a/>".repeat(19_950)))), ("document-refused", 400)),
+    ];
+    for (number, (document, expected)) in table.into_iter().enumerate() {
+        assert_eq!(failed(&sign_one(&fixture, document).await), expected, "row {number}");
+    }
+    assert_eq!(fixture.sites.all_shares(), 0);
+    must_sign(&fixture, &good).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_document_is_signed_under_the_callers_reference_whatever_id_it_has_and_wherever_its_signature_goes() {
+    let fixture = must_fixture_with_session().await;
+    let good = fixture.document(1);
+    let id = "<PrescriptionId Value=\"prescription-1\"/>";
+    assert!(good.xml.contains(id));
+    let rows = [
+        good.xml.replace(id, ""),
+        good.xml.replace(id, "<PrescriptionId Value=\"\"/>"),
+        good.xml.replace("prescription-1", "another"),
+        good.xml.replace("<PrescriptionSign></PrescriptionSign>", ""),
+        good.xml.replace("<PrescriptionSign></PrescriptionSign>", "<PrescriptionSign><!-- here --></PrescriptionSign>"),
+    ];
+    for xml in rows {
+        must_sign(&fixture, &SignDocument { xml, request: good.request.clone() }).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dispensing_without_a_valid_signature_of_the_doctor_is_signed_only_for_who_accepts_that() {
+    let fixture = must_fixture_with_session().await;
+    fixture.sites.set_role(DocumentKind::Dispensing);
+    let unsigned = sample::new_prescription();
+    // Of a certificate that is none, and with a value that is none.
+    let rendered = render(&SignatureFields {
+        kind: DocumentKind::Prescription,
+        request: fixture.document(1).request.request.hash(),
+        document: canonical_digest(unsigned.as_bytes(), DocumentKind::Prescription).unwrap(),
+        signing_time: UnixMillis(1_800_000_000_000),
+        certificate: b"none",
+    });
+    let forged =
+        embed(unsigned.as_bytes(), DocumentKind::Prescription, &rendered.unwrap().signature_element(&[0; 64])).unwrap();
+    let kind = DocumentKind::Dispensing;
+    let mut refused = Vec::new();
+    for (seq, prescription, reason) in [(1, unsigned, "is not signed by a doctor"), (2, forged, "does not hold")] {
+        let xml = sample::new_dispensing(&prescription).unwrap();
+        let digest = canonical_digest(xml.as_bytes(), kind).unwrap();
+        let request = fixture.sign(Request { seq, kind, digest, ..fixture.document(1).request.request });
+        let document = SignDocument { xml, request };
+        let results = sign(&fixture, vec![document.clone()]).await;
+        let SignResult::Failed { problem, .. } = &results[0] else { panic!("{reason}: it was signed") };
+        assert_eq!(failed(&results[0]), ("prescription-unverified", 400));
+        assert_eq!(problem.fault, warifu_protocol::Fault::Request);
+        let detail = &problem.detail;
+        assert!(detail.contains(reason) && detail.contains("accept_unverified_prescription"), "{detail}");
+        refused.push(document);
+    }
+    assert_eq!(fixture.sites.all_shares(), 0, "no site was asked");
+    for document in refused {
+        let accepted = DocumentToSign { accept_unverified_prescription: true, ..document.clone().into() };
+        let answer =
+            fixture.client("clinic").sign_documents(&DocumentsToSign { documents: vec![accepted] }).await.unwrap();
+        must_be_signed(&fixture, &document, &answer.results[0]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_the_nodes_refuse_is_the_answer() {
+    let fixture = must_fixture_with_session().await;
+    let mut forged = fixture.document(1);
+    forged.request.signature.0[0] ^= 1;
+    assert_eq!(failed(&sign_one(&fixture, forged).await), ("request-signature-invalid", 403));
+    fixture.sites.set_role(DocumentKind::Dispensing);
+    assert_eq!(failed(&sign_one(&fixture, fixture.document(1)).await), ("role-missing", 403));
+    let stranger = OrderCommand::Suspend { credential: CredentialId::new([0; 16]) };
+    assert_eq!(code(&give_order(&fixture, 9, stranger).await.unwrap_err()), ("credential-unknown", 404));
+}

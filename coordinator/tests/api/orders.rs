@@ -1,0 +1,181 @@
+//! Orders, their CRLs and packets, and stops, on their way to the sites.
+
+use std::time::Instant;
+
+use warifu_api::{PacketState, Problem, StopReportState};
+use warifu_coordinator::limits::PROPOSE_CALL_DEADLINE;
+use warifu_protocol::limits::{CRL_CHUNK_BYTES, IMPORT_PACKET_BYTES_MAX};
+use warifu_protocol::wire::Applied;
+use warifu_protocol::{ImportPacket, NodeId, OrderCommand, OrderId, StopId};
+use warifu_testkit::until;
+
+use super::support::{CREDENTIAL, Fault, code, give_order, must_signing_fixture, order};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_command_whose_verdict_was_lost_is_found_applied() {
+    let fixture = must_signing_fixture("").await;
+    // The leader is tried first, and loses what it brought into the log.
+    fixture.sites.fault(1, Some(Fault::LosesVerdicts));
+    let opened = fixture.open().await.unwrap();
+    assert_eq!((opened.session, opened.index), (fixture.statement.session(), None));
+    let closed = fixture.client("clinic").close_session(&fixture.closing()).await.unwrap();
+    assert_eq!((closed.index, closed.applied), (None, Applied::Done));
+    let retire = OrderCommand::RetireTerminal { terminal: fixture.statement.terminal };
+    let answer = give_order(&fixture, 1, retire.clone()).await.unwrap();
+    assert_eq!((answer.index, answer.applied), (None, Applied::Done));
+    fixture.sites.fault(1, None);
+    let again = give_order(&fixture, 1, retire).await.unwrap_err();
+    assert_eq!(code(&again), ("order-replayed", 409), "a repetition by the caller is no lost verdict");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_command_that_the_leader_says_nothing_about_is_given_to_another_node_meanwhile() {
+    for (fault, index) in [(Fault::Hang, Some(101)), (Fault::SwallowsVerdicts, None)] {
+        let fixture = must_signing_fixture("").await;
+        // The leader is tried first.
+        fixture.sites.fault(1, Some(fault));
+        let started = Instant::now();
+        let opened = fixture.open().await.unwrap();
+        // Of two that have it, each may be the one that counts.
+        assert_eq!((opened.session, opened.index), (fixture.statement.session(), index), "{fault:?}");
+        assert!(started.elapsed() < PROPOSE_CALL_DEADLINE, "the first call was waited for: {:?}", started.elapsed());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_crl_travels_in_pieces_after_its_order() {
+    let fixture = must_signing_fixture("").await;
+    let crl: Vec<u8> = (0..CRL_CHUNK_BYTES * 2 + 17).map(|index| u8::try_from(index % 251).unwrap()).collect();
+    let announced = order(&fixture, 3, OrderCommand::update_crl(&crl, 1, None));
+    let answer = fixture.client("authority").order(&announced).await.unwrap();
+    assert_eq!(answer.applied, Applied::CrlExpected { order: announced.body.id, next: 0 });
+    // The verdict of the first pieces is lost, which is no reason to fail.
+    fixture.sites.fault(1, Some(Fault::LosesVerdicts));
+    let answer = fixture.client("authority").upload_crl(announced.body.id, crl.clone()).await.unwrap();
+    assert!(matches!(answer.applied, Applied::CrlActive | Applied::CrlExpected { next: 3, .. }));
+    assert_eq!(fixture.sites.crl(), crl);
+    fixture.sites.fault(1, None);
+    let again = fixture.client("authority").upload_crl(announced.body.id, vec![0]).await.unwrap_err();
+    assert_eq!(code(&again), ("crl-chunk-unexpected", 409));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_crl_that_was_interrupted_goes_on_where_the_log_is_when_it_is_sent_again() {
+    let fixture = must_signing_fixture("").await;
+    let crl: Vec<u8> = (0..CRL_CHUNK_BYTES * 3 + 17).map(|index| u8::try_from(index % 251).unwrap()).collect();
+    let announced = order(&fixture, 3, OrderCommand::update_crl(&crl, 1, None));
+    let client = fixture.client("authority");
+    client.order(&announced).await.unwrap();
+    // What a sender leaves that is gone after two pieces.
+    let part = client.upload_crl(announced.body.id, crl[..2 * CRL_CHUNK_BYTES].to_vec()).await.unwrap();
+    assert_eq!(part.applied, Applied::CrlExpected { order: announced.body.id, next: 2 });
+    let before = fixture.sites.index();
+    let whole = client.upload_crl(announced.body.id, crl.clone()).await.unwrap();
+    assert_eq!(whole.applied, Applied::CrlActive);
+    assert_eq!(fixture.sites.crl(), crl);
+    let logged = fixture.sites.index() - before;
+    assert_eq!(logged, 3, "the first piece asks how far it came, the two that are missing follow");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_order_counts_as_applied_only_when_more_nodes_than_may_lie_say_so() {
+    let fixture = must_signing_fixture("").await;
+    // The node that leads, and is asked first.
+    fixture.sites.fault(1, Some(Fault::InventsVerdicts));
+    let facility = OrderCommand::EnrolFacility { facility: "clinic-1".parse().unwrap() };
+    let invented = give_order(&fixture, 9, facility.clone()).await.unwrap_err();
+    assert_eq!(code(&invented), ("outcome-unknown", 503));
+    fixture.sites.fault(1, None);
+    let answer = give_order(&fixture, 9, facility.clone()).await.unwrap();
+    assert_eq!(answer.applied, Applied::Done);
+
+    // A first try that nobody answered may be the one that was applied.
+    fixture.sites.fault(1, Some(Fault::Down));
+    fixture.sites.faults(2..=5, Some(Fault::InventsReplays));
+    let invented = give_order(&fixture, 10, facility).await.unwrap_err();
+    assert_eq!(code(&invented), ("outcome-unknown", 503));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn packets_of_an_import_go_to_their_nodes_and_whoever_did_not_take_one_is_named() {
+    let fixture = must_signing_fixture("").await;
+    let order = OrderId::new([0x1a; 16]);
+    let packet =
+        |number: u8, sealed: &[u8]| ImportPacket { order, node: NodeId::new(number).unwrap(), sealed: sealed.into() };
+    fixture.sites.fault(3, Some(Fault::Down));
+    fixture.sites.fault(4, Some(Fault::Unconfirmed));
+    let packets = vec![packet(1, b"sealed"), packet(2, b""), packet(3, b"sealed"), packet(4, b"sealed")];
+    let answer = fixture.client("authority").bring_packets(order, packets).await.unwrap();
+    let deliveries = answer.deliveries.iter();
+    let told = deliveries.map(|one| (one.node.get(), one.state, one.problem.as_ref().map(Problem::code)));
+    let expected = [
+        (1, PacketState::Taken, None),
+        (2, PacketState::Refused, Some("ceremony-step")),
+        (3, PacketState::Pending, Some("packet-pending")),
+        (4, PacketState::Pending, Some("packet-pending")),
+    ];
+    assert_eq!(told.collect::<Vec<_>>(), expected);
+
+    let other = OrderId::new([2; 16]);
+    let large = packet(1, &vec![0; IMPORT_PACKET_BYTES_MAX + 1]);
+    for (what, path, packets) in [
+        ("none", order, vec![]),
+        ("two for one node", order, vec![packet(1, b"a"), packet(1, b"b")]),
+        ("another order's", other, vec![packet(1, b"a")]),
+        ("too large", order, vec![large]),
+    ] {
+        let refused = fixture.client("authority").bring_packets(path, packets).await.unwrap_err();
+        assert_eq!(code(&refused), ("malformed", 400), "{what}");
+    }
+    for client in ["clinic", "watch", "auditor"] {
+        let refused = fixture.client(client).bring_packets(order, vec![packet(1, b"a")]).await.unwrap_err();
+        assert_eq!(code(&refused).1, 403, "{client}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stop_is_answered_with_receipts_and_brought_to_the_nodes_that_were_away() {
+    let fixture = must_signing_fixture("").await;
+    let client = fixture.client("authority");
+    fixture.sites.fault(5, Some(Fault::Down));
+    let revoke = order(&fixture, 1, OrderCommand::Revoke { credential: CREDENTIAL });
+    let answer = client.order(&revoke).await.unwrap();
+    let report = answer.stop.expect("a stop");
+    assert_eq!((report.state, report.receipts.len() as u64), (StopReportState::Draining, report.needed));
+    assert_eq!(report.missing.iter().map(|missing| missing.node.get()).collect::<Vec<_>>(), [5]);
+    assert!(report.until.is_some() && report.logged == answer.index);
+    fixture.sites.fault(5, None);
+    until("it is pursued", async || Ok(client.stop(report.stop).await?.missing.is_empty())).await.unwrap();
+    let again = client.stop(report.stop).await.unwrap();
+    assert_eq!(again.until, report.until, "a late receipt does not begin it anew");
+    assert_eq!(code(&client.stop(StopId::new([9; 32])).await.unwrap_err()), ("stop-unknown", 404));
+    let foreign = fixture.client("clinic").stop(report.stop).await.unwrap_err();
+    assert_eq!(code(&foreign), ("stop-unknown", 404), "another's business");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stop_that_too_few_nodes_obey_is_said_to_be_incomplete() {
+    let fixture = must_signing_fixture("").await;
+    let revoke = async |id| give_order(&fixture, id, OrderCommand::Revoke { credential: CREDENTIAL }).await.unwrap();
+    let needed = revoke(1).await.stop.unwrap().needed;
+    let lost = 5 - u8::try_from(needed).unwrap() + 1;
+    for number in 0..lost {
+        fixture.sites.fault(5 - number, Some(if number == 0 { Fault::Down } else { Fault::Unconfirmed }));
+    }
+    let report = revoke(2).await.stop.unwrap();
+    assert_eq!((report.state, report.until), (StopReportState::Incomplete, None));
+    assert_eq!(report.missing.len(), usize::from(lost));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_suspension_that_was_undone_is_refused_when_it_is_sent_again() {
+    let fixture = must_signing_fixture("").await;
+    let client = fixture.client("authority");
+    let suspend = order(&fixture, 1, OrderCommand::Suspend { credential: CREDENTIAL });
+    for _ in 0..2 {
+        let report = client.order(&suspend).await.unwrap().stop.unwrap();
+        assert_eq!(report.state, StopReportState::Draining, "nodes that still obey say so again: {report:?}");
+    }
+    client.order(&order(&fixture, 2, OrderCommand::Resume { credential: CREDENTIAL })).await.unwrap();
+    assert_eq!(code(&client.order(&suspend).await.unwrap_err()), ("order-replayed", 409));
+}

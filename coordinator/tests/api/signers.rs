@@ -1,0 +1,117 @@
+//! Signing while sites lie, are away or change.
+
+use std::time::{Duration, Instant};
+
+use warifu_api::SignResult;
+use warifu_coordinator_core::limits::LACKING_VIEW_LIFE_MILLIS;
+use warifu_testkit::until;
+
+use super::support::{
+    Fault, failed, must_be_signed, must_fixture_with_session, must_sign, must_signing_fixture, sign, sign_one,
+};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lying_node_is_named_and_costs_no_document() {
+    for fault in [Fault::FalseShare, Fault::FalseCommitments] {
+        let fixture = must_fixture_with_session().await;
+        fixture.sites.fault(2, Some(fault));
+        for call in 0..10 {
+            let documents: Vec<_> = (1..=10).map(|number| fixture.document(10 * call + number)).collect();
+            for (document, result) in documents.iter().zip(sign(&fixture, documents.clone()).await) {
+                must_be_signed(&fixture, document, &result);
+            }
+        }
+        // Commitments are renewed after a while at the latest; shares are false at once.
+        if fault == Fault::FalseShare {
+            let status = fixture.client("watch").status().await.unwrap();
+            let excluded: Vec<_> =
+                status.nodes.iter().filter(|node| node.excluded).map(|node| node.node.get()).collect();
+            assert_eq!(excluded, [2]);
+            let (_, metrics) = fixture.page("/metrics").await;
+            let named: Vec<_> =
+                metrics.lines().filter(|line| line.starts_with("warifu_coordinator_culprits_total")).collect();
+            assert!(named.len() == 1 && named[0].contains("node=\"2\""), "{named:?}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn n_minus_t_lost_nodes_cost_no_document_and_one_more_is_said_plainly() {
+    for fault in [Fault::Down, Fault::Hang] {
+        let fixture = must_fixture_with_session().await;
+        fixture.sites.faults([1, 4], Some(fault));
+        for seq in 1..=10 {
+            let started = Instant::now();
+            must_sign(&fixture, &fixture.document(seq)).await;
+            assert!(started.elapsed() < Duration::from_secs(4));
+        }
+        fixture.sites.fault(5, Some(fault));
+        assert_eq!(failed(&sign_one(&fixture, fixture.document(11)).await), ("signers-unavailable", 503));
+        let (status, reasons) = fixture.page("/readyz").await;
+        assert_eq!(status, 503);
+        assert!(reasons.contains("a signature needs 3"), "{reasons}");
+        let (status, health) = fixture.page("/healthz").await;
+        // The process is well when the cluster is not.
+        assert!(status == 200 && health.ends_with("\r\n\r\nok\n"), "{health}");
+        fixture.sites.fault(1, None);
+        fixture.must_become_ready().await;
+        must_sign(&fixture, &fixture.document(12)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unconfirmed_nodes_are_not_counted_as_signers() {
+    let fixture = must_signing_fixture("").await;
+    fixture.sites.faults(1..=3, Some(Fault::Unconfirmed));
+    until("not ready", async || Ok(fixture.page("/readyz").await.0 == 503)).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_certificate_that_was_replaced_is_noticed_while_signing() {
+    let fixture = must_fixture_with_session().await;
+    must_sign(&fixture, &fixture.document(1)).await;
+    fixture.sites.install(b"another certificate");
+    must_sign(&fixture, &fixture.document(2)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_site_whose_shares_were_repaired_is_soon_asked_so_that_others_may_be_away() {
+    let fixture = must_fixture_with_session().await;
+    fixture.sites.set_holders(&[1, 2, 4, 5]);
+    must_sign(&fixture, &fixture.document(1)).await;
+    assert_eq!(fixture.sites.shares(3), 0);
+    fixture.sites.set_holders(&[1, 2, 3, 4, 5]);
+    fixture.sites.faults([1, 2], Some(Fault::Down));
+    let started = Instant::now();
+    for number in 2.. {
+        let document = fixture.document(number);
+        let results = sign(&fixture, vec![document.clone()]).await;
+        if matches!(results[0], SignResult::Signed { .. }) {
+            must_be_signed(&fixture, &document, &results[0]);
+            break;
+        }
+        assert!(started.elapsed() < Duration::from_secs(30), "site 3 is not asked: {results:?}");
+    }
+    assert!(fixture.sites.shares(3) > 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_view_that_cannot_be_read_anew_serves_for_a_while_before_the_next_try() {
+    let fixture = must_fixture_with_session().await;
+    fixture.sites.set_holders(&[1, 2, 4, 5]);
+    let started = Instant::now();
+    must_sign(&fixture, &fixture.document(1)).await;
+    fixture.sites.faults(1..=5, Some(Fault::KnowsNoCredential));
+    let (before, mut after_a_try) = (fixture.sites.credential_reads(1), 0);
+    for number in 2.. {
+        must_sign(&fixture, &fixture.document(number)).await;
+        after_a_try += u64::from(fixture.sites.credential_reads(1) > before);
+        if after_a_try == 10 {
+            break;
+        }
+        assert!(started.elapsed() < Duration::from_secs(60), "it is not read anew");
+    }
+    let tries = fixture.sites.credential_reads(1) - before;
+    let pauses = u64::try_from(started.elapsed().as_millis()).unwrap() / LACKING_VIEW_LIFE_MILLIS;
+    assert!(tries <= pauses, "{tries} tries in the time of {pauses} pauses");
+}

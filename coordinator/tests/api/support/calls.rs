@@ -1,0 +1,60 @@
+//! The calls that most tests make, and what they look at in the answers.
+
+use warifu_api::{ApiError, OrderAnswer, SignBody, SignDocument, SignResult};
+use warifu_prescription::{SignatureFields, render};
+use warifu_protocol::{Order, OrderCommand, UnixMillis};
+use warifu_testkit::{order_body, unapproved};
+
+use super::Fixture;
+
+pub async fn sign(fixture: &Fixture, documents: Vec<SignDocument>) -> Vec<SignResult> {
+    fixture.client("clinic").sign(&SignBody { documents }).await.unwrap().results
+}
+
+pub async fn sign_one(fixture: &Fixture, document: SignDocument) -> SignResult {
+    sign(fixture, vec![document]).await.remove(0)
+}
+
+pub async fn must_sign(fixture: &Fixture, document: &SignDocument) {
+    must_be_signed(fixture, document, &sign_one(fixture, document.clone()).await);
+}
+
+pub fn must_be_signed(fixture: &Fixture, document: &SignDocument, result: &SignResult) {
+    let SignResult::Signed { xml, signature, signers, .. } = result else { panic!("{result:?}") };
+    assert_eq!(signers.len(), 3);
+    let request = &document.request.request;
+    let certificate = fixture.sites.certificate();
+    let rendered = render(&SignatureFields {
+        kind: request.kind,
+        request: request.hash(),
+        document: request.digest,
+        signing_time: request.signing_time,
+        certificate: &certificate,
+    })
+    .unwrap();
+    let value: [u8; 64] = signature.as_slice().try_into().unwrap();
+    let key = ed25519_dalek::VerifyingKey::from_bytes(&fixture.sites.group_key()).unwrap();
+    key.verify_strict(&rendered.signed_info, &ed25519_dalek::Signature::from_bytes(&value)).unwrap();
+    assert!(xml.contains(&rendered.signature_element(&value)), "the signature stands in the document");
+}
+
+pub fn failed(result: &SignResult) -> (&str, u16) {
+    match result {
+        SignResult::Failed { problem, .. } => (problem.code(), problem.status),
+        SignResult::Signed { .. } => panic!("it was signed"),
+    }
+}
+
+pub fn code(error: &ApiError) -> (&str, u16) {
+    let problem = error.problem().unwrap_or_else(|| panic!("{error}"));
+    (problem.code(), problem.status)
+}
+
+/// The sites here judge neither approvals nor times.
+pub fn order(fixture: &Fixture, id: u8, command: OrderCommand) -> Order {
+    unapproved(order_body(fixture.genesis.cluster(), id, UnixMillis(1), command))
+}
+
+pub async fn give_order(fixture: &Fixture, id: u8, command: OrderCommand) -> Result<OrderAnswer, ApiError> {
+    fixture.client("authority").order(&order(fixture, id, command)).await
+}
