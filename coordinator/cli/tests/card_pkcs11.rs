@@ -7,6 +7,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot prepare its token has failed")]
 
 use aws_lc_rs::signature::{ECDSA_P384_SHA384_FIXED, RSA_PKCS1_2048_8192_SHA256, UnparsedPublicKey};
+use cryptoki::session::Session;
 use rcgen::KeyUsagePurpose;
 use warifu::card::{
     Card, CardAlgorithm, CardError, ObjectSelector, PinEntry, PinState, Pkcs11Card, Pkcs11Options, TokenSelector,
@@ -17,11 +18,24 @@ use warifu::card::{
 mod softhsm;
 
 use softhsm::{
-    KeyNames, USER_PIN, must_certify, must_certify_for, must_hide_public_keys, must_make_p384, must_make_p384_called,
-    must_make_rsa, must_make_rsa_called, pin, with_softhsm,
+    CardKey, KeyNames, SoftHsm, USER_PIN, must_certify, must_certify_for, must_hide_public_keys, must_make_p384,
+    must_make_p384_called, must_make_rsa, must_make_rsa_called, pin, with_softhsm,
 };
 
 const MESSAGE: &[u8] = b"warifu-session-v1{\"a\":\"statement\"}";
+
+/// The token `JPKI` with a key and its certificate, and the session that made them.
+fn must_make_p384_card(hsm: &SoftHsm) -> (Session, CardKey) {
+    let (_, session) = softhsm::must_make_card(hsm, "JPKI");
+    let key = must_make_p384(&session, 1);
+    must_certify(&session, 1, "User Authentication Certificate", &key);
+    (session, key)
+}
+
+/// Both halves of a key pair under one id.
+const fn called(id: &'static [u8], label: &'static str) -> KeyNames<'static> {
+    KeyNames { public_id: id, private_id: id, private_label: label }
+}
 
 #[test]
 fn an_rsa_card_signs_with_the_bare_mechanism_and_our_digest_info() {
@@ -47,9 +61,7 @@ fn an_rsa_card_signs_with_the_bare_mechanism_and_our_digest_info() {
 #[test]
 fn a_p384_card_signs_raw_r_and_s() {
     with_softhsm("a_p384_card_signs_raw_r_and_s", |hsm| {
-        let (_, session) = softhsm::must_make_card(hsm, "JPKI");
-        let key = must_make_p384(&session, 1);
-        must_certify(&session, 1, "User Authentication Certificate", &key);
+        let (session, key) = must_make_p384_card(hsm);
         drop(session);
         let mut card = softhsm::open(hsm, "JPKI").unwrap();
         assert_eq!(card.algorithm().unwrap(), CardAlgorithm::EcdsaP384Sha384);
@@ -62,9 +74,7 @@ fn a_p384_card_signs_raw_r_and_s() {
 #[test]
 fn a_wrong_pin_is_refused_and_counted_even_right_after_a_right_one() {
     with_softhsm("a_wrong_pin_is_refused_and_counted_even_right_after_a_right_one", |hsm| {
-        let (_, session) = softhsm::must_make_card(hsm, "JPKI");
-        let key = must_make_p384(&session, 1);
-        must_certify(&session, 1, "User Authentication Certificate", &key);
+        let (session, _) = must_make_p384_card(hsm);
         // The session stays open and logged in: another user of the same token in this process must not lend its login.
         let mut card = softhsm::open(hsm, "JPKI").unwrap();
         let wrong = card.sign(&pin("0000"), MESSAGE);
@@ -80,10 +90,7 @@ fn a_wrong_pin_is_refused_and_counted_even_right_after_a_right_one() {
 #[test]
 fn a_pin_too_short_for_the_token_is_not_tried() {
     with_softhsm("a_pin_too_short_for_the_token_is_not_tried", |hsm| {
-        let (_, session) = softhsm::must_make_card(hsm, "JPKI");
-        let key = must_make_p384(&session, 1);
-        must_certify(&session, 1, "User Authentication Certificate", &key);
-        drop(session);
+        must_make_p384_card(hsm);
         let mut card = softhsm::open(hsm, "JPKI").unwrap();
         let short = card.sign(&pin("471"), MESSAGE);
         assert!(matches!(short, Err(CardError::PinLength { min: 4, .. })), "{short:?}");
@@ -94,10 +101,8 @@ fn a_pin_too_short_for_the_token_is_not_tried() {
 #[test]
 fn absent_modules_tokens_and_objects_are_named() {
     with_softhsm("absent_modules_tokens_and_objects_are_named", |hsm| {
-        assert!(
-            readers(&hsm.module).unwrap().iter().any(|name| name.contains("SoftHSM")),
-            "a reader without a card is seen"
-        );
+        let readers = readers(&hsm.module).unwrap();
+        assert!(readers.iter().any(|name| name.contains("SoftHSM")), "a reader without a card is seen");
         let none = softhsm::open(hsm, "JPKI").map(|_| ());
         assert!(matches!(&none, Err(CardError::NoToken { present, .. }) if present == "none"), "{none:?}");
         let (_, session) = softhsm::must_make_card(hsm, "HPKI");
@@ -200,11 +205,7 @@ fn a_key_is_found_that_does_not_share_the_certificates_id() {
         let (_, session) = softhsm::must_make_card(hsm, "HPKI Application");
         let hpki = KeyNames { public_id: &[0x0b], private_id: &[0x0c], private_label: "Private key of HPKI" };
         let key = must_make_rsa_called(&session, hpki, 2048);
-        must_make_rsa_called(
-            &session,
-            KeyNames { public_id: &[0x0a], private_id: &[0x0a], private_label: "another" },
-            2048,
-        );
+        must_make_rsa_called(&session, called(&[0x0a], "another"), 2048);
         must_certify(&session, 0x0a, "HPKI END ENTITY CERTIFICATE", &key);
         must_hide_public_keys(&session);
         drop(session);
@@ -212,15 +213,15 @@ fn a_key_is_found_that_does_not_share_the_certificates_id() {
         card.sign(&pin(USER_PIN), MESSAGE).expect("found by its modulus, though another key has the certificate's id");
 
         let (_, session) = softhsm::must_make_card(hsm, "by the public key");
-        let key = must_make_p384_called(&session, KeyNames { public_id: &[7], private_id: &[7], private_label: "" });
-        must_make_p384_called(&session, KeyNames { public_id: &[8], private_id: &[8], private_label: "" });
+        let key = must_make_p384_called(&session, called(&[7], ""));
+        must_make_p384_called(&session, called(&[8], ""));
         must_certify_for(&session, &[], "USERCERT", &key, &[]);
         drop(session);
         let mut card = softhsm::open(hsm, "by the public key").unwrap();
         card.sign(&pin(USER_PIN), MESSAGE).expect("an EC key shows its point only in the public key beside it");
 
         let (_, session) = softhsm::must_make_card(hsm, "the only key");
-        let key = must_make_p384_called(&session, KeyNames { public_id: &[], private_id: &[], private_label: "" });
+        let key = must_make_p384_called(&session, called(&[], ""));
         must_certify_for(&session, &[0x0a], "USERCERT", &key, &[]);
         must_hide_public_keys(&session);
         drop(session);
@@ -233,8 +234,6 @@ fn a_key_is_found_that_does_not_share_the_certificates_id() {
 fn a_key_that_is_not_clear_is_asked_for_with_all_that_there_are() {
     with_softhsm("a_key_that_is_not_clear_is_asked_for_with_all_that_there_are", |hsm| {
         let (_, session) = softhsm::must_make_card(hsm, "HPKI");
-        let called =
-            |id: &'static [u8], label: &'static str| KeyNames { public_id: id, private_id: id, private_label: label };
         let key = must_make_p384_called(&session, called(&[5], "first"));
         must_make_p384_called(&session, called(&[5], "second"));
         must_make_p384_called(&session, called(&[6], ""));
@@ -268,19 +267,13 @@ fn of_several_certificates_the_one_that_logs_in_is_taken() {
         let authentication = must_certify_for(&session, &[], "", &key, &[KeyUsagePurpose::DigitalSignature]);
         assert_eq!(softhsm::open(hsm, "HPKI").unwrap().certificate().unwrap(), authentication);
         let any = Pkcs11Options { token: None, ..softhsm::options(hsm, "") };
-        assert_eq!(
-            Pkcs11Card::open(&any).unwrap().certificate().unwrap(),
-            authentication,
-            "the only card needs no name"
-        );
+        let found = Pkcs11Card::open(&any).unwrap().certificate().unwrap();
+        assert_eq!(found, authentication, "the only card needs no name");
         must_certify_for(&session, &[9], "", &key, &[KeyUsagePurpose::DigitalSignature]);
         let unclear = softhsm::open(hsm, "HPKI").map(|_| ()).unwrap_err().to_string();
-        assert!(
-            unclear.contains("no id, for authentication")
-                && unclear.contains("id 09")
-                && unclear.contains("--object-id"),
-            "{unclear}"
-        );
+        for says in ["no id, for authentication", "id 09", "--object-id"] {
+            assert!(unclear.contains(says), "{says}: {unclear}");
+        }
     });
 }
 
@@ -290,8 +283,7 @@ fn a_module_that_tells_little_will_do_and_gets_the_pin_once() {
         let directory = tempfile::tempdir().unwrap();
         let Some(module) = softhsm::odd_module(&hsm.module, directory.path()) else { return };
         let (_, session) = softhsm::must_make_card(hsm, "HPKI");
-        let key =
-            must_make_rsa_called(&session, KeyNames { public_id: &[4], private_id: &[4], private_label: "" }, 2048);
+        let key = must_make_rsa_called(&session, called(&[4], ""), 2048);
         must_make_rsa(&session, 5, 2048);
         must_certify(&session, 1, "HPKI END ENTITY CERTIFICATE", &key);
         drop(session);
@@ -300,10 +292,7 @@ fn a_module_that_tells_little_will_do_and_gets_the_pin_once() {
         card.sign(&pin(USER_PIN), MESSAGE).unwrap();
         let wrong = card.sign(&pin("0000"), MESSAGE);
         assert!(matches!(wrong, Err(CardError::WrongPin { .. })), "{wrong:?}");
-        assert_eq!(
-            std::fs::read(directory.path().join("logins")).unwrap().len(),
-            2,
-            "one for each signature that was asked for"
-        );
+        let logins = std::fs::read(directory.path().join("logins")).unwrap().len();
+        assert_eq!(logins, 2, "one for each signature that was asked for");
     });
 }

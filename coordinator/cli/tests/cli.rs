@@ -6,10 +6,13 @@
 use std::fs;
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Output};
 
 use tempfile::TempDir;
+use warifu_node::keys::NodeKeys;
+
+const CREDENTIAL: &str = "00112233445566778899aabbccddeeff";
 
 /// A directory with what commands need, and the program.
 struct Desk {
@@ -55,15 +58,20 @@ impl Desk {
         String::from_utf8(output.stdout).unwrap()
     }
 
+    /// The words end with this exit code, and the person is told this.
+    #[track_caller]
+    fn refuses(&self, words: &str, code: i32, says: &str) {
+        let output = self.run(words);
+        let told = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(code), "{words}: {told}");
+        assert!(told.contains(says), "{words}: `{says}` is not in: {told}");
+        assert!(!told.contains("panicked"), "{words}: {told}");
+    }
+
     /// An unsigned genesis of three sites with four officers, made by the commands alone.
-    fn found(&self) -> PathBuf {
+    fn found(&self) {
         for id in 1..=3 {
-            let node = warifu_node::keys::NodeKeys::init(
-                &self.path(&format!("n{id}")),
-                warifu_protocol::NodeId::new(id).unwrap(),
-                "h:1",
-            )
-            .unwrap();
+            let node = NodeKeys::init(&self.path(&format!("n{id}")), warifu_testkit::node(id), "h:1").unwrap();
             self.write(&format!("n{id}.toml"), toml::to_string(&node).unwrap());
         }
         let entry = self.must("genesis new-coordinator --id c1 --dir c1");
@@ -76,16 +84,16 @@ impl Desk {
         self.must("trial-ca new --kind hpki --dir hpki");
         self.must("trial-ca new --kind jpki --dir jpki");
         self.must(NEW_GENESIS);
-        self.path("genesis.toml")
     }
 
-    fn found_and_sign(&self) {
-        self.found();
+    /// With a genesis that every officer has signed.
+    fn founded() -> Self {
+        let desk = Self::new();
+        desk.found();
         for (id, _) in OFFICERS {
-            self.must(&format!(
-                "genesis sign --genesis genesis.toml --officer-key {id}.key --passphrase-file passphrase --yes"
-            ));
+            desk.must(&format!("{} --yes", sign_genesis(id)));
         }
+        desk
     }
 }
 
@@ -96,6 +104,15 @@ const NEW_GENESIS: &str = "genesis new --name trial --threshold 2 --node n1.toml
     --officer op-1.toml --officer op-2.toml --officer so-1.toml --officer so-2.toml \
     --anchor hpki-signing:1.2.392.100495.1.5.1.1.0.1:hpki/ca.crt \
     --anchor jpki-user-authentication:1.2.392.200149.8.5.1.3.30:jpki/ca.crt --out genesis.toml";
+
+fn sign_genesis(officer: &str) -> String {
+    format!("genesis sign --genesis genesis.toml --officer-key {officer}.key --passphrase-file passphrase")
+}
+
+fn approval(orders: &str, officer: &str) -> String {
+    let key = format!("--key {officer}.key --passphrase-file passphrase");
+    format!("officer approve --order {orders} {key} --genesis genesis.toml --yes")
+}
 
 /// Where a coordinator should be, and every connection ends at once.
 fn nowhere() -> String {
@@ -112,124 +129,92 @@ fn write_client(desk: &Desk) {
     desk.write_secret("client.key", &key.serialize_pem());
 }
 
-/// Every row: the words, the exit code, and what the person is told.
-fn check(desk: &Desk, table: &[(&str, i32, &str)]) {
-    for (words, code, says) in table {
-        let output = desk.run(words);
-        let told = String::from_utf8_lossy(&output.stderr);
-        assert_eq!(output.status.code(), Some(*code), "{words}: {told}");
-        assert!(told.contains(says), "{words}: `{says}` is not in: {told}");
-        assert!(!told.contains("panicked"), "{words}: {told}");
+#[track_caller]
+fn assert_says(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "`{part}` is not in: {text}");
     }
 }
 
 #[test]
 fn wrong_usage_is_said_with_exit_code_2() {
     let desk = Desk::new();
-    check(
-        &desk,
-        &[
-            ("", 2, "Usage"),
-            ("sign", 2, "unrecognized subcommand"),
-            ("genesis new --name Trial", 2, "a name is 1 to 64 characters"),
-            (
-                "genesis new --name t --threshold 2 --node n --coordinator c --officer o --anchor web:1.2:f --out g",
-                2,
-                "none of hpki-signing",
-            ),
-            (
-                "genesis new --name t --threshold 2 --node n --coordinator c --officer o --anchor hpki-signing:x:f --out g",
-                2,
-                "no policy OID",
-            ),
-            ("officer new-key --id o --role king --out k", 2, "possible values"),
-            ("credential show xyz", 2, "hexadecimal digits"),
-            ("credential enrol --holder h --genesis g", 2, "--common-name"),
-            ("credential list", 2, "`--api` or WARIFU_API"),
-            ("status --api https://h", 2, "`--ca` or WARIFU_CA"),
-            ("terminal sign d.xml --session s --kind referral --out o", 2, "possible values"),
-            ("terminal sign d.xml --session s --kind prescription --out o --roster r", 2, "--genesis <FILE>"),
-            (
-                "terminal login --credential 00112233445566778899aabbccddeeff --facility f --terminal-key k --genesis g --out s",
-                2,
-                "--card <mnc|hpki|FILE>",
-            ),
-            (
-                "terminal login --credential 00112233445566778899aabbccddeeff --facility f --terminal-key k --genesis g --out s --card c --hours 19",
-                2,
-                "19",
-            ),
-            ("terminal enrol --terminal 00 --public-key ed25519:00 --facility f --genesis g", 2, "hexadecimal digits"),
-            ("quickstart --nodes 2", 2, "3 to 15"),
-            ("quickstart --nodes 5 --threshold 2", 2, "a majority"),
-            ("quickstart --nodes 5 --threshold 5", 2, "one site may fail"),
-        ],
-    );
+    let genesis = "genesis new --name t --threshold 2 --node n --coordinator c --officer o --out g";
+    let login = format!("terminal login --credential {CREDENTIAL} --facility f --terminal-key k --genesis g --out s");
+    for (words, says) in [
+        ("", "Usage"),
+        ("sign", "unrecognized subcommand"),
+        ("genesis new --name Trial", "a name is 1 to 64 characters"),
+        (&format!("{genesis} --anchor web:1.2:f"), "none of hpki-signing"),
+        (&format!("{genesis} --anchor hpki-signing:x:f"), "no policy OID"),
+        ("officer new-key --id o --role king --out k", "possible values"),
+        ("credential show xyz", "hexadecimal digits"),
+        ("credential enrol --holder h --genesis g", "--common-name"),
+        ("credential list", "`--api` or WARIFU_API"),
+        ("status --api https://h", "`--ca` or WARIFU_CA"),
+        ("terminal sign d.xml --session s --kind referral --out o", "possible values"),
+        ("terminal sign d.xml --session s --kind prescription --out o --roster r", "--genesis <FILE>"),
+        (&login, "--card <mnc|hpki|FILE>"),
+        (&format!("{login} --card c --hours 19"), "19"),
+        ("terminal enrol --terminal 00 --public-key ed25519:00 --facility f --genesis g", "hexadecimal digits"),
+        ("quickstart --nodes 2", "3 to 15"),
+        ("quickstart --nodes 5 --threshold 2", "a majority"),
+        ("quickstart --nodes 5 --threshold 5", "one site may fail"),
+    ] {
+        desk.refuses(words, 2, says);
+    }
 }
 
 #[test]
 fn files_that_are_not_what_they_should_be_are_refused_by_name() {
-    let desk = Desk::new();
-    desk.found_and_sign();
+    let desk = Desk::founded();
     write_client(&desk);
     desk.write("empty", "");
     desk.write("rubbish", [0xff; 64]);
     desk.write("huge", vec![b'x'; 2 << 20]);
     desk.write("open.key", "x");
-    desk.write("short", "horse");
-    fs::set_permissions(desk.path("short"), fs::Permissions::from_mode(0o600)).unwrap();
+    desk.write_secret("short", "horse");
     desk.write("holders.csv", "h-1,A,1\nh-2,\u{5c71},2\n");
     desk.write("html.xml", "<html/>");
+    let install = |file: &str| format!("credential install {CREDENTIAL} --certificate {file} --genesis genesis.toml");
     let (exposed, wrong_json) = ("others can read it", "does not hold the expected order");
-    check(
-        &desk,
-        &[
-            ("genesis check absent.toml", 1, "cannot read `absent.toml`"),
-            ("genesis check empty", 1, "the genesis `empty` is refused"),
-            ("genesis check rubbish", 1, "neither UTF-8 nor UTF-16"),
-            ("genesis check huge", 1, "has more than"),
-            ("officer show --key empty", 1, exposed),
-            ("officer show --key passphrase", 1, "`passphrase` does not hold the expected officer's key file"),
-            ("officer show --key open.key", 1, exposed),
-            ("officer new-key --id o --role operator --out new.key", 1, "--passphrase-file"),
-            ("officer new-key --id o --role operator --out new.key --passphrase-file short", 1, "8 characters or more"),
-            (
-                "officer new-key --id op-1 --role operator --out op-1.key --passphrase-file passphrase",
-                1,
-                "cannot create `op-1.key`",
-            ),
-            ("officer approve --order empty --key op-1.key --genesis genesis.toml --yes", 1, wrong_json),
-            ("credential enrol --csv holders.csv --genesis genesis.toml", 1, "line 2"),
-            ("credential enrol --csv empty --genesis genesis.toml", 1, "0 holders"),
-            (
-                "credential enrol --holder h --common-name A --serial-number 1_2 --genesis genesis.toml",
-                1,
-                "the holder's subject is wrong",
-            ),
-            (
-                "credential install 00112233445566778899aabbccddeeff --certificate rubbish --genesis genesis.toml",
-                1,
-                "neither DER nor PEM",
-            ),
-            (
-                "credential install 00112233445566778899aabbccddeeff --certificate c1/identity.key --genesis genesis.toml",
-                1,
-                "holds a PEM PRIVATE KEY",
-            ),
-            ("crl update hpki/ca.crt --genesis genesis.toml", 1, "holds a PEM CERTIFICATE"),
-            ("card show --card empty", 1, "card file"),
-            ("trial-ca certify --dir jpki --csr rubbish --role Dentist --out c.pem", 1, "neither DER nor PEM"),
-            ("verify absent.xml", 2, "cannot read"),
-            ("quickstart --document html.xml", 1, "cannot be signed as a prescription"),
-            ("quickstart --dir c1", 1, "is not empty"),
-        ],
-    );
+    for (words, says) in [
+        ("genesis check absent.toml", "cannot read `absent.toml`"),
+        ("genesis check empty", "the genesis `empty` is refused"),
+        ("genesis check rubbish", "neither UTF-8 nor UTF-16"),
+        ("genesis check huge", "has more than"),
+        ("officer show --key empty", exposed),
+        ("officer show --key passphrase", "`passphrase` does not hold the expected officer's key file"),
+        ("officer show --key open.key", exposed),
+        ("officer new-key --id o --role operator --out new.key", "--passphrase-file"),
+        ("officer new-key --id o --role operator --out new.key --passphrase-file short", "8 characters or more"),
+        (
+            "officer new-key --id op-1 --role operator --out op-1.key --passphrase-file passphrase",
+            "cannot create `op-1.key`",
+        ),
+        ("officer approve --order empty --key op-1.key --genesis genesis.toml --yes", wrong_json),
+        ("credential enrol --csv holders.csv --genesis genesis.toml", "line 2"),
+        ("credential enrol --csv empty --genesis genesis.toml", "0 holders"),
+        (
+            "credential enrol --holder h --common-name A --serial-number 1_2 --genesis genesis.toml",
+            "the holder's subject is wrong",
+        ),
+        (&install("rubbish"), "neither DER nor PEM"),
+        (&install("c1/identity.key"), "holds a PEM PRIVATE KEY"),
+        ("crl update hpki/ca.crt --genesis genesis.toml", "holds a PEM CERTIFICATE"),
+        ("card show --card empty", "card file"),
+        ("trial-ca certify --dir jpki --csr rubbish --role Dentist --out c.pem", "neither DER nor PEM"),
+        ("quickstart --document html.xml", "cannot be signed as a prescription"),
+        ("quickstart --dir c1", "is not empty"),
+    ] {
+        desk.refuses(words, 1, says);
+    }
+    desk.refuses("verify absent.xml", 2, "cannot read");
 }
 
 #[test]
 fn a_cluster_that_is_not_there_is_exit_code_3() {
-    let desk = Desk::new();
-    desk.found_and_sign();
+    let desk = Desk::founded();
     write_client(&desk);
     let connection = format!("--api {} --ca client.pem --cert client.pem --key client.key --timeout 2", nowhere());
     let status = format!("status {connection}");
@@ -237,169 +222,122 @@ fn a_cluster_that_is_not_there_is_exit_code_3() {
     let order = format!(
         "facility enrol f1 --genesis genesis.toml --approve-with op-1.key --passphrase-file passphrase --yes {connection}"
     );
-    check(
-        &desk,
-        &[(&status, 3, "cannot be reached"), (&list, 3, "cannot be reached"), (&order, 3, "cannot be reached")],
-    );
+    desk.refuses(&status, 3, "cannot be reached");
+    desk.refuses(&list, 3, "cannot be reached");
+    desk.refuses(&order, 3, "cannot be reached");
     let kept = fs::read_dir(desk.path("")).unwrap().map(|entry| entry.unwrap().path());
     let kept =
         kept.filter(|path| path.file_name().unwrap().to_string_lossy().starts_with("order-")).collect::<Vec<_>>();
     let order: serde_json::Value = serde_json::from_slice(&fs::read(&kept[0]).unwrap()).unwrap();
     assert_eq!((kept.len(), order["approvals"].as_array().unwrap().len()), (1, 1), "it can be sent again: {order}");
     let again = format!("officer submit --order {} {connection}", kept[0].display());
-    check(&desk, &[(&again, 3, "cannot be reached")]);
+    desk.refuses(&again, 3, "cannot be reached");
     let plain = status.replace("https://", "http://");
-    check(&desk, &[(&plain, 2, "is not a base URL")]);
+    desk.refuses(&plain, 2, "is not a base URL");
 }
 
 #[test]
 fn a_genesis_is_signed_by_every_officer_once_and_only_by_them() {
     let desk = Desk::new();
     desk.found();
-    let sign =
-        |id: &str| format!("genesis sign --genesis genesis.toml --officer-key {id}.key --passphrase-file passphrase");
-    check(
-        &desk,
-        &[("genesis check genesis.toml", 1, "officer op-1 has not signed"), (&sign("op-1"), 1, "give `--yes`")],
-    );
+    desk.refuses("genesis check genesis.toml", 1, "officer op-1 has not signed");
+    desk.refuses(&sign_genesis("op-1"), 1, "give `--yes`");
     for (id, _) in OFFICERS {
-        desk.must(&format!("{} --yes", sign(id)));
+        desk.must(&format!("{} --yes", sign_genesis(id)));
     }
-    let twice = format!("{} --yes", sign("op-1"));
+    let twice = format!("{} --yes", sign_genesis("op-1"));
     desk.must("officer new-key --id eve --role operator --out eve.key --passphrase-file passphrase");
-    let stranger = format!("{} --yes", sign("eve"));
-    check(&desk, &[(&twice, 1, "has signed this genesis already"), (&stranger, 1, "does not name officer eve")]);
+    let stranger = format!("{} --yes", sign_genesis("eve"));
+    desk.refuses(&twice, 1, "has signed this genesis already");
+    desk.refuses(&stranger, 1, "does not name officer eve");
     assert!(desk.must("genesis check genesis.toml").contains("2 of 3"));
     let shown = desk.must("genesis show genesis.toml");
     assert!(shown.contains("op-2") && !shown.contains("NOT SIGNED"), "{shown}");
 
     let text = fs::read_to_string(desk.path("genesis.toml")).unwrap();
     desk.write("changed.toml", text.replace("threshold = 2", "threshold = 3"));
-    check(&desk, &[("genesis check changed.toml", 1, "2 <= t <= n-1")]);
+    desk.refuses("genesis check changed.toml", 1, "2 <= t <= n-1");
     desk.write("changed.toml", text.replace("name = \"trial\"", "name = \"trail\""));
-    check(&desk, &[("genesis check changed.toml", 1, "does not verify")]);
+    desk.refuses("genesis check changed.toml", 1, "does not verify");
 }
 
 #[test]
 fn an_order_is_approved_by_officers_of_the_right_role_who_see_it_in_words() {
-    let desk = Desk::new();
-    desk.found_and_sign();
-    desk.must("facility enrol 1310000001 --genesis genesis.toml --order-out order.json");
-    let approve = |id: &str| {
-        format!(
-            "officer approve --order order.json --key {id}.key --genesis genesis.toml --passphrase-file passphrase --yes"
-        )
-    };
+    let desk = Desk::founded();
+    let enrol = "facility enrol 1310000001 --genesis genesis.toml --order-out order.json";
+    desk.must(enrol);
+    let approve = |officer: &str| approval("order.json", officer);
     desk.write_secret("wrong", "incorrect horse battery");
     let wrong = approve("op-1").replace("--passphrase-file passphrase", "--passphrase-file wrong");
     let unasked = approve("op-1").replace(" --yes", "");
-    check(
-        &desk,
-        &[
-            (&approve("so-1"), 1, "approvals by officers of the role operator"),
-            (&wrong, 1, "the passphrase does not open"),
-            (&unasked, 1, "give `--yes`"),
-            (
-                "facility enrol 1310000001 --genesis genesis.toml --order-out order.json",
-                1,
-                "cannot create `order.json`",
-            ),
-            ("credential agree --order order.json --card absent", 1, "card file"),
-        ],
-    );
+    desk.refuses(&approve("so-1"), 1, "approvals by officers of the role operator");
+    desk.refuses(&wrong, 1, "the passphrase does not open");
+    desk.refuses(&unasked, 1, "give `--yes`");
+    desk.refuses(enrol, 1, "cannot create `order.json`");
+    desk.refuses("credential agree --order order.json --card absent", 1, "card file");
     let said = desk.must(&approve("op-1"));
-    assert!(said.contains("ENROL FACILITY 1310000001") && said.contains("SHA-256 of what is approved"), "{said}");
-    check(&desk, &[(&approve("op-1"), 1, "has approved this order already")]);
+    assert_says(&said, &["ENROL FACILITY 1310000001", "SHA-256 of what is approved"]);
+    desk.refuses(&approve("op-1"), 1, "has approved this order already");
 
-    let other = Desk::new();
-    other.found_and_sign();
+    let other = Desk::founded();
     other.write("order.json", fs::read(desk.path("order.json")).unwrap());
-    check(&other, &[(&approve("op-2"), 1, "the genesis names cluster")]);
+    other.refuses(&approve("op-2"), 1, "the genesis names cluster");
 }
 
 #[test]
 fn an_officer_reads_whose_key_an_order_ends_or_that_nobody_has_said_so() {
-    let desk = Desk::new();
-    desk.found_and_sign();
+    let desk = Desk::founded();
     write_client(&desk);
     let enrol = "credential enrol --holder dr-1 --common-name Ishi --serial-number 77 --genesis genesis.toml --order-out enrol.json";
     let said = desk.must(enrol);
     let credential = said.split_once("gets credential ").unwrap().1.split_whitespace().next().unwrap();
     let stop =
         |file: &str| desk.must(&format!("credential suspend {credential} --genesis genesis.toml --order-out {file}"));
-    let approve = |order: &str, more: &str| {
-        desk.must(&format!(
-            "officer approve --order {order} --key op-1.key --genesis genesis.toml --passphrase-file passphrase --yes {more}"
-        ))
-    };
+    let approve = |orders: &str, more: &str| desk.must(&format!("{} {more}", approval(orders, "op-1")));
     let unchecked = format!("NOT CHECKED: NOBODY SAYS WHOSE credential {credential} IS");
     assert!(stop("stop-1.json").contains(&unchecked));
     let offline = approve("stop-1.json", "");
-    assert!(offline.contains(&unchecked) && offline.contains("no coordinator is given"), "{offline}");
+    assert_says(&offline, &[&unchecked, "no coordinator is given"]);
     stop("stop-2.json");
     let connection = format!("--api {} --ca client.pem --cert client.pem --client-key client.key", nowhere());
     let unreachable = approve("stop-2.json", &connection);
-    assert!(unreachable.contains(&unchecked) && unreachable.contains("cannot be reached"), "{unreachable}");
+    assert_says(&unreachable, &[&unchecked, "cannot be reached"]);
 
     stop("stop-3.json");
     let unsigned = approve("stop-3.json", "--about enrol.json");
-    assert!(
-        unsigned.contains("DOES NOT HOLD here")
-            && unsigned.contains("is of holder dr-1")
-            && unsigned.contains(&unchecked),
-        "{unsigned}"
-    );
+    assert_says(&unsigned, &["DOES NOT HOLD here", "is of holder dr-1", &unchecked]);
     approve("enrol.json", "");
     stop("stop-4.json");
     let known = approve("stop-4.json", "--about enrol.json");
     assert!(known.contains("with the verified signatures of op-1") && !known.contains("NOT CHECKED"), "{known}");
-    assert!(
-        known.contains(&format!("credential {credential} is of holder dr-1, C=JP, CN=Ishi, serialNumber=77")),
-        "{known}"
-    );
+    assert_says(&known, &[&format!("credential {credential} is of holder dr-1, C=JP, CN=Ishi, serialNumber=77")]);
 
     let forged = fs::read_to_string(desk.path("enrol.json")).unwrap().replace("dr-1", "dr-2");
     desk.write("forged.json", forged);
     stop("stop-4b.json");
     let doubtful = approve("stop-4b.json", "--about enrol.json forged.json");
-    assert!(doubtful.contains("THEY NAME DIFFERENT HOLDERS") && doubtful.contains("is of holder dr-2"), "{doubtful}");
+    assert_says(&doubtful, &["THEY NAME DIFFERENT HOLDERS", "is of holder dr-2"]);
 
     stop("stop-5.json");
-    let approve = "officer approve --key op-1.key --genesis genesis.toml --passphrase-file passphrase --yes --json";
-    let one: serde_json::Value = serde_json::from_str(&desk.must(&format!("{approve} --order stop-5.json"))).unwrap();
-    assert_eq!(
-        one.as_object().unwrap().keys().collect::<Vec<_>>(),
-        ["approvals", "hash", "order"],
-        "one order, one object"
-    );
-    check(
-        &desk,
-        &[(
-            &format!("{approve} --order stop-5.json --about passphrase"),
-            1,
-            "does not hold the expected order, or output of",
-        )],
-    );
+    let one: serde_json::Value = serde_json::from_str(&approve("stop-5.json", "--json")).unwrap();
+    let fields: Vec<_> = one.as_object().unwrap().keys().collect();
+    assert_eq!(fields, ["approvals", "hash", "order"], "one order, one object");
+    let about_a_secret = format!("{} --json --about passphrase", approval("stop-5.json", "op-1"));
+    desk.refuses(&about_a_secret, 1, "does not hold the expected order, or output of");
     stop("stop-6.json");
     stop("stop-7.json");
-    let two: serde_json::Value =
-        serde_json::from_str(&desk.must(&format!("{approve} --order stop-6.json stop-7.json"))).unwrap();
+    let two: serde_json::Value = serde_json::from_str(&approve("stop-6.json stop-7.json", "--json")).unwrap();
     assert_eq!(two.as_array().unwrap().len(), 2, "{two}");
 }
 
 #[test]
 fn a_list_of_holders_is_shown_before_anybody_approves_and_split_where_it_is_long() {
-    let desk = Desk::new();
-    desk.found_and_sign();
+    let desk = Desk::founded();
     let lines =
         |count: usize| (1..=count).map(|number| format!("h-{number};Holder {number};{number}\r\n")).collect::<String>();
     desk.write("holders.csv", format!("\u{feff}Holders 2027;;\r\nID;Name;Serial number\r\n{}", lines(600)));
     let shown = desk.must("credential enrol --csv holders.csv --dry-run --genesis genesis.toml");
-    assert!(
-        shown.contains("header in line 2: holder from `ID`")
-            && shown.contains("600 holders would be enrolled by 3 order(s)"),
-        "{shown}"
-    );
+    assert_says(&shown, &["header in line 2: holder from `ID`", "600 holders would be enrolled by 3 order(s)"]);
     let json = desk.must("credential enrol --csv holders.csv --dry-run --genesis genesis.toml --json");
     let preview: serde_json::Value = serde_json::from_str(&json).unwrap();
     assert_eq!((&preview["holders"][599]["line"], &preview["holders"][599]["holder"]), (&602.into(), &"h-600".into()));
@@ -409,37 +347,19 @@ fn a_list_of_holders_is_shown_before_anybody_approves_and_split_where_it_is_long
     let said = desk.must(enrol);
     assert!(said.contains("NOT CHECKED whether somebody of the list has a credential"), "{said}");
     assert!(said.contains("officer approve --order o-1.json o-2.json o-3.json"), "{said}");
-    let approved = desk.must(
-        "officer approve --order o-1.json o-2.json o-3.json --key op-1.key --genesis genesis.toml --passphrase-file passphrase --yes",
-    );
-    assert!(
-        approved.contains("ENROL 256 credential(s)") && approved.contains("for holder h-600: C=JP, CN=Holder 600"),
-        "{approved}"
-    );
+    let approved = desk.must(&approval("o-1.json o-2.json o-3.json", "op-1"));
+    assert_says(&approved, &["ENROL 256 credential(s)", "for holder h-600: C=JP, CN=Holder 600"]);
     desk.write("wrong.csv", "id,name,number\nh-1,A,1.31E+09\nh-2,B,2\nh-2,B,2\n");
-    check(
-        &desk,
-        &[
-            (enrol, 1, "cannot create `o-1.json`"),
-            ("credential enrol --csv wrong.csv --genesis genesis.toml", 1, "2 line(s) that are wrong"),
-            (
-                "credential enrol --csv wrong.csv --genesis genesis.toml",
-                1,
-                "line 4: holder h-2 stands in line 3 already",
-            ),
-            (
-                "credential enrol --csv wrong.csv --genesis genesis.toml --as-written --skip-existing --order-out w.json",
-                2,
-                "`--api`",
-            ),
-        ],
-    );
+    desk.refuses(enrol, 1, "cannot create `o-1.json`");
+    let wrong = "credential enrol --csv wrong.csv --genesis genesis.toml";
+    desk.refuses(wrong, 1, "2 line(s) that are wrong");
+    desk.refuses(wrong, 1, "line 4: holder h-2 stands in line 3 already");
+    desk.refuses(&format!("{wrong} --as-written --skip-existing --order-out w.json"), 2, "`--api`");
 }
 
 #[test]
 fn json_output_is_json_and_nothing_else() {
-    let desk = Desk::new();
-    desk.found_and_sign();
+    let desk = Desk::founded();
     for words in [
         "genesis check genesis.toml --json",
         "genesis show genesis.toml --json",
@@ -455,8 +375,7 @@ fn json_output_is_json_and_nothing_else() {
 
 #[test]
 fn a_reader_that_goes_away_changes_no_exit_code_and_a_full_disk_is_said() {
-    let desk = Desk::new();
-    desk.found_and_sign();
+    let desk = Desk::founded();
     let run = |words: &str, output: std::process::Stdio| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_warifu"));
         let output = command.args(words.split(' ')).current_dir(desk.directory.path()).stdout(output).output().unwrap();
@@ -492,20 +411,14 @@ fn an_https_certificate_for_trials_is_taken_by_a_client_of_its_ca() {
     };
     assert!(verify("-verify_hostname coordinator-1.example.jp") && verify("-verify_ip 192.0.2.7"));
     assert!(!verify("-verify_hostname coordinator-2.example.jp"));
-    check(
-        &desk,
-        &[
-            ("trial-ca https coordinator-1.example.jp --dir https", 1, "https.key"),
-            ("trial-ca https 名前 --dir other", 1, "cannot make a certificate for these names"),
-            ("trial-ca https --dir other", 2, "<NAME>"),
-        ],
-    );
+    desk.refuses("trial-ca https coordinator-1.example.jp --dir https", 1, "https.key");
+    desk.refuses("trial-ca https 名前 --dir other", 1, "cannot make a certificate for these names");
+    desk.refuses("trial-ca https --dir other", 2, "<NAME>");
 }
 
 #[test]
 fn a_trial_card_is_made_shown_and_locks() {
-    let desk = Desk::new();
-    desk.found_and_sign();
+    let desk = Desk::founded();
     desk.write_secret("pin", "4711");
     desk.write_secret("wrong-pin", "0000");
     desk.must("card new-trial --out card.json --kind mnc --trial-ca jpki --p384 --pin-file pin");
@@ -515,30 +428,23 @@ fn a_trial_card_is_made_shown_and_locks() {
     );
     for card in ["card.json", "hpki-card.json"] {
         let shown = desk.must(&format!("card show --card {card}"));
-        assert!(shown.contains("TRIAL") && shown.contains("3 tries left"), "{shown}");
+        assert_says(&shown, &["TRIAL", "3 tries left"]);
     }
     let bind = |pin: &str| {
         format!(
-            "credential bind 00112233445566778899aabbccddeeff --kind mnc --card card.json --pin-file {pin} --genesis genesis.toml --object-version 3 --order-out bind-{pin}.json"
+            "credential bind {CREDENTIAL} --kind mnc --card card.json --pin-file {pin} --genesis genesis.toml --object-version 3 --order-out bind-{pin}.json"
         )
     };
     desk.must(&bind("pin"));
     let (wrong, right) = (bind("wrong-pin"), bind("pin"));
-    check(
-        &desk,
-        &[
-            (&wrong, 1, "2 tries are left"),
-            (&wrong, 1, "one try is left"),
-            (&wrong, 1, "LOCKED"),
-            (&right, 1, "LOCKED"),
-            ("card new-trial --out hpki.json --kind mnc --trial-ca hpki --pin-file pin", 1, "trial CA of this kind"),
-            ("card new-trial --out new.json --kind hpki_card --trial-ca hpki-auth --pin-file pin", 2, "--common-name"),
-            (
-                "card new-trial --out new.json --kind hpki_card --trial-ca hpki --common-name I --serial-number 1 --role Dentist --pin-file pin",
-                1,
-                "trial CA of this kind",
-            ),
-        ],
-    );
-    assert!(!Path::new(&desk.path("bind-wrong-pin.json")).exists());
+    desk.refuses(&wrong, 1, "2 tries are left");
+    desk.refuses(&wrong, 1, "one try is left");
+    desk.refuses(&wrong, 1, "LOCKED");
+    desk.refuses(&right, 1, "LOCKED");
+    let new = |more: &str| format!("card new-trial --out new.json --pin-file pin {more}");
+    let holder = "--common-name I --serial-number 1 --role Dentist";
+    desk.refuses(&new("--kind mnc --trial-ca hpki"), 1, "trial CA of this kind");
+    desk.refuses(&new("--kind hpki_card --trial-ca hpki-auth"), 2, "--common-name");
+    desk.refuses(&new(&format!("--kind hpki_card --trial-ca hpki {holder}")), 1, "trial CA of this kind");
+    assert!(!desk.path("bind-wrong-pin.json").exists());
 }

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use aws_lc_rs::signature::{ECDSA_P384_SHA384_FIXED, RSA_PKCS1_2048_8192_SHA256, UnparsedPublicKey};
-use rcgen::{CertificateParams, Issuer, KeyPair, PublicKeyData, SignatureAlgorithm};
+use rcgen::{CertificateParams, Issuer, KeyPair};
 use spki::SubjectPublicKeyInfoRef;
 use spki::der::Decode;
 use tempfile::TempDir;
@@ -15,6 +15,7 @@ use warifu::card::{
     SoftwareCard, TriesLeft,
 };
 use warifu_protocol::AuthenticatorKind;
+use warifu_testkit::RawKey;
 
 const MESSAGE: &[u8] = b"warifu-session-v1{\"a\":\"statement\"}";
 
@@ -52,24 +53,8 @@ fn other_programs_open_the_exported_key_with_the_pin() {
         };
         assert_eq!(openssl("pass:4711"), card.spki);
         assert!(openssl("pass:4712").is_empty());
-        assert!(matches!(
-            must_open(&card.path).export(&pin("4712")),
-            Err(CardError::WrongPin { tries: TriesLeft::Exactly(2) })
-        ));
-    }
-}
-
-struct CardKey {
-    bits: Vec<u8>,
-    algorithm: &'static SignatureAlgorithm,
-}
-
-impl PublicKeyData for CardKey {
-    fn der_bytes(&self) -> &[u8] {
-        &self.bits
-    }
-    fn algorithm(&self) -> &'static SignatureAlgorithm {
-        self.algorithm
+        let wrong = must_open(&card.path).export(&pin("4712"));
+        assert!(matches!(wrong, Err(CardError::WrongPin { tries: TriesLeft::Exactly(2) })));
     }
 }
 
@@ -77,10 +62,9 @@ fn key_bits(spki: &[u8]) -> Vec<u8> {
     SubjectPublicKeyInfoRef::from_der(spki).unwrap().subject_public_key.raw_bytes().to_vec()
 }
 
-fn must_certify(spki: &[u8], algorithm: &'static SignatureAlgorithm) -> Vec<u8> {
-    let ca_key = KeyPair::generate().unwrap();
-    let issuer = Issuer::new(CertificateParams::default(), ca_key);
-    let key = CardKey { bits: key_bits(spki), algorithm };
+fn must_certify(spki: &[u8]) -> Vec<u8> {
+    let issuer = Issuer::new(CertificateParams::default(), KeyPair::generate().unwrap());
+    let key = RawKey(&rcgen::PKCS_ECDSA_P384_SHA384, key_bits(spki));
     CertificateParams::default().signed_by(&key, &issuer).unwrap().der().to_vec()
 }
 
@@ -187,10 +171,10 @@ fn a_pin_of_the_wrong_length_costs_no_try() {
 fn the_certificate_must_be_for_the_cards_own_key() {
     let made = must_make(CardAlgorithm::EcdsaP384Sha384);
     let other = must_make(CardAlgorithm::EcdsaP384Sha384);
-    let algorithm = &rcgen::PKCS_ECDSA_P384_SHA384;
-    let certificate = must_certify(&made.spki, algorithm);
+
+    let certificate = must_certify(&made.spki);
     assert!(matches!(must_open(&made.path).certificate(), Err(CardError::NoCertificate { .. })));
-    let foreign = SoftwareCard::set_certificate(&made.path, &must_certify(&other.spki, algorithm));
+    let foreign = SoftwareCard::set_certificate(&made.path, &must_certify(&other.spki));
     assert!(matches!(foreign, Err(CardError::KeyMismatch)), "{foreign:?}");
     SoftwareCard::set_certificate(&made.path, &certificate).unwrap();
     let mut card = must_open(&made.path);

@@ -3,7 +3,8 @@
 use warifu_document::{DOCUMENT_BYTES_MAX, sample};
 use warifu_protocol::DocumentKind;
 
-use super::support::{Ca, PRESCRIPTION_ID, Signer, check, problems, signed_dispensing, signed_prescription};
+use super::support::{Ca, PRESCRIPTION_ID, check, problems, signed_dispensing, signed_prescription};
+use super::tampering::element_range;
 
 const KIND: DocumentKind = DocumentKind::Prescription;
 const DSIG: &str = "http://www.w3.org/2000/09/xmldsig#";
@@ -23,34 +24,18 @@ fn assert_refused(rows: Vec<Row>) {
 fn wrapped_signatures_are_refused() {
     let ca = Ca::new("Trial CA");
     let good = signed_prescription(&ca.doctor());
-    let document = good[super::tampering::element_range(&good, "PrescriptionDocument")].to_owned();
+    let document = good[element_range(&good, "PrescriptionDocument")].to_owned();
     let fake = document.replace("U0ox", "U0oy").replace(" id=\"PrescriptionDocument\"", "");
     assert_ne!(fake, document);
     let fake_with_id = document.replace("U0ox", "U0oy");
-    let signature = good[super::tampering::element_range(&good, "xs:Signature")].to_owned();
+    let fake_with_other_id = fake.replace("<PrescriptionDocument", "<PrescriptionDocument id=\"x\"");
+    let signature = good[element_range(&good, "xs:Signature")].to_owned();
+    let moved_aside = |fake: &str| good.replace(&document, &format!("<Old>{document}</Old>{fake}"));
     let in_front = |text: &str| good.replacen("<PrescriptionDocument", &format!("{text}<PrescriptionDocument"), 1);
     assert_refused(vec![
-        (
-            "the signed element moved aside, a fake without id in its place",
-            good.replace(&document, &format!("<Old>{document}</Old>{fake}")),
-            "must have id",
-        ),
-        (
-            "the signed element moved aside, a fake with the same id",
-            good.replace(&document, &format!("<Old>{document}</Old>{fake_with_id}")),
-            "more than once",
-        ),
-        (
-            "a fake with another id in its place",
-            good.replace(
-                &document,
-                &format!(
-                    "<Old>{document}</Old>{}",
-                    fake.replace("<PrescriptionDocument", "<PrescriptionDocument id=\"x\"")
-                ),
-            ),
-            "must have id",
-        ),
+        ("the signed element moved aside, a fake without id in its place", moved_aside(&fake), "must have id"),
+        ("the signed element moved aside, a fake with the same id", moved_aside(&fake_with_id), "more than once"),
+        ("a fake with another id in its place", moved_aside(&fake_with_other_id), "must have id"),
         (
             "a twin of the signed element",
             in_front("<PrescriptionDocument/>"),
@@ -122,7 +107,7 @@ fn wrapped_signatures_are_refused() {
 fn a_dispensing_cannot_pass_off_its_prescription_s_signature_as_its_own() {
     let ca = Ca::new("Trial CA");
     let xml = signed_dispensing(&ca.doctor(), &ca.pharmacist());
-    let outer = xml[super::tampering::element_range(&xml, "xs:Signature")].to_owned();
+    let outer = xml[element_range(&xml, "xs:Signature")].to_owned();
     let inner_start = xml.find("<xs:Signature ").unwrap();
     let inner = xml[inner_start..xml.find("</xs:Signature>").unwrap() + "</xs:Signature>".len()].to_owned();
     assert_refused(vec![
@@ -148,78 +133,49 @@ fn references_are_held_to_the_three_parts() {
         [good.find("<xs:Reference ").unwrap()..good.find("</xs:Reference>").unwrap() + "</xs:Reference>".len()]
         .to_owned();
     let canonical = first.replace("#sha256\"/>", "#sha256\"></xs:DigestMethod>");
+    let uri = " URI=\"#PrescriptionDocument\"";
+    let sha256 = "http://www.w3.org/2001/04/xmlenc#sha256";
+    let method = "2021/04/xmldsig-more#eddsa-ed25519";
+    let [exclusive, xslt, enveloped] =
+        ["2001/10/xml-exc-c14n#", "TR/1999/REC-xslt-19991116", "2000/09/xmldsig#enveloped-signature"]
+            .map(|algorithm| format!("Transform Algorithm=\"http://www.w3.org/{algorithm}\""));
     let cases = [
-        ("the whole document", " URI=\"#PrescriptionDocument\"", " URI=\"\"", "none of the parts"),
-        ("no URI", " URI=\"#PrescriptionDocument\"", "", "none of the parts"),
-        ("another element", " URI=\"#PrescriptionDocument\"", " URI=\"#PrescriptionManagement\"", "none of the parts"),
-        ("nothing", " URI=\"#PrescriptionDocument\"", " URI=\"#\"", "none of the parts"),
-        ("a file", " URI=\"#PrescriptionDocument\"", " URI=\"file:///etc/passwd\"", "none of the parts"),
-        ("an XPointer", " URI=\"#PrescriptionDocument\"", " URI=\"#xpointer(/)\"", "none of the parts"),
+        ("the whole document", uri, " URI=\"\"", "none of the parts"),
+        ("no URI", uri, "", "none of the parts"),
+        ("another element", uri, " URI=\"#PrescriptionManagement\"", "none of the parts"),
+        ("nothing", uri, " URI=\"#\"", "none of the parts"),
+        ("a file", uri, " URI=\"file:///etc/passwd\"", "none of the parts"),
+        ("an XPointer", uri, " URI=\"#xpointer(/)\"", "none of the parts"),
         ("another Type", "01903#SignedProperties", "01903#Other", "another Type"),
-        (
-            "SHA-1 as digest",
-            "http://www.w3.org/2001/04/xmlenc#sha256",
-            "http://www.w3.org/2000/09/xmldsig#sha1",
-            "broken hash",
-        ),
-        (
-            "an unknown digest",
-            "http://www.w3.org/2001/04/xmlenc#sha256",
-            "http://www.w3.org/2001/04/xmlenc#ripemd160",
-            "not accepted",
-        ),
-        ("SHA-1 in the method", "2021/04/xmldsig-more#eddsa-ed25519", "2000/09/xmldsig#rsa-sha1", "broken hash"),
-        ("ECDSA with SHA-1", "2021/04/xmldsig-more#eddsa-ed25519", "2001/04/xmldsig-more#ecdsa-sha1", "broken hash"),
-        (
-            "HMAC in the method",
-            "2021/04/xmldsig-more#eddsa-ed25519",
-            "2001/04/xmldsig-more#hmac-sha256",
-            "not accepted",
-        ),
+        ("SHA-1 as digest", sha256, "http://www.w3.org/2000/09/xmldsig#sha1", "broken hash"),
+        ("an unknown digest", sha256, "http://www.w3.org/2001/04/xmlenc#ripemd160", "not accepted"),
+        ("SHA-1 in the method", method, "2000/09/xmldsig#rsa-sha1", "broken hash"),
+        ("ECDSA with SHA-1", method, "2001/04/xmldsig-more#ecdsa-sha1", "broken hash"),
+        ("HMAC in the method", method, "2001/04/xmldsig-more#hmac-sha256", "not accepted"),
         ("prehashed Ed25519", "#eddsa-ed25519", "#eddsa-ed25519ph", "not accepted"),
-        (
-            "the method of another key",
-            "2021/04/xmldsig-more#eddsa-ed25519",
-            "2001/04/xmldsig-more#rsa-sha256",
-            "value does not hold",
-        ),
-        (
-            "an XSLT transform",
-            "Transform Algorithm=\"http://www.w3.org/2001/10/xml-exc-c14n#\"",
-            "Transform Algorithm=\"http://www.w3.org/TR/1999/REC-xslt-19991116\"",
-            "not accepted",
-        ),
-        (
-            "an enveloped transform",
-            "Transform Algorithm=\"http://www.w3.org/2001/10/xml-exc-c14n#\"",
-            "Transform Algorithm=\"http://www.w3.org/2000/09/xmldsig#enveloped-signature\"",
-            "not accepted",
-        ),
+        ("the method of another key", method, "2001/04/xmldsig-more#rsa-sha256", "value does not hold"),
+        ("an XSLT transform", &exclusive, &xslt, "not accepted"),
+        ("an enveloped transform", &exclusive, &enveloped, "not accepted"),
         ("no algorithm", " Algorithm=\"http://www.w3.org/2021/04/xmldsig-more#eddsa-ed25519\"", "", "an Algorithm"),
     ];
     assert_refused(cases.into_iter().map(|(what, from, to, reason)| (what, with(from, to), reason)).collect());
 
-    let drop_document = |signed: &Signer| {
-        signed.sign_altered(&unsigned, KIND, |text| *text = text.replace(&first, "").replace(&canonical, ""))
-    };
-    let twice = |signed: &Signer| {
-        signed.sign_altered(&unsigned, KIND, |text| {
-            *text = text.replace(&first, &format!("{first}{}", first.replace(" Id=\"", " Name=\"")));
-            *text = text.replace(&canonical, &format!("{canonical}{}", canonical.replace(" Id=\"", " Name=\"")));
-        })
-    };
-    let many = |signed: &Signer| {
-        signed.sign_altered(&unsigned, KIND, |text| {
-            *text = text
-                .replace("</xs:SignedInfo>", &format!("{}</xs:SignedInfo>", "<xs:Reference></xs:Reference>".repeat(8)))
-        })
-    };
+    let drop_document =
+        doctor.sign_altered(&unsigned, KIND, |text| *text = text.replace(&first, "").replace(&canonical, ""));
+    let twice = doctor.sign_altered(&unsigned, KIND, |text| {
+        *text = text.replace(&first, &format!("{first}{}", first.replace(" Id=\"", " Name=\"")));
+        *text = text.replace(&canonical, &format!("{canonical}{}", canonical.replace(" Id=\"", " Name=\"")));
+    });
+    let many = doctor.sign_altered(&unsigned, KIND, |text| {
+        *text =
+            text.replace("</xs:SignedInfo>", &format!("{}</xs:SignedInfo>", "<xs:Reference></xs:Reference>".repeat(8)))
+    });
     let certificate = good[good.find("<xs:X509Certificate>").unwrap()..good.find("</xs:X509Data>").unwrap()].to_owned();
     assert_refused(vec![
-        ("too many References", many(&doctor), "11 References, accepted"),
+        ("too many References", many, "11 References, accepted"),
         ("too many certificates", good.replace(&certificate, &certificate.repeat(9)), "9 certificates, accepted"),
-        ("no Reference to the document", drop_document(&doctor), "0 References cover the signed document element"),
-        ("two References to the document", twice(&doctor), "2 References cover the signed document element"),
+        ("no Reference to the document", drop_document, "0 References cover the signed document element"),
+        ("two References to the document", twice, "2 References cover the signed document element"),
     ]);
 }
 
@@ -229,7 +185,7 @@ fn an_exclusive_transform_on_the_document_is_accepted_too() {
     use sha2::{Digest as _, Sha256};
     let ca = Ca::new("Trial CA");
     let unsigned = sample::prescription(PRESCRIPTION_ID);
-    let exclusive = unsigned[super::tampering::element_range(&unsigned, "PrescriptionDocument")].to_owned();
+    let exclusive = unsigned[element_range(&unsigned, "PrescriptionDocument")].to_owned();
     let base64 = |bytes: &[u8]| base64::engine::general_purpose::STANDARD.encode(bytes);
     let inclusive = warifu_document::canonical_digest(unsigned.as_bytes(), KIND).unwrap();
     let transforms = "<xs:Transforms><xs:Transform Algorithm=\"http://www.w3.org/2001/10/xml-exc-c14n#\"></xs:Transform></xs:Transforms>";
@@ -276,7 +232,7 @@ fn what_is_not_a_document_is_refused_with_the_reason() {
 }
 
 fn empty_value(xml: &str) -> String {
-    let range = super::tampering::element_range(xml, "xs:SignatureValue");
+    let range = element_range(xml, "xs:SignatureValue");
     format!("{}<xs:SignatureValue></xs:SignatureValue>{}", &xml[..range.start], &xml[range.end..])
 }
 
