@@ -73,13 +73,10 @@ fn a_generation_is_made_in_the_token_cannot_leave_it_and_opens_nothing_once_dest
         assert_eq!(keys.len(), 1);
         let asked = [AttributeType::Label, AttributeType::Sensitive, AttributeType::Extractable, AttributeType::Value];
         let attributes = session.get_attributes(keys[0], &asked).unwrap();
-        assert!(
-            attributes.contains(&Attribute::Sensitive(true)) && attributes.contains(&Attribute::Extractable(false))
-        );
-        assert!(
-            attributes.contains(&Attribute::Label(b"warifu-kek 0707070707070707 node 1 generation 1".to_vec())),
-            "{attributes:?}"
-        );
+        let label = Attribute::Label(b"warifu-kek 0707070707070707 node 1 generation 1".to_vec());
+        for expected in [Attribute::Sensitive(true), Attribute::Extractable(false), label] {
+            assert!(attributes.contains(&expected), "{attributes:?}");
+        }
         assert!(!attributes.iter().any(|attribute| matches!(attribute, Attribute::Value(_))), "the key can be read");
         drop(session);
 
@@ -97,10 +94,8 @@ fn a_generation_is_made_in_the_token_cannot_leave_it_and_opens_nothing_once_dest
         kek.destroy(ONE).unwrap();
         assert!(matches!(kek.unwrap(ONE, &wrapped, CONTEXT), Err(KekError::UnknownGeneration { generation: ONE })));
         assert!(matches!(kek.destroy(ONE), Err(KekError::UnknownGeneration { generation: ONE })));
-        assert_eq!(
-            (kek.generations().unwrap(), neighbour.generations().unwrap()),
-            (BTreeSet::from([TWO]), BTreeSet::from([KekGeneration(7)]))
-        );
+        assert_eq!(kek.generations().unwrap(), BTreeSet::from([TWO]));
+        assert_eq!(neighbour.generations().unwrap(), BTreeSet::from([KekGeneration(7)]));
         assert!(kek.proves_destruction());
     });
 }

@@ -6,7 +6,8 @@
 mod thief;
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
 use std::sync::Arc;
 
 use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
@@ -18,8 +19,8 @@ use warifu_node::clock;
 use warifu_node::kek::{FileKek, KekGeneration, KekProvider, Pkcs11Kek, Pkcs11Settings};
 use warifu_node::local::{BackupError, LocalStore, LocalStoreError, ShareStanding, SweepCursor, Swept};
 use warifu_node::store::{Database, DatabaseOptions};
-use warifu_protocol::{ClusterId, CredentialId, Epoch, NodeId};
-use warifu_testkit::{USER_PIN, with_softhsm};
+use warifu_protocol::{ClusterId, CredentialId, Epoch};
+use warifu_testkit::{USER_PIN, node, with_softhsm};
 
 const CLUSTER: ClusterId = ClusterId::new([7; 32]);
 const OPTIONS: DatabaseOptions = DatabaseOptions { cache_bytes: 1 << 20 };
@@ -32,8 +33,10 @@ const fn credential(number: u8) -> CredentialId {
     CredentialId::new([number; 16])
 }
 
-fn node() -> NodeId {
-    NodeId::new(1).unwrap()
+/// Whose share it is plays no part here.
+fn must_deal() -> KeyPackage {
+    let (shares, _) = generate_with_dealer(3, 2, IdentifierList::Default, OsRng).unwrap();
+    shares.into_values().next().unwrap().try_into().unwrap()
 }
 
 /// The sealed bytes of these credentials, and all wrapped record keys, as they stand in a store that nobody has open.
@@ -41,13 +44,9 @@ fn must_read(path: &Path, credentials: &[CredentialId]) -> (Vec<Vec<u8>>, BTreeS
     let database = redb::Database::open(path).unwrap();
     let view = database.begin_read().unwrap();
     let shares = view.open_table(SHARES).unwrap();
-    let all = shares
-        .iter()
-        .unwrap()
-        .map(|pair| pair.unwrap())
-        .map(|(key, sealed)| (key.value().to_vec(), sealed.value().to_vec()));
+    let all = shares.iter().unwrap().map(Result::unwrap);
     let of = |key: &[u8]| credentials.iter().any(|credential| key.starts_with(credential.as_ref()));
-    let sealed = all.filter(|(key, _)| of(key)).map(|(_, sealed)| sealed).collect();
+    let sealed = all.filter(|(key, _)| of(key.value())).map(|(_, sealed)| sealed.value().to_vec()).collect();
     let wrapped = view.open_table(WRAPPED).unwrap();
     (sealed, wrapped.iter().unwrap().map(|pair| pair.unwrap().1.value().to_vec()).collect())
 }
@@ -58,16 +57,9 @@ fn must_read(path: &Path, credentials: &[CredentialId]) -> (Vec<Vec<u8>>, BTreeS
 fn story(kek: &Arc<dyn KekProvider>, directory: &Path, every_place: bool) {
     let path = |name: &str| directory.join(name);
     let (disk, before, after) = (path("local.redb"), path("before"), path("after"));
-    let package: KeyPackage = generate_with_dealer(3, 2, IdentifierList::Default, OsRng)
-        .unwrap()
-        .0
-        .into_values()
-        .next()
-        .unwrap()
-        .try_into()
-        .unwrap();
+    let package = must_deal();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
-    let open = || LocalStore::open(&disk, OPTIONS, Arc::clone(kek), node(), CLUSTER).unwrap();
+    let open = || LocalStore::open(&disk, OPTIONS, Arc::clone(kek), node(1), CLUSTER).unwrap();
     let all: Vec<CredentialId> = (0..10).map(credential).collect();
 
     let store = open();
@@ -80,9 +72,8 @@ fn story(kek: &Arc<dyn KekProvider>, directory: &Path, every_place: bool) {
     assert_eq!(sealed_before.len(), 3);
     let lengths: BTreeSet<usize> = sealed_before.iter().map(Vec::len).collect();
 
-    let look = |files: &[&PathBuf], ever_wrapped: &BTreeSet<Vec<u8>>| {
-        let thief =
-            Thief::of(CLUSTER, node(), lengths.clone(), &files.iter().map(|path| path.as_path()).collect::<Vec<_>>());
+    let look = |files: &[&Path], ever_wrapped: &BTreeSet<Vec<u8>>| {
+        let thief = Thief::of(CLUSTER, node(1), lengths.clone(), files);
         let wrapped = if every_place {
             thief.wrapped_keys()
         } else {
@@ -119,20 +110,12 @@ fn story(kek: &Arc<dyn KekProvider>, directory: &Path, every_place: bool) {
     );
     let living =
         all.iter().filter(|credential| !DESTROYED.contains(credential)).map(|credential| (*credential, Epoch(1)));
-    assert_eq!(
-        found.keys().copied().collect::<BTreeSet<_>>(),
-        living.collect(),
-        "of the others every share opens, of the destroyed none"
-    );
+    let opened: BTreeSet<_> = found.keys().copied().collect();
+    assert_eq!(opened, living.collect(), "of the others every share opens, of the destroyed none");
     assert_eq!(look(&[&before], &ever_wrapped).0.len(), 0, "a backup from before is noise");
 
-    let fresh = || {
-        LocalStore::open_locked(
-            Database::open_backend(redb::backends::InMemoryBackend::new(), OPTIONS).unwrap(),
-            node(),
-            CLUSTER,
-        )
-    };
+    let memory = || Database::open_backend(redb::backends::InMemoryBackend::new(), OPTIONS).unwrap();
+    let fresh = || LocalStore::open_locked(memory(), node(1), CLUSTER);
     let refused = fresh().unwrap().restore(&before, kek);
     assert!(matches!(refused, Err(BackupError::Shredded { generation: KekGeneration(1) })), "{refused:?}");
     assert_eq!(fresh().unwrap().restore(&after, kek).unwrap().backup.shares, 8);
@@ -151,18 +134,12 @@ fn nothing_opens_a_destroyed_share_in_raw_stores_and_backups_with_a_kek_in_a_tok
         let site = tempfile::tempdir().unwrap();
         hsm.must_make_token("warifu");
         let pin_file = site.path().join("pin");
-        must_write_pin(&pin_file);
+        std::fs::write(&pin_file, format!("{USER_PIN}\n")).unwrap();
+        std::fs::set_permissions(&pin_file, PermissionsExt::from_mode(0o600)).unwrap();
         let settings = Pkcs11Settings { module: hsm.module.clone(), token: "warifu".to_owned(), pin_file };
-        let kek: Arc<dyn KekProvider> = Arc::new(Pkcs11Kek::new(settings, CLUSTER, node()));
+        let kek: Arc<dyn KekProvider> = Arc::new(Pkcs11Kek::new(settings, CLUSTER, node(1)));
         story(&kek, site.path(), false);
     });
-}
-
-fn must_write_pin(path: &Path) {
-    use std::io::Write as _;
-    use std::os::unix::fs::OpenOptionsExt as _;
-    let mut file = std::fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(path).unwrap();
-    writeln!(file, "{USER_PIN}").unwrap();
 }
 
 #[test]
@@ -170,16 +147,9 @@ fn a_share_of_a_destroyed_credential_that_is_found_is_buried_again() {
     let directory = tempfile::tempdir().unwrap();
     let kek: Arc<dyn KekProvider> = Arc::new(FileKek::init(&directory.path().join("kek")).unwrap());
     let store =
-        LocalStore::open(&directory.path().join("local.redb"), OPTIONS, Arc::clone(&kek), node(), CLUSTER).unwrap();
+        LocalStore::open(&directory.path().join("local.redb"), OPTIONS, Arc::clone(&kek), node(1), CLUSTER).unwrap();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
-    let package: KeyPackage = generate_with_dealer(3, 2, IdentifierList::Default, OsRng)
-        .unwrap()
-        .0
-        .into_values()
-        .next()
-        .unwrap()
-        .try_into()
-        .unwrap();
+    let package = must_deal();
     let share = |number, epoch| ShareRecord::new(credential(number), Epoch(epoch), &package);
     runtime.block_on(store.store_shares(&[share(1, 2), share(3, 1), share(3, 2), share(4, 1), share(4, 2)])).unwrap();
     let standing = |of, epoch: Epoch| -> Result<ShareStanding, LocalStoreError> {
@@ -192,10 +162,8 @@ fn a_share_of_a_destroyed_credential_that_is_found_is_buried_again() {
     let mut cursor = SweepCursor::default();
     let swept = store.sweep_shares(&mut cursor, clock::now(), standing).unwrap();
     assert_eq!(swept, Swept { superseded: 1, destroyed: 1, is_last: true });
-    assert_eq!(
-        store.sweep_shares(&mut cursor, clock::now(), standing).unwrap(),
-        Swept { is_last: true, ..Swept::default() }
-    );
+    let again = store.sweep_shares(&mut cursor, clock::now(), standing).unwrap();
+    assert_eq!(again, Swept { is_last: true, ..Swept::default() });
     assert_eq!(store.share_count().unwrap(), 2);
     assert_eq!(store.unshredded(9).unwrap(), [credential(3)], "it is shredded as one that an order destroys");
     runtime.block_on(store.store_shares(&[share(3, 3)])).unwrap();

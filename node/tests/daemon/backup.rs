@@ -3,26 +3,18 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
-use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
 use rand_core::OsRng;
 use warifu_core::signer::ShareRecord;
 use warifu_node::clock;
 use warifu_node::kek::{FileKek, KekGeneration, KekProvider};
 use warifu_node::local::{BackupError, BackupSummary, LocalStore, LocalStoreError, RestoredShares};
-use warifu_node::store::{Database, DatabaseOptions};
-use warifu_protocol::{ClusterId, CredentialId, Epoch, NodeId};
+use warifu_protocol::{ClusterId, CredentialId, Epoch};
 use warifu_testkit::node;
 use warifu_threshold::rsa::{KeySize, Members, SecretKey, Shares, SiteSet};
 
-const CLUSTER: ClusterId = ClusterId::new([7; 32]);
-const OPTIONS: DatabaseOptions = DatabaseOptions { cache_bytes: 1 << 20 };
-
-static PACKAGE: LazyLock<KeyPackage> = LazyLock::new(|| {
-    let (shares, _) = generate_with_dealer(3, 2, IdentifierList::Default, OsRng).unwrap();
-    shares.into_values().next().unwrap().try_into().unwrap()
-});
+use super::support::{CLUSTER, OPTIONS, PACKAGE, must_found};
 
 fn credential(number: u8) -> CredentialId {
     CredentialId::new([number; 16])
@@ -30,7 +22,7 @@ fn credential(number: u8) -> CredentialId {
 
 struct Site {
     directory: tempfile::TempDir,
-    kek: Arc<FileKek>,
+    kek: Arc<dyn KekProvider>,
     store: LocalStore,
     runtime: tokio::runtime::Runtime,
 }
@@ -59,8 +51,8 @@ impl Site {
     }
 
     fn restore(&self, from: &Path) -> Result<RestoredShares, BackupError> {
-        let (store, kek): (_, Arc<dyn KekProvider>) = (must_found(node(1), CLUSTER), self.kek.clone());
-        let outcome = store.restore(from, &kek);
+        let store = must_found(node(1), CLUSTER);
+        let outcome = store.restore(from, &self.kek);
         if outcome.is_err() {
             assert_eq!(store.share_count().unwrap(), 0, "nothing half done");
         }
@@ -68,23 +60,16 @@ impl Site {
     }
 }
 
-fn must_found(node: NodeId, cluster: ClusterId) -> LocalStore {
-    let database = Database::open_backend(redb::backends::InMemoryBackend::new(), OPTIONS).unwrap();
-    LocalStore::open_locked(database, node, cluster).unwrap()
-}
-
 #[test]
 fn a_backup_is_restored_onto_an_empty_store_and_its_shares_open() {
     let site = Site::new();
     let (path, made) = site.backup("backup");
-    assert_eq!(
-        (made.shares, made.generations.as_slice(), made.store),
-        (10, [KekGeneration(1)].as_slice(), site.store.meta().store)
-    );
+    assert_eq!((made.shares, made.store), (10, site.store.meta().store));
+    assert_eq!(made.generations, [KekGeneration(1)]);
     assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
     assert!(matches!(site.store.backup(&path), Err(BackupError::File { .. })), "an older backup is not overwritten");
 
-    let (store, kek): (_, Arc<dyn KekProvider>) = (must_found(node(1), CLUSTER), site.kek.clone());
+    let (store, kek) = (must_found(node(1), CLUSTER), site.kek.clone());
     assert_eq!(store.restore(&path, &kek).unwrap(), RestoredShares { backup: made.clone(), destroyed: 0 });
     assert_ne!(store.meta().store, made.store, "the store keeps its own identity, which the cluster must admit");
     store.unlock(kek.clone()).unwrap();
@@ -133,7 +118,7 @@ fn a_share_of_a_destroyed_credential_does_not_come_back_with_a_backup() {
     let site = Site::new();
     let (path, made) = site.backup("backup");
     // A store that took part in the destruction of two of the ten without having their shares, as a replaced one does.
-    let (store, kek): (_, Arc<dyn KekProvider>) = (must_found(node(1), CLUSTER), site.kek.clone());
+    let (store, kek) = (must_found(node(1), CLUSTER), site.kek.clone());
     let destroyed = [credential(3), credential(7)];
     site.runtime.block_on(store.destroy_shares(destroyed.to_vec(), 40, clock::now())).unwrap();
     assert_eq!(store.restore(&path, &kek).unwrap(), RestoredShares { backup: made, destroyed: 2 });
@@ -152,9 +137,9 @@ fn a_share_of_a_destroyed_credential_does_not_come_back_with_a_backup() {
 fn what_is_foreign_or_damaged_is_refused_and_leaves_nothing() {
     let site = Site::new();
     let (path, _) = site.backup("backup");
-    let kek: Arc<dyn KekProvider> = site.kek.clone();
+
     for (id, cluster) in [(node(2), CLUSTER), (node(1), ClusterId::new([8; 32]))] {
-        let outcome = must_found(id, cluster).restore(&path, &kek);
+        let outcome = must_found(id, cluster).restore(&path, &site.kek);
         assert!(
             matches!(outcome, Err(BackupError::Foreign { node: named, cluster: CLUSTER }) if named == node(1)),
             "{outcome:?}"
@@ -166,24 +151,23 @@ fn what_is_foreign_or_damaged_is_refused_and_leaves_nothing() {
     assert!(matches!(site.restore(&site.path("absent")), Err(BackupError::File { .. })));
 
     let good = fs::read(&path).unwrap();
-    let bad = site.path("bad");
+    let is_damaged = |bytes: &[u8]| {
+        fs::write(site.path("bad"), bytes).unwrap();
+        matches!(site.restore(&site.path("bad")), Err(BackupError::Damaged { .. }))
+    };
     for len in (0..good.len()).step_by(37).chain([good.len() - 1]) {
-        fs::write(&bad, &good[..len]).unwrap();
-        assert!(matches!(site.restore(&bad), Err(BackupError::Damaged { .. })), "cut to {len}");
+        assert!(is_damaged(&good[..len]), "cut to {len}");
     }
     for at in (0..good.len()).step_by(11) {
         let mut changed = good.clone();
         changed[at] ^= 0x20;
-        fs::write(&bad, &changed).unwrap();
-        assert!(matches!(site.restore(&bad), Err(BackupError::Damaged { .. })), "changed at {at}");
+        assert!(is_damaged(&changed), "changed at {at}");
     }
-    fs::write(&bad, [good.as_slice(), b"x"].concat()).unwrap();
-    assert!(matches!(site.restore(&bad), Err(BackupError::Damaged { .. })), "something after it");
+    assert!(is_damaged(&[good.as_slice(), b"x"].concat()), "something after it");
     // Whoever can compute a digest can still not make a share that opens.
     let mut forged = good[..good.len() - 32].to_vec();
     let last = forged.len() - 1;
     forged[last] ^= 1;
     forged.extend(warifu_protocol::canonical::sha256(&forged));
-    fs::write(&bad, &forged).unwrap();
-    assert!(matches!(site.restore(&bad), Err(BackupError::Damaged { .. })), "a forged digest");
+    assert!(is_damaged(&forged), "a forged digest");
 }

@@ -4,14 +4,21 @@ use std::fs;
 use std::path::Path;
 
 use redb::{ReadableTable as _, TableDefinition, WriteTransaction};
-use warifu_node::store::{Database, DatabaseOptions, StoreError, verify};
+use warifu_node::store::{Database, StoreError, verify};
+
+use super::support::OPTIONS;
 
 const RECORDS: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("records");
-const OPTIONS: DatabaseOptions = DatabaseOptions { cache_bytes: 1 << 20 };
 const COUNT: u64 = 300;
 
 fn content(key: u64) -> Vec<u8> {
     vec![u8::try_from(key % 251).unwrap(); 100]
+}
+
+fn write(database: &Database, key: u64) {
+    let insert =
+        move |tx: &WriteTransaction| Ok(tx.open_table(RECORDS)?.insert(key, content(key).as_slice()).map(|_| ())?);
+    database.write_blocking(insert).unwrap();
 }
 
 fn read(database: &Database) -> Result<Vec<(u64, Vec<u8>)>, StoreError> {
@@ -29,16 +36,9 @@ fn read(database: &Database) -> Result<Vec<(u64, Vec<u8>)>, StoreError> {
 fn a_flipped_byte_is_found_or_was_never_part_of_what_is_read() {
     let directory = tempfile::tempdir().unwrap();
     let (path, copy) = (directory.path().join("store.redb"), directory.path().join("copy.redb"));
-    {
-        let database = Database::open(&path, OPTIONS).unwrap();
-        for key in 0..COUNT {
-            database
-                .write_blocking(move |tx| {
-                    Ok(tx.open_table(RECORDS)?.insert(key, content(key).as_slice()).map(|_| ())?)
-                })
-                .unwrap();
-        }
-    }
+    let database = Database::open(&path, OPTIONS).unwrap();
+    (0..COUNT).for_each(|key| write(&database, key));
+    drop(database);
     let expected: Vec<_> = (0..COUNT).map(|key| (key, content(key))).collect();
     let good = fs::read(&path).unwrap();
     verify(&path).unwrap();
@@ -74,7 +74,7 @@ fn files_that_are_cut_off_or_no_store_are_refused_and_one_that_is_in_use_is_not_
     let path = directory.path().join("store.redb");
     verify(&path).unwrap();
     let database = Database::open(&path, OPTIONS).unwrap();
-    database.write_blocking(|tx| Ok(tx.open_table(RECORDS)?.insert(1, content(1).as_slice()).map(|_| ())?)).unwrap();
+    write(&database, 1);
     assert!(matches!(verify(&path), Err(StoreError::Open { .. })));
     drop(database);
     let good = fs::read(&path).unwrap();
@@ -92,15 +92,9 @@ fn a_commit_that_was_acknowledged_and_damaged_after_a_crash_is_never_taken_for_o
     let at = |name: &str| directory.path().join(name);
     let beside = |name: &str| at(&format!("{name}.acknowledged"));
     let database = Database::open(&at("store.redb"), OPTIONS).unwrap();
-    let write = |key: u64| {
-        let insert = move |tx: &WriteTransaction| {
-            Ok(tx.open_table(RECORDS)?.insert(key, content(key).as_slice()).map(|_| ())?)
-        };
-        database.write_blocking(insert).unwrap();
-    };
-    (0..20).for_each(write);
+    (0..20).for_each(|key| write(&database, key));
     let before = fs::read(at("store.redb")).unwrap();
-    write(20);
+    write(&database, 20);
     // What a process that is killed leaves.
     let after = fs::read(at("store.redb")).unwrap();
     let noted = fs::read(beside("store.redb")).unwrap();

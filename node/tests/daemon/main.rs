@@ -12,4 +12,5 @@ mod sealing;
 mod spent;
 mod starts;
 mod store;
+mod support;
 mod transport;

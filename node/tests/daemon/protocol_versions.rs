@@ -6,11 +6,12 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use rustls::crypto::aws_lc_rs as provider;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use warifu_protocol::ClusterId;
 use warifu_protocol::transport::{CallError, PeerClient, PeerEntry, PeerId, PeerRoster, Role, RpcRefusal, TlsIdentity};
 use warifu_protocol::versions::{PROTOCOL_VERSION, PROTOCOL_VERSION_OLDEST, VARIABLE, is_next, protocol_version};
-use warifu_protocol::{ClusterId, NodeId};
+use warifu_testkit::node;
+
+use super::transport::{chain, private_key};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 const STATUS_REFUSED: u8 = 1;
@@ -26,15 +27,11 @@ struct OtherRelease {
 impl OtherRelease {
     fn start(version: u8) -> Self {
         let identity = TlsIdentity::generate().unwrap();
-        let directory = tempfile::tempdir().unwrap();
-        identity.save(&directory.path().join("c"), &directory.path().join("k")).unwrap();
-        let key = PrivateKeyDer::from_pem_file(directory.path().join("k")).unwrap();
-        let chain = vec![CertificateDer::from_pem_slice(identity.certificate_pem().as_bytes()).unwrap()];
         let mut tls = rustls::ServerConfig::builder_with_provider(Arc::new(provider::default_provider()))
             .with_protocol_versions(&[&rustls::version::TLS13])
             .unwrap()
             .with_no_client_auth()
-            .with_single_cert(chain, key)
+            .with_single_cert(chain(&identity), private_key(&identity))
             .unwrap();
         tls.alpn_protocols = vec![Role::Raft.alpn().to_vec()];
         let quic = quinn::crypto::rustls::QuicServerConfig::try_from(tls).unwrap();
@@ -49,7 +46,7 @@ impl OtherRelease {
     fn caller(&self) -> PeerClient {
         let entry =
             PeerEntry { spki: self.identity.spki_hash(), address: self.endpoint.local_addr().unwrap().to_string() };
-        let roster = PeerRoster::new(ClusterId::new([1; 32]), BTreeMap::from([(PeerId::Node(node()), entry)]));
+        let roster = PeerRoster::new(ClusterId::new([1; 32]), BTreeMap::from([(PeerId::Node(node(1)), entry)]));
         PeerClient::new(&TlsIdentity::generate().unwrap(), Arc::new(roster)).unwrap()
     }
 }
@@ -69,21 +66,14 @@ async fn serve(endpoint: quinn::Endpoint, version: u8, heard: Arc<Mutex<Vec<u8>>
     }
 }
 
-fn node() -> NodeId {
-    NodeId::new(1).unwrap()
-}
-
 #[tokio::test]
 async fn a_server_that_speaks_no_version_of_its_caller_is_named_with_the_versions_of_both() {
     let server = OtherRelease::start(99);
-    let error = server.caller().call(node(), Role::Raft, b"hello", PATIENCE).await.unwrap_err();
+    let error = server.caller().call(node(1), Role::Raft, b"hello", PATIENCE).await.unwrap_err();
     let (oldest, newest) = (PROTOCOL_VERSION_OLDEST, protocol_version());
-    assert_eq!(error, CallError::WrongVersion { node: node(), theirs: 99, oldest, newest });
-    let words = error.to_string();
-    assert!(
-        words.contains(&format!("node 1 speaks protocol version 99, and this program needs {oldest} to {newest}")),
-        "{words}"
-    );
+    assert_eq!(error, CallError::WrongVersion { node: node(1), theirs: 99, oldest, newest });
+    let words = format!("node 1 speaks protocol version 99, and this program needs {oldest} to {newest}");
+    assert!(error.to_string().contains(&words), "{error}");
     assert_eq!(*server.heard.lock().unwrap(), [newest], "it is not asked twice");
 }
 
@@ -101,22 +91,19 @@ async fn a_newer_caller_falls_back_to_an_older_server_once_for_each_connection()
     let server = OtherRelease::start(older);
     let client = server.caller();
     let mut body = [b"body".as_slice(); 3];
-    let streamed = client.call_streaming(node(), Role::Raft, b"head", &mut body[0], PATIENCE).await.unwrap_err();
+    let streamed = client.call_streaming(node(1), Role::Raft, b"head", &mut body[0], PATIENCE).await.unwrap_err();
     assert!(
         matches!(streamed, CallError::Refused { refusal: RpcRefusal::WrongVersion { .. }, .. }),
         "{streamed}: its body is spent"
     );
-    client.call_streaming(node(), Role::Raft, b"head", &mut body[1], PATIENCE).await.unwrap();
+    client.call_streaming(node(1), Role::Raft, b"head", &mut body[1], PATIENCE).await.unwrap();
     for text in [b"one", b"two"] {
-        assert_eq!(client.call(node(), Role::Raft, text, PATIENCE).await.unwrap(), text);
+        assert_eq!(client.call(node(1), Role::Raft, text, PATIENCE).await.unwrap(), text);
     }
     assert_eq!(*server.heard.lock().unwrap(), [newest, older, older, older]);
     let again = OtherRelease::start(older);
-    assert_eq!(
-        again.caller().call(node(), Role::Raft, b"unary", PATIENCE).await.unwrap(),
-        b"unary",
-        "a unary call is sent again"
-    );
+    let answer = again.caller().call(node(1), Role::Raft, b"unary", PATIENCE).await.unwrap();
+    assert_eq!(answer, b"unary", "a unary call is sent again");
     assert_eq!(*again.heard.lock().unwrap(), [newest, older]);
 }
 
@@ -125,14 +112,14 @@ async fn an_older_server_gets_the_form_that_it_reads_and_never_a_call_that_came_
     let server = OtherRelease::start(PROTOCOL_VERSION_OLDEST);
     let client = server.caller();
     let has_older_form = |version| Some(if version >= PROTOCOL_VERSION { b"new".as_slice() } else { b"old" });
-    assert_eq!(client.call_by_version(node(), Role::Raft, has_older_form, PATIENCE).await.unwrap(), b"old");
+    assert_eq!(client.call_by_version(node(1), Role::Raft, has_older_form, PATIENCE).await.unwrap(), b"old");
     let came_later = |version| (version >= PROTOCOL_VERSION).then_some(b"new".as_slice());
-    let error = client.call_by_version(node(), Role::Raft, came_later, PATIENCE).await.unwrap_err();
+    let error = client.call_by_version(node(1), Role::Raft, came_later, PATIENCE).await.unwrap_err();
     let (theirs, newest) = (PROTOCOL_VERSION_OLDEST, protocol_version());
-    assert_eq!(error, CallError::WrongVersion { node: node(), theirs, oldest: PROTOCOL_VERSION, newest });
+    assert_eq!(error, CallError::WrongVersion { node: node(1), theirs, oldest: PROTOCOL_VERSION, newest });
     assert_eq!(*server.heard.lock().unwrap(), [newest, theirs], "it does not hear of the second");
     let fresh = OtherRelease::start(PROTOCOL_VERSION_OLDEST);
-    let error = fresh.caller().call_by_version(node(), Role::Raft, came_later, PATIENCE).await.unwrap_err();
+    let error = fresh.caller().call_by_version(node(1), Role::Raft, came_later, PATIENCE).await.unwrap_err();
     assert!(
         matches!(error, CallError::WrongVersion { .. }),
         "{error}: also where the version is still to be found out"

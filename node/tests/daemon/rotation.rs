@@ -3,36 +3,24 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
-use std::sync::{Arc, LazyLock};
 
-use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
-use rand_core::OsRng;
-use redb::{ReadableDatabase as _, ReadableTable as _, TableDefinition};
+use redb::{ReadableTable as _, TableDefinition};
 use warifu_core::signer::ShareRecord;
 use warifu_node::kek::{FileKek, KekError, KekGeneration, KekProvider, RECORD_KEY_LEN, WrappedKey};
 use warifu_node::local::{LocalStore, LocalStoreError};
-use warifu_node::store::{Database, DatabaseOptions};
-use warifu_protocol::{AuditEvent, ClusterId, CredentialId, Epoch, NodeId};
+use warifu_node::store::Database;
+use warifu_protocol::{AuditEvent, CredentialId, Epoch};
+use warifu_testkit::node;
 use zeroize::Zeroizing;
 
 use super::disk::{Disk, Fate};
+use super::support::{CLUSTER, OPTIONS, PACKAGE, must_open_locked};
 
 const SHARES: TableDefinition<'static, &[u8], &[u8]> = TableDefinition::new("shares");
-const OPTIONS: DatabaseOptions = DatabaseOptions { cache_bytes: 1 << 20 };
-const CLUSTER: ClusterId = ClusterId::new([7; 32]);
 /// More than one batch.
 const MANY: u16 = 600;
-
-fn node() -> NodeId {
-    NodeId::new(1).unwrap()
-}
-
-/// A dealer's: whose share it is plays no part here.
-static PACKAGE: LazyLock<KeyPackage> = LazyLock::new(|| {
-    let (shares, _) = generate_with_dealer(3, 2, IdentifierList::Default, OsRng).unwrap();
-    shares.into_values().next().unwrap().try_into().unwrap()
-});
 
 fn credential(number: u16) -> CredentialId {
     let mut id = [0; CredentialId::LEN];
@@ -50,7 +38,7 @@ async fn must_open(path: &Path, kek: Arc<dyn KekProvider>) -> Arc<LocalStore> {
 
 async fn open(path: &Path, kek: Arc<dyn KekProvider>) -> Result<Arc<LocalStore>, LocalStoreError> {
     let path = path.to_owned();
-    tokio::task::spawn_blocking(move || LocalStore::open(&path, OPTIONS, kek, node(), CLUSTER).map(Arc::new))
+    tokio::task::spawn_blocking(move || LocalStore::open(&path, OPTIONS, kek, node(1), CLUSTER).map(Arc::new))
         .await
         .unwrap()
 }
@@ -88,23 +76,17 @@ async fn after_a_rotation_every_share_opens_and_neither_a_copy_nor_a_deleted_sha
     let status = store.kek_status().unwrap();
     assert_eq!((status.current, status.records_left, status.rotating), (Some(KekGeneration(2)), 0, false));
     assert_eq!((status.retired, status.destroyed), (generations([]), generations([1])));
-    assert_eq!(
-        events(&store),
-        [
-            AuditEvent::KekRotating { generation: 2 },
-            AuditEvent::KekDestroyed { generations: vec![1], current: 2, resealed: u64::from(MANY), proved: false }
-        ]
-    );
+    let destroyed =
+        AuditEvent::KekDestroyed { generations: vec![1], current: 2, resealed: u64::from(MANY), proved: false };
+    assert_eq!(events(&store), [AuditEvent::KekRotating { generation: 2 }, destroyed]);
     assert_eq!(store.resume_rotation().await.unwrap(), None);
     drop(store);
     must_hold(&*must_open(&path, Arc::new(FileKek::open(&dir.path().join("kek")).unwrap())).await, 0..MANY);
 
     // The copy has everything but the generation, with the KEK that survived beside it.
     let refused = open(&copy, Arc::new(FileKek::open(&dir.path().join("kek")).unwrap())).await.err();
-    assert!(
-        refused
-            .is_some_and(|error| format!("{:#}", anyhow::Error::from(error)).contains("KEK generation 1 is not here"))
-    );
+    let refused = format!("{:#}", anyhow::Error::from(refused.expect("it is refused")));
+    assert!(refused.contains("KEK generation 1 is not here"), "{refused}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -163,7 +145,7 @@ impl Fate for FsyncsLeft {
 
 async fn must_open_on(backend: Disk<FsyncsLeft>, kek: Arc<dyn KekProvider>) -> LocalStore {
     let open =
-        move || LocalStore::open_on(Database::open_backend(backend, OPTIONS).unwrap(), kek, node(), CLUSTER).unwrap();
+        move || LocalStore::open_on(Database::open_backend(backend, OPTIONS).unwrap(), kek, node(1), CLUSTER).unwrap();
     tokio::task::spawn_blocking(open).await.unwrap()
 }
 
@@ -193,11 +175,7 @@ async fn a_crash_at_any_write_of_a_rotation_loses_no_share_and_the_next_start_en
         }
         crashes += 1;
         let shredded = store.shred().await.unwrap();
-        assert_eq!(
-            kek.generations().unwrap(),
-            BTreeSet::from([shredded.current]),
-            "one generation is left after {fsyncs}"
-        );
+        assert_eq!(kek.generations().unwrap(), BTreeSet::from([shredded.current]), "one is left after {fsyncs}");
         must_hold(&store, 0..MANY);
     }
     assert!(crashes > 5, "several writes were cut: {crashes}");
@@ -256,11 +234,8 @@ impl KekProvider for Leaving {
 async fn a_kek_that_goes_away_during_a_rotation_costs_no_share_and_the_rotation_says_so() {
     for call in ["create", "wrap", "unwrap", "generations", "destroy"] {
         let dir = tempfile::tempdir().unwrap();
-        let kek = Arc::new(Leaving {
-            kek: FileKek::init(&dir.path().join("kek")).unwrap(),
-            call,
-            away: AtomicBool::new(false),
-        });
+        let kek = FileKek::init(&dir.path().join("kek")).unwrap();
+        let kek = Arc::new(Leaving { kek, call, away: AtomicBool::new(false) });
         let store = must_open(&dir.path().join("local.redb"), kek.clone()).await;
         store.store_shares(&records(0..20)).await.unwrap();
         kek.away.store(true, Ordering::SeqCst);
@@ -288,22 +263,10 @@ async fn a_damaged_share_is_named_and_never_used_until_a_whole_one_is_stored() {
     // One in its ciphertext, one in its version, one in the generation that it names.
     for (number, byte) in [(3, 40), (4, 0), (5, 4)] {
         let database = redb::Database::open(&path).unwrap();
-        let key = database
-            .begin_read()
-            .unwrap()
-            .open_table(SHARES)
-            .unwrap()
-            .iter()
-            .unwrap()
-            .nth(number)
-            .unwrap()
-            .unwrap()
-            .0
-            .value()
-            .to_vec();
         let write = database.begin_write().unwrap();
         {
             let mut table = write.open_table(SHARES).unwrap();
+            let key = table.iter().unwrap().nth(number).unwrap().unwrap().0.value().to_vec();
             let mut sealed = table.get(key.as_slice()).unwrap().unwrap().value().to_vec();
             sealed[byte] ^= 0x10;
             table.insert(key.as_slice(), sealed.as_slice()).unwrap();
@@ -322,12 +285,8 @@ async fn a_damaged_share_is_named_and_never_used_until_a_whole_one_is_stored() {
     assert_eq!(shredded.resealed, 7);
     let expected: BTreeSet<_> = [3, 4, 5].map(|number| (credential(number), Epoch(1))).into();
     assert_eq!(store.damaged_shares().unwrap(), expected);
-    let named: Vec<_> = events(&store)
-        .into_iter()
-        .filter_map(|event| {
-            if let AuditEvent::ShareDamaged { credential, epoch } = event { Some((credential, epoch)) } else { None }
-        })
-        .collect();
+    let mut named = events(&store);
+    named.retain(|event| matches!(event, AuditEvent::ShareDamaged { .. }));
     assert_eq!(named.len(), 3, "each once: {named:?}");
     must_hold(&store, [0, 1, 2, 6, 7, 8, 9]);
     for number in [3, 4, 5] {
@@ -346,10 +305,7 @@ async fn a_locked_store_does_everything_but_seal_and_open() {
     let store = must_open(&path, kek.clone()).await;
     store.store_shares(&records(0..3)).await.unwrap();
     drop(store);
-    let open_locked = move || {
-        LocalStore::open_locked(Database::open(&path, OPTIONS).unwrap(), node(), CLUSTER).map(Arc::new).unwrap()
-    };
-    let store = tokio::task::spawn_blocking(open_locked).await.unwrap();
+    let store = Arc::new(must_open_locked(&path).await);
     assert!(!store.is_unlocked());
     assert!(matches!(store.share(credential(1), Epoch(1)), Err(LocalStoreError::Locked)));
     assert!(matches!(store.store_shares(&records([4])).await, Err(LocalStoreError::Locked)));

@@ -24,10 +24,8 @@ fn a_record_opens_with_its_own_associated_data_only() {
     let sealed = sealer.seal(b"credential 1, epoch 1", b"the share").unwrap();
     assert_eq!(sealer.unseal(b"credential 1, epoch 1", &sealed).unwrap().as_slice(), b"the share");
     assert!(matches!(sealer.unseal(b"credential 1, epoch 2", &sealed), Err(SealError::Rejected)));
-    assert!(matches!(
-        must_open(&FileKek::open(dir.path()).unwrap()).unseal(b"credential 1, epoch 1", &sealed),
-        Err(SealError::Rejected)
-    ));
+    let of_another_key = must_open(&FileKek::open(dir.path()).unwrap());
+    assert!(matches!(of_another_key.unseal(b"credential 1, epoch 1", &sealed), Err(SealError::Rejected)));
     assert!(!sealed.windows(9).any(|window| window == b"the share"));
     assert_ne!(sealed, sealer.seal(b"credential 1, epoch 1", b"the share").unwrap());
 }
@@ -60,10 +58,8 @@ fn a_rotation_seals_under_the_new_generation_and_a_destroyed_one_opens_nothing()
     stored.insert(next, fresh.wrapped().clone());
     sealer.advance(fresh);
     let new = sealer.seal(b"aad", b"new").unwrap();
-    assert_eq!(
-        (RecordSealer::generation(&old).unwrap(), RecordSealer::generation(&new).unwrap()),
-        (KekGeneration(1), KekGeneration(2))
-    );
+    assert_eq!(RecordSealer::generation(&old).unwrap(), KekGeneration(1));
+    assert_eq!(RecordSealer::generation(&new).unwrap(), KekGeneration(2));
     assert_eq!(sealer.unseal(b"aad", &old).unwrap().as_slice(), b"old");
 
     assert!(matches!(kek.destroy(next), Err(KekError::Current { .. })));
@@ -77,10 +73,8 @@ fn a_rotation_seals_under_the_new_generation_and_a_destroyed_one_opens_nothing()
         Err(SealError::Kek(KekError::UnknownGeneration { generation: KekGeneration(1) }))
     ));
     stored.remove(&KekGeneration(1));
-    assert_eq!(
-        RecordSealer::open(&reopened, &stored, CONTEXT).unwrap().unseal(b"aad", &new).unwrap().as_slice(),
-        b"new"
-    );
+    let sealer = RecordSealer::open(&reopened, &stored, CONTEXT).unwrap();
+    assert_eq!(sealer.unseal(b"aad", &new).unwrap().as_slice(), b"new");
     assert!(!reopened.proves_destruction());
 }
 

@@ -1,20 +1,9 @@
 //! What a store says of itself when its node starts on it.
 
-use std::path::{Path, PathBuf};
-
 use warifu_node::local::{AuditWrite, LocalStore, StartRecord};
-use warifu_node::store::{Database, DatabaseOptions};
-use warifu_protocol::{AuditEntry, AuditEvent, BootId, ClusterId, NodeId, UnixMillis};
+use warifu_protocol::{AuditEntry, AuditEvent, BootId, UnixMillis};
 
-/// Starts on the store, and ends again when the store is dropped.
-async fn start(path: &Path) -> LocalStore {
-    let path = PathBuf::from(path);
-    let open = move || {
-        let database = Database::open(&path, DatabaseOptions { cache_bytes: 1 << 20 }).unwrap();
-        LocalStore::open_locked(database, NodeId::new(1).unwrap(), ClusterId::new([7; 32])).unwrap()
-    };
-    tokio::task::spawn_blocking(open).await.unwrap()
-}
+use super::support::must_open_locked;
 
 /// Entries of the audit log, with the outcomes of as many of the cluster's.
 async fn record(store: &LocalStore, entries: u64) {
@@ -28,6 +17,7 @@ const fn had(starts: &StartRecord) -> (u64, u64) {
     (starts.audit_size, starts.raft_index)
 }
 
+/// Ends the node: the store is dropped.
 async fn end(store: LocalStore) -> StartRecord {
     tokio::task::spawn_blocking(move || store.starts().unwrap()).await.unwrap()
 }
@@ -36,24 +26,24 @@ async fn end(store: LocalStore) -> StartRecord {
 async fn what_came_in_since_an_unconfirmed_start_does_not_count_as_what_the_store_had() {
     let directory = tempfile::tempdir().unwrap();
     let (path, image) = (directory.path().join("local.redb"), directory.path().join("image.redb"));
-    let first = start(&path).await;
+    let first = must_open_locked(&path).await;
     record(&first, 3).await;
     first.note_confirmed().await.unwrap();
     record(&first, 2).await;
     assert_eq!(had(&end(first).await), (0, 0), "as when it was opened");
     std::fs::copy(&path, &image).unwrap();
-    let second = start(&path).await;
+    let second = must_open_locked(&path).await;
     record(&second, 100).await;
     assert_eq!(had(&end(second).await), (5, 5));
 
     // The image is started, catches up, is turned away, and is started again.
     for (caught_up, unconfirmed) in [(200, 1), (0, 2)] {
-        let image = start(&image).await;
+        let image = must_open_locked(&image).await;
         record(&image, caught_up).await;
         let starts = end(image).await;
         assert_eq!((had(&starts), starts.unconfirmed), ((5, 5), unconfirmed));
     }
-    let again = start(&image).await;
+    let again = must_open_locked(&image).await;
     again.begin_again(BootId::new([1; 16])).await.unwrap();
     assert_eq!(had(&again.starts().unwrap()), (5, 5), "nor does a snapshot make it count");
     again.note_confirmed().await.unwrap();

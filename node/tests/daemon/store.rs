@@ -6,18 +6,20 @@ use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Mutex};
 
 use redb::backends::InMemoryBackend;
-use redb::{ReadableDatabase, ReadableTable, ReadableTableMetadata, StorageBackend, TableDefinition};
+use redb::{ReadableDatabase, ReadableTable, ReadableTableMetadata, StorageBackend, TableDefinition, WriteTransaction};
 use tokio::task::JoinHandle;
-use warifu_node::store::{Database, DatabaseOptions, StoreError, StoreHealth};
+use warifu_node::store::{Database, StoreError, StoreHealth};
 
 use super::disk::{Disk, Fate};
+use super::support::OPTIONS;
 
 const NUMBERS: TableDefinition<'_, u64, u64> = TableDefinition::new("numbers");
 
-const OPTIONS: DatabaseOptions = DatabaseOptions { cache_bytes: 1024 * 1024 };
-
-async fn must_insert(database: &Database, key: u64) {
-    database.write(move |tx| Ok(tx.open_table(NUMBERS)?.insert(key, key).map(|_| ())?)).await.unwrap();
+/// Begins at once, beside the test and every other insertion.
+fn insert(database: &Database, key: u64) -> JoinHandle<Result<(), StoreError>> {
+    let database = database.clone();
+    let job = move |tx: &WriteTransaction| Ok(tx.open_table(NUMBERS)?.insert(key, key).map(|_| ())?);
+    tokio::spawn(async move { database.write(job).await })
 }
 
 fn keys(database: &Database) -> Vec<u64> {
@@ -40,12 +42,8 @@ async fn what_was_acknowledged_is_there_after_reopening() {
     let path = dir.path().join("s.redb");
     {
         let database = Database::open(&path, OPTIONS).unwrap();
-        let writes = (0..200).map(|key| {
-            let database = database.clone();
-            tokio::spawn(async move { must_insert(&database, key).await })
-        });
-        for write in writes.collect::<Vec<_>>() {
-            write.await.unwrap();
+        for write in Vec::from_iter((0..200).map(|key| insert(&database, key))) {
+            write.await.unwrap().unwrap();
         }
     }
     assert_eq!(keys(&Database::open(&path, OPTIONS).unwrap()), (0..200).collect::<Vec<_>>());
@@ -117,31 +115,21 @@ async fn every_waiter_hears_of_a_failed_commit_and_the_store_never_writes_again(
         let works = || Mode(Arc::new(AtomicU8::new(WORKS)));
         let backend = Disk::new(works());
         let database = Database::open_backend(backend.clone(), OPTIONS).unwrap();
-        must_insert(&database, 1).await;
+        insert(&database, 1).await.unwrap().unwrap();
         let (release, first) = hold_writer(&database);
-        let waiters: Vec<_> = (10..30)
-            .map(|key| {
-                let database = database.clone();
-                tokio::spawn(async move {
-                    database.write(move |tx| Ok(tx.open_table(NUMBERS)?.insert(key, key).map(|_| ())?)).await
-                })
-            })
-            .collect();
+        let waiters: Vec<_> = (10..30).map(|key| insert(&database, key)).collect();
         tokio::time::sleep(std::time::Duration::from_millis(50)).await;
         backend.fate.0.store(mode, Ordering::SeqCst);
         drop(release);
-        let mut outcomes = vec![first.await.unwrap()];
-        for waiter in waiters {
-            outcomes.push(waiter.await.unwrap());
-        }
-        for outcome in outcomes {
+        for waiter in [first].into_iter().chain(waiters) {
+            let outcome = waiter.await.unwrap();
             assert!(outcome.as_ref().is_err_and(StoreError::is_engine_failure), "{outcome:?}");
         }
         let StoreHealth::Failed { reason } = database.health() else { panic!("the failure is visible") };
         assert!(reason.contains(&format!("os error {code}")), "{reason}");
         // The disk recovers, but what it lost in between is unknown.
         backend.fate.0.store(WORKS, Ordering::SeqCst);
-        let later = database.write(|tx| Ok(tx.open_table(NUMBERS)?.insert(99, 99).map(|_| ())?)).await;
+        let later = insert(&database, 99).await.unwrap();
         assert!(matches!(later, Err(StoreError::Latched { .. })), "{later:?}");
         drop(database);
         if mode == FULL {
@@ -198,7 +186,7 @@ async fn what_was_acknowledged_is_there_after_a_power_cut() {
     let backend = Volatile::default();
     let database = Database::open_backend(backend.clone(), OPTIONS).unwrap();
     for key in 0..20 {
-        must_insert(&database, key).await;
+        insert(&database, key).await.unwrap().unwrap();
         let found = Database::open_backend(backend.after_a_power_cut(), OPTIONS).unwrap();
         assert_eq!(keys(&found), (0..=key).collect::<Vec<_>>());
     }

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -19,8 +20,7 @@ use warifu_protocol::transport::{
     RpcHandler, RpcRefusal, STREAM_HEAD_MAX, SUITE_FROST_ED25519_SHA512, Server, TlsIdentity, server_name,
 };
 use warifu_protocol::versions::PROTOCOL_VERSION as V;
-use warifu_testkit::node;
-use warifu_testkit::until;
+use warifu_testkit::{node, until};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -110,6 +110,12 @@ impl World {
         ])
     }
 
+    fn set_address(&self, number: u8, address: String) {
+        let mut entries = self.entries();
+        entries.get_mut(&PeerId::Node(node(number))).unwrap().address = address;
+        self.roster.replace(entries);
+    }
+
     fn client(&self, identity: &TlsIdentity) -> PeerClient {
         PeerClient::new(identity, Arc::clone(&self.roster) as _).unwrap()
     }
@@ -125,18 +131,27 @@ impl World {
     }
 }
 
+async fn hello(client: &PeerClient) -> Result<Vec<u8>, CallError> {
+    client.call(node(1), Role::Raft, b"hello", PATIENCE).await
+}
+
+async fn must_be_found_again(client: &PeerClient, by: Instant) {
+    while client.call(node(1), Role::Raft, b"hello", Duration::from_secs(2)).await.is_err() {
+        assert!(Instant::now() < by, "it must be found again soon");
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+}
+
 #[tokio::test]
 async fn a_request_arrives_with_the_proved_name_of_its_caller() {
     let world = World::start();
-    let from_node = world.client(&world.node).call(node(1), Role::Raft, b"hello", PATIENCE).await.unwrap();
+    let from_node = hello(&world.client(&world.node)).await.unwrap();
     assert_eq!(from_node, b"node 2|raft|hello");
     let from_coordinator = world.client(&world.coordinator).call(node(1), Role::Sign, b"", PATIENCE).await.unwrap();
     assert_eq!(from_coordinator, b"coordinator c1|sign|");
     let large = vec![7; Role::Sign.frame_max() - 100];
-    assert_eq!(
-        world.client(&world.coordinator).call(node(1), Role::Sign, &large, PATIENCE).await.unwrap().len(),
-        large.len() + 20
-    );
+    let echoed = world.client(&world.coordinator).call(node(1), Role::Sign, &large, PATIENCE).await.unwrap();
+    assert_eq!(echoed.len(), large.len() + 20);
     world.server.shutdown().await;
 }
 
@@ -150,7 +165,7 @@ async fn a_known_key_that_means_another_cluster_cannot_open_a_stream() {
         assert_eq!(answer, Err(CallError::OtherCluster { node: node(1) }));
     }
     assert_eq!(world.asked(), 0);
-    world.client(&world.node).call(node(1), Role::Raft, b"hello", PATIENCE).await.unwrap();
+    hello(&world.client(&world.node)).await.unwrap();
 }
 
 #[tokio::test]
@@ -195,17 +210,13 @@ async fn a_known_peer_is_turned_away_from_a_role_that_is_not_its_own() {
 #[tokio::test]
 async fn a_server_must_hold_the_key_of_exactly_the_node_that_is_called() {
     let world = World::start();
-    let mut entries = world.entries();
     // Node 2 is a member, but it is node 1 that answers at this address.
-    entries.get_mut(&PeerId::Node(node(2))).unwrap().address = world.server.local_addr().to_string();
-    world.roster.replace(entries);
+    world.set_address(2, world.server.local_addr().to_string());
     let client = world.client(&world.node);
     let answer = client.call(node(2), Role::Raft, b"hello", PATIENCE).await;
     assert!(matches!(answer, Err(CallError::Unreachable { .. })), "{answer:?}");
-    assert_eq!(
-        client.call(node(3), Role::Raft, b"hello", PATIENCE).await,
-        Err(CallError::UnknownPeer { node: node(3) })
-    );
+    let answer = client.call(node(3), Role::Raft, b"hello", PATIENCE).await;
+    assert_eq!(answer, Err(CallError::UnknownPeer { node: node(3) }));
     assert_eq!(world.asked(), 0);
 }
 
@@ -213,11 +224,11 @@ async fn a_server_must_hold_the_key_of_exactly_the_node_that_is_called() {
 async fn a_peer_that_leaves_the_roster_loses_its_open_connection() {
     let world = World::start();
     let client = world.client(&world.node);
-    client.call(node(1), Role::Raft, b"hello", PATIENCE).await.unwrap();
+    hello(&client).await.unwrap();
     let mut entries = world.entries();
     entries.remove(&PeerId::Node(node(2)));
     world.roster.replace(entries);
-    let answer = client.call(node(1), Role::Raft, b"hello", PATIENCE).await;
+    let answer = hello(&client).await;
     assert!(matches!(answer, Err(CallError::NotAdmitted { .. })), "{answer:?}");
     assert_eq!(world.asked(), 1);
 }
@@ -230,18 +241,10 @@ async fn slow_large_and_refused_answers_are_told_apart() {
     // The short deadline below is for a call alone, not for a handshake too.
     call(b"hello", PATIENCE).await.unwrap();
     assert!(matches!(call(b"sleep", Duration::from_millis(300)).await, Err(CallError::Deadline { .. })));
-    assert!(matches!(
-        call(b"too large", PATIENCE).await,
-        Err(CallError::Refused { refusal: RpcRefusal::Failed { .. }, .. })
-    ));
-    let refused = call(b"refuse", PATIENCE).await;
-    assert_eq!(
-        refused,
-        Err(CallError::Refused {
-            node: node(1),
-            refusal: RpcRefusal::Denied { detail: "x".repeat(REFUSAL_DETAIL_MAX) }
-        })
-    );
+    let answer = call(b"too large", PATIENCE).await;
+    assert!(matches!(answer, Err(CallError::Refused { refusal: RpcRefusal::Failed { .. }, .. })), "{answer:?}");
+    let refusal = RpcRefusal::Denied { detail: "x".repeat(REFUSAL_DETAIL_MAX) };
+    assert_eq!(call(b"refuse", PATIENCE).await, Err(CallError::Refused { node: node(1), refusal }));
     let oversized = vec![0; Role::Sign.frame_max() + 1];
     let asked = world.asked();
     assert!(matches!(client.call(node(1), Role::Sign, &oversized, PATIENCE).await, Err(CallError::TooLarge { .. })));
@@ -257,10 +260,8 @@ async fn a_streamed_body_is_taken_up_to_what_the_handler_allows() {
         client.call_streaming(node(1), Role::Raft, head, &mut vec![1; len].as_slice(), PATIENCE).await
     };
     assert_eq!(call(b"head", 1_000_000).await.unwrap(), b"head");
-    assert!(matches!(
-        call(b"head", 1_000_001).await,
-        Err(CallError::Refused { refusal: RpcRefusal::Malformed { .. }, .. })
-    ));
+    let answer = call(b"head", 1_000_001).await;
+    assert!(matches!(answer, Err(CallError::Refused { refusal: RpcRefusal::Malformed { .. }, .. })), "{answer:?}");
     assert!(matches!(call(&vec![0; STREAM_HEAD_MAX + 1], 1).await, Err(CallError::TooLarge { .. })));
     assert_eq!(*world.echo.bodies.lock().unwrap(), [1_000_000]);
 }
@@ -269,17 +270,13 @@ async fn a_streamed_body_is_taken_up_to_what_the_handler_allows() {
 async fn a_server_that_restarts_is_called_again_without_waiting_for_silence() {
     let world = World::start();
     let client = world.client(&world.node);
-    client.call(node(1), Role::Raft, b"hello", PATIENCE).await.unwrap();
+    hello(&client).await.unwrap();
     let address = world.server.local_addr();
     world.server.shutdown().await;
     let answer = client.call(node(1), Role::Raft, b"hello", Duration::from_secs(2)).await;
     assert!(matches!(answer, Err(CallError::Unreachable { .. } | CallError::Lost { .. })), "{answer:?}");
     let _server = serve(address, &world.server_identity, &world.roster, &world.echo);
-    let started = std::time::Instant::now();
-    while client.call(node(1), Role::Raft, b"hello", Duration::from_secs(2)).await.is_err() {
-        assert!(started.elapsed() < Duration::from_secs(15), "it must be found again soon");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    must_be_found_again(&client, Instant::now() + Duration::from_secs(15)).await;
 }
 
 /// A loopback port at which nobody is, in IPv6 where the machine has it.
@@ -291,9 +288,7 @@ fn closed() -> SocketAddr {
 #[tokio::test]
 async fn a_node_is_reached_at_whichever_address_of_its_name_answers_and_each_is_named_when_none_does() {
     let world = World::start();
-    let mut entries = world.entries();
-    entries.get_mut(&PeerId::Node(node(1))).unwrap().address = "site-1.test:7400".to_owned();
-    world.roster.replace(entries);
+    world.set_address(1, "site-1.test:7400".to_owned());
     let call = async |addresses: Vec<SocketAddr>| {
         let resolver = move |name: String| {
             let addresses = addresses.clone();
@@ -303,7 +298,7 @@ async fn a_node_is_reached_at_whichever_address_of_its_name_answers_and_each_is_
         };
         let client =
             PeerClient::with_resolver(&world.node, Arc::clone(&world.roster) as _, Box::new(resolver)).unwrap();
-        client.call(node(1), Role::Raft, b"hello", PATIENCE).await
+        hello(&client).await
     };
     let (server, listener) = (world.server.local_addr(), std::net::UdpSocket::bind("127.0.0.1:0").unwrap());
     let (closed, silent) = (closed(), listener.local_addr().unwrap());
@@ -317,19 +312,28 @@ async fn a_node_is_reached_at_whichever_address_of_its_name_answers_and_each_is_
     assert!(matches!(call(Vec::new()).await, Err(CallError::Unreachable { .. })));
 }
 
-/// Passes datagrams between one client and the server at `target`, and swallows them while there is none.
-async fn relay(target: Arc<Mutex<Option<SocketAddr>>>) -> SocketAddr {
+const NOTHING_KEPT: Range<usize> = 0..0;
+
+/// Passes datagrams between one client and the server at `target`, and swallows them while there is none. Those of
+/// `kept_sizes`, which only one request is to have, it keeps until two have come, and then sends both in one go.
+async fn relay(target: Arc<Mutex<Option<SocketAddr>>>, kept_sizes: Range<usize>) -> SocketAddr {
     let (front, back) = (UdpSocket::bind("127.0.0.1:0").await.unwrap(), UdpSocket::bind("127.0.0.1:0").await.unwrap());
     let address = front.local_addr().unwrap();
     tokio::spawn(async move {
         let (mut up, mut down) = ([0; 65_536], [0; 65_536]);
-        let mut client = None;
+        let (mut client, mut kept) = (None, Vec::new());
         loop {
             tokio::select! {
                 Ok((len, from)) = front.recv_from(&mut up) => {
                     client = Some(from);
-                    let to = *target.lock().unwrap();
-                    if let Some(to) = to {
+                    let Some(to) = *target.lock().unwrap() else { continue };
+                    if kept.len() < 2 && kept_sizes.contains(&len) {
+                        kept.push(up[..len].to_vec());
+                        if let [first, second] = kept.as_slice() {
+                            back.try_send_to(first, to).unwrap();
+                            back.try_send_to(second, to).unwrap();
+                        }
+                    } else {
                         back.send_to(&up[..len], to).await.unwrap();
                     }
                 }
@@ -347,13 +351,11 @@ async fn relay(target: Arc<Mutex<Option<SocketAddr>>>) -> SocketAddr {
 
 impl World {
     /// A client of node 1 whose packets go through a relay to wherever the target is set, at first to the server.
-    async fn relayed(&self) -> (PeerClient, Arc<Mutex<Option<SocketAddr>>>) {
+    async fn relayed(&self, kept_sizes: Range<usize>) -> (PeerClient, Arc<Mutex<Option<SocketAddr>>>) {
         let target = Arc::new(Mutex::new(Some(self.server.local_addr())));
-        let mut entries = self.entries();
-        entries.get_mut(&PeerId::Node(node(1))).unwrap().address = relay(Arc::clone(&target)).await.to_string();
-        self.roster.replace(entries);
+        self.set_address(1, relay(Arc::clone(&target), kept_sizes).await.to_string());
         let client = self.client(&self.node);
-        client.call(node(1), Role::Raft, b"hello", PATIENCE).await.unwrap();
+        hello(&client).await.unwrap();
         (client, target)
     }
 }
@@ -361,20 +363,20 @@ impl World {
 #[tokio::test]
 async fn a_server_that_was_killed_and_restarted_disowns_the_old_connection_at_once() {
     let world = World::start();
-    let (client, target) = world.relayed().await;
+    let (client, target) = world.relayed(NOTHING_KEPT).await;
     let restarted = serve("127.0.0.1:0".parse().unwrap(), &world.server_identity, &world.roster, &world.echo);
     *target.lock().unwrap() = Some(restarted.local_addr());
     let answer = client.call(node(1), Role::Raft, b"hello", Duration::from_secs(10)).await;
     assert!(matches!(answer, Err(CallError::Lost { .. })), "{answer:?}");
-    assert_eq!(client.call(node(1), Role::Raft, b"hello", PATIENCE).await.unwrap(), b"node 2|raft|hello");
+    assert_eq!(hello(&client).await.unwrap(), b"node 2|raft|hello");
 }
 
 #[tokio::test]
 async fn a_connection_on_which_nothing_comes_back_is_given_up_within_seconds() {
     let world = World::start();
-    let (client, target) = world.relayed().await;
+    let (client, target) = world.relayed(NOTHING_KEPT).await;
     *target.lock().unwrap() = None;
-    let started = std::time::Instant::now();
+    let started = Instant::now();
     // As long as the connection is thought to live the deadline is what ends a call.
     loop {
         match client.call(node(1), Role::Raft, b"hello", Duration::from_millis(400)).await {
@@ -386,52 +388,14 @@ async fn a_connection_on_which_nothing_comes_back_is_given_up_within_seconds() {
         }
     }
     *target.lock().unwrap() = Some(world.server.local_addr());
-    while client.call(node(1), Role::Raft, b"hello", Duration::from_secs(2)).await.is_err() {
-        assert!(started.elapsed() < Duration::from_secs(30), "it must be found again");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-}
-
-/// Passes datagrams between one client and a server, but keeps those of a size that only one request has until two of
-/// them have come, and then sends both in one go.
-async fn relay_twice_at_once(server: SocketAddr, kept_sizes: std::ops::Range<usize>) -> SocketAddr {
-    let (front, back) = (UdpSocket::bind("127.0.0.1:0").await.unwrap(), UdpSocket::bind("127.0.0.1:0").await.unwrap());
-    let address = front.local_addr().unwrap();
-    tokio::spawn(async move {
-        let (mut up, mut down) = ([0; 65_536], [0; 65_536]);
-        let (mut client, mut kept) = (None, Vec::new());
-        loop {
-            tokio::select! {
-                Ok((len, from)) = front.recv_from(&mut up) => {
-                    client = Some(from);
-                    if kept.len() < 2 && kept_sizes.contains(&len) {
-                        kept.push(up[..len].to_vec());
-                        if let [first, second] = kept.as_slice() {
-                            back.try_send_to(first, server).unwrap();
-                            back.try_send_to(second, server).unwrap();
-                        }
-                    } else {
-                        back.send_to(&up[..len], server).await.unwrap();
-                    }
-                }
-                Ok((len, _)) = back.recv_from(&mut down) => {
-                    front.send_to(&down[..len], client.unwrap()).await.unwrap();
-                }
-            }
-        }
-    });
-    address
+    must_be_found_again(&client, started + Duration::from_secs(30)).await;
 }
 
 #[tokio::test]
 async fn a_request_that_arrives_twice_before_it_is_read_is_answered_once() {
     let world = World::start();
-    let (large, mut entries) = ([7; 700], world.entries());
-    entries.get_mut(&PeerId::Node(node(1))).unwrap().address =
-        relay_twice_at_once(world.server.local_addr(), large.len()..large.len() + 300).await.to_string();
-    world.roster.replace(entries);
-    let client = world.client(&world.node);
-    client.call(node(1), Role::Raft, b"hello", PATIENCE).await.unwrap();
+    let large = [7; 700];
+    let (client, _) = world.relayed(large.len()..large.len() + 300).await;
     let calling = {
         let client = client.clone();
         tokio::spawn(async move { client.call(node(1), Role::Raft, &large, PATIENCE).await })
@@ -439,7 +403,7 @@ async fn a_request_that_arrives_twice_before_it_is_read_is_answered_once() {
     // What is sent and answered after it shows the client that it is lost, so that the client sends it again.
     let mut calls = 1;
     while !calling.is_finished() {
-        client.call(node(1), Role::Raft, b"hello", PATIENCE).await.unwrap();
+        hello(&client).await.unwrap();
         calls += 1;
     }
     assert_eq!(calling.await.unwrap().unwrap(), [b"node 2|raft|".as_slice(), &large].concat());
@@ -482,6 +446,17 @@ impl ServerCertVerifier for AnyServer {
     }
 }
 
+pub(crate) fn chain(identity: &TlsIdentity) -> Vec<CertificateDer<'static>> {
+    vec![CertificateDer::from_pem_slice(identity.certificate_pem().as_bytes()).unwrap()]
+}
+
+/// An identity gives its key only to a file.
+pub(crate) fn private_key(identity: &TlsIdentity) -> PrivateKeyDer<'static> {
+    let dir = tempfile::tempdir().unwrap();
+    identity.save(&dir.path().join("c"), &dir.path().join("k")).unwrap();
+    PrivateKeyDer::from_pem_file(dir.path().join("k")).unwrap()
+}
+
 /// A QUIC connection with settings of its own; `key` signs, `certificate` is shown.
 async fn raw(
     world: &World,
@@ -500,12 +475,8 @@ async fn raw(
         .with_custom_certificate_verifier(Arc::new(AnyServer(crypto)));
     let mut tls = match key {
         Some(key) => {
-            let dir = tempfile::tempdir().unwrap();
-            key.save(&dir.path().join("c"), &dir.path().join("k")).unwrap();
-            let key = PrivateKeyDer::from_pem_file(dir.path().join("k")).unwrap();
-            let chain = vec![CertificateDer::from_pem_slice(certificate.certificate_pem().as_bytes()).unwrap()];
-            let signer = provider::sign::any_supported_type(&key).unwrap();
-            let certified = rustls::sign::CertifiedKey::new(chain, signer);
+            let signer = provider::sign::any_supported_type(&private_key(key)).unwrap();
+            let certified = rustls::sign::CertifiedKey::new(chain(certificate), signer);
             builder.with_client_cert_resolver(Arc::new(rustls::sign::SingleCertAndKey::from(certified)))
         }
         None => builder.with_no_client_auth(),
@@ -538,28 +509,19 @@ async fn send_raw(connection: &quinn::Connection, bytes: &[u8]) -> Result<(u8, O
 #[tokio::test]
 async fn malformed_frames_get_a_typed_refusal_and_disturb_nobody() {
     let world = World::start();
-    let connection = raw(
-        &world,
-        &world.coordinator,
-        Some(&world.coordinator),
-        Role::Sign.alpn(),
-        provider::kx_group::X25519MLKEM768,
-    )
-    .await
-    .unwrap();
+    let me = &world.coordinator;
+    let connection = raw(&world, me, Some(me), Role::Sign.alpn(), provider::kx_group::X25519MLKEM768).await.unwrap();
     let wrong_version = RpcRefusal::WrongVersion { version: V, suite: SUITE_FROST_ED25519_SHA512 };
     type Expected = fn(&RpcRefusal) -> bool;
-    let table: Vec<(&str, Vec<u8>, Expected)> = vec![
-        ("empty", vec![], |refusal| matches!(refusal, RpcRefusal::Malformed { .. })),
-        ("cut header", vec![V, 1], |refusal| matches!(refusal, RpcRefusal::Malformed { .. })),
-        ("unknown kind", vec![V, 1, 7], |refusal| matches!(refusal, RpcRefusal::Malformed { .. })),
-        ("cut head", vec![V, 1, 1, 0, 0, 0, 9, 1], |refusal| matches!(refusal, RpcRefusal::Malformed { .. })),
-        ("oversized head", vec![V, 1, 1, 0xff, 0xff, 0xff, 0xff], |refusal| {
-            matches!(refusal, RpcRefusal::TooLarge { .. })
-        }),
-        ("oversized", [vec![V, 1, 0], vec![0; Role::Sign.frame_max() + 1]].concat(), |refusal| {
-            matches!(refusal, RpcRefusal::TooLarge { .. })
-        }),
+    let malformed: Expected = |refusal| matches!(refusal, RpcRefusal::Malformed { .. });
+    let too_large: Expected = |refusal| matches!(refusal, RpcRefusal::TooLarge { .. });
+    let table = [
+        ("empty", vec![], malformed),
+        ("cut header", vec![V, 1], malformed),
+        ("unknown kind", vec![V, 1, 7], malformed),
+        ("cut head", vec![V, 1, 1, 0, 0, 0, 9, 1], malformed),
+        ("oversized head", vec![V, 1, 1, 0xff, 0xff, 0xff, 0xff], too_large),
+        ("oversized", [vec![V, 1, 0], vec![0; Role::Sign.frame_max() + 1]].concat(), too_large),
     ];
     let mut told = Vec::new();
     for (what, bytes, expected) in table {
@@ -638,13 +600,9 @@ fn an_identity_is_saved_privately_and_loads_only_whole() {
     std::fs::set_permissions(&key, PermissionsExt::from_mode(0o644)).unwrap();
     assert!(matches!(TlsIdentity::load(&certificate, &key), Err(IdentityError::Exposed { mode: 0o644, .. })));
     let other = TlsIdentity::generate().unwrap();
-    assert!(matches!(
-        TlsIdentity::from_pem(other.certificate_pem().as_bytes(), key_pem.as_bytes()),
-        Err(IdentityError::Mismatch)
-    ));
+    let loaded = TlsIdentity::from_pem(other.certificate_pem().as_bytes(), key_pem.as_bytes());
+    assert!(matches!(loaded, Err(IdentityError::Mismatch)), "{loaded:?}");
     assert!(matches!(TlsIdentity::from_pem(b"", key_pem.as_bytes()), Err(IdentityError::Unusable { .. })));
-    assert!(matches!(
-        TlsIdentity::from_pem(identity.certificate_pem().as_bytes(), b"junk"),
-        Err(IdentityError::Unusable { .. })
-    ));
+    let loaded = TlsIdentity::from_pem(identity.certificate_pem().as_bytes(), b"junk");
+    assert!(matches!(loaded, Err(IdentityError::Unusable { .. })), "{loaded:?}");
 }

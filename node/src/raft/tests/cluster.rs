@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::harness::{Cluster, Stuck, TestNode, keep_leader, node};
-use crate::raft::ProposeError;
+use super::harness::{Cluster, PATIENCE, Stuck, keep_leader, node};
 use crate::raft::propose::ATTEMPT_DEADLINE;
+use crate::raft::{ProposeError, RaftStatus};
 use crate::store::StoreHealth;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -17,12 +17,10 @@ async fn a_command_proposed_at_any_node_is_applied_at_every_node() {
         let command = format!("command {number}");
         let proposed = cluster.must_propose(node(number), command.as_bytes()).await;
         assert_eq!(proposed.response, command.bytes().rev().collect::<Vec<_>>());
-        assert!(
-            cluster.nodes[&node(number)].raft.wait_applied(proposed.position.index, super::harness::PATIENCE).await
-        );
+        assert!(cluster.nodes[&node(number)].raft.wait_applied(proposed.position.index, PATIENCE).await);
     }
     cluster.must_agree_on(3).await;
-    let status = cluster.nodes[&node(1)].raft.status();
+    let status = cluster.status(node(1));
     assert_eq!((status.failed, status.store), (None, StoreHealth::Sound));
     assert_eq!(status.members.unwrap().nodes.len(), 3);
 }
@@ -47,22 +45,22 @@ async fn a_leader_that_restarts_leads_again_only_by_an_election() {
     let mut cluster = Cluster::start(|_| {}).await;
     let leader = cluster.leader().await;
     cluster.must_propose(leader, b"before").await;
-    let others: Vec<_> = cluster.nodes.keys().copied().filter(|id| *id != leader).collect();
-    for id in &others {
-        cluster.stop_node(*id).await;
+    let others: [_; 2] = cluster.followers_of(leader);
+    for id in others {
+        cluster.stop_node(id).await;
     }
-    let term = cluster.nodes[&leader].raft.status().term;
+    let term = cluster.status(leader).term;
     cluster.stop_node(leader).await;
     cluster.start_node(leader, true).await;
     // Alone it can win none. Its log may lack what the others have of its old term.
-    let status = cluster.nodes[&leader].raft.status();
+    let status = cluster.status(leader);
     assert!(!status.is_leader && status.leader.is_none(), "{status:?}");
     for id in others {
         cluster.start_node(id, true).await;
     }
     let next = cluster.leader().await;
     cluster.must_propose(next, b"after").await;
-    assert!(cluster.nodes[&next].raft.status().term > term);
+    assert!(cluster.status(next).term > term);
     cluster.must_agree_on(2).await;
 }
 
@@ -87,20 +85,19 @@ async fn a_node_that_was_away_too_long_or_lost_its_disk_is_sent_a_snapshot() {
             cluster.must_propose(leader, &vec![u8::try_from(100 + number % 100).unwrap(); 8 * 1024]).await;
         }
         // Whoever leads when the node is back. A leader cuts its log only between two tries to send that part of it.
-        let is_cut =
-            |node: &TestNode| node.raft.status().purged.is_some_and(|at| at.index as usize > before + COMMANDS / 2);
-        cluster.eventually("every log is cut", || cluster.nodes.values().all(is_cut)).await;
+        let is_cut = |status: RaftStatus| status.purged.is_some_and(|at| at.index as usize > before + COMMANDS / 2);
+        cluster.eventually("every log is cut", || cluster.statuses().all(is_cut)).await;
         // Without first members, as on a replaced disk.
         cluster.start_node(away, !wiped).await;
         cluster.must_agree_on(before + COMMANDS).await;
         // Raft tells of a snapshot a moment after the state has it.
-        let has_snapshot = || cluster.nodes[&away].raft.status().snapshot.is_some_and(|at| at.index as usize > before);
+        let has_snapshot = || cluster.status(away).snapshot.is_some_and(|at| at.index as usize > before);
         cluster.eventually("it came as a snapshot", has_snapshot).await;
     }
     // A restart keeps the snapshot and needs nothing from the others.
     cluster.stop_node(away).await;
     cluster.start_node(away, true).await;
-    cluster.eventually("the snapshot is kept", || cluster.nodes[&away].raft.status().snapshot.is_some()).await;
+    cluster.eventually("the snapshot is kept", || cluster.status(away).snapshot.is_some()).await;
     cluster.must_agree_on(2 * COMMANDS).await;
 }
 
@@ -113,12 +110,12 @@ async fn a_follower_that_lost_what_it_had_acknowledged_is_sent_it_again_and_the_
         cluster.must_propose(leader, &[100 + number]).await;
     }
     cluster.must_agree_on(10).await;
-    let term = cluster.nodes[&leader].raft.status().term;
+    let term = cluster.status(leader).term;
     cluster.stop_node(follower).await;
     cluster.wipe(follower);
     cluster.start_node(follower, false).await;
     cluster.must_agree_on(10).await;
-    assert_eq!(cluster.nodes[&leader].raft.status().term, term);
+    assert_eq!(cluster.status(leader).term, term);
     cluster.must_propose(leader, b"after").await;
     cluster.must_agree_on(11).await;
 }
@@ -129,14 +126,7 @@ async fn entries_that_followers_refuse_reach_no_log_but_the_leaders_and_another_
     let bad = cluster.leader().await;
     cluster.must_propose(bad, b"good").await;
     cluster.must_agree_on(1).await;
-    let ends = |cluster: &Cluster| {
-        cluster
-            .nodes
-            .iter()
-            .filter(|(id, _)| **id != bad)
-            .map(|(_, node)| node.raft.status().last_log_index)
-            .collect::<Vec<_>>()
-    };
+    let ends = |cluster: &Cluster| cluster.followers_of::<2>(bad).map(|id| cluster.status(id).last_log_index);
     let before = ends(&cluster);
     let refused = cluster.nodes[&bad].raft.propose(b"BAD command".to_vec(), Duration::from_secs(2)).await;
     assert!(matches!(refused, Err(ProposeError::Deadline { .. })), "{refused:?}");
@@ -154,14 +144,12 @@ async fn a_command_that_the_leader_does_not_admit_is_refused_with_its_reason_whe
     let cluster = Cluster::start(|_| {}).await;
     let leader = cluster.leader().await;
     for at in [leader, cluster.follower_of(leader)] {
-        let refused = cluster.nodes[&at].raft.propose(b"NO".to_vec(), super::harness::PATIENCE).await;
+        let refused = cluster.nodes[&at].raft.propose(b"NO".to_vec(), PATIENCE).await;
         assert_eq!(refused, Err(ProposeError::Refused { reason: format!("not from {at}") }));
     }
     let huge = vec![0; crate::raft::ENTRY_BYTES_MAX + 1];
-    assert!(matches!(
-        cluster.nodes[&leader].raft.propose(huge, super::harness::PATIENCE).await,
-        Err(ProposeError::TooLarge { .. })
-    ));
+    let refused = cluster.nodes[&leader].raft.propose(huge, PATIENCE).await;
+    assert!(matches!(refused, Err(ProposeError::TooLarge { .. })), "{refused:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -174,9 +162,9 @@ async fn a_leader_that_does_not_log_a_command_is_replaced_though_it_lives_and_it
     assert!(matches!(refused, Err(ProposeError::Refused { .. })), "{refused:?}");
     // The old leader may win the election; it is replaced again then.
     for attempt in 1.. {
-        let term = cluster.nodes[&follower].raft.status().term;
+        let term = cluster.status(follower).term;
         cluster.nodes[&follower].raft.replace_leader().await;
-        cluster.eventually("a new term", || cluster.nodes.values().all(|node| node.raft.status().term > term)).await;
+        cluster.eventually("a new term", || cluster.statuses().all(|status| status.term > term)).await;
         if cluster.leader().await != censor {
             break;
         }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest};
 use openraft::{SnapshotMeta, Vote};
+use warifu_protocol::Sha256;
 use warifu_protocol::transport::{CallError, PeerId, Role, RpcHandler, RpcRefusal};
 
 use super::harness::{Cluster, PATIENCE, keep_leader, node, roster_hash};
@@ -30,59 +31,40 @@ async fn a_member_cannot_speak_in_another_ones_name_nor_run_away_with_the_term()
     cluster.must_propose(node(1), b"command").await;
     cluster.must_agree_on(1).await;
     let leader = cluster.leader().await;
-    let liar = cluster.follower_of(leader);
-    let victim = *cluster.nodes.keys().find(|id| ![liar, leader].contains(id)).unwrap();
+    let [liar, victim] = cluster.followers_of(leader);
     let (other, own) = (u64::from(leader.get()), u64::from(liar.get()));
-    let before = cluster.nodes[&victim].raft.status();
-    let far = before.term + (1 << 21);
+    let before = cluster.status(victim);
+    let (term, far) = (before.term, before.term + (1 << 21));
 
-    let table: Vec<(&str, RaftRequest)> = vec![
-        ("an append in the leader's name", append(Vote::new_committed(before.term, other))),
-        ("an append in a later leader's name", append(Vote::new_committed(before.term + 1, other))),
-        ("an append without a granted vote", append(Vote::new(before.term + 1, own))),
+    let candidacy = |vote| VoteRequest::new(vote, Some(id(9, 99)));
+    let transfer =
+        |from, to| RaftRequest::TransferLeader(TransferLeaderRequest::new(Vote::new_committed(term, from), to, None));
+    let table = [
+        ("an append in the leader's name", append(Vote::new_committed(term, other))),
+        ("an append in a later leader's name", append(Vote::new_committed(term + 1, other))),
+        ("an append without a granted vote", append(Vote::new(term + 1, own))),
         ("an append of a far term", append(Vote::new_committed(far, own))),
-        (
-            "a candidate's vote for another",
-            RaftRequest::Vote(VoteRequest::new(Vote::new(before.term + 1, other), Some(id(9, 99)))),
-        ),
-        (
-            "a granted vote as a candidate's",
-            RaftRequest::Vote(VoteRequest::new(Vote::new_committed(before.term + 1, own), Some(id(9, 99)))),
-        ),
-        ("a vote of a far term", RaftRequest::Vote(VoteRequest::new(Vote::new(far, own), Some(id(9, 99))))),
-        (
-            "a pre-vote for another",
-            RaftRequest::PreVote(VoteRequest::new(Vote::new(before.term + 1, other), Some(id(9, 99)))),
-        ),
-        (
-            "a transfer in the leader's name",
-            RaftRequest::TransferLeader(TransferLeaderRequest::new(
-                Vote::new_committed(before.term, other),
-                u64::from(victim.get()),
-                None,
-            )),
-        ),
-        (
-            "a transfer to another node",
-            RaftRequest::TransferLeader(TransferLeaderRequest::new(Vote::new_committed(before.term, own), other, None)),
-        ),
+        ("a candidate's vote for another", RaftRequest::Vote(candidacy(Vote::new(term + 1, other)))),
+        ("a granted vote as a candidate's", RaftRequest::Vote(candidacy(Vote::new_committed(term + 1, own)))),
+        ("a vote of a far term", RaftRequest::Vote(candidacy(Vote::new(far, own)))),
+        ("a pre-vote for another", RaftRequest::PreVote(candidacy(Vote::new(term + 1, other)))),
+        ("a transfer in the leader's name", transfer(other, u64::from(victim.get()))),
+        ("a transfer to another node", transfer(own, other)),
     ];
     let client = &cluster.nodes[&liar].client;
+    let refusal_of = async |what: &str, request: &[u8]| match client.call(victim, Role::Raft, request, PATIENCE).await {
+        Err(CallError::Refused { refusal, .. }) => refusal,
+        answer => panic!("{what}: {answer:?}"),
+    };
     for (what, request) in table {
-        let answer = client.call(victim, Role::Raft, &messages::encode(&request), PATIENCE).await;
-        assert!(
-            matches!(answer, Err(CallError::Refused { refusal: RpcRefusal::Denied { .. }, .. })),
-            "{what}: {answer:?}"
-        );
+        let refusal = refusal_of(what, &messages::encode(&request)).await;
+        assert!(matches!(refusal, RpcRefusal::Denied { .. }), "{what}: {refusal:?}");
     }
     for (what, bytes) in [("nothing", vec![]), ("an unknown request", vec![99]), ("a cut request", vec![0, 1])] {
-        let answer = client.call(victim, Role::Raft, &bytes, PATIENCE).await;
-        assert!(
-            matches!(answer, Err(CallError::Refused { refusal: RpcRefusal::Malformed { .. }, .. })),
-            "{what}: {answer:?}"
-        );
+        let refusal = refusal_of(what, &bytes).await;
+        assert!(matches!(refusal, RpcRefusal::Malformed { .. }), "{what}: {refusal:?}");
     }
-    let after = cluster.nodes[&victim].raft.status();
+    let after = cluster.status(victim);
     assert_eq!((after.term, after.last_log_index, after.leader), (before.term, before.last_log_index, before.leader));
     cluster.must_propose(victim, b"another").await;
     cluster.must_agree_on(2).await;
@@ -128,7 +110,7 @@ async fn a_member_cannot_run_away_with_the_term_by_its_answers() {
     cluster.start_node(leader, true).await;
     cluster.must_propose(leader, b"to an elected one").await;
     cluster.must_agree_on(2).await;
-    assert!(cluster.nodes.values().all(|node| node.raft.status().term < FALSE_TERM));
+    assert!(cluster.statuses().all(|status| status.term < FALSE_TERM));
     server.shutdown().await;
 }
 
@@ -138,9 +120,8 @@ async fn a_forged_snapshot_is_refused_and_stops_nobody() {
     cluster.must_propose(node(1), b"command").await;
     cluster.must_agree_on(1).await;
     let leader = cluster.leader().await;
-    let liar = cluster.follower_of(leader);
-    let victim = *cluster.nodes.keys().find(|id| ![liar, leader].contains(id)).unwrap();
-    let committed = cluster.nodes[&victim].raft.status().committed.unwrap();
+    let [liar, victim] = cluster.followers_of(leader);
+    let committed = cluster.status(victim).committed.unwrap();
     let (term, own) = (committed.term + 1, u64::from(liar.get()));
     let at = |term, index| LogId::new(LeaderId { term, node_id: own }, index);
     let members = |roster| {
@@ -162,10 +143,7 @@ async fn a_forged_snapshot_is_refused_and_stops_nobody() {
         ("contradicts what is committed", head(vote, Some(at(term, committed.index)), ours.clone(), 4)),
         ("of nothing", head(vote, None, ours.clone(), 4)),
         ("members that cannot be", head(vote, Some(at(term, 99)), StoredMembership::default(), 4)),
-        (
-            "members of another roster",
-            head(vote, Some(at(term, 99)), members(warifu_protocol::Sha256::new([1; 32])), 4),
-        ),
+        ("members of another roster", head(vote, Some(at(term, 99)), members(Sha256::new([1; 32])), 4)),
         ("is larger than", head(vote, Some(at(term, 99)), ours.clone(), u64::MAX)),
         ("body is larger", head(vote, Some(at(term, 99)), ours.clone(), 3)),
         ("4 bytes of a snapshot of 5", head(vote, Some(at(term, 99)), ours.clone(), 5)),
@@ -179,7 +157,7 @@ async fn a_forged_snapshot_is_refused_and_stops_nobody() {
         let Err(CallError::Refused { refusal, .. }) = &answer else { panic!("{reason}: {answer:?}") };
         assert!(refusal.to_string().contains(reason), "{reason}: {refusal}");
     }
-    let status = cluster.nodes[&victim].raft.status();
+    let status = cluster.status(victim);
     assert_eq!((status.failed, status.term), (None, committed.term));
     tokio::time::sleep(Duration::from_millis(100)).await;
     cluster.must_propose(victim, b"another").await;

@@ -6,10 +6,11 @@ use std::fs::File;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use rand_core::{OsRng, RngCore as _};
 use redb::{ReadTransaction, ReadableTable, TableDefinition};
 use tempfile::TempDir;
@@ -22,7 +23,7 @@ pub(super) use warifu_testkit::node;
 
 use crate::raft::{
     AppliedEntry, AppliedPayload, AppliedState, InspectEntries, InspectRefusal, InspectedEntry, InspectedPayload,
-    Proposed, RaftConfig, RaftHandle, RaftService, ReplicatedState, RosterNode, StateError, StateSnapshot,
+    Proposed, RaftConfig, RaftHandle, RaftService, RaftStatus, ReplicatedState, RosterNode, StateError, StateSnapshot,
 };
 use crate::store::{Database, DatabaseOptions, StoreError};
 
@@ -38,7 +39,7 @@ pub(super) struct Ledger(Database);
 pub(super) struct LedgerView(ReadTransaction, AppliedState);
 
 impl Ledger {
-    fn open(path: &std::path::Path) -> Self {
+    pub(super) fn open(path: &std::path::Path) -> Self {
         let database = Database::open(path, DatabaseOptions { cache_bytes: 1024 * 1024 }).unwrap();
         database
             .write_blocking(|tx| {
@@ -96,9 +97,9 @@ impl ReplicatedState for Ledger {
 
     async fn apply(&self, entries: Vec<AppliedEntry>) -> Result<Vec<Vec<u8>>, StateError> {
         let mut applied = self.applied()?;
-        applied.position = entries.last().map(|entry| entry.position);
         let mut responses = Vec::new();
         for entry in &entries {
+            applied.position = Some(entry.position);
             responses.push(match &entry.payload {
                 AppliedPayload::Command(command) => command.iter().rev().copied().collect(),
                 AppliedPayload::Blank => Vec::new(),
@@ -228,7 +229,7 @@ impl Lines {
 
     /// What the first sends does not reach the second any more.
     pub(super) fn cut(&self, from: NodeId, to: NodeId) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert((from, to));
+        self.0.lock().insert((from, to));
     }
 
     /// Only these pairs hear each other.
@@ -243,11 +244,11 @@ impl Lines {
 
     /// All hear all.
     pub(super) fn mend(&self) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.0.lock().clear();
     }
 
     async fn carry(&self, from: NodeId, to: NodeId) -> Result<(), RpcRefusal> {
-        let is_cut = self.0.lock().unwrap_or_else(PoisonError::into_inner).contains(&(from, to));
+        let is_cut = self.0.lock().contains(&(from, to));
         if is_cut {
             sleep(Self::LOST).await;
             return Err(RpcRefusal::failed("lost on its way"));
@@ -295,7 +296,7 @@ pub(super) struct TestNode {
 /// No port is given out twice: its node may not have been started yet, or may be down.
 fn quiet_address() -> SocketAddr {
     static GIVEN_OUT: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
-    let mut given_out = GIVEN_OUT.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut given_out = GIVEN_OUT.lock();
     let ports = std::iter::repeat_with(|| 20_000 + (OsRng.next_u32() % 12_000) as u16);
     let mut addresses = ports.take(1_000).map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
     addresses.find(|address| UdpSocket::bind(address).is_ok() && given_out.insert(address.port())).unwrap()
@@ -354,21 +355,12 @@ impl Cluster {
         let directory = self.directory.path().join(id.to_string());
         let mut config = RaftConfig::new(id, directory.clone());
         if bootstrap {
-            config.bootstrap = Some(
-                self.identities
-                    .iter()
-                    .map(|(id, tls)| {
-                        (
-                            *id,
-                            RosterNode {
-                                address: self.addresses[id].to_string(),
-                                spki: tls.spki_hash(),
-                                roster: roster_hash(),
-                            },
-                        )
-                    })
-                    .collect(),
-            );
+            let member = |id: &NodeId| RosterNode {
+                address: self.addresses[id].to_string(),
+                spki: self.identities[id].spki_hash(),
+                roster: roster_hash(),
+            };
+            config.bootstrap = Some(self.identities.keys().map(|id| (*id, member(id))).collect());
         }
         (self.tune)(&mut config);
         let open = move || {
@@ -379,14 +371,8 @@ impl Cluster {
         let client = PeerClient::new(&self.identities[&id], Arc::clone(&self.roster) as _).unwrap();
         let handler = Arc::new(Handler { me: id, service: OnceLock::new(), lines: Arc::clone(&self.lines) });
         let server = self.server(id, &handler).await;
-        let raft = RaftHandle::start(
-            config,
-            client.clone(),
-            Arc::clone(&ledger),
-            Arc::new(Gate { me: id, stuck: Arc::clone(&self.stuck) }),
-        )
-        .await
-        .unwrap();
+        let gate = Arc::new(Gate { me: id, stuck: Arc::clone(&self.stuck) });
+        let raft = RaftHandle::start(config, client.clone(), Arc::clone(&ledger), gate).await.unwrap();
         handler.service.set(raft.service()).unwrap();
         self.nodes.insert(id, TestNode { raft, ledger, client, server });
     }
@@ -430,12 +416,25 @@ impl Cluster {
     pub(super) async fn leader(&self) -> NodeId {
         let mut leader = None;
         self.eventually("a leader that all know", || {
-            let leaders: Vec<_> = self.nodes.values().map(|node| node.raft.status().leader).collect();
+            let leaders: Vec<_> = self.statuses().map(|status| status.leader).collect();
             leader = leaders[0].filter(|id| self.nodes.contains_key(id));
             leader.is_some() && leaders.iter().all(|other| *other == leader)
         })
         .await;
         leader.unwrap()
+    }
+
+    pub(super) fn status(&self, id: NodeId) -> RaftStatus {
+        self.nodes[&id].raft.status()
+    }
+
+    pub(super) fn statuses(&self) -> impl Iterator<Item = RaftStatus> {
+        self.nodes.values().map(|node| node.raft.status())
+    }
+
+    /// All other running nodes.
+    pub(super) fn followers_of<const COUNT: usize>(&self, leader: NodeId) -> [NodeId; COUNT] {
+        Vec::from_iter(self.nodes.keys().copied().filter(|id| *id != leader)).try_into().unwrap()
     }
 
     pub(super) fn follower_of(&self, leader: NodeId) -> NodeId {
@@ -472,11 +471,7 @@ impl Cluster {
     pub(super) async fn eventually(&self, what: &str, mut holds: impl FnMut() -> bool) {
         let start = Instant::now();
         while !holds() {
-            assert!(
-                start.elapsed() < PATIENCE,
-                "never: {what}; {:#?}",
-                self.nodes.values().map(|node| node.raft.status()).collect::<Vec<_>>()
-            );
+            assert!(start.elapsed() < PATIENCE, "never: {what}; {:#?}", self.statuses().collect::<Vec<_>>());
             sleep(Duration::from_millis(50)).await;
         }
     }

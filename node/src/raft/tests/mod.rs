@@ -8,128 +8,60 @@ mod harness;
 mod partitions;
 mod production;
 
-use std::io::{Read, Write};
 use std::sync::Arc;
 
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
-use parking_lot::Mutex;
 use tempfile::TempDir;
 
-use super::inspect::{InspectRefusal, examine};
+use self::harness::Ledger;
+use super::inspect::examine;
 use super::log_store::RaftLog;
 use super::snapshot::SnapshotDirectory;
-use super::state::{AppliedEntry, AppliedPayload, AppliedState, ReplicatedState, StateError, StateSnapshot};
 use super::state_machine::StateMachine;
 use super::types::{Entry, LeaderId, LogId, LogPayload, Membership, TypeConfig};
 
-/// Counts entries.
-#[derive(Default)]
-struct Counter(Mutex<(AppliedState, u64)>);
-
-struct Frozen(AppliedState, u64);
-
-impl StateSnapshot for Frozen {
-    fn applied(&self) -> AppliedState {
-        self.0.clone()
-    }
-    fn write_to(&self, out: &mut dyn Write) -> Result<(), StateError> {
-        out.write_all(&self.1.to_be_bytes()).map_err(|error| StateError::new("writing", error))
-    }
-}
-
-impl ReplicatedState for Counter {
-    type Snapshot = Frozen;
-
-    fn applied(&self) -> Result<AppliedState, StateError> {
-        Ok(self.0.lock().0.clone())
-    }
-
-    async fn apply(&self, entries: Vec<AppliedEntry>) -> Result<Vec<Vec<u8>>, StateError> {
-        let mut state = self.0.lock();
-        Ok(entries
-            .into_iter()
-            .map(|entry| {
-                state.0.position = Some(entry.position);
-                state.1 += 1;
-                if let AppliedPayload::Membership(members) = entry.payload {
-                    state.0.membership = members;
-                }
-                Vec::new()
-            })
-            .collect())
-    }
-
-    fn snapshot(&self) -> Result<Frozen, StateError> {
-        let state = self.0.lock();
-        Ok(Frozen(state.0.clone(), state.1))
-    }
-
-    async fn judge(
-        &self,
-        _: warifu_protocol::NodeId,
-        _: AppliedState,
-        _: Box<dyn Read + Send>,
-    ) -> Result<(), InspectRefusal> {
-        Ok(())
-    }
-
-    async fn install(&self, applied: AppliedState, mut content: Box<dyn Read + Send>) -> Result<(), StateError> {
-        let mut count = [0; 8];
-        content.read_exact(&mut count).map_err(|error| StateError::new("reading", error))?;
-        *self.0.lock() = (applied, u64::from_be_bytes(count));
-        Ok(())
-    }
+async fn open_log(directory: &TempDir) -> RaftLog {
+    let path = directory.path().join("raft.redb");
+    crate::blocking::run(move || RaftLog::open(&path, 1024 * 1024).unwrap()).await.unwrap()
 }
 
 struct Builder;
 
-impl StoreBuilder<TypeConfig, RaftLog, StateMachine<Counter>, TempDir> for Builder {
-    async fn build(&self) -> Result<(TempDir, RaftLog, StateMachine<Counter>), StorageError<TypeConfig>> {
+impl StoreBuilder<TypeConfig, RaftLog, StateMachine<Ledger>, TempDir> for Builder {
+    async fn build(&self) -> Result<(TempDir, RaftLog, StateMachine<Ledger>), StorageError<TypeConfig>> {
         let dir = TempDir::new().unwrap();
-        let path = dir.path().join("raft.redb");
-        let log = crate::blocking::run(move || RaftLog::open(&path, 1024 * 1024).unwrap()).await.unwrap();
+        let (log, path) = (open_log(&dir).await, dir.path().join("state.redb"));
+        let state = Arc::new(crate::blocking::run(move || Ledger::open(&path)).await.unwrap());
         let snapshots = Arc::new(SnapshotDirectory::open(dir.path().join("snapshots")).unwrap());
-        Ok((dir, log, StateMachine { state: Arc::new(Counter::default()), snapshots }))
+        Ok((dir, log, StateMachine { state, snapshots }))
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_log_store_and_the_adapter_pass_the_suite_of_openraft() {
-    Suite::<TypeConfig, RaftLog, StateMachine<Counter>, Builder, TempDir>::test_all(Builder).await.unwrap();
+    Suite::<TypeConfig, RaftLog, StateMachine<Ledger>, Builder, TempDir>::test_all(Builder).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_reopened_log_has_the_vote_the_entries_and_the_positions() {
     use openraft::storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt};
     let dir = TempDir::new().unwrap();
-    let path = dir.path().join("raft.redb");
-    let open = || {
-        let path = path.clone();
-        async move { crate::blocking::run(move || RaftLog::open(&path, 1024 * 1024).unwrap()).await.unwrap() }
-    };
     let vote = openraft::Vote::new_committed(3, 2);
     {
-        let mut log = open().await;
+        let mut log = open_log(&dir).await;
         log.save_vote(&vote).await.unwrap();
         log.blocking_append((0..3000).map(|index| normal(1, index, 10))).await.unwrap();
         log.truncate_after(Some(id(1, 2500))).await.unwrap();
         log.blocking_append((2501..2600).map(|index| normal(2, index, 20))).await.unwrap();
         log.purge(id(1, 99)).await.unwrap();
         log.save_committed(Some(id(1, 2000))).await.unwrap();
-        assert_eq!(
-            log.try_get_log_entries(2499..2503)
-                .await
-                .unwrap()
-                .iter()
-                .map(|entry| entry.log_id.leader_id.term)
-                .collect::<Vec<_>>(),
-            [1, 1, 2, 2]
-        );
+        let around = log.try_get_log_entries(2499..2503).await.unwrap();
+        assert_eq!(around.iter().map(|entry| entry.log_id.leader_id.term).collect::<Vec<_>>(), [1, 1, 2, 2]);
         // Something durable after it takes the committed position to disk.
         log.save_vote(&vote).await.unwrap();
     }
-    let mut log = open().await;
+    let mut log = open_log(&dir).await;
     let state = log.get_log_state().await.unwrap();
     assert_eq!((state.last_purged_log_id, state.last_log_id), (Some(id(1, 99)), Some(id(2, 2599))));
     assert_eq!(log.read_vote().await.unwrap(), Some(vote));
@@ -143,8 +75,7 @@ async fn a_reopened_log_has_the_vote_the_entries_and_the_positions() {
 async fn a_batch_for_replication_is_bounded_in_bytes_but_never_empty() {
     use openraft::storage::{RaftLogReader, RaftLogStorageExt};
     let dir = TempDir::new().unwrap();
-    let path = dir.path().join("raft.redb");
-    let mut log = crate::blocking::run(move || RaftLog::open(&path, 1024 * 1024).unwrap()).await.unwrap();
+    let mut log = open_log(&dir).await;
     log.blocking_append((0..8).map(|index| normal(1, index, 1024 * 1024))).await.unwrap();
     assert_eq!(log.limited_get_log_entries(0, 8).await.unwrap().len(), 3);
     log.blocking_append([normal(1, 8, super::config::APPEND_BYTES_MAX * 2)]).await.unwrap();

@@ -2,18 +2,25 @@
 
 use warifu_protocol::NodeId;
 
-use super::harness::{Cluster, keep_leader, node};
+use super::harness::{Cluster, keep_leader};
 
 /// Five nodes by what they are to the leader: itself, one that it may still reach, and the others.
 async fn start_five(tune: fn(&mut crate::raft::RaftConfig)) -> (Cluster, [NodeId; 5]) {
     let cluster = Cluster::start_of(5, tune).await;
     let leader = cluster.leader().await;
-    let mut roles = [leader; 5];
-    let others = (1..=5).map(node).filter(|id| *id != leader);
-    roles.iter_mut().skip(1).zip(others).for_each(|(role, id)| *role = id);
+    let [first, second, third, fourth] = cluster.followers_of(leader);
     cluster.must_propose(leader, b"before").await;
     cluster.must_agree_and_have(&[b"before"]).await;
-    (cluster, roles)
+    (cluster, [leader, first, second, third, fourth])
+}
+
+/// Waits until these nodes follow one leader, which is not the old one.
+async fn must_follow_another(cluster: &Cluster, old: NodeId, nodes: &[NodeId]) {
+    let is_so = || {
+        let leader = cluster.status(nodes[0]).leader.filter(|leader| *leader != old);
+        leader.is_some() && nodes.iter().all(|id| cluster.status(*id).leader == leader)
+    };
+    cluster.eventually("another leader", is_so).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -26,18 +33,12 @@ async fn a_leader_that_reaches_one_node_is_replaced_by_the_majority_around_that_
             left.push((one, other));
         }
         cluster.lines.leave_only(&left);
-        cluster
-            .eventually("a leader of the majority", || {
-                let status = |id: NodeId| cluster.nodes[&id].raft.status();
-                let leader = status(middle).leader.filter(|leader| *leader != old);
-                leader.is_some() && [one, other].iter().all(|id| status(*id).leader == leader)
-            })
-            .await;
+        must_follow_another(&cluster, old, &[middle, one, other]).await;
         for id in [one, other, middle] {
             cluster.must_propose(id, b"meanwhile").await;
         }
-        cluster.eventually("no other lights", || !cluster.nodes[&old].raft.status().is_leader).await;
-        let status = cluster.nodes[&alone].raft.status();
+        cluster.eventually("no other lights", || !cluster.status(old).is_leader).await;
+        let status = cluster.status(alone);
         assert!(status.leader.is_none() && status.leaderless().is_some(), "it hears nobody: {status:?}");
 
         cluster.lines.mend();
@@ -54,14 +55,9 @@ async fn a_leader_whose_messages_arrive_and_that_hears_nobody_is_replaced_and_so
             let cut = if is_heard { (other, old) } else { (old, other) };
             cluster.lines.cut(cut.0, cut.1);
         }
-        cluster
-            .eventually("another leader", || {
-                let leaders = others.map(|id| cluster.nodes[&id].raft.status().leader.filter(|leader| *leader != old));
-                leaders[0].is_some() && leaders.iter().all(|leader| *leader == leaders[0])
-            })
-            .await;
+        must_follow_another(&cluster, old, &others).await;
         cluster.must_propose(others[0], b"meanwhile").await;
-        cluster.eventually("the old one's lights are out", || !cluster.nodes[&old].raft.status().is_leader).await;
+        cluster.eventually("the old one's lights are out", || !cluster.status(old).is_leader).await;
         cluster.lines.mend();
         cluster.must_agree_and_have(&[b"before", b"meanwhile"]).await;
     }
@@ -70,7 +66,7 @@ async fn a_leader_whose_messages_arrive_and_that_hears_nobody_is_replaced_and_so
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_that_reaches_nobody_but_the_leader_follows_and_proposes_and_costs_no_election() {
     let (cluster, [leader, follower, others @ ..]) = start_five(keep_leader).await;
-    let term = cluster.nodes[&leader].raft.status().term;
+    let term = cluster.status(leader).term;
     for other in others {
         cluster.lines.cut(follower, other);
         cluster.lines.cut(other, follower);
@@ -79,7 +75,7 @@ async fn a_follower_that_reaches_nobody_but_the_leader_follows_and_proposes_and_
         cluster.must_propose(follower, b"from afar").await;
     }
     cluster.must_agree_and_have(&[b"from afar"]).await;
-    let status = cluster.nodes[&follower].raft.status();
+    let status = cluster.status(follower);
     assert_eq!((status.leader, status.term), (Some(leader), term));
 }
 
@@ -87,8 +83,8 @@ async fn a_follower_that_reaches_nobody_but_the_leader_follows_and_proposes_and_
 async fn where_no_majority_is_left_nobody_says_that_anybody_leads_until_it_is_back() {
     let (cluster, [old, follower, one, other, alone]) = start_five(|_| {}).await;
     cluster.lines.leave_only(&[(old, follower), (one, other)]);
-    cluster.eventually("nobody leads", || cluster.nodes.values().all(|node| node.raft.status().leader.is_none())).await;
-    let (lost, hears) = (cluster.nodes[&old].raft.status(), cluster.nodes[&follower].raft.status());
+    cluster.eventually("nobody leads", || cluster.statuses().all(|status| status.leader.is_none())).await;
+    let (lost, hears) = (cluster.status(old), cluster.status(follower));
     assert!(lost.has_lost_majority && !hears.has_lost_majority, "{lost:?} {hears:?}");
     assert_ne!(lost.leaderless(), hears.leaderless());
     cluster.lines.mend();

@@ -28,6 +28,7 @@ use crate::store::{Database, DatabaseOptions};
 const OPTIONS: DatabaseOptions = DatabaseOptions { cache_bytes: 1 << 20 };
 
 /// One cluster, of which every store that is built is the first node's.
+#[derive(Clone)]
 struct Founded {
     genesis: Arc<Genesis>,
 }
@@ -63,11 +64,9 @@ impl Founded {
     }
 }
 
-struct Builder(Arc<Founded>);
-
-impl StoreBuilder<TypeConfig, RaftLog, StateMachine<NodeState>, TempDir> for Builder {
+impl StoreBuilder<TypeConfig, RaftLog, StateMachine<NodeState>, TempDir> for Founded {
     async fn build(&self) -> Result<(TempDir, RaftLog, StateMachine<NodeState>), StorageError<TypeConfig>> {
-        let founded = Arc::clone(&self.0);
+        let founded = self.clone();
         let build = move || {
             let directory = TempDir::new().unwrap();
             let (log, machine) = founded.open(directory.path());
@@ -107,15 +106,11 @@ async fn what_was_applied_and_not_recorded_when_the_power_failed_is_recorded_onc
 
     let position = LogPosition { term: 1, leader: 1, index: 5 };
     node_state.apply(vec![AppliedEntry { position, payload: AppliedPayload::Command(vec![5]) }]).await.unwrap();
-    assert_eq!(
-        (node_state.record_missing().await.unwrap(), recorded().len()),
-        (0, 3),
-        "what was recorded is not missing"
-    );
+    let missing = node_state.record_missing().await.unwrap();
+    assert_eq!((missing, recorded().len()), (0, 3), "what was recorded is not missing");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_log_store_and_the_registry_of_a_node_pass_the_suite_of_openraft() {
-    let builder = Builder(Arc::new(Founded::new()));
-    Suite::<TypeConfig, RaftLog, StateMachine<NodeState>, Builder, TempDir>::test_all(builder).await.unwrap();
+    Suite::<TypeConfig, RaftLog, StateMachine<NodeState>, Founded, TempDir>::test_all(Founded::new()).await.unwrap();
 }
