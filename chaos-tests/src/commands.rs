@@ -2,10 +2,9 @@
 //! they print.
 
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::{Output, Stdio};
 
 use anyhow::{Context as _, ensure};
-use serde::de::DeserializeOwned;
 use tokio::process::Command;
 use warifu::local_cluster::{LocalCluster, NODE_COMMAND};
 use warifu_protocol::OfficerRole;
@@ -20,13 +19,6 @@ pub(crate) struct Commands {
     url: String,
     passphrase: PathBuf,
     officers: Vec<(OfficerRole, PathBuf)>,
-}
-
-#[derive(Debug, Clone)]
-pub(crate) struct Said {
-    pub(crate) code: Option<i32>,
-    pub(crate) out: String,
-    pub(crate) err: String,
 }
 
 impl Commands {
@@ -49,85 +41,72 @@ impl Commands {
         }
     }
 
-    /// `warifu ARGUMENTS`.
-    pub(crate) async fn warifu(&self, arguments: &[&str]) -> anyhow::Result<Said> {
+    /// What `warifu ARGUMENTS` prints, which must succeed.
+    pub(crate) async fn warifu(&self, arguments: &[&str]) -> anyhow::Result<String> {
         let own = std::env::current_exe().is_ok_and(|own| own == self.program);
-        self.run(own.then_some(WARIFU_COMMAND), arguments).await
+        self.must(own.then_some(WARIFU_COMMAND), arguments).await
     }
 
-    /// `warifu-node ARGUMENTS`.
-    pub(crate) async fn node(&self, arguments: &[&str]) -> anyhow::Result<Said> {
-        self.run(Some(NODE_COMMAND), arguments).await
+    /// The same of `warifu-node ARGUMENTS`.
+    pub(crate) async fn node(&self, arguments: &[&str]) -> anyhow::Result<String> {
+        self.must(Some(NODE_COMMAND), arguments).await
     }
 
     /// `warifu ARGUMENTS`, approved at once by two officers of this role.
-    pub(crate) async fn approved(&self, role: OfficerRole, arguments: &[&str]) -> anyhow::Result<Said> {
-        let keys: Vec<&Path> = self.keys(role).collect();
-        let mut all = arguments.to_vec();
-        all.extend(["--yes", "--passphrase-file", text(&self.passphrase)?, "--approve-with"]);
-        for key in keys {
-            all.push(text(key)?);
-        }
-        self.warifu(&all).await?.must(arguments)
+    pub(crate) async fn approved(&self, role: OfficerRole, arguments: &[&str]) -> anyhow::Result<String> {
+        let keys = self.keys(role).map(text).collect::<anyhow::Result<Vec<_>>>()?;
+        let approval = ["--yes", "--passphrase-file", text(&self.passphrase)?, "--approve-with"];
+        self.warifu(&[arguments, &approval, &keys].concat()).await
     }
 
     /// `warifu ARGUMENTS` for an order that needs the security officers and sites: written to `file`, approved,
     /// consented to at each of these sockets, and submitted.
-    pub(crate) async fn consented(&self, arguments: &[&str], file: &Path, sockets: &[PathBuf]) -> anyhow::Result<Said> {
+    pub(crate) async fn consented(
+        &self,
+        arguments: &[&str],
+        file: &Path,
+        sockets: &[PathBuf],
+    ) -> anyhow::Result<String> {
         let order = text(file)?;
-        let mut all = arguments.to_vec();
-        all.extend(["--order-out", order]);
-        self.warifu(&all).await?.must(&all)?;
+        self.warifu(&[arguments, &["--order-out", order]].concat()).await?;
         for key in self.keys(OfficerRole::SecurityOfficer) {
-            let approve = [
+            let (key, passphrase) = (text(key)?, text(&self.passphrase)?);
+            self.warifu(&[
                 "officer",
                 "approve",
                 "--order",
                 order,
                 "--key",
-                text(key)?,
+                key,
                 "--yes",
                 "--passphrase-file",
-                text(&self.passphrase)?,
-            ];
-            self.warifu(&approve).await?.must(&approve)?;
+                passphrase,
+            ])
+            .await?;
         }
         for socket in sockets {
-            let consent = ["admin", "--socket", text(socket)?, "consent", "--order", order, "--yes"];
-            self.node(&consent).await?.must(&consent)?;
+            self.node(&["admin", "--socket", text(socket)?, "consent", "--order", order, "--yes"]).await?;
         }
-        self.warifu(&["officer", "submit", "--order", order]).await?.must(arguments)
+        self.warifu(&["officer", "submit", "--order", order]).await
     }
 
     fn keys(&self, role: OfficerRole) -> impl Iterator<Item = &Path> {
         self.officers.iter().filter(move |(of, _)| *of == role).map(|(_, key)| key.as_path())
     }
 
+    async fn must(&self, command: Option<&str>, arguments: &[&str]) -> anyhow::Result<String> {
+        let Output { status, stdout, stderr } = self.run(command, arguments).await?;
+        let (out, err) = (String::from_utf8_lossy(&stdout), String::from_utf8_lossy(&stderr));
+        ensure!(status.success(), "`{}` ended with {:?}: {out}{err}", arguments.join(" "), status.code());
+        Ok(out.into_owned())
+    }
+
     /// At the lowest priority: in service people's commands run on machines of their own, and take nothing from sites.
-    async fn run(&self, command: Option<&str>, arguments: &[&str]) -> anyhow::Result<Said> {
+    pub(crate) async fn run(&self, command: Option<&str>, arguments: &[&str]) -> anyhow::Result<Output> {
         let mut process = Command::new("nice");
-        process
-            .args(["-n", "19"])
-            .arg(&self.program)
-            .args(command)
-            .args(arguments)
-            .envs(self.environment.iter().cloned())
-            .env("WARIFU_API", &self.url);
-        let output =
-            process.stdin(Stdio::null()).kill_on_drop(true).output().await.context("the command cannot be started")?;
-        let read = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        Ok(Said { code: output.status.code(), out: read(&output.stdout), err: read(&output.stderr) })
-    }
-}
-
-impl Said {
-    pub(crate) fn must(self, arguments: &[&str]) -> anyhow::Result<Self> {
-        ensure!(self.code == Some(0), "`{}` ended with {:?}: {}{}", arguments.join(" "), self.code, self.out, self.err);
-        Ok(self)
-    }
-
-    pub(crate) fn json<T: DeserializeOwned>(&self) -> anyhow::Result<T> {
-        serde_json::from_str(&self.out).with_context(|| format!("not the JSON that was expected: {}", self.out))
+        process.args(["-n", "19"]).arg(&self.program).args(command).args(arguments);
+        process.envs(self.environment.iter().cloned()).env("WARIFU_API", &self.url);
+        process.stdin(Stdio::null()).kill_on_drop(true).output().await.context("the command cannot be started")
     }
 }
 

@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use anyhow::Context as _;
 use clap::Parser;
 use tokio::time::{Instant, sleep};
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::{NodeId, OfficerRole};
 
 use crate::command::{ClusterOptions, Progress};
+use crate::commands::text;
 use crate::scene::NODES;
 use crate::site::{self, FOLLOW_DEADLINE};
 use crate::story::{Report, Story};
@@ -102,11 +102,8 @@ async fn import(story: &mut Story, count: u32) -> anyhow::Result<()> {
     story.step("holders have RSA keys", made).await?;
     let imported = async |story: &mut Story| {
         let start = Instant::now();
-        let directory = directory.to_str().context("a directory with a plain name")?;
-        story
-            .commands
-            .approved(OfficerRole::SecurityOfficer, &["credential", "import", "--rsa-key", directory])
-            .await?;
+        let import = ["credential", "import", "--rsa-key", text(&directory)?];
+        story.commands.approved(OfficerRole::SecurityOfficer, &import).await?;
         Ok(format!("{count} keys: {:.1} a second", f64::from(count) / start.elapsed().as_secs_f64()))
     };
     story.step("import of RSA keys", imported).await

@@ -1,7 +1,7 @@
 //! What happens to sites and to the keys that they hold: enrolled in bulk, a disk lost and replaced, shares repaired
 //! and refreshed.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -42,15 +42,39 @@ pub(crate) struct Bulk<'a> {
 }
 
 impl Bulk<'_> {
-    /// Enrols `count` holders, whose names continue after `first`, and waits until all have keys.
+    /// Enrols `count` holders, whose names continue after `first`, a few ceremonies at a time, and waits until the last
+    /// credential of each has a key: all of one ceremony change at once.
     pub(crate) async fn enrol(&self, first: u32, count: u32) -> anyhow::Result<Vec<CredentialId>> {
-        let holders = (first..first + count).map(bulk_holder).collect::<anyhow::Result<Vec<_>>>()?;
-        let batches = holders.chunks(self.batch).map(|batch| batch.iter().map(enrolment).collect::<Vec<_>>());
-        let orders = batches.map(|enrolments| {
-            let credentials: Vec<CredentialId> = enrolments.iter().map(|one| one.credential).collect();
-            (credentials, OrderCommand::Enrol { enrolments })
-        });
-        self.ceremonies("keys generated", orders.collect(), |view| view.state != CredentialState::Generating).await
+        let all = (first..first + count).map(enrolment).collect::<anyhow::Result<Vec<_>>>()?;
+        let (client, end) = (self.client()?, Instant::now() + self.deadline);
+        let (mut waiting, mut running) = (all.chunks(self.batch), Vec::<&[Enrolment]>::new());
+        let (mut done, mut told) = (Vec::new(), Instant::now());
+        while done.len() < all.len() {
+            if running.len() < ORDERED_MAX
+                && let Some(batch) = waiting.next()
+            {
+                self.cluster.order(OrderCommand::Enrol { enrolments: batch.to_vec() }, None).await?;
+                running.push(batch);
+                continue;
+            }
+            for batch in std::mem::take(&mut running) {
+                let last = batch.last().context("a ceremony of nothing")?.credential;
+                if asked(&client, last, end).await?.state == CredentialState::Generating {
+                    running.push(batch);
+                } else {
+                    done.extend(batch.iter().map(|one| one.credential));
+                }
+            }
+            if told.elapsed() >= PROGRESS_INTERVAL {
+                told = Instant::now();
+                self.progress.tell(&format!("keys generated: {} of {count}", done.len()))?;
+            }
+            ensure!(Instant::now() < end, "keys generated: {} of {count} after {:?}", done.len(), self.deadline);
+            if running.len() >= ORDERED_MAX || waiting.len() == 0 {
+                tokio::time::sleep(POLL).await;
+            }
+        }
+        Ok(done)
     }
 
     /// Waits until `sites` sites hold shares of a newer epoch than `before` of every credential in it.
@@ -73,54 +97,10 @@ impl Bulk<'_> {
         Ok(all.iter().filter(|view| needs_shares(view)).map(|view| (view.credential, view.epoch)).collect())
     }
 
-    /// Orders ceremonies, a few at a time, and waits until the last credential of each is as it should be: all of one
-    /// ceremony change at once.
-    async fn ceremonies(
-        &self,
-        what: &str,
-        orders: Vec<(Vec<CredentialId>, OrderCommand)>,
-        is_done: impl Fn(&CredentialView) -> bool,
-    ) -> anyhow::Result<Vec<CredentialId>> {
-        let (client, end) = (self.client()?, Instant::now() + self.deadline);
-        let total: usize = orders.iter().map(|(credentials, _)| credentials.len()).sum();
-        let (mut waiting, mut running) = (VecDeque::from(orders), VecDeque::<Vec<CredentialId>>::new());
-        let (mut done, mut told) = (Vec::with_capacity(total), Instant::now());
-        while !(waiting.is_empty() && running.is_empty()) {
-            if running.len() < ORDERED_MAX
-                && let Some((credentials, command)) = waiting.pop_front()
-            {
-                self.cluster.order(command, None).await?;
-                running.push_back(credentials);
-                continue;
-            }
-            let mut still = VecDeque::new();
-            for credentials in running {
-                let last = *credentials.last().context("a ceremony of nothing")?;
-                if is_done(&asked(&client, last, end).await?) {
-                    done.extend(credentials)
-                } else {
-                    still.push_back(credentials)
-                }
-            }
-            running = still;
-            if told.elapsed() >= PROGRESS_INTERVAL {
-                told = Instant::now();
-                self.progress.tell(&format!("{what}: {} of {total}", done.len()))?;
-            }
-            ensure!(Instant::now() < end, "{what}: {} of {total} after {:?}", done.len(), self.deadline);
-            if running.len() >= ORDERED_MAX || waiting.is_empty() {
-                tokio::time::sleep(POLL).await;
-            }
-        }
-        Ok(done)
-    }
-
     /// Waits until this node has been given a share of every key that lives.
     pub(crate) async fn until_repaired(&self, node: NodeId) -> anyhow::Result<u32> {
-        self.until_all("shares that are missing", node, "warifu_node_shares_missing", |view| {
-            view.holders.contains(&node)
-        })
-        .await
+        let is_done = |view: &CredentialView| view.holders.contains(&node);
+        self.until_all("shares that are missing", node, "warifu_node_shares_missing", is_done).await
     }
 
     /// Waits until the log says of every key that lives that it is done. What a node counts is cheap to ask, and may be
@@ -176,20 +156,9 @@ pub(crate) async fn replace_store(cluster: &mut LocalCluster, commands: &Command
     let address = cluster.genesis().node(node).context("a founder")?.address.clone();
     let (data, keys, genesis, id) =
         (directory.join("data"), directory.join("keys-2"), cluster.genesis_file(), node.to_string());
-    let init = [
-        "init",
-        "--replace",
-        text(&data)?,
-        "--genesis",
-        text(&genesis)?,
-        "--dir",
-        text(&keys)?,
-        "--id",
-        &id,
-        "--address",
-        &address,
-    ];
-    let entry = commands.node(&init).await?.must(&init)?.out;
+    let (data, keys, genesis) = (text(&data)?, text(&keys)?, text(&genesis)?);
+    let init = ["init", "--replace", data, "--genesis", genesis, "--dir", keys, "--id", &id, "--address", &address];
+    let entry = commands.node(&init).await?;
     let file = directory.join("replacement.toml");
     std::fs::write(&file, entry)?;
     commands.approved(OfficerRole::SecurityOfficer, &["roster", "replace-store", text(&file)?]).await?;
@@ -234,17 +203,8 @@ pub(crate) async fn remove_site(
     export_roster(cluster, commands).await
 }
 
-/// Orders that the holders of every key get new shares.
-pub(crate) async fn order_refresh_of_all(commands: &Commands) -> anyhow::Result<()> {
-    commands.approved(OfficerRole::SecurityOfficer, &["credential", "refresh-all"]).await?;
-    Ok(())
-}
-
-pub(crate) async fn export_roster(cluster: &LocalCluster, commands: &Commands) -> anyhow::Result<()> {
-    let file = cluster.roster_file();
-    let arguments = ["roster", "export", "--out", text(&file)?];
-    commands.warifu(&arguments).await?.must(&arguments)?;
-    Ok(())
+async fn export_roster(cluster: &LocalCluster, commands: &Commands) -> anyhow::Result<()> {
+    commands.warifu(&["roster", "export", "--out", text(&cluster.roster_file())?]).await.map(drop)
 }
 
 /// What became of a disk that was lost and found again.
@@ -287,8 +247,8 @@ pub(crate) async fn start_old_disk(
             disk.words = ended.to_string();
             break;
         }
-        let said = commands.node(&status_arguments).await?;
-        if let Ok(AdminReply::Status(status)) = serde_json::from_str(&said.out) {
+        let said = commands.run(Some(NODE_COMMAND), &status_arguments).await?;
+        if let Ok(AdminReply::Status(status)) = serde_json::from_slice(&said.stdout) {
             disk.confirmed |= status.confirmed;
             disk.shares_given = disk.shares_given.max(status.shares_given);
             disk.words = status.reasons.join("; ");
@@ -306,7 +266,7 @@ fn cluster_addresses(config: &str) -> BTreeSet<String> {
     values.map(|(_, value)| value.trim_matches('"').to_owned()).collect()
 }
 
-pub(crate) async fn credentials(client: &ApiClient) -> anyhow::Result<Vec<CredentialView>> {
+async fn credentials(client: &ApiClient) -> anyhow::Result<Vec<CredentialView>> {
     let (mut all, mut after) = (Vec::new(), None);
     loop {
         let page = client.credentials(after, CREDENTIALS_PAGE_MAX).await?;
@@ -341,17 +301,15 @@ fn needs_shares(view: &CredentialView) -> bool {
     )
 }
 
-fn bulk_holder(number: u32) -> anyhow::Result<NewHolder> {
-    let subject = SubjectFields::new("JP", None, "TRIAL Ishi", format!("BULK-{number:06}"))?;
-    Ok(NewHolder { holder: format!("bulk-{number}").parse()?, subject })
+/// Somebody whose name is a word and a number.
+pub(crate) fn numbered_holder(word: &str, number: u64) -> anyhow::Result<NewHolder> {
+    let subject = SubjectFields::new("JP", None, "TRIAL Ishi", format!("{}-{number:06}", word.to_uppercase()))?;
+    Ok(NewHolder { holder: format!("{word}-{number}").parse()?, subject })
 }
 
-fn enrolment(holder: &NewHolder) -> Enrolment {
-    Enrolment {
-        credential: CredentialId::new(rand::random()),
-        holder: holder.holder.clone(),
-        subject: holder.subject.clone(),
-    }
+fn enrolment(number: u32) -> anyhow::Result<Enrolment> {
+    let NewHolder { holder, subject } = numbered_holder("bulk", number.into())?;
+    Ok(Enrolment { credential: CredentialId::new(rand::random()), holder, subject })
 }
 
 /// A gauge or counter of a node, if it answers.
@@ -364,10 +322,8 @@ pub(crate) async fn page(cluster: &LocalCluster, node: NodeId, path: &str) -> Op
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     let read = async {
         let mut stream = tokio::net::TcpStream::connect(cluster.node_http(node)?).await.ok()?;
-        stream
-            .write_all(format!("GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n").as_bytes())
-            .await
-            .ok()?;
+        let request = format!("GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n");
+        stream.write_all(request.as_bytes()).await.ok()?;
         let mut text = String::new();
         stream.read_to_string(&mut text).await.ok()?;
         Some(text)

@@ -26,6 +26,8 @@ const BULK_DEADLINE: Duration = Duration::from_secs(3_600);
 const QUIET: Duration = Duration::from_secs(5);
 /// Time that one point of the plot stands for.
 const SLICE: Duration = Duration::from_secs(2);
+/// What is said of a run that was too long for its rate.
+pub(crate) const NUMBERS_SPENT: &str = "the sessions' numbers were spent before the end; take a lower --rate";
 
 pub(crate) struct Story {
     pub(crate) scene: Scene,
@@ -74,14 +76,8 @@ impl Story {
             progress.tell(&format!("FAILED: {error:#}"))?;
         }
         if spent {
-            let result = "the sessions' numbers were spent before the end; take a lower --rate".to_owned();
-            steps.push(Step {
-                step: "sign all the while".to_owned(),
-                seconds: 0.0,
-                result,
-                holds: false,
-                signing: None,
-            });
+            let (step, result) = ("sign all the while".to_owned(), NUMBERS_SPENT.to_owned());
+            steps.push(Step { step, seconds: 0.0, result, holds: false, signing: None });
         }
         tokio::task::spawn_blocking(move || scene.cluster.stop()).await?;
         Ok(Report {
@@ -104,26 +100,17 @@ impl Story {
     ) -> anyhow::Result<()> {
         self.progress.tell(name)?;
         let from = Instant::now();
-        let mut outcome = work(self).await;
-        if outcome.is_ok()
-            && let Err(error) = self.scene.cluster.check_processes()
-        {
-            outcome = Err(error.into());
-        }
+        let outcome = work(self).await.and_then(|result| {
+            self.scene.cluster.check_processes()?;
+            Ok(result)
+        });
         let until = Instant::now();
-        let holds = outcome.is_ok();
-        let (result, error) = match outcome {
-            Ok(result) => (result, None),
-            Err(error) => (format!("{error:#}"), Some(error)),
-        };
-        self.progress.tell(&format!(
-            "  {} ({:.1} s)",
-            result.lines().next().unwrap_or_default(),
-            (until - from).as_secs_f64()
-        ))?;
-        let step = Step { step: name.to_owned(), seconds: (until - from).as_secs_f64(), result, holds, signing: None };
+        let seconds = (until - from).as_secs_f64();
+        let result = outcome.as_ref().map_or_else(|error| format!("{error:#}"), String::clone);
+        self.progress.tell(&format!("  {} ({seconds:.1} s)", result.lines().next().unwrap_or_default()))?;
+        let step = Step { step: name.to_owned(), seconds, result, holds: outcome.is_ok(), signing: None };
         self.steps.push((step, from, until));
-        error.map_or(Ok(()), Err)
+        outcome.map(drop)
     }
 
     /// Bulk work in ceremonies of so many credentials.

@@ -71,79 +71,58 @@ async fn live(story: &mut Story, options: &Options) -> anyhow::Result<()> {
     let [loser, leaver, comer] = [LOSER, LEAVER, COMER].map(|id| NodeId::new(id).expect("a node id"));
     let consenting: Vec<NodeId> = (1..=THRESHOLD).filter_map(NodeId::new).collect();
     let (count, batch) = (options.credentials, CEREMONY_CREDENTIALS_MAX as u32);
-    story
-        .step(&format!("enrol {count} holders by batch key generation"), async |story: &mut Story| {
-            let credentials = story.bulk(batch).enrol(0, count).await?;
-            Ok(format!("{} keys made by {NODES} sites, whole nowhere", credentials.len()))
-        })
-        .await?;
+
+    let enrol = async |story: &mut Story| {
+        let credentials = story.bulk(batch).enrol(0, count).await?;
+        Ok(format!("{} keys made by {NODES} sites, whole nowhere", credentials.len()))
+    };
+    story.step(&format!("enrol {count} holders by batch key generation"), enrol).await?;
+
     let mut epochs = BTreeMap::new();
-    story
-        .step(&format!("site {loser} loses its disk under load"), async |story: &mut Story| {
-            epochs = story.bulk(batch).epochs().await?;
-            let lost = site::lose_disk(&mut story.scene.cluster, loser)?;
-            sleep(QUIET).await;
-            Ok(format!("killed; {} is gone", lost.display()))
-        })
-        .await?;
-    story
-        .step(
-            &format!("admit site {loser} on an empty store, by order of two security officers"),
-            async |story: &mut Story| {
-                site::replace_store(&mut story.scene.cluster, &story.commands, loser).await?;
-                story.scene.cluster.wait_ready(FOLLOW_DEADLINE).await?;
-                Ok("confirmed under new keys".to_owned())
-            },
-        )
-        .await?;
-    story
-        .step(&format!("repair the shares of site {loser}"), async |story: &mut Story| story.repaired(loser).await)
-        .await?;
-    story
-        .step(
-            "the keys that the lost disk had are refreshed without an order, so that its shares are worth nothing",
-            async |story: &mut Story| story.refreshed(&epochs, NODES.into()).await,
-        )
-        .await?;
-    story
-        .step("refresh every key, by one order of two security officers", async |story: &mut Story| {
-            let epochs = story.bulk(batch).epochs().await?;
-            site::order_refresh_of_all(&story.commands).await?;
-            story.refreshed(&epochs, NODES.into()).await
-        })
-        .await?;
-    story
-        .step(&format!("take site {leaver} out, with the consent of {THRESHOLD} sites"), async |story: &mut Story| {
-            epochs = story.bulk(batch).epochs().await?;
-            site::remove_site(&mut story.scene.cluster, &story.commands, leaver, &consenting).await?;
-            story.scene.cluster.wait_ready(FOLLOW_DEADLINE).await?;
-            let ids = story.without(leaver).await?;
-            Ok(format!("the sites are {}", ids.join(", ")))
-        })
-        .await?;
-    story
-        .step(
-            "the keys that it held are refreshed without an order, so that its shares are worth nothing",
-            async |story: &mut Story| story.refreshed(&epochs, usize::from(NODES) - 1).await,
-        )
-        .await?;
-    story
-        .step(&format!("take site {comer} in, with the consent of {THRESHOLD} sites"), async |story: &mut Story| {
-            site::add_site(&mut story.scene.cluster, &story.commands, comer, &consenting).await?;
-            story.scene.cluster.wait_ready(FOLLOW_DEADLINE).await?;
-            story.repaired(comer).await
-        })
-        .await?;
-    story
-        .step("revoke the key of a physician who is signing", async |story: &mut Story| story.revoke(condemned).await)
-        .await?;
-    story.step("destroy it at every site", async |story: &mut Story| story.destroy(condemned).await).await?;
-    let time = Duration::from_secs(options.old_disk);
-    story
-        .step(&format!("site {loser}'s lost disk is found and started"), async |story: &mut Story| {
-            story.find_old_disk(loser, time).await
-        })
-        .await
+    let lose = async |story: &mut Story| {
+        epochs = story.bulk(batch).epochs().await?;
+        let lost = site::lose_disk(&mut story.scene.cluster, loser)?;
+        sleep(QUIET).await;
+        Ok(format!("killed; {} is gone", lost.display()))
+    };
+    story.step(&format!("site {loser} loses its disk under load"), lose).await?;
+    let admit = async |story: &mut Story| {
+        site::replace_store(&mut story.scene.cluster, &story.commands, loser).await?;
+        story.scene.cluster.wait_ready(FOLLOW_DEADLINE).await?;
+        Ok("confirmed under new keys".to_owned())
+    };
+    story.step(&format!("admit site {loser} on an empty store, by order of two security officers"), admit).await?;
+    story.step(&format!("repair the shares of site {loser}"), async |story| story.repaired(loser).await).await?;
+    let name = "the keys that the lost disk had are refreshed without an order, so that its shares are worth nothing";
+    story.step(name, async |story| story.refreshed(&epochs, NODES.into()).await).await?;
+
+    let refresh = async |story: &mut Story| {
+        let epochs = story.bulk(batch).epochs().await?;
+        story.commands.approved(OfficerRole::SecurityOfficer, &["credential", "refresh-all"]).await?;
+        story.refreshed(&epochs, NODES.into()).await
+    };
+    story.step("refresh every key, by one order of two security officers", refresh).await?;
+
+    let take_out = async |story: &mut Story| {
+        epochs = story.bulk(batch).epochs().await?;
+        site::remove_site(&mut story.scene.cluster, &story.commands, leaver, &consenting).await?;
+        story.scene.cluster.wait_ready(FOLLOW_DEADLINE).await?;
+        Ok(format!("the sites are {}", story.without(leaver).await?.join(", ")))
+    };
+    story.step(&format!("take site {leaver} out, with the consent of {THRESHOLD} sites"), take_out).await?;
+    let name = "the keys that it held are refreshed without an order, so that its shares are worth nothing";
+    story.step(name, async |story| story.refreshed(&epochs, usize::from(NODES) - 1).await).await?;
+    let take_in = async |story: &mut Story| {
+        site::add_site(&mut story.scene.cluster, &story.commands, comer, &consenting).await?;
+        story.scene.cluster.wait_ready(FOLLOW_DEADLINE).await?;
+        story.repaired(comer).await
+    };
+    story.step(&format!("take site {comer} in, with the consent of {THRESHOLD} sites"), take_in).await?;
+
+    story.step("revoke the key of a physician who is signing", async |story| story.revoke(condemned).await).await?;
+    story.step("destroy it at every site", async |story| story.destroy(condemned).await).await?;
+    let find = async |story: &mut Story| story.find_old_disk(loser, Duration::from_secs(options.old_disk)).await;
+    story.step(&format!("site {loser}'s lost disk is found and started"), find).await
 }
 
 impl Story {
@@ -173,12 +152,9 @@ impl Story {
         let refused = session.sign(sample::prescription(&document_id()), DocumentKind::Prescription).await;
         let refusal = refused.err().context("it signed after its revocation was acknowledged")?;
         let proof = self.verified(&receipts).await?;
-        ensure!(proof.nodes.len() >= proof.needed, "the receipts prove too little: {proof:?}");
-        Ok(format!(
-            "{} of {} receipts that are needed, verified offline\nits next document: {refusal:#}",
-            proof.nodes.len(),
-            proof.needed
-        ))
+        let (given, needed) = (proof.nodes.len(), proof.needed);
+        ensure!(given >= needed, "the receipts prove too little: {proof:?}");
+        Ok(format!("{given} of {needed} receipts that are needed, verified offline\nits next document: {refusal:#}"))
     }
 
     async fn destroy(&self, condemned: &Holder) -> anyhow::Result<String> {
@@ -186,15 +162,12 @@ impl Story {
         let destroy = ["credential", "destroy", &condemned.credential.to_string(), "--receipts", text(&certificate)?];
         self.commands.approved(OfficerRole::SecurityOfficer, &destroy).await?;
         let proof = self.verified(&certificate).await?;
+        let (gone, level) = (proof.gone.len(), &proof.level);
         ensure!(
-            proof.not_gone.is_empty() && proof.gone.len() == usize::from(NODES),
+            proof.not_gone.is_empty() && gone == usize::from(NODES),
             "the certificate proves too little: {proof:?}"
         );
-        Ok(format!(
-            "all {} sites say that nothing is left; certificate verified offline, level `{}`",
-            proof.gone.len(),
-            proof.level
-        ))
+        Ok(format!("all {gone} sites say that nothing is left; certificate verified offline, level `{level}`"))
     }
 
     /// Verifies a file of receipts without the cluster: only the genesis and the exported roster are read.
@@ -202,7 +175,8 @@ impl Story {
         let (genesis, roster) = (self.scene.cluster.genesis_file(), self.scene.cluster.roster_file());
         let verify =
             ["receipts", "verify", text(receipts)?, "--genesis", text(&genesis)?, "--roster", text(&roster)?, "--json"];
-        self.commands.warifu(&verify).await?.must(&verify)?.json()
+        let said = self.commands.warifu(&verify).await?;
+        serde_json::from_str(&said).with_context(|| format!("not the JSON that was expected: {said}"))
     }
 
     async fn find_old_disk(&self, node: NodeId, time: Duration) -> anyhow::Result<String> {

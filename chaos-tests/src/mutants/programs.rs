@@ -66,9 +66,7 @@ impl Programs {
                 TestProgram::Beside(package, target) => !is_library && name == target && directory.ends_with(package),
             });
             if let Some(program) = found {
-                built
-                    .tests
-                    .insert(program.clone(), (executable.into_std_path_buf(), directory.as_std_path().to_owned()));
+                built.tests.insert(program.clone(), (executable.into(), directory.into()));
             }
         }
         ensure!(running.wait()?.success(), "the weakened copy cannot be built");
@@ -83,12 +81,8 @@ impl Programs {
     pub(super) fn run(&self, test: &Test, weakening: Option<&str>) -> anyhow::Result<TestOutcome> {
         let (executable, directory) = self.tests.get(&test.program).context("every program that is named was built")?;
         let mut command = Command::new(executable);
-        command
-            .args([&test.name, "--exact"])
-            .current_dir(directory)
-            .env("CARGO_MANIFEST_DIR", directory)
-            .env_remove(VARIABLE);
-        command.envs(weakening.map(|weakening| (VARIABLE, weakening)));
+        command.args([&test.name, "--exact"]).current_dir(directory).env("CARGO_MANIFEST_DIR", directory);
+        command.env_remove(VARIABLE).envs(weakening.map(|weakening| (VARIABLE, weakening)));
         let mut running = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
         let mut out = running.stdout.take().context("a test has an output")?;
         let reader = std::thread::spawn(move || {

@@ -10,7 +10,7 @@ use anyhow::{Context as _, bail};
 use super::options::{By, Options};
 use super::programs::{Programs, TestOutcome};
 use super::report::{Entry, Notice, Report};
-use super::seeds::{Broken, Search, search, try_seed};
+use super::seeds::{Broken, search, try_seed};
 use super::tree::Tree;
 use super::weakening::{BySeeds, SeedFocus, Test, Weakening, read_all};
 
@@ -37,11 +37,11 @@ pub fn run(options: &Options) -> anyhow::Result<Report> {
         writeln!(std::io::stderr().lock(), "mutants: {}", entry.line())?;
         report.entries.push(entry);
     }
-    report.sound_seeds = sound.0.values().filter(|broken| broken.is_none()).count();
+    report.sound_seeds = sound.values().filter(|broken| broken.is_none()).count();
     let unsound = |((focus, seed), broken): ((SeedFocus, u64), Option<String>)| {
         Some(format!("seed {seed} about {:?} breaks {}", focus.0, broken?))
     };
-    report.unsound = sound.0.into_iter().filter_map(unsound).collect();
+    report.unsound = sound.into_iter().filter_map(unsound).collect();
     report.sound_tests = tests.len();
     report.seconds = started.elapsed().as_secs_f64();
     Ok(report)
@@ -79,20 +79,7 @@ fn choose(all: &[Weakening], options: &Options) -> anyhow::Result<Vec<Weakening>
 }
 
 /// What seeds break in a program that is not weakened: nothing, or they prove nothing.
-#[derive(Default)]
-struct Sound(BTreeMap<(SeedFocus, u64), Option<String>>);
-
-impl Sound {
-    fn is_sound(&mut self, programs: &Programs, seed: u64, seconds: u64, focus: SeedFocus) -> anyhow::Result<bool> {
-        let broken = match self.0.entry((focus, seed)) {
-            Slot::Occupied(known) => known.into_mut(),
-            Slot::Vacant(unknown) => {
-                unknown.insert(try_seed(programs, None, &BySeeds { focus, invariant: None }, seed, seconds)?)
-            }
-        };
-        Ok(broken.is_none())
-    }
-}
+type Sound = BTreeMap<(SeedFocus, u64), Option<String>>;
 
 /// The first seed that breaks something for the weakening's sake.
 fn find(
@@ -102,16 +89,17 @@ fn find(
     programs: &Programs,
     sound: &mut Sound,
 ) -> anyhow::Result<Option<Broken>> {
-    let threads = options.threads.unwrap_or_else(|| std::thread::available_parallelism().map_or(1, usize::from));
     let (mut first, end) = (options.seed, options.seed.saturating_add(options.seeds));
     while first < end {
-        let found = search(programs, &row.name, by, Search { first, end, seconds: options.seconds, threads })?;
-        match found {
-            Some(broken) if !sound.is_sound(programs, broken.seed, options.seconds, by.focus)? => {
-                first = broken.seed + 1
-            }
-            found => return Ok(found),
+        let Some(broken) = search(programs, &row.name, by, first..end, options)? else { break };
+        let (focus, seed) = (by.focus, broken.seed);
+        if let Slot::Vacant(unknown) = sound.entry((focus, seed)) {
+            unknown.insert(try_seed(programs, None, &BySeeds { focus, invariant: None }, seed, options.seconds)?);
         }
+        if sound[&(focus, seed)].is_none() {
+            return Ok(Some(broken));
+        }
+        first = seed + 1;
     }
     Ok(None)
 }

@@ -1,14 +1,14 @@
 //! Seeds of the simulator, until an invariant breaks.
 
-use std::collections::BTreeMap;
+use std::ops::Range;
 use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 use anyhow::Context as _;
 use clap::ValueEnum as _;
 use serde::Deserialize;
 
+use super::options::Options;
 use super::programs::Programs;
 use super::weakening::BySeeds;
 
@@ -16,15 +16,6 @@ use super::weakening::BySeeds;
 pub(super) struct Broken {
     pub(super) seed: u64,
     pub(super) what: String,
-}
-
-/// Which seeds, how long each, and how many at once.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Search {
-    pub(super) first: u64,
-    pub(super) end: u64,
-    pub(super) seconds: u64,
-    pub(super) threads: usize,
 }
 
 /// What is read of the simulator's report.
@@ -48,28 +39,27 @@ pub(super) fn search(
     programs: &Programs,
     weakening: &str,
     by: &BySeeds,
-    search: Search,
+    seeds: Range<u64>,
+    options: &Options,
 ) -> anyhow::Result<Option<Broken>> {
-    let (next, is_found) = (AtomicU64::new(search.first), AtomicBool::new(false));
-    let found = Mutex::new(BTreeMap::new());
-    std::thread::scope(|scope| -> anyhow::Result<()> {
-        let work = || -> anyhow::Result<()> {
-            loop {
-                let seed = next.fetch_add(1, Ordering::Relaxed);
-                if seed >= search.end || is_found.load(Ordering::Relaxed) {
-                    return Ok(());
-                }
-                if let Some(what) = try_seed(programs, Some(weakening), by, seed, search.seconds)? {
-                    is_found.store(true, Ordering::Relaxed);
-                    found.lock().unwrap_or_else(PoisonError::into_inner).insert(seed, what);
-                }
-            }
-        };
-        let workers: Vec<_> = (0..search.threads.max(1)).map(|_| scope.spawn(work)).collect();
-        workers.into_iter().try_for_each(|worker| worker.join().map_err(|_| anyhow::anyhow!("a worker panicked"))?)
-    })?;
-    let found = found.into_inner().unwrap_or_else(PoisonError::into_inner);
-    Ok(found.into_iter().next().map(|(seed, what)| Broken { seed, what }))
+    let threads = options.threads.unwrap_or_else(|| std::thread::available_parallelism().map_or(1, usize::from));
+    let (next, is_found) = (AtomicU64::new(seeds.start), AtomicBool::new(false));
+    let work = || loop {
+        let seed = next.fetch_add(1, Ordering::Relaxed);
+        if seed >= seeds.end || is_found.load(Ordering::Relaxed) {
+            return anyhow::Ok(None);
+        }
+        if let Some(what) = try_seed(programs, Some(weakening), by, seed, options.seconds)? {
+            is_found.store(true, Ordering::Relaxed);
+            return Ok(Some(Broken { seed, what }));
+        }
+    };
+    std::thread::scope(|scope| {
+        let workers: Vec<_> = (0..threads.max(1)).map(|_| scope.spawn(work)).collect();
+        let found =
+            workers.into_iter().map(|worker| worker.join().map_err(|_| anyhow::anyhow!("a worker panicked"))?);
+        Ok(found.collect::<anyhow::Result<Vec<_>>>()?.into_iter().flatten().min_by_key(|broken| broken.seed))
+    })
 }
 
 /// Runs one seed. Where one invariant is meant, nothing else that breaks counts.

@@ -111,11 +111,8 @@ impl Disk {
         }
         let names = self.journal.join("names");
         if names.exists() {
-            lost.names = names::take_back(
-                &names::parse(&std::fs::read_to_string(&names)?)?,
-                |inode| self.link(inode),
-                rng.as_mut(),
-            )?;
+            let lines = names::parse(&std::fs::read_to_string(&names)?)?;
+            lost.names = names::take_back(&lines, |inode| self.link(inode), rng.as_mut())?;
             File::create(&names)?;
         }
         Ok(lost)

@@ -31,10 +31,7 @@ pub(super) struct Undone {
 pub(super) fn parse(mut bytes: &[u8]) -> io::Result<Vec<Record>> {
     let mut records = Vec::new();
     while let Some((head, rest)) = bytes.split_at_checked(HEAD_BYTES) {
-        let words: Vec<u64> = head
-            .chunks_exact(8)
-            .map(|word| u64::from_ne_bytes(word.try_into().expect("chunks of eight bytes")))
-            .collect();
+        let words: Vec<u64> = head.as_chunks().0.iter().copied().map(u64::from_ne_bytes).collect();
         let &[kind, offset, old_len, new_len, file_len] = words.as_slice() else { unreachable!("five words") };
         let size = |len: u64| usize::try_from(len).map_err(io::Error::other);
         let Some((old, rest)) = rest.split_at_checked(size(old_len)?) else { break };
@@ -71,11 +68,11 @@ pub(super) fn take_back(file: &File, records: &[Record], mut pieces: Option<&mut
     let mut undone = Undone::default();
     for (record, durable) in records.iter().zip(durable) {
         if durable {
-            redo(file, record, |_| true)?;
+            redo(file, record, || true)?;
         } else if !matches!(record, Record::Synced | Record::Lost) {
             undone.changes += 1;
             undone.lost +=
-                u64::from(!redo(file, record, |_| pieces.as_deref_mut().is_some_and(|draw| fate.keeps(draw)))?);
+                u64::from(!redo(file, record, || pieces.as_deref_mut().is_some_and(|draw| fate.keeps(draw)))?);
         }
     }
     Ok(undone)
@@ -94,7 +91,7 @@ fn durable(records: &[Record]) -> Vec<bool> {
 }
 
 /// Makes the pieces of a change that are kept; says whether all of them were.
-fn redo(file: &File, record: &Record, mut keeps: impl FnMut(u64) -> bool) -> io::Result<bool> {
+fn redo(file: &File, record: &Record, mut keeps: impl FnMut() -> bool) -> io::Result<bool> {
     let mut whole = true;
     match record {
         Record::Written { offset, new, .. } => {
@@ -104,7 +101,7 @@ fn redo(file: &File, record: &Record, mut keeps: impl FnMut(u64) -> bool) -> io:
             while !rest.is_empty() {
                 let len = usize::try_from(SECTOR - at % SECTOR).expect("a sector is small").min(rest.len());
                 let (piece, after) = rest.split_at(len);
-                if keeps(at) {
+                if keeps() {
                     file.write_all_at(piece, at)?
                 } else {
                     whole = false
@@ -113,13 +110,8 @@ fn redo(file: &File, record: &Record, mut keeps: impl FnMut(u64) -> bool) -> io:
                 rest = after;
             }
         }
-        Record::Resized { len, .. } => {
-            if keeps(*len) {
-                file.set_len(*len)?
-            } else {
-                whole = false
-            }
-        }
+        Record::Resized { len, .. } if keeps() => file.set_len(*len)?,
+        Record::Resized { .. } => whole = false,
         Record::Synced | Record::Lost => {}
     }
     Ok(whole)

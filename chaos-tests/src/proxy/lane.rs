@@ -3,7 +3,6 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -51,28 +50,28 @@ impl Lane {
     pub fn take(&mut self, datagram: &[u8], now: Instant) -> Sent {
         let faults = self.weather.between(self.from, self.to, now);
         if faults.cut {
-            count(&self.weather.counts.cut);
+            self.weather.counts.lock().cut += 1;
             return Sent::Kept;
         }
         if self.dice.permille(faults.loss_permille) {
-            count(&self.weather.counts.lost);
+            self.weather.counts.lock().lost += 1;
             return Sent::Kept;
         }
         let mut delay = faults.delay + self.part_of(faults.jitter);
         if self.dice.permille(faults.reorder_permille) {
-            count(&self.weather.counts.held);
+            self.weather.counts.lock().held += 1;
             delay += faults.hold;
         }
         if self.dice.permille(faults.duplicate_permille) {
-            count(&self.weather.counts.doubled);
+            self.weather.counts.lock().doubled += 1;
             let later = delay + self.part_of(faults.jitter.max(faults.hold));
             self.keep(datagram, now + later);
         }
         if delay.is_zero() {
-            count(&self.weather.counts.passed);
+            self.weather.counts.lock().passed += 1;
             return Sent::Now;
         }
-        count(&self.weather.counts.delayed);
+        self.weather.counts.lock().delayed += 1;
         self.keep(datagram, now + delay);
         Sent::Kept
     }
@@ -90,16 +89,16 @@ impl Lane {
         let Reverse(waiting) = self.waiting.pop()?;
         // What was on its way when the line was cut does not arrive.
         if self.weather.between(self.from, self.to, now).cut {
-            count(&self.weather.counts.cut);
+            self.weather.counts.lock().cut += 1;
             return self.due(now);
         }
-        count(&self.weather.counts.passed);
+        self.weather.counts.lock().passed += 1;
         Some(waiting.datagram)
     }
 
     fn keep(&mut self, datagram: &[u8], due: Instant) {
         if self.waiting.len() >= WAITING_MAX {
-            count(&self.weather.counts.overflowed);
+            self.weather.counts.lock().overflowed += 1;
             return;
         }
         self.number += 1;
@@ -115,10 +114,6 @@ impl Lane {
     }
 }
 
-fn count(counter: &AtomicU64) {
-    counter.fetch_add(1, Ordering::Relaxed);
-}
-
 #[cfg(test)]
 mod tests {
     use warifu_protocol::NodeId;
@@ -127,18 +122,13 @@ mod tests {
     use crate::proxy::Faults;
     use crate::simulate::SeedTree;
 
-    fn must_node(id: u8) -> Party {
-        Party::Node(NodeId::new(id).expect("a node id"))
-    }
+    const FROM: Party = Party::Node(NodeId::new(1).expect("a node id"));
+    const TO: Party = Party::Node(NodeId::new(2).expect("a node id"));
 
     fn lane(faults: Faults) -> (Lane, Arc<Weather>, Instant) {
         let weather = Arc::new(Weather::default());
-        weather.set(must_node(1), must_node(2), faults);
-        (
-            Lane::new(must_node(1), must_node(2), Arc::clone(&weather), SeedTree::new(7).rng("lane", 0)),
-            weather,
-            Instant::now(),
-        )
+        weather.set(FROM, TO, faults);
+        (Lane::new(FROM, TO, Arc::clone(&weather), SeedTree::new(7).rng("lane", 0)), weather, Instant::now())
     }
 
     #[test]
@@ -180,7 +170,7 @@ mod tests {
         let (mut lane, weather, now) =
             lane(Faults { reorder_permille: 1_000, hold: Duration::from_millis(20), ..Faults::CLEAR });
         assert_eq!(lane.take(b"first", now), Sent::Kept);
-        weather.set(must_node(1), must_node(2), Faults::CLEAR);
+        weather.set(FROM, TO, Faults::CLEAR);
         assert_eq!(lane.take(b"second", now), Sent::Now);
         assert_eq!(lane.due(now + Duration::from_millis(20)), Some(b"first".to_vec()));
         assert_eq!(weather.injected().held, 1);
@@ -197,11 +187,11 @@ mod tests {
     fn a_cut_is_of_one_direction_only_and_takes_what_was_on_its_way() {
         let (mut lane, weather, now) = lane(Faults { delay: Duration::from_millis(10), ..Faults::CLEAR });
         assert_eq!(lane.take(b"on its way", now), Sent::Kept);
-        weather.set(must_node(1), must_node(2), Faults::CUT);
+        weather.set(FROM, TO, Faults::CUT);
         assert_eq!(lane.due(now + Duration::from_millis(10)), None);
         assert_eq!(lane.take(b"later", now), Sent::Kept);
         assert_eq!(weather.injected().cut, 2);
-        assert!(!weather.between(must_node(2), must_node(1), now).cut);
+        assert!(!weather.between(TO, FROM, now).cut);
     }
 
     #[test]

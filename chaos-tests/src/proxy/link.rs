@@ -4,7 +4,6 @@ use std::collections::HashMap;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::net::UdpSocket;
@@ -82,7 +81,7 @@ impl Route {
             if flows.get(&source).is_none_or(|flow| flow.running.is_finished()) {
                 flows.retain(|_, flow| !flow.running.is_finished());
                 if flows.len() >= FLOWS_MAX {
-                    self.weather.counts.overflowed.fetch_add(1, Ordering::Relaxed);
+                    self.weather.counts.lock().overflowed += 1;
                     continue;
                 }
                 let Ok(upstream) = self.upstream().await else { continue };
@@ -92,7 +91,7 @@ impl Route {
                 flows.insert(source, Flow { datagrams, running });
             }
             if flows.get(&source).is_some_and(|flow| flow.datagrams.try_send(buffer[..len].to_vec()).is_err()) {
-                self.weather.counts.overflowed.fetch_add(1, Ordering::Relaxed);
+                self.weather.counts.lock().overflowed += 1;
             }
         }
     }
@@ -164,10 +163,7 @@ mod tests {
     }
 
     const CALLER: Party = Party::Coordinator(0);
-
-    fn called() -> Party {
-        Party::Node(NodeId::new(1).expect("a node id"))
-    }
+    const CALLED: Party = Party::Node(NodeId::new(1).expect("a node id"));
 
     impl Pair {
         async fn must_open() -> Self {
@@ -175,7 +171,7 @@ mod tests {
             let weather = Arc::new(Weather::default());
             let target = node.local_addr().expect("it is bound");
             let (at, seeds) = (Ipv4Addr::LOCALHOST, SeedTree::new(1));
-            let route = Route { from: CALLER, to: called(), target, at, weather: Arc::clone(&weather), seeds };
+            let route = Route { from: CALLER, to: CALLED, target, at, weather: Arc::clone(&weather), seeds };
             let link = Link::open(route).await.expect("a socket");
             Self { caller, node, link, weather }
         }
@@ -191,10 +187,8 @@ mod tests {
 
     async fn must_receive(socket: &UdpSocket) -> (Vec<u8>, SocketAddr) {
         let mut buffer = [0; 2048];
-        let (len, from) = tokio::time::timeout(PATIENCE, socket.recv_from(&mut buffer))
-            .await
-            .expect("it arrives")
-            .expect("the socket works");
+        let received = tokio::time::timeout(PATIENCE, socket.recv_from(&mut buffer)).await;
+        let (len, from) = received.expect("it arrives").expect("the socket works");
         (buffer[..len].to_vec(), from)
     }
 
@@ -220,7 +214,7 @@ mod tests {
     #[tokio::test]
     async fn a_one_way_cut_stops_answers_and_lets_calls_through() {
         let pair = Pair::must_open().await;
-        pair.weather.set(called(), CALLER, Faults::CUT);
+        pair.weather.set(CALLED, CALLER, Faults::CUT);
         pair.must_call(b"one").await;
         let (text, from) = must_receive(&pair.node).await;
         assert_eq!(text, b"one");
@@ -237,7 +231,7 @@ mod tests {
     async fn a_slow_line_brings_everything_later() {
         let pair = Pair::must_open().await;
         let delay = Duration::from_millis(120);
-        pair.weather.set(CALLER, called(), Faults { delay, ..Faults::CLEAR });
+        pair.weather.set(CALLER, CALLED, Faults { delay, ..Faults::CLEAR });
         let start = Instant::now();
         for number in 0..20_u8 {
             pair.must_call(&[number]).await;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
+use anyhow::Context as _;
 use warifu_protocol::NodeId;
 
 use super::link::{Link, Route};
@@ -17,15 +18,6 @@ pub struct Mesh {
     links: BTreeMap<(Party, NodeId), Link>,
 }
 
-#[derive(Debug, thiserror::Error)]
-#[error("no socket for the link from {from} to node {to}")]
-pub struct MeshError {
-    pub from: Party,
-    pub to: NodeId,
-    #[source]
-    pub source: std::io::Error,
-}
-
 impl Mesh {
     /// Opens links among these nodes, by where they listen, and from so many coordinators, at this machine's address
     /// `at`. Draws come from `seed`.
@@ -34,25 +26,26 @@ impl Mesh {
         coordinators: u8,
         at: Ipv4Addr,
         seed: u64,
-    ) -> Result<Self, MeshError> {
+    ) -> anyhow::Result<Self> {
         let (weather, seeds) = (Arc::new(Weather::default()), SeedTree::new(seed));
         let callers = nodes.keys().map(|&node| Party::Node(node)).chain((0..coordinators).map(Party::Coordinator));
         let mut links = BTreeMap::new();
         for from in callers {
             for (&to, &target) in nodes.iter().filter(|&(&to, _)| Party::Node(to) != from) {
                 let route = Route { from, to: Party::Node(to), target, at, weather: Arc::clone(&weather), seeds };
-                links.insert((from, to), Link::open(route).await.map_err(|source| MeshError { from, to, source })?);
+                let link = Link::open(route).await;
+                links.insert(
+                    (from, to),
+                    link.with_context(|| format!("no socket for the link from {from} to node {to}"))?,
+                );
             }
         }
         Ok(Self { weather, links })
     }
 
     pub fn addresses_for(&self, caller: Party) -> BTreeMap<NodeId, SocketAddr> {
-        self.links
-            .iter()
-            .filter(|((from, _), _)| *from == caller)
-            .map(|((_, to), link)| (*to, link.address()))
-            .collect()
+        let own = self.links.iter().filter(|((from, _), _)| *from == caller);
+        own.map(|((_, to), link)| (*to, link.address())).collect()
     }
 
     pub const fn weather(&self) -> &Arc<Weather> {

@@ -13,5 +13,5 @@ mod weather;
 pub use faults::{Faults, Flapping};
 pub use lane::{Lane, Sent};
 pub use link::{Link, Route};
-pub use mesh::{Mesh, MeshError};
+pub use mesh::Mesh;
 pub use weather::{Injected, Party, Weather};

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::atomic::{AtomicU64, Ordering};
 
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use serde::Serialize;
 use tokio::time::Instant;
 use warifu_protocol::NodeId;
@@ -31,7 +30,7 @@ impl fmt::Display for Party {
 #[derive(Debug, Default)]
 pub struct Weather {
     pairs: RwLock<BTreeMap<(Party, Party), Front>>,
-    pub(super) counts: Counts,
+    pub(super) counts: Mutex<Injected>,
 }
 
 /// Faults and since when they are on.
@@ -39,17 +38,6 @@ pub struct Weather {
 struct Front {
     faults: Faults,
     since: Instant,
-}
-
-#[derive(Debug, Default)]
-pub(super) struct Counts {
-    pub(super) passed: AtomicU64,
-    pub(super) lost: AtomicU64,
-    pub(super) cut: AtomicU64,
-    pub(super) doubled: AtomicU64,
-    pub(super) delayed: AtomicU64,
-    pub(super) held: AtomicU64,
-    pub(super) overflowed: AtomicU64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
@@ -89,17 +77,7 @@ impl Weather {
     }
 
     pub fn injected(&self) -> Injected {
-        let read = |count: &AtomicU64| count.load(Ordering::Relaxed);
-        let counts = &self.counts;
-        Injected {
-            passed: read(&counts.passed),
-            lost: read(&counts.lost),
-            cut: read(&counts.cut),
-            doubled: read(&counts.doubled),
-            delayed: read(&counts.delayed),
-            held: read(&counts.held),
-            overflowed: read(&counts.overflowed),
-        }
+        *self.counts.lock()
     }
 }
 

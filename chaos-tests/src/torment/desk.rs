@@ -55,28 +55,19 @@ impl Desk {
         let mut unsigned: Vec<String> =
             batch.iter().skip(results.len()).map(|_| "it has no result".to_owned()).collect();
         for (Prepared { xml, request, .. }, result) in batch.iter().zip(results) {
-            let outcome = match result {
+            let request = &request.request;
+            let signed = match result {
                 SignResult::Failed { problem, .. } => Err(problem.detail),
                 SignResult::Signed { xml: signed, signature, .. } => {
-                    let checked = check_answer(xml, &request.request, &signed, signature.as_slice(), anchors, &[]);
-                    checked.map(|_| signed).map_err(|error| {
-                        let reason = chain(&error);
-                        self.oracle.broken(format!(
-                            "document {} of session {}: {reason}",
-                            request.request.seq, request.request.session
-                        ));
-                        reason
+                    let checked = check_answer(xml, request, &signed, signature.as_slice(), anchors, &[]);
+                    checked.map(|_| signed).map_err(|error| chain(&error)).inspect_err(|reason| {
+                        self.oracle
+                            .broken(format!("document {} of session {}: {reason}", request.seq, request.session));
                     })
                 }
             };
-            let outcome = outcome.map_or_else(
-                |reason| {
-                    unsigned.push(reason);
-                    Outcome::Failed
-                },
-                Outcome::Signed,
-            );
-            self.oracle.asked(request.request.clone(), outcome);
+            unsigned.extend(signed.as_ref().err().cloned());
+            self.oracle.asked(request.clone(), signed.map_or(Outcome::Failed, Outcome::Signed));
         }
         Ok(unsigned)
     }

@@ -7,7 +7,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use anyhow::Context as _;
 use warifu::local_cluster::LocalCluster;
 use warifu_node::config::NodeConfig;
-use warifu_protocol::{NodeEntry, NodeId};
+use warifu_protocol::NodeEntry;
 
 use super::namespaces::Namespaces;
 use crate::proxy::{Mesh, Party};
@@ -35,29 +35,21 @@ pub(super) async fn lay(
     for (node, listens) in nodes {
         let path = cluster.node_directory(node).join("config.toml");
         let mut config = NodeConfig::from_toml(&std::fs::read_to_string(&path)?)?;
-        config.peers = addresses(&mesh, Party::Node(node))
-            .map(|(node, address)| (node.to_string(), address.to_string()))
-            .collect();
+        let peers = mesh.addresses_for(Party::Node(node));
+        config.peers = peers.iter().map(|(node, address)| (node.to_string(), address.to_string())).collect();
         config.listen.quic = listens;
         config.listen.http.set_ip(listens.ip());
         std::fs::write(&path, toml::to_string_pretty(&config)?)?;
-        cluster.move_node(
-            node,
-            config.listen.http,
-            namespaces.map(|namespaces| namespaces.launcher(node)).unwrap_or_default(),
-        );
+        let launcher = namespaces.map(|namespaces| namespaces.launcher(node)).unwrap_or_default();
+        cluster.move_node(node, config.listen.http, launcher);
     }
     for place in 0..coordinators {
         let directory = cluster.coordinator_directory(place.into()).context("as many coordinators as were founded")?;
         let mut text = "\n[node_addresses]\n".to_owned();
-        for (node, address) in addresses(&mesh, Party::Coordinator(place)) {
+        for (node, address) in mesh.addresses_for(Party::Coordinator(place)) {
             writeln!(text, "{node} = \"{address}\"")?;
         }
         append(&directory.join("config.toml"), &text)?;
     }
     Ok(mesh)
-}
-
-fn addresses(mesh: &Mesh, caller: Party) -> impl Iterator<Item = (NodeId, SocketAddr)> {
-    mesh.addresses_for(caller).into_iter()
 }

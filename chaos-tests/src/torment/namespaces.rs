@@ -7,6 +7,7 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 use std::process::Command;
 
+use anyhow::{Context as _, bail, ensure};
 use warifu_protocol::NodeId;
 
 /// Networks that are tried: those of RFC 2544, which measurements have to themselves.
@@ -27,22 +28,9 @@ pub(crate) struct Namespaces {
     sites: BTreeMap<NodeId, String>,
 }
 
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum NamespacesError {
-    #[error("--netns needs the program `ip` of iproute2")]
-    NoProgram {
-        #[source]
-        source: std::io::Error,
-    },
-    #[error("--netns needs root and network namespaces; `ip {arguments}` says: {said}")]
-    Refused { arguments: String, said: String },
-    #[error("no network of 198.18.0.0/15 is free for --netns")]
-    NoNetwork,
-}
-
 impl Namespaces {
     /// Makes one for each node, and a bridge between them and this machine.
-    pub(super) fn make(nodes: &[NodeId]) -> Result<Self, NamespacesError> {
+    pub(super) fn make(nodes: &[NodeId]) -> anyhow::Result<Self> {
         take_down_leftovers()?;
         let process = std::process::id();
         let mut made = Self { process, network: free_network(process)?, sites: BTreeMap::new() };
@@ -99,15 +87,12 @@ impl Drop for Namespaces {
 }
 
 /// Takes down what belongs to processes that are no more.
-fn take_down_leftovers() -> Result<(), NamespacesError> {
+fn take_down_leftovers() -> anyhow::Result<()> {
     let is_over = |process: &str| process.parse::<u32>().is_ok_and(|id| !Path::new(&format!("/proc/{id}")).exists());
     for line in ip(&["netns", "list"])?.lines() {
         let name = line.split(' ').next().unwrap_or_default();
-        if name
-            .strip_prefix(NAMESPACE)
-            .and_then(|rest| rest.split_once('-'))
-            .is_some_and(|(process, _)| is_over(process))
-        {
+        let owner = name.strip_prefix(NAMESPACE).and_then(|rest| rest.split_once('-'));
+        if owner.is_some_and(|(process, _)| is_over(process)) {
             ip(&["netns", "delete", name])?;
         }
     }
@@ -121,7 +106,7 @@ fn take_down_leftovers() -> Result<(), NamespacesError> {
 }
 
 /// A network in which this machine has no address yet; processes begin their search at different ones.
-fn free_network(process: u32) -> Result<[u8; 3], NamespacesError> {
+fn free_network(process: u32) -> anyhow::Result<[u8; 3]> {
     for step in 0..=u8::MAX {
         let third = process.to_le_bytes()[0].wrapping_add(step);
         for (one, two) in NETWORKS {
@@ -130,18 +115,14 @@ fn free_network(process: u32) -> Result<[u8; 3], NamespacesError> {
             }
         }
     }
-    Err(NamespacesError::NoNetwork)
+    bail!("no network of 198.18.0.0/15 is free for --netns")
 }
 
-fn ip(arguments: &[&str]) -> Result<String, NamespacesError> {
-    let output = Command::new("ip").args(arguments).output().map_err(|source| NamespacesError::NoProgram { source })?;
-    if output.status.success() {
-        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
-    }
-    Err(NamespacesError::Refused {
-        arguments: arguments.join(" "),
-        said: String::from_utf8_lossy(&output.stderr).trim().to_owned(),
-    })
+fn ip(arguments: &[&str]) -> anyhow::Result<String> {
+    let output = Command::new("ip").args(arguments).output().context("--netns needs the program `ip` of iproute2")?;
+    let (words, said) = (arguments.join(" "), String::from_utf8_lossy(&output.stderr));
+    ensure!(output.status.success(), "--netns needs root and network namespaces; `ip {words}` says: {}", said.trim());
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
 #[cfg(test)]
@@ -162,20 +143,14 @@ mod tests {
         };
         let (names, bridge) = (made.names(), made.bridge());
         let there = |names: &[String]| {
-            ip(&["netns", "list"])
-                .expect("a list")
-                .lines()
-                .filter(|line| names.iter().any(|name| line.starts_with(name.as_str())))
-                .count()
+            let list = ip(&["netns", "list"]).expect("a list");
+            list.lines().filter(|line| names.iter().any(|name| line.starts_with(name.as_str()))).count()
         };
         assert_eq!(there(&names), 2);
-        let arguments: Vec<OsString> = made.launcher(nodes[1]).split_off(1);
-        let seen = Command::new("ip")
-            .args(arguments)
-            .args(["ip", "-o", "address", "show", "dev", "eth0"])
-            .output()
-            .expect("runs");
-        let seen = String::from_utf8_lossy(&seen.stdout).into_owned();
+        let launcher = made.launcher(nodes[1]);
+        let mut arguments: Vec<&str> = launcher.iter().skip(1).filter_map(|word| word.to_str()).collect();
+        arguments.extend(["ip", "-o", "address", "show", "dev", "eth0"]);
+        let seen = ip(&arguments).expect("runs");
         assert!(seen.contains(&made.address(nodes[1]).to_string()), "{seen}");
         drop(made);
         assert_eq!(there(&names), 0);

@@ -30,6 +30,14 @@ pub(super) struct Said {
 }
 
 impl Said {
+    /// Every request for which a client has a signed document, with that document.
+    pub(super) fn signed(&self) -> impl Iterator<Item = (&Request, &str)> {
+        self.requests.iter().filter_map(|asked| match &asked.outcome {
+            Outcome::Signed(xml) => Some((&asked.request, xml.as_str())),
+            Outcome::Failed | Outcome::Unknown => None,
+        })
+    }
+
     /// Every session that something was said of.
     pub(super) fn sessions(&self) -> BTreeSet<SessionId> {
         let stopped = self.stopped.iter().filter_map(|stop| match stop.object {

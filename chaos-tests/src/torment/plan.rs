@@ -3,20 +3,12 @@
 use std::time::{Duration, Instant};
 
 use super::nemesis::Nemesis;
-use crate::simulate::{Dice, SeedTree};
+use crate::simulate::SeedTree;
 
 /// Of a thousand rounds of kinds that bear it, so many have untidy lines as well.
 const WEATHER_PERMILLE: u32 = 400;
 /// Of a thousand rounds, so many have a second fault at another site.
 const SECOND_PERMILLE: u32 = 400;
-
-/// The kinds in the order in which they come, without an end.
-#[derive(Debug)]
-pub(super) struct Plan {
-    kinds: Vec<Nemesis>,
-    left: Vec<Nemesis>,
-    dice: Dice,
-}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Planned {
@@ -33,28 +25,6 @@ impl Planned {
     }
 }
 
-impl Plan {
-    pub(super) const fn new(kinds: Vec<Nemesis>, dice: Dice) -> Self {
-        Self { kinds, left: Vec::new(), dice }
-    }
-
-    pub(super) fn draw(&mut self) -> Option<Planned> {
-        if self.left.is_empty() {
-            self.left.clone_from(&self.kinds);
-        }
-        if self.left.is_empty() {
-            return None;
-        }
-        let place = self.dice.below(self.left.len() as u64) as usize;
-        let nemesis = self.left.swap_remove(place);
-        let untidy = self.dice.permille(WEATHER_PERMILLE) && nemesis.bears_weather();
-        let seconds: Vec<Nemesis> =
-            self.kinds.iter().copied().filter(|kind| kind.may_be_second() && *kind != nemesis).collect();
-        let second = if self.dice.permille(SECOND_PERMILLE) { self.dice.pick(&seconds).copied() } else { None };
-        Some(Planned { nemesis, second, untidy })
-    }
-}
-
 /// Rounds of these kinds with their numbers: so many at least, and more until so much time is over, which begins with
 /// the first.
 pub(crate) fn plan(
@@ -63,10 +33,21 @@ pub(crate) fn plan(
     length: Duration,
     least: u64,
 ) -> impl Iterator<Item = (u64, Planned)> {
-    let (mut plan, mut began) = (Plan::new(kinds, SeedTree::new(seed).rng("plan", 0)), None);
+    let (mut dice, mut left, mut began) = (SeedTree::new(seed).rng("plan", 0), Vec::new(), None);
     (0..).map_while(move |number| {
         let is_over = began.get_or_insert_with(Instant::now).elapsed() >= length;
-        if is_over && number >= least { None } else { plan.draw().map(|planned| (number, planned)) }
+        if kinds.is_empty() || (is_over && number >= least) {
+            return None;
+        }
+        if left.is_empty() {
+            left = kinds.clone();
+        }
+        let nemesis: Nemesis = left.swap_remove(dice.below(left.len() as u64) as usize);
+        let untidy = dice.permille(WEATHER_PERMILLE) && nemesis.bears_weather();
+        let seconds: Vec<Nemesis> =
+            kinds.iter().copied().filter(|kind| kind.may_be_second() && *kind != nemesis).collect();
+        let second = if dice.permille(SECOND_PERMILLE) { dice.pick(&seconds).copied() } else { None };
+        Some((number, Planned { nemesis, second, untidy }))
     })
 }
 
@@ -76,13 +57,13 @@ mod tests {
 
     use super::*;
 
-    fn rounds(seed: u64) -> Vec<Planned> {
-        let mut plan = Plan::new(Nemesis::value_variants().to_vec(), SeedTree::new(seed).rng("plan", 0));
-        (0..3 * Nemesis::value_variants().len()).filter_map(|_| plan.draw()).collect()
+    fn draw(kinds: &[Nemesis], seed: u64, count: usize) -> Vec<Planned> {
+        plan(kinds.to_vec(), seed, Duration::ZERO, count as u64).map(|(_, planned)| planned).collect()
     }
 
     #[test]
     fn a_seed_gives_one_plan_in_which_every_kind_comes_before_any_comes_again() {
+        let rounds = |seed| draw(Nemesis::value_variants(), seed, 3 * Nemesis::value_variants().len());
         let first = rounds(1);
         assert_eq!(rounds(1), first);
         assert_ne!(rounds(2), first);
@@ -91,21 +72,17 @@ mod tests {
             kinds.sort_unstable();
             assert_eq!(kinds, Nemesis::value_variants());
         }
-        assert!(
-            first.iter().any(|round| round.untidy)
-                && first.iter().all(|round| !round.untidy || round.nemesis.bears_weather())
-        );
+        assert!(first.iter().any(|round| round.untidy));
+        assert!(first.iter().all(|round| !round.untidy || round.nemesis.bears_weather()));
         let seconds: Vec<Nemesis> = first.iter().filter_map(|round| round.second).collect();
-        assert!(
-            !seconds.is_empty() && seconds.len() < first.len() && seconds.iter().all(|second| second.may_be_second())
-        );
+        assert!(!seconds.is_empty() && seconds.len() < first.len());
+        assert!(seconds.iter().all(|second| second.may_be_second()));
         assert!(first.iter().all(|round| round.second != Some(round.nemesis)));
     }
 
     #[test]
     fn a_second_fault_is_of_a_kind_that_was_asked_for() {
-        let mut plan = Plan::new(vec![Nemesis::Split, Nemesis::Paused], SeedTree::new(3).rng("plan", 0));
-        let rounds: Vec<Planned> = (0..40).filter_map(|_| plan.draw()).collect();
+        let rounds = draw(&[Nemesis::Split, Nemesis::Paused], 3, 40);
         assert!(rounds.iter().any(|round| round.second == Some(Nemesis::Paused)));
         assert!(rounds.iter().all(|round| round.second.is_none() || round.nemesis == Nemesis::Split));
     }

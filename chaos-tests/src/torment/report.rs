@@ -130,11 +130,6 @@ impl Report {
         self.checked.iter().flat_map(|checked| &checked.violations)
     }
 
-    /// Whether nothing was signed while fewer than t sites were there.
-    fn is_dark_dark(&self) -> bool {
-        self.rounds.iter().all(|round| round.signed_in_the_dark == 0)
-    }
-
     /// Whether every promise was kept and every document signed that had to be. A check that looked at nothing says
     /// nothing of its promise.
     pub fn keeps_promises(&self) -> bool {
@@ -143,7 +138,7 @@ impl Report {
             && self.violations().next().is_none()
             && is_looked_at
             && self.failures.is_empty()
-            && self.is_dark_dark()
+            && self.rounds.iter().all(|round| round.signed_in_the_dark == 0)
     }
 
     /// With what follows from the rounds.
@@ -274,12 +269,8 @@ impl fmt::Display for Report {
         write_row(f, HEADS)?;
         for round in &self.rounds {
             write_row(f, round.cells())?;
-            if round.signed_in_the_dark > 0 {
-                writeln!(
-                    f,
-                    "    BROKEN: {} documents signed while fewer than t sites were there",
-                    round.signed_in_the_dark
-                )?;
+            if let signed @ 1.. = round.signed_in_the_dark {
+                writeln!(f, "    BROKEN: {signed} documents signed while fewer than t sites were there")?;
             }
         }
         // Disks are read once, when they have been through all rounds.
@@ -308,14 +299,8 @@ impl fmt::Display for Report {
         if let Some(kept) = &self.kept {
             writeln!(f, "  disks and logs: {kept}")?;
         }
-        if self.passes() {
-            writeln!(
-                f,
-                "  PASS: every promise was kept, and every document signed while at most n - t sites were away"
-            )?;
-        } else {
-            writeln!(f, "  FAIL")?;
-        }
+        let pass = "PASS: every promise was kept, and every document signed while at most n - t sites were away";
+        writeln!(f, "  {}", if self.passes() { pass } else { "FAIL" })?;
         write!(f, "  the same plan again: {}", self.again)
     }
 }
@@ -409,17 +394,13 @@ mod tests {
         dark.rounds[0].longest_gap = 60.0;
         let dark = dark.judged();
         assert!(dark.passes(), "nothing can be signed then");
-        let mut busy = report();
-        busy.quiet.call.p99_us = 200_000.0;
-        busy.rounds[0].longest_gap = 5.9;
-        assert!(busy.clone().judged().passes(), "everything takes twice as long there");
-        busy.rounds[0].longest_gap = 6.1;
-        assert!(!busy.clone().judged().passes());
-        busy.quiet.call.p99_us = 2_000_000.0;
-        busy.rounds[0].longest_gap = 8.9;
-        assert!(busy.clone().judged().passes(), "three times as long at most, however slow it is");
-        busy.rounds[0].longest_gap = 9.1;
-        assert!(!busy.judged().passes());
+        for (case, p99_us, gap_max) in [("twice as slow", 200_000.0, 6.0), ("three times at most", 2_000_000.0, 9.0)] {
+            for (gap, passes) in [(gap_max - 0.1, true), (gap_max + 0.1, false)] {
+                let mut busy = report();
+                (busy.quiet.call.p99_us, busy.rounds[0].longest_gap) = (p99_us, gap);
+                assert_eq!(busy.judged().passes(), passes, "{case}: {gap} s");
+            }
+        }
     }
 
     #[test]

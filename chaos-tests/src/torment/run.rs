@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
@@ -35,6 +34,7 @@ use crate::preload::{Disk, Shim};
 use crate::proxy::{Faults, Injected};
 use crate::scene::{NODES, Scene, THRESHOLD};
 use crate::simulate::SeedTree;
+use crate::story::NUMBERS_SPENT;
 
 /// Between rounds, and after the last: what was on its way is over.
 const SETTLE: Duration = Duration::from_secs(2);
@@ -142,10 +142,7 @@ impl Course<'_> {
         let (_, batches) = with_session(&scene, "batches", SESSION_SIGNATURES_MAX).await?;
         oracle.opened(batches.session());
         let numbers = u64::from(rate) * self.length.as_secs();
-        let mut sessions = Vec::new();
-        for _ in 0..numbers.div_ceil(SESSION_SIGNATURES_MAX.into()) {
-            sessions.push(scene.log_in_anew().await?);
-        }
+        let sessions = scene.log_in_often(usize::try_from(numbers.div_ceil(SESSION_SIGNATURES_MAX.into()))?).await?;
         scene.take_rsa_doctor().await?;
         let with_rsa = vec![scene.log_in().await?];
         sessions.iter().chain(&with_rsa).for_each(|session| oracle.opened(session.session()));
@@ -174,7 +171,7 @@ impl Course<'_> {
             upgraded: BTreeSet::new(),
             taken: Taken::new(sites, threshold.into()),
             disks,
-            told: Checked { invariant: "disk_fault_is_told", looked_at: 0, violations: Vec::new() },
+            told: Checked::new("disk_fault_is_told"),
             hold: self.hold,
             is_restless: self.is_restless,
         };
@@ -195,18 +192,13 @@ impl Course<'_> {
         let ended = Instant::now();
         progress.tell("the end of the load")?;
         if signing.is_spent() {
-            stuck.get_or_insert_with(|| {
-                "the sessions' numbers were spent before the end; take a lower --rate".to_owned()
-            });
+            stuck.get_or_insert_with(|| NUMBERS_SPENT.to_owned());
         }
         let attempts = signing.stop().await?.and(signing_rsa.stop().await?);
-        let writes = match writing.stop().await {
-            Ok(writes) => writes,
-            Err(error) => {
-                stuck.get_or_insert_with(|| format!("{error:#}"));
-                Vec::new()
-            }
-        };
+        let writes = writing.stop().await.unwrap_or_else(|error| {
+            stuck.get_or_insert_with(|| format!("{error:#}"));
+            Vec::new()
+        });
         let (leaders, all_know) = writers.finish(self.heal).await?;
         if !all_know {
             stuck.get_or_insert_with(|| {
@@ -264,7 +256,7 @@ impl Course<'_> {
 }
 
 /// Puts the shim under every node's disk; none without a C compiler.
-pub(crate) fn watched_disks(
+fn watched_disks(
     cluster: &mut LocalCluster,
     directory: &Path,
     progress: Progress,
@@ -317,8 +309,7 @@ async fn round(stage: &mut Stage, number: u64, planned: Planned, progress: Progr
     }
     let (from, before) = (Instant::now(), stage.mesh.weather().injected());
     if planned.untidy {
-        let parties = stage.mesh.parties();
-        stage.among(&parties, &parties, Faults::UNTIDY);
+        stage.everywhere(Faults::UNTIDY);
     }
     let injection = planned.strike(stage).await?;
     stage.mesh.weather().clear();
@@ -343,13 +334,10 @@ async fn until_level(stage: &mut Stage, deadline: Duration) -> anyhow::Result<()
     loop {
         let mut places = Vec::new();
         for &node in stage.taken.all() {
-            if let Some(status) = stage.status(node).await {
-                places.push((status.applied, status.last_log));
-            }
+            places.extend(stage.status(node).await.map(|status| (status.applied, status.last_log)));
         }
-        let first = places.first().copied();
         if places.len() == stage.taken.all().len()
-            && places.iter().all(|place| Some(*place) == first && place.0 == place.1)
+            && places.iter().all(|place| *place == places[0] && place.0 == place.1)
         {
             return Ok(());
         }
@@ -372,7 +360,6 @@ async fn check(stage: Stage) -> anyhow::Result<Vec<Checked>> {
     let configs: Vec<PathBuf> =
         taken.all().iter().map(|node| cluster.node_directory(*node).join("config.toml")).collect();
     let anchors = vec![Certificate::parse(cluster.hpki.certificate_der())?];
-    let cluster: Arc<LocalCluster> = Arc::new(cluster);
     tokio::task::spawn_blocking(move || {
         let evidence = Evidence::read(&genesis, &configs, &lost, &tried, said, anchors)?;
         drop(cluster);
@@ -384,7 +371,7 @@ async fn check(stage: Stage) -> anyhow::Result<Vec<Checked>> {
 impl Struck {
     fn round(&self, attempts: &Attempts, writes: &[Written], started: Instant) -> Round {
         let Self { planned, injection, from, until, datagrams } = self;
-        let longest = |times: &mut dyn Iterator<Item = Duration>| times.max().map(|time| time.as_secs_f64());
+        let meanwhile = writes.iter().filter(|one| one.began < *until && one.ended > *from);
         Round {
             nemesis: planned.nemesis,
             second: planned.second,
@@ -398,13 +385,8 @@ impl Struck {
             signing: attempts.between(*from, *until),
             unknown: attempts.unanswered(*from, *until),
             longest_gap: attempts.longest_gap(*from, *until).as_secs_f64(),
-            longest_write: longest(
-                &mut writes
-                    .iter()
-                    .filter(|one| one.began < *until && one.ended > *from)
-                    .map(|one| one.ended - one.began),
-            ),
-            recovery: longest(&mut injection.recoveries.iter().map(|(_, time)| *time)),
+            longest_write: meanwhile.map(|one| one.ended - one.began).max().map(|time| time.as_secs_f64()),
+            recovery: injection.recoveries.iter().map(|(_, time)| *time).max().map(|time| time.as_secs_f64()),
             healed: injection.healed.map(|time| time.as_secs_f64()),
             signed_in_the_dark: attempts.signed_within(&injection.dark),
             datagrams: *datagrams,
@@ -419,9 +401,8 @@ fn seconds(at: Instant, started: Instant) -> f64 {
 
 fn spread(writes: &[Written], from: Instant, until: Instant) -> Spread {
     let mut latencies = Latencies::default();
-    writes
-        .iter()
-        .filter(|one| one.began >= from && one.began < until)
-        .for_each(|one| latencies.record(one.ended - one.began));
+    for one in writes.iter().filter(|one| (from..until).contains(&one.began)) {
+        latencies.record(one.ended - one.began);
+    }
     latencies.spread()
 }

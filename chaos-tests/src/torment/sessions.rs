@@ -71,10 +71,8 @@ impl Opener {
         while !*stopped.borrow() {
             number += 1;
             let began = Instant::now();
-            let session = self
-                .open(number, stopped.clone())
-                .await
-                .with_context(|| format!("session {number} cannot be opened"))?;
+            let opened = self.open(number, stopped.clone()).await;
+            let session = opened.with_context(|| format!("session {number} cannot be opened"))?;
             writes.push(Written { began, ended: Instant::now() });
             self.oracle.opened(session.session());
             // Whether it is signed is in the oracle; here it only has to be used.

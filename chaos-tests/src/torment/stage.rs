@@ -8,9 +8,9 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::{Instant, sleep};
-use warifu::local_cluster::{Holder, LocalCluster, NewHolder, OpenSession};
+use warifu::local_cluster::{Holder, LocalCluster, OpenSession};
 use warifu_protocol::wire::NodeStatus;
-use warifu_protocol::{NodeId, SubjectFields, versions};
+use warifu_protocol::{NodeId, versions};
 
 use super::checker::{Checked, TriedDisk};
 use super::desk::Desk;
@@ -21,6 +21,7 @@ use crate::preload::Disk;
 use crate::proxy::{Faults, Mesh, Party};
 use crate::scene::Scene;
 use crate::simulate::Dice;
+use crate::site::numbered_holder;
 
 /// Time for a node to sign again after its start. A late one is in the report; one that never comes ends the run.
 const SERVING_DEADLINE: Duration = Duration::from_secs(60);
@@ -68,9 +69,7 @@ impl Stage {
 
     /// Has a key made for somebody new, which every site must know from then on. What fails may have been done.
     pub(super) async fn make_key(&self, number: u64) -> anyhow::Result<()> {
-        let subject = SubjectFields::new("JP", None, "TRIAL Ishi", format!("KEY-{number:06}"))?;
-        let holder = NewHolder { holder: format!("key-{number}").parse()?, subject };
-        if let Ok(keys) = self.scene.cluster.enrol(&[holder]).await {
+        if let Ok(keys) = self.scene.cluster.enrol(&[numbered_holder("key", number)?]).await {
             self.oracle.made(keys);
         }
         Ok(())
@@ -85,6 +84,10 @@ impl Stage {
             drawn.push(others.swap_remove(place));
         }
         drawn
+    }
+
+    pub(super) fn draw_one(&mut self) -> anyhow::Result<NodeId> {
+        self.draw(1, None).pop().context("there are nodes")
     }
 
     /// From one to as many nodes as may be away.
@@ -149,6 +152,13 @@ impl Stage {
         Ok(())
     }
 
+    /// Starts these nodes and waits until they serve; how long each took.
+    pub(super) async fn bring_back(&mut self, nodes: &[NodeId]) -> anyhow::Result<BTreeMap<NodeId, Duration>> {
+        let started = Instant::now();
+        self.start(nodes)?;
+        self.until_serving(nodes, started).await
+    }
+
     /// SIGSTOP or SIGCONT.
     pub(super) fn signal(&self, nodes: &[NodeId], signal: Signal) -> anyhow::Result<()> {
         for node in nodes {
@@ -171,6 +181,12 @@ impl Stage {
                 self.mesh.weather().set_both(*one, *other, faults);
             }
         }
+    }
+
+    /// Puts faults on every line.
+    pub(super) fn everywhere(&self, faults: Faults) {
+        let parties = self.mesh.parties();
+        self.among(&parties, &parties, faults);
     }
 
     pub(super) fn parties(nodes: &[NodeId]) -> Vec<Party> {
@@ -221,11 +237,8 @@ impl Stage {
                     }
                     Some(status) => {
                         let given = status.shares_given.saturating_sub(*shares);
-                        last = format!(
-                            "node {node}: confirmed {}, {given} shares given, {}",
-                            status.confirmed,
-                            status.reasons.join("; ")
-                        );
+                        let (confirmed, reasons) = (status.confirmed, status.reasons.join("; "));
+                        last = format!("node {node}: confirmed {confirmed}, {given} shares given, {reasons}");
                     }
                     None => last = format!("node {node} does not answer at its socket"),
                 }

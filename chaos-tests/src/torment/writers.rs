@@ -157,7 +157,7 @@ impl Writer {
 
 /// Looks at every node again and again: a term has one leader (raft: election safety).
 async fn one_leader_in_a_term(sockets: Vec<std::path::PathBuf>, stopped: watch::Receiver<bool>) -> Checked {
-    let mut checked = Checked { invariant: "one_leader_in_a_term", looked_at: 0, violations: Vec::new() };
+    let mut checked = Checked::new("one_leader_in_a_term");
     let mut leaders = BTreeMap::new();
     while !*stopped.borrow() {
         for socket in &sockets {
@@ -173,11 +173,8 @@ async fn one_leader_in_a_term(sockets: Vec<std::path::PathBuf>, stopped: watch::
 }
 
 fn see(checked: &mut Checked, leaders: &mut BTreeMap<u64, NodeId>, term: u64, leader: NodeId) {
-    checked.looked_at += 1;
     let first = *leaders.entry(term).or_insert(leader);
-    if first != leader {
-        checked.violations.push(format!("nodes {first} and {leader} led in term {term}"));
-    }
+    checked.look(first == leader, || format!("nodes {first} and {leader} led in term {term}"));
 }
 
 #[cfg(test)]
@@ -186,7 +183,7 @@ mod tests {
 
     #[test]
     fn two_leaders_in_one_term_are_seen() {
-        let mut checked = Checked { invariant: "one_leader_in_a_term", looked_at: 0, violations: Vec::new() };
+        let mut checked = Checked::new("one_leader_in_a_term");
         let mut leaders = BTreeMap::new();
         for (term, leader, violations) in [(1, 1, 0), (2, 2, 0), (1, 1, 0), (3, 1, 0), (2, 3, 1)] {
             see(&mut checked, &mut leaders, term, NodeId::new(leader).expect("a node id"));

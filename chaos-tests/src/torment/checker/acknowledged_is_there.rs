@@ -4,42 +4,37 @@
 use warifu_protocol::StopObject;
 use warifu_protocol::wire::CredentialState;
 
-use super::{Evidence, Finding};
+use super::{Checked, Evidence};
+use crate::torment::writers::Write;
 
-pub(super) fn check(evidence: &Evidence) -> Finding {
-    let mut finding = Finding::default();
+pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
     for state in &evidence.states {
+        let node = state.node;
         for session in &evidence.said.opened {
-            finding.look(state.sessions.contains_key(session), || {
-                format!("node {} does not know session {session}", state.node)
-            });
+            checked
+                .look(state.sessions.contains_key(session), || format!("node {node} does not know session {session}"));
         }
         for credential in &evidence.said.keys {
             let has_key = state.credentials.get(credential).is_some_and(|state| *state != CredentialState::Generating);
-            finding.look(has_key, || format!("node {} knows no key of credential {credential}", state.node));
+            checked.look(has_key, || format!("node {node} knows no key of credential {credential}"));
         }
-        for write in evidence.said.writes.iter().filter(|write| write.is_acknowledged) {
-            finding.look(state.facilities.contains(&write.facility), || {
-                format!("node {} lacks the order {}", state.node, write.order)
-            });
+        for Write { order, facility, .. } in evidence.said.writes.iter().filter(|write| write.is_acknowledged) {
+            checked.look(state.facilities.contains(facility), || format!("node {node} lacks the order {order}"));
         }
         for stop in &evidence.said.stopped {
             let holds = match stop.object {
                 StopObject::Session(session) => state.sessions.get(&session).copied() == Some(true),
                 StopObject::Credential(credential) => {
-                    matches!(
-                        state.credentials.get(&credential),
-                        Some(CredentialState::Revoked | CredentialState::Destroyed)
-                    )
+                    let state = state.credentials.get(&credential);
+                    matches!(state, Some(CredentialState::Revoked | CredentialState::Destroyed))
                 }
                 StopObject::Card { .. } => true,
             };
-            finding.look(holds, || {
-                format!("the stop of {} was acknowledged, and node {} has it as before", stop.object, state.node)
+            checked.look(holds, || {
+                format!("the stop of {} was acknowledged, and node {node} has it as before", stop.object)
             });
         }
     }
-    finding
 }
 
 #[cfg(test)]
@@ -47,8 +42,7 @@ mod tests {
     use warifu_protocol::OrderId;
 
     use super::*;
-    use crate::torment::checker::testing::{acknowledged, evidence, must_session};
-    use crate::torment::writers::Write;
+    use crate::torment::checker::testing::{acknowledged, evidence, must_session, violations};
 
     #[test]
     fn an_acknowledged_session_or_stop_that_a_site_lost_is_seen() {
@@ -58,11 +52,11 @@ mod tests {
         for state in &mut evidence.states {
             state.sessions.insert(must_session(1), true);
         }
-        assert!(check(&evidence).violations.is_empty());
+        assert_eq!(violations(check, &evidence), 0);
         evidence.states[0].sessions.insert(must_session(1), false);
-        assert_eq!(check(&evidence).violations.len(), 1);
+        assert_eq!(violations(check, &evidence), 1);
         evidence.states[0].sessions.clear();
-        assert_eq!(check(&evidence).violations.len(), 2);
+        assert_eq!(violations(check, &evidence), 2);
     }
 
     #[test]
@@ -76,13 +70,13 @@ mod tests {
         evidence.said.writes = vec![write(false)];
         let key = *evidence.states[0].credentials.keys().next().expect("a credential");
         evidence.said.keys.push(key);
-        assert!(check(&evidence).violations.is_empty());
+        assert_eq!(violations(check, &evidence), 0);
         evidence.said.writes = vec![write(true)];
         evidence.states.iter_mut().skip(1).for_each(|state| state.facilities = [write(true).facility].into());
-        assert_eq!(check(&evidence).violations.len(), 1);
+        assert_eq!(violations(check, &evidence), 1);
         evidence.said.writes.clear();
         evidence.states[0].credentials.clear();
         evidence.states[1].credentials.insert(key, CredentialState::Generating);
-        assert_eq!(check(&evidence).violations.len(), 2);
+        assert_eq!(violations(check, &evidence), 2);
     }
 }

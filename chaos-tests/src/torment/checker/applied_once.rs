@@ -1,19 +1,17 @@
 //! However often an order came into the log, one of its entries was carried out, and the others were refused.
 
-use super::{Evidence, Finding};
+use super::{Checked, Evidence};
 
-pub(super) fn check(evidence: &Evidence) -> Finding {
+pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
     let outcomes = evidence.outcomes();
-    let mut finding = Finding::default();
     for write in &evidence.said.writes {
         // A log that began anew behind a snapshot has none of them any more.
         let Some(indices) = evidence.orders.get(&write.order) else { continue };
         let times = indices.iter().filter(|index| outcomes.get(index) == Some(&true)).count();
-        finding.look(times == 1 || (times == 0 && !write.is_acknowledged), || {
+        checked.look(times == 1 || (times == 0 && !write.is_acknowledged), || {
             format!("order {} was carried out {times} times, of entries {indices:?}", write.order)
         });
     }
-    finding
 }
 
 #[cfg(test)]
@@ -21,22 +19,22 @@ mod tests {
     use warifu_protocol::OrderId;
 
     use super::*;
-    use crate::torment::checker::testing::{applied, evidence, refused};
+    use crate::torment::checker::testing::{applied, evidence, refused, violations};
     use crate::torment::writers::Write;
 
     #[test]
     fn an_order_that_was_carried_out_twice_or_was_acknowledged_and_never_is_seen() {
-        let violations = |entries, is_acknowledged| {
+        let broken = |entries, is_acknowledged| {
             let mut evidence = evidence();
             let order = OrderId::new([1; OrderId::LEN]);
             evidence.said.writes.push(Write { order, facility: "clinic-1".parse().expect("a name"), is_acknowledged });
             evidence.orders.insert(order, [7, 9].into());
             evidence.logs[0].entries = entries;
-            check(&evidence).violations.len()
+            violations(check, &evidence)
         };
-        assert_eq!(violations(vec![applied(7, 1), refused(9)], true), 0);
-        assert_eq!(violations(vec![applied(7, 1), applied(9, 1)], true), 1);
-        assert_eq!(violations(vec![refused(7), refused(9)], true), 1);
-        assert_eq!(violations(vec![refused(7), refused(9)], false), 0);
+        assert_eq!(broken(vec![applied(7, 1), refused(9)], true), 0);
+        assert_eq!(broken(vec![applied(7, 1), applied(9, 1)], true), 1);
+        assert_eq!(broken(vec![refused(7), refused(9)], true), 1);
+        assert_eq!(broken(vec![refused(7), refused(9)], false), 0);
     }
 }

@@ -5,32 +5,27 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_protocol::{AuditEvent, NodeId, RequestHash};
 
-use super::{Evidence, Finding};
-use crate::torment::oracle::Outcome;
+use super::{Checked, Evidence};
 
-pub(super) fn check(evidence: &Evidence) -> Finding {
+pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
     let mut sites: BTreeMap<RequestHash, BTreeSet<NodeId>> = BTreeMap::new();
-    for log in &evidence.logs {
-        for entry in &log.entries {
-            if let AuditEvent::DocumentShare { request, .. } = &entry.event {
-                sites.entry(request.request.hash()).or_default().insert(log.node);
-            }
+    for (log, event) in evidence.events() {
+        if let AuditEvent::DocumentShare { request, .. } = event {
+            sites.entry(request.request.hash()).or_default().insert(log.node);
         }
     }
-    let mut finding = Finding::default();
-    for asked in evidence.said.requests.iter().filter(|asked| matches!(asked.outcome, Outcome::Signed(_))) {
-        let at = sites.get(&asked.request.hash()).cloned().unwrap_or_default();
-        finding.look(at.len() >= evidence.threshold, || {
-            format!("document {} was released, and only {at:?} have it on record", asked.request.document_id)
+    for (request, _) in evidence.said.signed() {
+        let at = sites.get(&request.hash()).cloned().unwrap_or_default();
+        checked.look(at.len() >= evidence.threshold, || {
+            format!("document {} was released, and only {at:?} have it on record", request.document_id)
         });
     }
-    finding
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::torment::checker::testing::{evidence, must_node, must_signed, share};
+    use crate::torment::checker::testing::{evidence, must_node, must_signed, share, violations};
 
     #[test]
     fn a_signature_with_too_few_entries_is_seen() {
@@ -39,10 +34,10 @@ mod tests {
         for node in 1..=3 {
             evidence.logs[node - 1].entries.push(share(1, 1, 1, node as u8));
         }
-        assert!(check(&evidence).violations.is_empty());
+        assert_eq!(violations(check, &evidence), 0);
         evidence.logs[2].node = must_node(1);
-        assert_eq!(check(&evidence).violations.len(), 1, "a site counts once");
+        assert_eq!(violations(check, &evidence), 1, "a site counts once");
         evidence.logs[2].entries.clear();
-        assert_eq!(check(&evidence).violations.len(), 1);
+        assert_eq!(violations(check, &evidence), 1);
     }
 }

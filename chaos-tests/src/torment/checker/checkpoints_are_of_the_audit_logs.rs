@@ -9,10 +9,9 @@ use warifu_core::audit::{self, AuditTreeError};
 use warifu_protocol::{AuditEntry, NodeId, Sha256, StoreId};
 
 use super::evidence::{AuditLog, Spoken};
-use super::{Evidence, Finding};
+use super::{Checked, Evidence};
 
-pub(super) fn check(evidence: &Evidence) -> Finding {
-    let mut finding = Finding::default();
+pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
     let outcomes = evidence.outcomes();
     let trees: Vec<(&AuditLog, Result<Tree, AuditTreeError>)> =
         evidence.logs.iter().map(|log| (log, Tree::of(&log.entries))).collect();
@@ -36,20 +35,19 @@ pub(super) fn check(evidence: &Evidence) -> Finding {
                 (signed.node, signed.body.size, Some(signed.body.root), is_signed)
             }
         };
-        finding.look(is_signed, || format!("entry {index} of the log is not signed by node {node}"));
-        finding.look(has(node, stores.get(&node).copied(), size, root), || {
+        checked.look(is_signed, || format!("entry {index} of the log is not signed by node {node}"));
+        checked.look(has(node, stores.get(&node).copied(), size, root), || {
             format!("by entry {index} of the log node {node} had {size} audit entries with root {root:?}; no disk of its has them")
         });
     }
     for (node, record) in &evidence.remembered {
-        finding.look(has(*node, Some(record.store), record.audit_size, record.audit_root), || {
+        checked.look(has(*node, Some(record.store), record.audit_size, record.audit_root), || {
             format!(
                 "the registry remembers {} audit entries of node {node}; no disk of its has them",
                 record.audit_size
             )
         });
     }
-    finding
 }
 
 #[derive(Default)]
@@ -80,7 +78,7 @@ impl HashReader for Tree {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::torment::checker::testing::{checkpoint, evidence, held, started, started_with};
+    use crate::torment::checker::testing::{checkpoint, counts, evidence, held, started, started_with, violations};
 
     /// Node 1 has three entries, and said so of two of them.
     fn witnessed() -> Evidence {
@@ -93,34 +91,33 @@ mod tests {
 
     #[test]
     fn a_witnessed_entry_that_was_changed_or_taken_away_is_seen() {
-        let finding = check(&witnessed());
-        assert_eq!((finding.looked_at, finding.violations.len()), (4, 0), "{finding:?}");
+        assert_eq!(counts(check, &witnessed()), (4, 0));
         let mut later = witnessed();
         later.logs[0].entries[2] = held(3);
-        assert!(check(&later).violations.is_empty(), "nobody witnessed the third");
+        assert_eq!(violations(check, &later), 0, "nobody witnessed the third");
         let mut changed = witnessed();
         changed.logs[0].entries[1] = held(3);
-        assert_eq!(check(&changed).violations.len(), 1);
+        assert_eq!(violations(check, &changed), 1);
         let mut cut = witnessed();
         cut.logs[0].entries.truncate(1);
-        assert_eq!(check(&cut).violations.len(), 1);
+        assert_eq!(violations(check, &cut), 1);
         cut.logs[0].entries.clear();
-        assert_eq!(check(&cut).violations.len(), 2);
+        assert_eq!(violations(check, &cut), 2);
     }
 
     #[test]
     fn a_statement_under_another_key_is_seen() {
         let mut evidence = witnessed();
         evidence.identities.clear();
-        assert_eq!(check(&evidence).violations.len(), 2);
+        assert_eq!(violations(check, &evidence), 2);
     }
 
     #[test]
     fn a_statement_that_was_refused_says_nothing() {
         let mut evidence = witnessed();
         evidence.spoken.insert(10, started_with(1, 99));
-        assert_eq!(check(&evidence).violations.len(), 1);
+        assert_eq!(violations(check, &evidence), 1);
         evidence.logs[1].entries = vec![crate::torment::checker::testing::refused(10)];
-        assert!(check(&evidence).violations.is_empty());
+        assert_eq!(violations(check, &evidence), 0);
     }
 }

@@ -117,6 +117,26 @@ pub(super) struct State {
 }
 
 impl Evidence {
+    /// Before anything is read.
+    pub(super) fn empty(cluster: ClusterId, threshold: usize) -> Self {
+        Self {
+            cluster,
+            threshold,
+            said: Said::default(),
+            anchors: Vec::new(),
+            logs: Vec::new(),
+            tried: Vec::new(),
+            states: Vec::new(),
+            raft: BTreeMap::new(),
+            orders: BTreeMap::new(),
+            spoken: BTreeMap::new(),
+            remembered: Vec::new(),
+            identities: BTreeMap::new(),
+            disks: 0,
+            damage: Vec::new(),
+        }
+    }
+
     /// Reads the disks of the nodes whose configurations these are, those that were lost, and old ones that were tried.
     /// No process may run any more.
     pub(in crate::torment) fn read(
@@ -136,39 +156,22 @@ impl Evidence {
             }
         };
         genesis.body().nodes.iter().for_each(|entry| note(entry.id, entry.identity));
-        let mut evidence = Self {
-            cluster,
-            threshold: genesis.body().threshold.0.into(),
-            said,
-            anchors,
-            logs: Vec::new(),
-            tried: Vec::new(),
-            states: Vec::new(),
-            raft: BTreeMap::new(),
-            orders: BTreeMap::new(),
-            spoken: BTreeMap::new(),
-            remembered: Vec::new(),
-            identities: BTreeMap::new(),
-            disks: 0,
-            damage: Vec::new(),
-        };
+        let mut evidence = Self { said, anchors, ..Self::empty(cluster, genesis.body().threshold.0.into()) };
         for path in configs {
             let config = NodeConfig::load(path)?;
             let node = config.node.id;
             let report = offline_store::check(&config).with_context(|| format!("the disk of node {node}"))?;
             evidence.disks += 1;
             evidence.damage.extend(report.damage.into_iter().map(|damage| format!("node {node}: {damage}")));
-            let log = evidence.log(node, &config.node.data)?;
-            evidence.logs.push(log);
-            let state = StateDatabase::open(
-                &config.node.data.join("state.redb"),
-                DatabaseOptions::default(),
-                Arc::new(genesis.clone()),
-            )?;
-            state.view()?.cluster()?.nodes.iter().for_each(|entry| note(entry.id, entry.identity));
-            let seen = evidence.read_state(node, &state)?;
-            evidence.states.push(seen);
-            evidence.read_memory(&state)?;
+            evidence.logs.push(evidence.log(node, &config.node.data)?);
+            let file = config.node.data.join("state.redb");
+            let state = StateDatabase::open(&file, DatabaseOptions::default(), Arc::new(genesis.clone()))?;
+            evidence.states.push(evidence.read_state(node, &state)?);
+            let view = state.view()?;
+            for entry in &view.cluster()?.nodes {
+                note(entry.id, entry.identity);
+                evidence.remembered.extend(view.node(entry.id)?.map(|record| (entry.id, record)));
+            }
             evidence.read_raft(node, &config.node.data.join("raft").join("raft.redb"))?;
         }
         for (node, data) in lost {
@@ -188,10 +191,14 @@ impl Evidence {
         self.identities.get(&node).into_iter().flatten()
     }
 
+    /// Everything that is on record, with the log that it is in.
+    pub(super) fn events(&self) -> impl Iterator<Item = (&AuditLog, &AuditEvent)> {
+        self.logs.iter().flat_map(|log| log.entries.iter().map(move |entry| (log, &entry.event)))
+    }
+
     /// Of each entry of the log that some site applied, whether it was carried out.
     pub(super) fn outcomes(&self) -> BTreeMap<u64, bool> {
-        let entries = self.logs.iter().flat_map(|log| &log.entries);
-        let applied = entries.filter_map(|entry| match &entry.event {
+        let applied = self.events().filter_map(|(_, event)| match event {
             AuditEvent::EntryApplied { index, refusal, .. } => Some((*index, refusal.is_none())),
             _ => None,
         });
@@ -220,15 +227,6 @@ impl Evidence {
             entries.extend(page.into_iter().map(|(_, entry)| entry));
         }
         Ok(AuditLog { node, disk, entries })
-    }
-
-    /// What a registry remembers of every node.
-    fn read_memory(&mut self, state: &StateDatabase) -> anyhow::Result<()> {
-        let view = state.view()?;
-        for entry in &view.cluster()?.nodes {
-            self.remembered.extend(view.node(entry.id)?.map(|record| (entry.id, record)));
-        }
-        Ok(())
     }
 
     fn read_raft(&mut self, node: NodeId, path: &Path) -> anyhow::Result<()> {
@@ -278,15 +276,11 @@ impl Evidence {
             credentials.insert(id, record.state);
         }
         // A mark may be missing at the beginning, where a snapshot was installed, and nowhere else.
-        let mut index = 0;
-        let mut missing = 0_u64;
-        while missing < MARKS_GAP_MAX {
-            match state.mark_at(index)? {
-                Some(mark) => {
-                    marks.insert(index, mark);
-                    missing = 0;
-                }
-                None => missing += 1,
+        let (mut index, mut end) = (0, MARKS_GAP_MAX);
+        while index < end {
+            if let Some(mark) = state.mark_at(index)? {
+                marks.insert(index, mark);
+                end = index + 1 + MARKS_GAP_MAX;
             }
             index += 1;
         }

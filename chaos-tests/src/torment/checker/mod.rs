@@ -37,6 +37,20 @@ pub struct Checked {
 /// Violations of one promise that are shown.
 const VIOLATIONS_SHOWN: usize = 10;
 
+impl Checked {
+    /// Nothing is looked at yet.
+    pub(super) const fn new(invariant: &'static str) -> Self {
+        Self { invariant, looked_at: 0, violations: Vec::new() }
+    }
+
+    pub(super) fn look(&mut self, holds: bool, violation: impl FnOnce() -> String) {
+        self.looked_at += 1;
+        if !holds {
+            self.violations.push(violation());
+        }
+    }
+}
+
 impl fmt::Display for Checked {
     /// Whole lines, for a report.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -50,24 +64,9 @@ impl fmt::Display for Checked {
     }
 }
 
-#[derive(Debug, Default)]
-struct Finding {
-    looked_at: u64,
-    violations: Vec<String>,
-}
-
-impl Finding {
-    fn look(&mut self, holds: bool, violation: impl FnOnce() -> String) {
-        self.looked_at += 1;
-        if !holds {
-            self.violations.push(violation());
-        }
-    }
-}
-
 /// Makes all checks; that of old disks where there are any.
 pub(super) fn check_all(evidence: &Evidence) -> Vec<Checked> {
-    let checks: [(&'static str, Check); 15] = [
+    let mut checks: Vec<(&'static str, Check)> = vec![
         ("released_signature_verifies", released_signature_verifies::check),
         ("audit_on_t_sites_for_each_signature", audit_on_t_sites_for_each_signature::check),
         ("signers_recorded_what_was_released", signers_recorded_what_was_released::check),
@@ -84,19 +83,17 @@ pub(super) fn check_all(evidence: &Evidence) -> Vec<Checked> {
         ("stores_are_whole", stores_are_whole::check),
         ("client_was_never_misled", client_was_never_misled::check),
     ];
-    let mut checked = make(&checks, evidence);
     if !evidence.tried.is_empty() {
-        checked.extend(make(&[("old_disk_gave_no_share", old_disk_gave_no_share::check as Check)], evidence));
+        checks.push(("old_disk_gave_no_share", old_disk_gave_no_share::check));
     }
-    checked
+    checks.into_iter().map(|(invariant, check)| make(invariant, check, evidence)).collect()
 }
 
-type Check = fn(&Evidence) -> Finding;
+/// Looks at everything that one promise is about.
+type Check = fn(&Evidence, &mut Checked);
 
-fn make(checks: &[(&'static str, Check)], evidence: &Evidence) -> Vec<Checked> {
-    let checked = checks.iter().map(|(invariant, check)| {
-        let Finding { looked_at, violations } = check(evidence);
-        Checked { invariant, looked_at, violations }
-    });
-    checked.collect()
+fn make(invariant: &'static str, check: Check, evidence: &Evidence) -> Checked {
+    let mut checked = Checked::new(invariant);
+    check(evidence, &mut checked);
+    checked
 }

@@ -5,18 +5,15 @@ use std::collections::BTreeSet;
 
 use warifu_protocol::{AuditEvent, NodeId, StopId};
 
-use super::{Evidence, Finding};
+use super::{Checked, Evidence};
 
-pub(super) fn check(evidence: &Evidence) -> Finding {
+pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
     let mut on_disk: BTreeSet<(NodeId, StopId)> = BTreeSet::new();
-    for log in &evidence.logs {
-        for entry in &log.entries {
-            if let AuditEvent::ReceiptGiven { receipt } = &entry.event {
-                on_disk.insert((log.node, receipt.stop));
-            }
+    for (log, event) in evidence.events() {
+        if let AuditEvent::ReceiptGiven { receipt } = event {
+            on_disk.insert((log.node, receipt.stop));
         }
     }
-    let mut finding = Finding::default();
     for stop in &evidence.said.stopped {
         let mut good = BTreeSet::new();
         for receipt in
@@ -27,29 +24,25 @@ pub(super) fn check(evidence: &Evidence) -> Finding {
                 good.insert(receipt.node);
             }
         }
-        finding.look(good.len() as u64 >= stop.needed, || {
-            format!(
-                "the stop of {} was acknowledged; of {} receipts that it takes, those of {good:?} are on disk",
-                stop.object, stop.needed
-            )
+        let (object, needed) = (stop.object, stop.needed);
+        checked.look(good.len() as u64 >= needed, || {
+            format!("the stop of {object} was acknowledged; of {needed} receipts that it takes, those of {good:?} are on disk")
         });
     }
-    finding
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::torment::checker::testing::{acknowledged, evidence};
+    use crate::torment::checker::testing::{acknowledged, counts, evidence, violations};
 
     #[test]
     fn a_receipt_that_is_on_no_disk_is_seen() {
         let mut evidence = evidence();
         acknowledged(&mut evidence, 1, 4);
-        let finding = check(&evidence);
-        assert_eq!((finding.looked_at, finding.violations.len()), (1, 0), "{finding:?}");
+        assert_eq!(counts(check, &evidence), (1, 0));
         evidence.logs[3].entries.clear();
-        assert_eq!(check(&evidence).violations.len(), 1);
+        assert_eq!(violations(check, &evidence), 1);
     }
 
     #[test]
@@ -57,6 +50,6 @@ mod tests {
         let mut evidence = evidence();
         acknowledged(&mut evidence, 1, 4);
         evidence.identities.clear();
-        assert_eq!(check(&evidence).violations.len(), 1);
+        assert_eq!(violations(check, &evidence), 1);
     }
 }

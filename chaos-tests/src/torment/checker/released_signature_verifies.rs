@@ -3,34 +3,26 @@
 
 use warifu::verify::{VerifyOptions, verify};
 
-use super::{Evidence, Finding};
-use crate::torment::oracle::Outcome;
+use super::{Checked, Evidence};
 
-pub(super) fn check(evidence: &Evidence) -> Finding {
+pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
     let options = VerifyOptions { anchors: evidence.anchors.clone(), at: None };
-    let mut finding = Finding::default();
-    for asked in &evidence.said.requests {
-        if let Outcome::Signed(xml) = &asked.outcome {
-            let report = verify(xml.as_bytes(), &options);
-            finding.look(
-                report.valid && report.document_id.as_deref() == Some(asked.request.document_id.as_str()),
-                || format!("document {}: {:?}", asked.request.document_id, report.problem),
-            );
-        }
+    for (request, xml) in evidence.said.signed() {
+        let report = verify(xml.as_bytes(), &options);
+        let holds = report.valid && report.document_id.as_deref() == Some(request.document_id.as_str());
+        checked.look(holds, || format!("document {}: {:?}", request.document_id, report.problem));
     }
-    finding
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::torment::checker::testing::{evidence, must_signed};
+    use crate::torment::checker::testing::{counts, evidence, must_signed};
 
     #[test]
     fn a_document_without_a_signature_is_seen() {
         let mut evidence = evidence();
         evidence.said.requests = vec![must_signed(1, 1)];
-        let finding = check(&evidence);
-        assert_eq!((finding.looked_at, finding.violations.len()), (1, 1));
+        assert_eq!(counts(check, &evidence), (1, 1));
     }
 }

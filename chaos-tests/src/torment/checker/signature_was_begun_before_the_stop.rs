@@ -5,10 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_protocol::{AuditEvent, NodeId, RequestHash, StopObject};
 
-use super::{Evidence, Finding};
-use crate::torment::oracle::Outcome;
+use super::{Checked, Evidence};
 
-pub(super) fn check(evidence: &Evidence) -> Finding {
+pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
     let mut begun: BTreeMap<RequestHash, BTreeSet<NodeId>> = BTreeMap::new();
     for log in &evidence.logs {
         let mut stopped = BTreeSet::new();
@@ -30,23 +29,19 @@ pub(super) fn check(evidence: &Evidence) -> Finding {
             }
         }
     }
-    let mut finding = Finding::default();
-    for asked in evidence.said.requests.iter().filter(|asked| matches!(asked.outcome, Outcome::Signed(_))) {
-        let at = begun.get(&asked.request.hash()).map_or(0, BTreeSet::len);
-        finding.look(at >= evidence.threshold, || {
-            format!(
-                "document {} of session {}: only {at} sites began it before their stop",
-                asked.request.document_id, asked.request.session
-            )
+    for (request, _) in evidence.said.signed() {
+        let at = begun.get(&request.hash()).map_or(0, BTreeSet::len);
+        let (document, session) = (&request.document_id, request.session);
+        checked.look(at >= evidence.threshold, || {
+            format!("document {document} of session {session}: only {at} sites began it before their stop")
         });
     }
-    finding
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::torment::checker::testing::{evidence, held, must_signed, share};
+    use crate::torment::checker::testing::{evidence, held, must_signed, share, violations};
 
     #[test]
     fn a_signature_that_a_site_began_after_its_stop_is_seen() {
@@ -55,8 +50,8 @@ mod tests {
         for node in 1..=3 {
             evidence.logs[node - 1].entries = vec![held(2), share(1, 1, 1, node as u8), held(1)];
         }
-        assert!(check(&evidence).violations.is_empty());
+        assert_eq!(violations(check, &evidence), 0);
         evidence.logs[1].entries = vec![held(1), share(1, 1, 1, 2)];
-        assert_eq!(check(&evidence).violations.len(), 1);
+        assert_eq!(violations(check, &evidence), 1);
     }
 }

@@ -9,16 +9,13 @@ use warifu_prescription::uri;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{AuditEvent, NodeId, RequestHash, Sha256};
 
-use super::{Evidence, Finding};
-use crate::torment::oracle::Outcome;
+use super::{Checked, Evidence};
 
-pub(super) fn check(evidence: &Evidence) -> Finding {
+pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
     let mut recorded: BTreeMap<(RequestHash, Sha256, &[NodeId]), BTreeSet<NodeId>> = BTreeMap::new();
-    for log in &evidence.logs {
-        for entry in &log.entries {
-            if let AuditEvent::DocumentShare { request, rendered, signers, .. } = &entry.event {
-                recorded.entry((request.request.hash(), *rendered, signers)).or_default().insert(log.node);
-            }
+    for (log, event) in evidence.events() {
+        if let AuditEvent::DocumentShare { request, rendered, signers, .. } = event {
+            recorded.entry((request.request.hash(), *rendered, signers)).or_default().insert(log.node);
         }
     }
     let mut whole: BTreeSet<(RequestHash, Sha256)> = BTreeSet::new();
@@ -27,19 +24,12 @@ pub(super) fn check(evidence: &Evidence) -> Finding {
             whole.insert((request, rendered));
         }
     }
-    let mut finding = Finding::default();
-    for asked in &evidence.said.requests {
-        if let Outcome::Signed(xml) = &asked.outcome {
-            let signed = signed_bytes(xml);
-            finding.look(signed.is_some_and(|signed| whole.contains(&(asked.request.hash(), signed))), || {
-                format!(
-                    "document {}: no t signers have what was signed ({signed:?}) on record",
-                    asked.request.document_id
-                )
-            });
-        }
+    for (request, xml) in evidence.said.signed() {
+        let signed = signed_bytes(xml);
+        checked.look(signed.is_some_and(|signed| whole.contains(&(request.hash(), signed))), || {
+            format!("document {}: no t signers have what was signed ({signed:?}) on record", request.document_id)
+        });
     }
-    finding
 }
 
 /// The hash of the SignedInfo of a document with one signature, as it is signed.
@@ -53,7 +43,12 @@ fn signed_bytes(xml: &str) -> Option<Sha256> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::torment::checker::testing::{evidence, must_node, must_signed, share_of_bytes};
+    use crate::torment::checker::testing::{counts, evidence, must_node, must_signed, share_of_bytes, violations};
+    use crate::torment::oracle::{Asked, Outcome};
+
+    fn signed(xml: &str) -> Vec<Asked> {
+        vec![Asked { outcome: Outcome::Signed(xml.to_owned()), ..must_signed(1, 1) }]
+    }
 
     fn document(content: &str) -> (String, Sha256) {
         let xmldsig = uri::XMLDSIG;
@@ -72,34 +67,25 @@ mod tests {
         for node in 0..3 {
             evidence.logs[node].entries = vec![share_of_bytes(rendered, &signers)];
         }
-        let signed = |xml: &str| {
-            let mut asked = must_signed(1, 1);
-            asked.outcome = Outcome::Signed(xml.to_owned());
-            vec![asked]
-        };
         evidence.said.requests = signed(&xml);
-        let finding = check(&evidence);
-        assert_eq!((finding.looked_at, finding.violations.len()), (1, 0), "{finding:?}");
+        assert_eq!(counts(check, &evidence), (1, 0));
         evidence.said.requests = signed(&document("other bytes").0);
-        assert_eq!(check(&evidence).violations.len(), 1);
+        assert_eq!(violations(check, &evidence), 1);
         evidence.said.requests = signed("<Prescription/>");
-        assert_eq!(check(&evidence).violations.len(), 1, "nothing is signed in it");
+        assert_eq!(violations(check, &evidence), 1, "nothing is signed in it");
     }
 
     #[test]
     fn signers_of_two_sets_make_no_set() {
         let (xml, rendered) = document("these bytes");
-        let (one, other): (Vec<NodeId>, Vec<NodeId>) =
-            ((1..=3).map(must_node).collect(), (3..=5).map(must_node).collect());
+        let (one, other) = ([1, 2, 3].map(must_node), [3, 4, 5].map(must_node));
         let mut evidence = evidence();
         evidence.logs[0].entries = vec![share_of_bytes(rendered, &one)];
         evidence.logs[1].entries = vec![share_of_bytes(rendered, &one)];
         evidence.logs[2].entries = vec![share_of_bytes(rendered, &other)];
-        let mut asked = must_signed(1, 1);
-        asked.outcome = Outcome::Signed(xml);
-        evidence.said.requests = vec![asked];
-        assert_eq!(check(&evidence).violations.len(), 1);
+        evidence.said.requests = signed(&xml);
+        assert_eq!(violations(check, &evidence), 1);
         evidence.logs[2].entries.push(share_of_bytes(rendered, &one));
-        assert!(check(&evidence).violations.is_empty());
+        assert_eq!(violations(check, &evidence), 0);
     }
 }

@@ -1,21 +1,22 @@
 //! No disk is damaged: every page has its checksum, every share opens, every audit entry is in its tree.
 
-use super::{Evidence, Finding};
+use super::{Checked, Evidence};
 
-pub(super) fn check(evidence: &Evidence) -> Finding {
-    Finding { looked_at: evidence.disks, violations: evidence.damage.clone() }
+pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
+    checked.looked_at = evidence.disks;
+    checked.violations.clone_from(&evidence.damage);
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::torment::checker::testing::evidence;
+    use crate::torment::checker::testing::{evidence, violations};
 
     #[test]
     fn damage_is_told() {
         let mut evidence = evidence();
-        assert!(check(&evidence).violations.is_empty());
+        assert_eq!(violations(check, &evidence), 0);
         evidence.damage.push("node 1: a page does not have its checksum".to_owned());
-        assert_eq!(check(&evidence).violations.len(), 1);
+        assert_eq!(violations(check, &evidence), 1);
     }
 }

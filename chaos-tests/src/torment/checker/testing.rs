@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ed25519_dalek::SigningKey;
 use warifu_api::{StopReport, StopReportState};
 use warifu_core::identity::NodeIdentity;
 use warifu_protocol::wire::CredentialState;
@@ -11,15 +10,23 @@ use warifu_protocol::{
     DocumentKind, Epoch, NodeId, NodeStarted, NonceId, Receipt, Refusal, Request, SessionId, Sha256, SignedRequest,
     StopId, StopKind, StopObject, StoreId, UnixMillis,
 };
+pub(super) use warifu_testkit::node as must_node;
 
 use super::evidence::{AuditLog, Evidence, Spoken, State};
-use crate::torment::oracle::{Asked, Outcome, Said};
+use super::{Check, make};
+use crate::torment::oracle::{Asked, Outcome};
 
 const CLUSTER: ClusterId = ClusterId::new([1; ClusterId::LEN]);
 const NODES: u8 = 5;
 
-pub(super) fn must_node(id: u8) -> NodeId {
-    NodeId::new(id).expect("a node id")
+/// How many things a check looks at, and how many of them break its promise.
+pub(super) fn counts(check: Check, evidence: &Evidence) -> (u64, usize) {
+    let checked = make("a promise", check, evidence);
+    (checked.looked_at, checked.violations.len())
+}
+
+pub(super) fn violations(check: Check, evidence: &Evidence) -> usize {
+    counts(check, evidence).1
 }
 
 pub(super) const fn must_session(number: u8) -> SessionId {
@@ -27,7 +34,7 @@ pub(super) const fn must_session(number: u8) -> SessionId {
 }
 
 fn identity(node: u8) -> NodeIdentity {
-    NodeIdentity::new(must_node(node), CLUSTER, SigningKey::from_bytes(&[node; 32]))
+    warifu_testkit::identity(CLUSTER, node)
 }
 
 /// Five sites with threshold three that have done nothing yet.
@@ -42,24 +49,13 @@ pub(super) fn evidence() -> Evidence {
         facilities: BTreeSet::new(),
         credentials: BTreeMap::from([(CredentialId::new([0; CredentialId::LEN]), CredentialState::Active)]),
     };
+    let log = |node| AuditLog { node, disk: format!("disk of node {node}"), entries: Vec::new() };
     Evidence {
-        cluster: CLUSTER,
-        threshold: 3,
-        said: Said::default(),
-        anchors: Vec::new(),
-        logs: nodes
-            .clone()
-            .map(|node| AuditLog { node, disk: format!("disk of node {node}"), entries: Vec::new() })
-            .collect(),
-        tried: Vec::new(),
+        logs: nodes.clone().map(log).collect(),
         states: nodes.map(state).collect(),
-        raft: BTreeMap::new(),
-        orders: BTreeMap::new(),
-        spoken: BTreeMap::new(),
-        remembered: Vec::new(),
         identities: (1..=NODES).map(|node| (must_node(node), vec![identity(node).public_key()])).collect(),
         disks: NODES.into(),
-        damage: Vec::new(),
+        ..Evidence::empty(CLUSTER, 3)
     }
 }
 

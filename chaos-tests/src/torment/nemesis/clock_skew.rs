@@ -35,7 +35,7 @@ pub(super) async fn strike(stage: &mut Stage) -> anyhow::Result<Injection> {
     let Some(library) = LIBRARIES.into_iter().find(|path| Path::new(path).exists()) else {
         return Ok(Injection::of(0, "libfaketime is not installed: not done"));
     };
-    let node = *stage.draw(1, None).first().context("there are nodes")?;
+    let node = stage.draw_one()?;
     let offset = *stage.dice.pick(&OFFSETS).context("there are offsets")?;
     stage.kill(&[node]);
     let usual = stage.environment(node);
@@ -46,17 +46,14 @@ pub(super) async fn strike(stage: &mut Stage) -> anyhow::Result<Injection> {
         notes.push(lead(stage, node).await?);
     }
     sleep(stage.hold * 2).await;
-    let seen = stage.status(node).await.map_or_else(
-        || "it did not answer".to_owned(),
-        |status| {
-            if status.confirmed { format!("it gave {} shares", status.shares_given) } else { status.reasons.join("; ") }
-        },
-    );
+    let seen = match stage.status(node).await {
+        Some(status) if status.confirmed => format!("it gave {} shares", status.shares_given),
+        Some(status) => status.reasons.join("; "),
+        None => "it did not answer".to_owned(),
+    };
     stage.kill(&[node]);
     stage.cluster().set_node_environment(node, usual);
-    let started = Instant::now();
-    stage.start(&[node])?;
-    let recoveries = stage.until_serving(&[node], started).await?;
+    let recoveries = stage.bring_back(&[node]).await?;
     notes.insert(0, format!("node {node} off by {offset} ms: {seen}"));
     Ok(Injection { times: 1, notes, ..Injection::default() }.recovered(recoveries))
 }
@@ -76,9 +73,7 @@ async fn lead(stage: &mut Stage, node: NodeId) -> anyhow::Result<String> {
                 stage.kill(&[leader]);
                 // One that nobody follows leads for seconds only: looked for before anything else.
                 let next = next_leader(stage, node, Some(leader)).await;
-                let started = Instant::now();
-                stage.start(&[leader])?;
-                stage.until_serving(&[leader], started).await?;
+                stage.bring_back(&[leader]).await?;
                 if next == Some(node) {
                     return Ok(format!("it led after {} others were killed", killed + 1));
                 }
@@ -121,10 +116,8 @@ fn skewed(mut environment: Vec<(OsString, OsString)>, library: &str, offset: i64
         None => environment.push((PRELOAD.into(), library.into())),
     }
     let sign = if offset < 0 { '-' } else { '+' };
-    environment.push((
-        "FAKETIME".into(),
-        format!("{sign}{}.{:03}s", offset.unsigned_abs() / 1_000, offset.unsigned_abs() % 1_000).into(),
-    ));
+    let (seconds, millis) = (offset.unsigned_abs() / 1_000, offset.unsigned_abs() % 1_000);
+    environment.push(("FAKETIME".into(), format!("{sign}{seconds}.{millis:03}s").into()));
     // Only the wall clock is off: those that measure time go on as they do.
     environment.push(("FAKETIME_DONT_FAKE_MONOTONIC".into(), "1".into()));
     environment

@@ -72,10 +72,10 @@ async fn until_back(stage: &mut Stage, place: usize) -> anyhow::Result<Duration>
     let (started, client) =
         (Instant::now(), stage.cluster().client_of(place, LocalCluster::CLIENT_OPERATIONS, LOOK_DEADLINE)?);
     while client.status().await.is_err() {
+        let number = place + 1;
         ensure!(
             started.elapsed() < BACK_DEADLINE,
-            "coordinator {} does not answer {BACK_DEADLINE:?} after its start",
-            place + 1
+            "coordinator {number} does not answer {BACK_DEADLINE:?} after its start"
         );
         sleep(POLL).await;
     }

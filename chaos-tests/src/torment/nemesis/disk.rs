@@ -42,7 +42,7 @@ pub(super) enum Kind {
 }
 
 pub(super) async fn strike(stage: &mut Stage, kind: Kind) -> anyhow::Result<Injection> {
-    let node = *stage.draw(1, None).first().context("there are nodes")?;
+    let node = stage.draw_one()?;
     let at_start = stage.dice.permille(AT_START_PERMILLE);
     if at_start {
         stage.kill(&[node]);
@@ -91,9 +91,7 @@ impl FailingDisk {
         let disk = stage.disks.get(&node).context("it was there")?;
         disk.disarm()?;
         disk.cut_power(loss)?;
-        let started = Instant::now();
-        stage.start(&[node])?;
-        let recoveries = stage.until_serving(&[node], started).await?;
+        let recoveries = stage.bring_back(&[node]).await?;
         let note = format!("{fault:?} of {} at node {node}: {said}", file.unwrap_or("any store"));
         Ok(Injection::of(u32::try_from(fired)?, note).recovered(recoveries))
     }
@@ -101,16 +99,17 @@ impl FailingDisk {
     /// What the node makes of it. A promise is broken if it is not clear: a slow disk is served from, one without power
     /// ends the process, and of any other fault the node speaks, on its page or as its last words.
     async fn word(&self, stage: &mut Stage) -> String {
-        if stage.cluster().node_process(self.node).is_none() {
+        let Self { node, fault, .. } = *self;
+        if stage.cluster().node_process(node).is_none() {
             return "it was killed with all others".to_owned();
         }
         let (end, mut said) = (Instant::now() + WORD_DEADLINE, String::new());
         let is_clear = loop {
-            let ended = stage.cluster().check_node(self.node).err().map(|ended| ended.to_string());
+            let ended = stage.cluster().check_node(node).err().map(|ended| ended.to_string());
             let is_over = ended.is_some() || Instant::now() >= end;
-            let page = if ended.is_some() { ended } else { page(&stage.scene.cluster, self.node, "/readyz").await };
+            let page = if ended.is_some() { ended } else { page(&stage.scene.cluster, node, "/readyz").await };
             said = page.unwrap_or(said);
-            let is_clear = match self.fault {
+            let is_clear = match fault {
                 Fault::CutBeforeSync | Fault::CutAfterSync => said.contains("SIGKILL"),
                 Fault::SyncSlow(_) => said.starts_with(READY),
                 _ => WORDS.iter().any(|word| said.contains(word)),
@@ -120,22 +119,15 @@ impl FailingDisk {
             }
             sleep(POLL).await;
         };
+        let counts_it = |line: &str| line.strip_prefix("warifu_node_stores_failed ").is_some_and(|count| count != "0");
         if said.contains("has failed")
-            && let Some(metrics) = page(&stage.scene.cluster, self.node, "/metrics").await
-            && !metrics
-                .lines()
-                .any(|line| line.strip_prefix("warifu_node_stores_failed ").is_some_and(|count| count != "0"))
+            && let Some(metrics) = page(&stage.scene.cluster, node, "/metrics").await
+            && !metrics.lines().any(counts_it)
         {
-            stage
-                .told
-                .violations
-                .push(format!("node {} says it of {:?}, and its metrics do not", self.node, self.fault));
+            stage.told.violations.push(format!("node {node} says it of {fault:?}, and its metrics do not"));
         }
         let word: String = said.lines().last().unwrap_or_default().chars().take(SAID_MAX).collect();
-        stage.told.looked_at += 1;
-        if !is_clear {
-            stage.told.violations.push(format!("node {} says nothing clear of {:?}: {word}", self.node, self.fault));
-        }
+        stage.told.look(is_clear, || format!("node {node} says nothing clear of {fault:?}: {word}"));
         word
     }
 }

@@ -1,22 +1,15 @@
-//! What is done to the cluster, one file for each kind.
+//! What is done to the cluster.
 
 mod clock_skew;
 mod coordinator_killed;
 mod disk;
 mod disk_wiped;
-mod everything_killed;
-mod killed;
-mod leader_killed;
 mod network;
 mod old_disk;
-mod paused;
 mod power_cut;
+mod processes;
 mod revoked;
-mod rolling_restart;
-mod rolling_upgrade;
 mod second;
-mod site_loss;
-mod too_many_lost;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -28,6 +21,7 @@ use warifu_protocol::NodeId;
 
 use super::plan::Planned;
 use super::stage::Stage;
+use crate::proxy::Faults;
 use second::Second;
 
 /// How a note ends that says why nothing was done.
@@ -142,7 +136,7 @@ impl Injection {
         self.recovered(recoveries.clone())
     }
 
-    fn recovered(mut self, recoveries: BTreeMap<NodeId, Duration>) -> Self {
+    fn recovered(mut self, recoveries: impl IntoIterator<Item = (NodeId, Duration)>) -> Self {
         self.recoveries.extend(recoveries);
         self
     }
@@ -157,30 +151,7 @@ impl Nemesis {
     pub const fn away(self) -> Away {
         match self {
             Self::TooManyLost | Self::EverythingKilled | Self::PowerCut => Away::TooMany,
-            Self::Killed
-            | Self::Paused
-            | Self::LeaderKilled
-            | Self::SiteLoss
-            | Self::LeaderIsolated
-            | Self::LeaderNearlyAlone
-            | Self::Split
-            | Self::Deaf
-            | Self::Flapping
-            | Self::SlowSites
-            | Self::WideArea
-            | Self::Untidy
-            | Self::Storm
-            | Self::OneWay
-            | Self::CoordinatorKilled
-            | Self::RollingRestart
-            | Self::RollingUpgrade
-            | Self::DiskWiped
-            | Self::OldDisk
-            | Self::DiskFull
-            | Self::DiskFails
-            | Self::DiskSlow
-            | Self::ClockSkew
-            | Self::Revoked => Away::Spare,
+            _ => Away::Spare,
         }
     }
 
@@ -216,12 +187,12 @@ impl Nemesis {
     /// Does it, and takes it back.
     async fn strike(self, stage: &mut Stage) -> anyhow::Result<Injection> {
         match self {
-            Self::Killed => killed::strike(stage).await,
-            Self::Paused => paused::strike(stage).await,
-            Self::LeaderKilled => leader_killed::strike(stage).await,
-            Self::SiteLoss => site_loss::strike(stage).await,
-            Self::TooManyLost => too_many_lost::strike(stage).await,
-            Self::EverythingKilled => everything_killed::strike(stage).await,
+            Self::Killed => processes::killed(stage).await,
+            Self::Paused => processes::paused(stage).await,
+            Self::LeaderKilled => processes::leader_killed(stage).await,
+            Self::SiteLoss => processes::site_loss(stage).await,
+            Self::TooManyLost => processes::too_many_lost(stage).await,
+            Self::EverythingKilled => processes::everything_killed(stage).await,
             Self::PowerCut => power_cut::strike(stage).await,
             Self::LeaderIsolated => network::leader_isolated(stage).await,
             Self::LeaderNearlyAlone => network::leader_nearly_alone(stage).await,
@@ -229,13 +200,13 @@ impl Nemesis {
             Self::Deaf => network::deaf(stage).await,
             Self::Flapping => network::flapping(stage).await,
             Self::SlowSites => network::slow_sites(stage).await,
-            Self::WideArea => network::wide_area(stage).await,
-            Self::Untidy => network::untidy(stage).await,
+            Self::WideArea => network::everywhere(stage, Faults::WIDE_AREA).await,
+            Self::Untidy => network::everywhere(stage, Faults::UNTIDY).await,
             Self::Storm => network::storm(stage).await,
             Self::OneWay => network::one_way(stage).await,
             Self::CoordinatorKilled => coordinator_killed::strike(stage).await,
-            Self::RollingRestart => rolling_restart::strike(stage).await,
-            Self::RollingUpgrade => rolling_upgrade::strike(stage).await,
+            Self::RollingRestart => processes::rolling_restart(stage).await,
+            Self::RollingUpgrade => processes::rolling_upgrade(stage).await,
             Self::DiskWiped => disk_wiped::strike(stage).await,
             Self::OldDisk => old_disk::strike(stage).await,
             Self::DiskFull => disk::strike(stage, disk::Kind::Full).await,
@@ -261,6 +232,18 @@ impl Planned {
         injection.notes.extend(notes.into_iter().map(|note| format!("{MEANWHILE}{note}")));
         Ok(injection)
     }
+}
+
+/// Starts these nodes, without which fewer than t were there since `down`, and waits until they serve.
+async fn end_darkness(
+    stage: &mut Stage,
+    nodes: &[NodeId],
+    down: Instant,
+    note: impl Into<String>,
+) -> anyhow::Result<Injection> {
+    let (missing, started) = (stage.taken.missing(stage.taken.free().len() - nodes.len()), Instant::now());
+    let recoveries = stage.bring_back(nodes).await?;
+    Ok(Injection::of(nodes.len() as u32, note).darkened(down, started, &recoveries, missing))
 }
 
 /// How long it took until so many sites served.

@@ -23,7 +23,7 @@ const POLL: Duration = Duration::from_millis(100);
 pub(super) async fn leader_isolated(stage: &mut Stage) -> anyhow::Result<Injection> {
     let leader = stage.leader().await?;
     stage.among(&[Party::Node(leader)], &Stage::parties(stage.taken.all()), Faults::CUT);
-    over(stage, 2, format!("leader {leader}")).await
+    over(stage, format!("leader {leader}")).await
 }
 
 /// The leader reaches one node, which alone reaches two others; the fifth reaches nobody. Coordinators reach all. The
@@ -56,16 +56,15 @@ pub(super) async fn leader_nearly_alone(stage: &mut Stage) -> anyhow::Result<Inj
     }
     let note =
         format!("leader {leader} reached node {middle} only, which led after {:.1} s", since.elapsed().as_secs_f64());
-    over(stage, 2, note).await
+    over(stage, note).await
 }
 
 /// The nodes fall into two parts; coordinators reach both.
 pub(super) async fn split(stage: &mut Stage) -> anyhow::Result<Injection> {
-    let spare = stage.taken.spare();
-    let minority = stage.draw(spare, None);
+    let minority = stage.draw(stage.taken.spare(), None);
     let majority: Vec<NodeId> = stage.taken.all().iter().copied().filter(|node| !minority.contains(node)).collect();
     stage.among(&Stage::parties(&minority), &Stage::parties(&majority), Faults::CUT);
-    over(stage, 2, format!("{} | {}", named(&minority), named(&majority))).await
+    over(stage, format!("{} | {}", named(&minority), named(&majority))).await
 }
 
 /// A site is heard by all and hears nobody.
@@ -76,7 +75,7 @@ pub(super) async fn deaf(stage: &mut Stage) -> anyhow::Result<Injection> {
             stage.mesh.weather().set(other, deaf, Faults::CUT);
         }
     }
-    over(stage, 2, named(&nodes)).await
+    over(stage, named(&nodes)).await
 }
 
 /// The lines of one site come and go.
@@ -84,23 +83,14 @@ pub(super) async fn flapping(stage: &mut Stage) -> anyhow::Result<Injection> {
     let nodes = stage.draw(1, None);
     let faults = Faults { flapping: Some(Flapping { up: UP, down: DOWN }), ..Faults::CLEAR };
     stage.among(&Stage::parties(&nodes), &stage.mesh.parties(), faults);
-    over(stage, 2, named(&nodes)).await
+    over(stage, named(&nodes)).await
 }
 
 /// Bad lines to as many sites as may be away.
 pub(super) async fn slow_sites(stage: &mut Stage) -> anyhow::Result<Injection> {
-    let spare = stage.taken.spare();
-    let nodes = stage.draw(spare, None);
+    let nodes = stage.draw(stage.taken.spare(), None);
     stage.among(&Stage::parties(&nodes), &stage.mesh.parties(), Faults::WIDE_AREA);
-    over(stage, 2, named(&nodes)).await
-}
-
-pub(super) async fn wide_area(stage: &mut Stage) -> anyhow::Result<Injection> {
-    everywhere(stage, Faults::WIDE_AREA).await
-}
-
-pub(super) async fn untidy(stage: &mut Stage) -> anyhow::Result<Injection> {
-    everywhere(stage, Faults::UNTIDY).await
+    over(stage, named(&nodes)).await
 }
 
 /// Each directed pair has faults of its own, and some are cut: nobody promises that enough sites hear each other
@@ -123,7 +113,7 @@ pub(super) async fn storm(stage: &mut Stage) -> anyhow::Result<Injection> {
             stage.mesh.weather().set(*one, *other, faults);
         }
     }
-    let mut injection = over(stage, 2, "every line").await?;
+    let mut injection = over(stage, "every line").await?;
     injection.excused.push((from, Instant::now()));
     Ok(injection)
 }
@@ -135,18 +125,17 @@ pub(super) async fn one_way(stage: &mut Stage) -> anyhow::Result<Injection> {
         let (from, to) = if is_deaf { (*other, leader) } else { (leader, *other) };
         stage.mesh.weather().set(Party::Node(from), Party::Node(to), Faults::CUT);
     }
-    over(stage, 2, format!("leader {leader} {}", if is_deaf { "hears nobody" } else { "is heard by nobody" })).await
+    over(stage, format!("leader {leader} {}", if is_deaf { "hears nobody" } else { "is heard by nobody" })).await
 }
 
-async fn everywhere(stage: &mut Stage, faults: Faults) -> anyhow::Result<Injection> {
-    let parties = stage.mesh.parties();
-    stage.among(&parties, &parties, faults);
-    over(stage, 2, "every line").await
+pub(super) async fn everywhere(stage: &mut Stage, faults: Faults) -> anyhow::Result<Injection> {
+    stage.everywhere(faults);
+    over(stage, "every line").await
 }
 
-/// Holds for so many times the usual time, and clears up.
-async fn over(stage: &mut Stage, holds: u32, note: impl Into<String>) -> anyhow::Result<Injection> {
-    sleep(stage.hold * holds).await;
+/// Holds for twice the usual time, and clears up.
+async fn over(stage: &mut Stage, note: impl Into<String>) -> anyhow::Result<Injection> {
+    sleep(stage.hold * 2).await;
     stage.mesh.weather().clear();
     if stage.is_restless {
         return Ok(Injection::of(1, note));

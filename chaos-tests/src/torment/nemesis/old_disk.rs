@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use tokio::time::{Instant, sleep};
 
 use super::Injection;
@@ -15,16 +15,14 @@ use crate::torment::stage::Stage;
 const POLL: Duration = Duration::from_millis(100);
 
 pub(super) async fn strike(stage: &mut Stage) -> anyhow::Result<Injection> {
-    let node = *stage.draw(1, None).first().context("there are nodes")?;
+    let node = stage.draw_one()?;
     let directory = stage.cluster().node_directory(node);
     let (data, yesterday, today) = (directory.join("data"), directory.join("yesterday"), directory.join("today"));
     stage.kill(&[node]);
     copy_files(&data, &yesterday)?;
     let (copy, cluster) = (yesterday.clone(), stage.cluster().genesis().cluster());
     let copied = tokio::task::spawn_blocking(move || audit_size(node, &copy, cluster)).await??;
-    let started = Instant::now();
-    stage.start(&[node])?;
-    let first = stage.until_serving(&[node], started).await?;
+    let first = stage.bring_back(&[node]).await?;
     sleep(stage.hold).await;
 
     stage.kill(&[node]);
@@ -35,11 +33,8 @@ pub(super) async fn strike(stage: &mut Stage) -> anyhow::Result<Injection> {
     while started.elapsed() < stage.hold * 2 {
         if let Some(status) = stage.status(node).await {
             ensure!(!status.confirmed, "node {node} was confirmed on its old disk");
-            ensure!(
-                status.shares_given == 0,
-                "node {node} gave {} signature shares on its old disk",
-                status.shares_given
-            );
+            let given = status.shares_given;
+            ensure!(given == 0, "node {node} gave {given} signature shares on its old disk");
         }
         if let Err(error) = stage.cluster().check_node(node) {
             ended = Some(error.to_string());
@@ -57,9 +52,7 @@ pub(super) async fn strike(stage: &mut Stage) -> anyhow::Result<Injection> {
     std::fs::rename(&data, &tried)?;
     stage.tried.push(TriedDisk { node, data: tried, copied });
     std::fs::rename(&today, &data)?;
-    let started = Instant::now();
-    stage.start(&[node])?;
-    let second = stage.until_serving(&[node], started).await?;
+    let second = stage.bring_back(&[node]).await?;
     Ok(Injection::of(1, format!("node {node} on its old disk: no share; {end}")).recovered(first).recovered(second))
 }
 

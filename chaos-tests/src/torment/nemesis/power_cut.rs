@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::{Injection, NO_SHIM};
+use super::{Injection, NO_SHIM, end_darkness};
 use crate::preload::{Fault, Loss, Lost, Occasion};
 use crate::torment::stage::Stage;
 
@@ -41,12 +41,7 @@ pub(super) async fn strike(stage: &mut Stage) -> anyhow::Result<Injection> {
         lost = lost.and(disk.cut_power(loss)?);
     }
     sleep(stage.hold / 2).await;
-    let started = Instant::now();
-    stage.start(&nodes)?;
-    let recoveries = stage.until_serving(&nodes, started).await?;
-    let note = format!(
-        "all nodes; {} of {} changes that were not durable lost, and {} names",
-        lost.lost, lost.changes, lost.names
-    );
-    Ok(Injection::of(nodes.len() as u32, note).darkened(down, started, &recoveries, stage.taken.missing(0)))
+    let Lost { lost, changes, names, .. } = lost;
+    let note = format!("all nodes; {lost} of {changes} changes that were not durable lost, and {names} names");
+    end_darkness(stage, &nodes, down, note).await
 }

@@ -15,20 +15,18 @@ pub(super) async fn strike(stage: &mut Stage) -> anyhow::Result<Injection> {
     let Some((holder, session)) = stage.condemned.take() else {
         return Ok(Injection::of(0, "the key was revoked before: not done again"));
     };
-    let parties = stage.mesh.parties();
-    stage.among(&parties, &parties, Faults::UNTIDY);
+    stage.everywhere(Faults::UNTIDY);
     let before = stage.desk.sign(&session, 1).await;
     ensure!(before.is_ok(), "its key does not sign before: {before:?}");
-    let answer = stage.cluster().order(OrderCommand::Revoke { credential: holder.credential }, None).await?;
+    let credential = holder.credential;
+    let answer = stage.cluster().order(OrderCommand::Revoke { credential }, None).await?;
     let report = answer.stop.context("a revocation is a stop")?;
     ensure!(is_acknowledged(&report), "every site is there, and receipts are missing: {:?}", report.missing);
     let receipts = report.receipts.len();
     stage.oracle.stopped(report);
     for seq in 2..2 + TRIES {
         if stage.desk.sign(&session, seq).await.is_ok() {
-            stage
-                .oracle
-                .broken(format!("credential {} signed after its revocation was acknowledged", holder.credential));
+            stage.oracle.broken(format!("credential {credential} signed after its revocation was acknowledged"));
         }
     }
     stage.mesh.weather().clear();

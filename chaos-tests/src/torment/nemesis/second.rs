@@ -2,7 +2,6 @@
 
 use anyhow::Context as _;
 use rustix::process::Signal;
-use tokio::time::Instant;
 use warifu_protocol::NodeId;
 
 use super::disk::{FailingDisk, Kind};
@@ -63,10 +62,7 @@ impl Second {
             }
             // One that was paused is gone where everything was killed.
             What::Paused | What::Killed => {
-                let started = Instant::now();
-                stage.start(&[node])?;
-                Ok(Injection::of(1, format!("node {node} killed"))
-                    .recovered(stage.until_serving(&[node], started).await?))
+                Ok(Injection::of(1, format!("node {node} killed")).recovered(stage.bring_back(&[node]).await?))
             }
         }
     }
