@@ -3,79 +3,92 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use warifu::orders::ReceiptsFile;
+use warifu_api::{PacketsBody, SignBody};
+use warifu_coordinator_core::GroupKey;
+use warifu_core::import::ImportSeed;
+use warifu_node::admin::{AdminReply, AdminRequest};
+use warifu_node::raft::MembershipView;
+use warifu_node::vm_clone::says_new_generation;
+use warifu_pki::{ecdsa_p384_raw_from_der, parse_hc_roles, verify_csr};
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderCall, OrderReply, SignReply};
+use warifu_protocol::{AuditEntry, Threshold};
+
+use super::files;
 use super::neighbours::Neighbours;
 use super::seeds::{KEPT, seeds};
-use super::targets;
+use super::targets::{self, is_json, is_message};
 
 macro_rules! fuzz {
-    ($($target:ident),* $(,)?) => {
+    ($($name:ident: $target:expr,)*) => {
         $(
             #[test]
-            fn $target() {
+            fn $name() {
+                const TARGET: fn(&[u8]) -> bool = $target;
                 bolero::check!().for_each(|bytes: &[u8]| {
-                    targets::$target(bytes);
+                    TARGET(bytes);
                 });
             }
         )*
 
-        const TARGETS: &[(&str, fn(&[u8]) -> bool)] = &[$((stringify!($target), targets::$target)),*];
+        const TARGETS: &[(&str, fn(&[u8]) -> bool)] = &[$((stringify!($name), $target)),*];
     };
 }
 
 fuzz![
-    log_entry,
-    order,
-    session_opening,
-    session_closing,
-    request,
-    sign_call,
-    sign_reply,
-    order_call,
-    order_reply,
-    ceremony_call,
-    ceremony_reply,
-    stop_command,
-    frame_head,
-    uevent,
-    rpc_refusal,
-    audit_entry,
-    membership,
-    raft_frame,
-    genesis,
-    peer_certificate,
-    card_certificate,
-    certificate,
-    pki_file,
-    crl,
-    csr,
-    hc_roles,
-    ecdsa_signature,
-    document,
-    sign_body,
-    packets_body,
-    answers,
-    receipts_file,
-    node_config,
-    coordinator_config,
-    group_key,
-    commitments,
-    round1_package,
-    round2_package,
-    repair_parts,
-    share_record,
-    import_seed,
-    import_plaintext,
-    sealed_packet,
-    sealing_key,
-    key_file,
-    backup,
-    enrolment_rows,
-    roster_file,
-    roster_entry,
-    admin_request,
-    admin_reply,
-    checkpoint_note,
-    snapshot,
+    log_entry: targets::log_entry,
+    order: targets::order,
+    session_opening: targets::session_opening,
+    session_closing: targets::session_closing,
+    request: targets::request,
+    sign_call: targets::sign_call,
+    sign_reply: is_message::<SignReply>,
+    order_call: is_message::<OrderCall>,
+    order_reply: is_message::<OrderReply>,
+    ceremony_call: is_message::<CeremonyCall>,
+    ceremony_reply: is_message::<CeremonyReply>,
+    stop_command: targets::stop_command,
+    frame_head: targets::frame_head,
+    uevent: says_new_generation,
+    rpc_refusal: targets::rpc_refusal,
+    audit_entry: is_message::<AuditEntry>,
+    membership: |bytes| MembershipView::decode(bytes).is_ok(),
+    raft_frame: targets::raft_frame,
+    genesis: targets::genesis,
+    peer_certificate: targets::peer_certificate,
+    card_certificate: targets::card_certificate,
+    certificate: targets::certificate,
+    pki_file: files::pki_file,
+    crl: targets::crl,
+    csr: |bytes| verify_csr(bytes).is_ok(),
+    hc_roles: |bytes| parse_hc_roles(bytes).is_ok(),
+    ecdsa_signature: |bytes| ecdsa_p384_raw_from_der(bytes).is_ok(),
+    document: targets::document,
+    sign_body: is_json::<SignBody>,
+    packets_body: is_json::<PacketsBody>,
+    answers: targets::answers,
+    receipts_file: |bytes| serde_json::from_slice::<ReceiptsFile>(bytes).is_ok(),
+    node_config: targets::node_config,
+    coordinator_config: targets::coordinator_config,
+    group_key: |bytes| GroupKey::parse(bytes, Threshold(3)).is_ok(),
+    commitments: targets::commitments,
+    round1_package: targets::round1_package,
+    round2_package: targets::round2_package,
+    repair_parts: targets::repair_parts,
+    share_record: targets::share_record,
+    import_seed: |bytes| ImportSeed::parse(bytes).is_ok(),
+    import_plaintext: targets::import_plaintext,
+    sealed_packet: targets::sealed_packet,
+    sealing_key: targets::sealing_key,
+    key_file: files::key_file,
+    backup: files::backup,
+    enrolment_rows: targets::enrolment_rows,
+    roster_file: targets::roster_file,
+    roster_entry: files::roster_entry,
+    admin_request: is_json::<AdminRequest>,
+    admin_reply: is_json::<AdminReply>,
+    checkpoint_note: targets::checkpoint_note,
+    snapshot: targets::snapshot,
 ];
 
 /// Where the inputs of a target are kept; the tool that searches for new ones names the directory.

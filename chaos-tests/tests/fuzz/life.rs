@@ -23,10 +23,10 @@ use warifu_protocol::{
     RefreshStart, RepairAbort, RepairAccusation, RepairConfirm, RepairPart, RepairPartKind, RepairStart, SessionId,
     Sha256, SharesFound, SharesLost, StoreId, SubjectFields, TerminalId, log_entry_version,
 };
-use warifu_testkit::{coordinator_entry, node_entry_of};
+use warifu_testkit::{HOUR, coordinator_entry, node_entry_of};
 
 use super::dealing::deal as deal_keys;
-use super::trial::{HOUR, SECOND_KEYS, Trial, ceremony_of};
+use super::trial::{SECOND_KEYS, Trial, ceremony_of};
 
 const CLINIC: &str = "clinic-1";
 

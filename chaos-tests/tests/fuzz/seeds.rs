@@ -21,9 +21,10 @@ use warifu_protocol::wire::{
     CeremonyCall, CeremonyReply, OrderCall, OrderReply, SignCall, SignItem, SignReply, SignWork, SignerCommitments,
 };
 use warifu_protocol::{
-    AuditEntry, Blob, Checkpoint, Command, CredentialId, DocumentKind, Epoch, LogEntry, NodeId, NonceId, Order,
-    RosterFile, SessionClosing, SessionOpening, Sha256, StopCommand, SubjectFields, seal_packet,
+    AuditEntry, Blob, Checkpoint, Command, CredentialId, DocumentKind, Epoch, LogEntry, NodeId, NonceId, RosterFile,
+    SessionClosing, SessionOpening, Sha256, StopCommand, SubjectFields, seal_packet,
 };
+use warifu_testkit::HOUR;
 use warifu_threshold::ed25519::NonceHedge;
 
 use super::cluster::Ground;
@@ -63,14 +64,6 @@ fn key() -> ed25519_dalek::SigningKey {
     ed25519_dalek::SigningKey::from_bytes(&warifu_protocol::canonical::sha256(b"a seed that is no pattern"))
 }
 
-fn log_entries(ground: &Ground) -> Vec<Vec<u8>> {
-    ground.trial.latest.values().map(|moment| moment.entry.clone()).collect()
-}
-
-fn order_files(ground: &Ground) -> Vec<Vec<u8>> {
-    orders(ground).iter().map(json).collect()
-}
-
 const PRESCRIPTION: &str = "11111111-2222-4333-8444-555555555555";
 
 /// A prescription that the doctor wants signed in the open session.
@@ -104,19 +97,8 @@ fn documents(ground: &Ground, document: &Prepared) -> anyhow::Result<Vec<Vec<u8>
 
 /// The latest command of each kind in the log.
 pub(crate) fn commands(ground: &Ground) -> Vec<Command> {
-    ground
-        .trial
-        .latest
-        .values()
-        .map(|moment| LogEntry::decode(&moment.entry).expect("an entry of the log").command)
-        .collect()
-}
-
-pub(crate) fn orders(ground: &Ground) -> Vec<Order> {
-    commands(ground)
-        .into_iter()
-        .filter_map(|command| if let Command::Order(order) = command { Some(order) } else { None })
-        .collect()
+    let entries = ground.trial.latest.values().map(|moment| LogEntry::decode(&moment.entry));
+    entries.map(|entry| entry.expect("an entry of the log").command).collect()
 }
 
 pub(crate) fn opening(ground: &Ground) -> SessionOpening {
@@ -156,11 +138,6 @@ fn sign_calls(ground: &Ground, document: &Prepared) -> Vec<Vec<u8>> {
     calls.iter().map(postcard).collect()
 }
 
-/// Everything in the log that stops somebody.
-fn stop_commands(ground: &Ground) -> Vec<Vec<u8>> {
-    commands(ground).iter().filter_map(Command::as_stop).map(|stop| postcard(&stop)).collect()
-}
-
 pub(crate) fn seeds() -> Seeds {
     let ground = Ground::get();
     let genesis = &ground.trial.genesis;
@@ -179,18 +156,20 @@ pub(crate) fn seeds() -> Seeds {
         genesis.body().anchors.iter().map(|anchor| anchor.certificate.as_slice().to_vec()).collect();
     let peer = TlsIdentity::generate().expect("an identity").certificate_pem();
     let pem = |label: &str, der: &[u8]| pem::encode(&pem::Pem::new(label, der)).into_bytes();
-    let crl = crl(ground);
+    let crl = ground.trial.hpki.crl(3, &[], ground.trial.now, ground.trial.now.plus(HOUR)).expect("a list");
+    let commands = commands(ground);
+    let order_file = |command: &Command| if let Command::Order(order) = command { Some(json(order)) } else { None };
     let revisions = ground.trial.state.roster_orders(0, usize::MAX).expect("a store in memory");
     let sealed = seal_packet(ground.sealing.public().as_slice(), CONTEXT, b"a share").expect("a packet");
     let stop = StopCommand::SessionClosing(closing(ground));
     let mut seeds = Seeds::from([
-        ("log_entry", log_entries(ground)),
-        ("order", order_files(ground)),
+        ("log_entry", ground.trial.latest.values().map(|moment| moment.entry.clone()).collect()),
+        ("order", commands.iter().filter_map(order_file).collect()),
         ("session_opening", vec![json(&opening(ground))]),
         ("session_closing", vec![json(&closing(ground))]),
         ("request", vec![json(request)]),
         ("sign_call", sign_calls(ground, &document)),
-        ("stop_command", stop_commands(ground)),
+        ("stop_command", commands.iter().filter_map(Command::as_stop).map(|stop| postcard(&stop)).collect()),
         ("uevent", vec![b"change@/devices/virtual/misc/vmgenid\0ACTION=change\0NEW_VMGENID=1\0".to_vec()]),
         ("membership", memberships()),
         ("genesis", vec![genesis.document().to_toml().into_bytes()]),
@@ -307,10 +286,4 @@ fn snapshot(ground: &Ground) -> Vec<u8> {
 fn raft_frames() -> Vec<Vec<u8>> {
     let lines = include_str!("../../../node/src/raft/tests/frames.txt").lines();
     lines.filter_map(|line| hex::decode(line.split_once(' ')?.1).ok()).collect()
-}
-
-/// The latest list of the log, which has one piece.
-fn crl(ground: &Ground) -> Vec<u8> {
-    let (trial, now) = (&ground.trial, ground.trial.now);
-    trial.hpki.crl(3, &[], now, now.plus(3_600_000)).expect("a list")
 }

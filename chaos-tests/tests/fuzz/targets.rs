@@ -5,45 +5,35 @@ use std::fmt::Debug;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use warifu::card::CardPublicKey;
-use warifu::orders::ReceiptsFile;
 use warifu::verify::{VerifyOptions, verify};
 use warifu_api::{
     CeremonyAnswer, CredentialAnswer, CredentialsAnswer, CrlsAnswer, CsrAnswer, HistoryAnswer, OrderAnswer,
-    PacketsAnswer, PacketsBody, Problem, RosterAnswer, SessionAnswer, SessionOpened, SignAnswerBody, SignBody,
-    StatusAnswer, StopAnswerBody, VersionAnswer,
+    PacketsAnswer, Problem, RosterAnswer, SessionAnswer, SessionOpened, SignAnswerBody, StatusAnswer, StopAnswerBody,
+    VersionAnswer,
 };
-use warifu_coordinator_core::{Commitments, GroupKey};
+use warifu_coordinator_core::Commitments;
 use warifu_core::audit::{CheckpointOrigin, verify_checkpoint};
 use warifu_core::describe;
-use warifu_core::import::{ImportSeed, OpenPacket, open_packet};
+use warifu_core::import::{OpenPacket, open_packet};
 use warifu_core::registry::{ApplyError, Overlay, apply, check_stop};
 use warifu_core::signer::{CheckContext, ShareRecord, check};
 use warifu_document::{Canonicalization, XmlDocument, canonical_digest, document_id, embed};
-use warifu_node::admin::{AdminReply, AdminRequest};
 use warifu_node::config::NodeConfig;
-use warifu_node::raft::{MembershipView, reread};
-use warifu_node::vm_clone::says_new_generation;
-use warifu_pki::{
-    Certificate, Crl, check_signing_certificate, ecdsa_p384_raw_from_der, parse_hc_roles, verify_authority,
-    verify_card_signature, verify_csr, verify_path,
-};
+use warifu_node::raft::reread;
+use warifu_pki::{Certificate, Crl, check_signing_certificate, verify_authority, verify_card_signature, verify_path};
 use warifu_prescription::uri;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::genesis::{Genesis, GenesisDocument};
 use warifu_protocol::transport::{RpcRefusal, STREAM_HEAD_MAX, missing_before_body, spki_hash};
-use warifu_protocol::wire::{
-    Applied, CeremonyCall, CeremonyReply, FreshCommitments, OrderCall, OrderReply, SignCall, SignReply,
-};
+use warifu_protocol::wire::{Applied, FreshCommitments, SignCall};
 use warifu_protocol::{
-    AnchorKind, AuditEntry, Blob, Command, DocumentKind, LogEntry, NodeId, NonceId, Order, PacketError, Refusal,
-    RosterFile, SessionClosing, SessionId, SessionOpening, SignedRequest, StopCommand, SubjectFields, Threshold,
-    UnixMillis, seal_packet,
+    AnchorKind, Blob, Command, DocumentKind, LogEntry, NodeId, NonceId, Order, PacketError, Refusal, RosterFile,
+    SessionClosing, SessionId, SessionOpening, SignedRequest, StopCommand, SubjectFields, UnixMillis, seal_packet,
 };
 use warifu_threshold::ed25519::repair::{commitments_fit, interpolate, scalar_fits};
 use zeroize::Zeroizing;
 
 use super::cluster::{Ground, NOW};
-pub(crate) use super::files::{backup, key_file, pki_file, roster_entry};
 use super::trial::Trial;
 
 /// What packets are sealed for.
@@ -64,6 +54,14 @@ fn json<T: Serialize + DeserializeOwned + PartialEq + Debug>(bytes: &[u8]) -> Op
     let again = serde_json::to_vec(&value).expect("what was decoded can be encoded");
     assert_eq!(serde_json::from_slice::<T>(&again).as_ref().ok(), Some(&value));
     Some(value)
+}
+
+pub(crate) fn is_message<T: Serialize + DeserializeOwned + PartialEq + Debug>(bytes: &[u8]) -> bool {
+    message::<T>(bytes).is_some()
+}
+
+pub(crate) fn is_json<T: Serialize + DeserializeOwned + PartialEq + Debug>(bytes: &[u8]) -> bool {
+    json::<T>(bytes).is_some()
 }
 
 /// Whatever stands in the log is applied or refused; what is refused leaves nothing but its time, and what comes due by
@@ -162,26 +160,6 @@ pub(crate) fn sign_call(bytes: &[u8]) -> bool {
     items.iter().filter(|item| check(state, &context, item).is_err()).count() == 0
 }
 
-pub(crate) fn sign_reply(bytes: &[u8]) -> bool {
-    message::<SignReply>(bytes).is_some()
-}
-
-pub(crate) fn order_call(bytes: &[u8]) -> bool {
-    message::<OrderCall>(bytes).is_some()
-}
-
-pub(crate) fn order_reply(bytes: &[u8]) -> bool {
-    message::<OrderReply>(bytes).is_some()
-}
-
-pub(crate) fn ceremony_call(bytes: &[u8]) -> bool {
-    message::<CeremonyCall>(bytes).is_some()
-}
-
-pub(crate) fn ceremony_reply(bytes: &[u8]) -> bool {
-    message::<CeremonyReply>(bytes).is_some()
-}
-
 pub(crate) fn stop_command(bytes: &[u8]) -> bool {
     let Some(stop) = message::<StopCommand>(bytes) else { return false };
     let _ = (stop.id(), stop.target());
@@ -215,18 +193,6 @@ pub(crate) fn frame_head(bytes: &[u8]) -> bool {
         }
     }
     false
-}
-
-pub(crate) fn uevent(bytes: &[u8]) -> bool {
-    says_new_generation(bytes)
-}
-
-pub(crate) fn audit_entry(bytes: &[u8]) -> bool {
-    message::<AuditEntry>(bytes).is_some()
-}
-
-pub(crate) fn membership(bytes: &[u8]) -> bool {
-    MembershipView::decode(bytes).is_ok()
 }
 
 /// What nodes send each other for consensus.
@@ -289,23 +255,8 @@ pub(crate) fn crl(bytes: &[u8]) -> bool {
         let verified = crl.verify(authority).is_ok();
         let _ = (verified, crl.covers(authority), crl.freshness(NOW, 1, 1));
     }
-    let _ = crl.revoked().map(|entry| crl.is_revoked(&entry.serial).is_some()).all(|is_found| {
-        assert!(is_found, "a listed serial is not found");
-        true
-    });
+    assert!(crl.revoked().all(|entry| crl.is_revoked(&entry.serial).is_some()), "a listed serial is not found");
     true
-}
-
-pub(crate) fn csr(bytes: &[u8]) -> bool {
-    verify_csr(bytes).is_ok()
-}
-
-pub(crate) fn hc_roles(bytes: &[u8]) -> bool {
-    parse_hc_roles(bytes).is_ok()
-}
-
-pub(crate) fn ecdsa_signature(bytes: &[u8]) -> bool {
-    ecdsa_p384_raw_from_der(bytes).is_ok()
 }
 
 /// A prescription or a dispensing as a client sends it: what is looked at, what is signed and what the signature is put
@@ -318,11 +269,8 @@ pub(crate) fn document(bytes: &[u8]) -> bool {
         if let (Ok(digest), Ok(_)) = (digest, id) {
             let signature = format!("<Signature xmlns=\"{}\" Id=\"{}\"/>", uri::XMLDSIG, kind.signature_id());
             if let Ok(signed) = embed(bytes, kind, &signature) {
-                assert_eq!(
-                    canonical_digest(signed.as_bytes(), kind).ok(),
-                    Some(digest),
-                    "the signature changed what it signs"
-                );
+                let after = canonical_digest(signed.as_bytes(), kind).ok();
+                assert_eq!(after, Some(digest), "the signature changed what it signs");
                 is_taken = true;
             }
         }
@@ -331,41 +279,30 @@ pub(crate) fn document(bytes: &[u8]) -> bool {
     if let Ok(document) = XmlDocument::parse(bytes)
         && let Some(root) = document.nodes().nth(1)
     {
-        let _ = (
-            document.canonicalize(root, Canonicalization::Exclusive),
-            document.canonicalize(root, Canonicalization::Inclusive),
-        );
+        let _ = [Canonicalization::Exclusive, Canonicalization::Inclusive].map(|way| document.canonicalize(root, way));
     }
     is_taken
-}
-
-pub(crate) fn sign_body(bytes: &[u8]) -> bool {
-    json::<SignBody>(bytes).is_some()
-}
-
-pub(crate) fn packets_body(bytes: &[u8]) -> bool {
-    json::<PacketsBody>(bytes).is_some()
 }
 
 /// What a client of the coordinator reads.
 pub(crate) fn answers(bytes: &[u8]) -> bool {
     let readers: &[fn(&[u8]) -> bool] = &[
-        |bytes| json::<CeremonyAnswer>(bytes).is_some(),
-        |bytes| json::<CredentialAnswer>(bytes).is_some(),
-        |bytes| json::<CredentialsAnswer>(bytes).is_some(),
-        |bytes| json::<CrlsAnswer>(bytes).is_some(),
-        |bytes| json::<CsrAnswer>(bytes).is_some(),
-        |bytes| json::<HistoryAnswer>(bytes).is_some(),
-        |bytes| json::<OrderAnswer>(bytes).is_some(),
-        |bytes| json::<PacketsAnswer>(bytes).is_some(),
-        |bytes| json::<Problem>(bytes).is_some(),
-        |bytes| json::<RosterAnswer>(bytes).is_some(),
-        |bytes| json::<SessionAnswer>(bytes).is_some(),
-        |bytes| json::<SessionOpened>(bytes).is_some(),
-        |bytes| json::<SignAnswerBody>(bytes).is_some(),
-        |bytes| json::<StatusAnswer>(bytes).is_some(),
-        |bytes| json::<StopAnswerBody>(bytes).is_some(),
-        |bytes| json::<VersionAnswer>(bytes).is_some(),
+        is_json::<CeremonyAnswer>,
+        is_json::<CredentialAnswer>,
+        is_json::<CredentialsAnswer>,
+        is_json::<CrlsAnswer>,
+        is_json::<CsrAnswer>,
+        is_json::<HistoryAnswer>,
+        is_json::<OrderAnswer>,
+        is_json::<PacketsAnswer>,
+        is_json::<Problem>,
+        is_json::<RosterAnswer>,
+        is_json::<SessionAnswer>,
+        is_json::<SessionOpened>,
+        is_json::<SignAnswerBody>,
+        is_json::<StatusAnswer>,
+        is_json::<StopAnswerBody>,
+        is_json::<VersionAnswer>,
     ];
     readers.iter().filter(|read| read(bytes)).count() > 0
 }
@@ -421,20 +358,12 @@ pub(crate) fn sealing_key(bytes: &[u8]) -> bool {
     seal_packet(bytes, CONTEXT, b"a share").is_ok()
 }
 
-pub(crate) fn receipts_file(bytes: &[u8]) -> bool {
-    serde_json::from_slice::<ReceiptsFile>(bytes).is_ok()
-}
-
 pub(crate) fn node_config(bytes: &[u8]) -> bool {
     std::str::from_utf8(bytes).is_ok_and(|text| NodeConfig::from_toml(text).is_ok())
 }
 
 pub(crate) fn coordinator_config(bytes: &[u8]) -> bool {
     std::str::from_utf8(bytes).is_ok_and(|text| warifu_coordinator::config::Config::from_toml(text).is_ok())
-}
-
-pub(crate) fn group_key(bytes: &[u8]) -> bool {
-    GroupKey::parse(bytes, Threshold(3)).is_ok()
 }
 
 pub(crate) fn commitments(bytes: &[u8]) -> bool {
@@ -450,23 +379,9 @@ pub(crate) fn share_record(bytes: &[u8]) -> bool {
     })
 }
 
-pub(crate) fn import_seed(bytes: &[u8]) -> bool {
-    ImportSeed::parse(bytes).is_ok()
-}
-
 /// What a site or coordinator is given that was away or is new.
 pub(crate) fn roster_file(bytes: &[u8]) -> bool {
     std::str::from_utf8(bytes).is_ok_and(|text| RosterFile::follow(text, &Ground::get().trial.genesis).is_ok())
-}
-
-/// A line at the administrator's socket.
-pub(crate) fn admin_request(bytes: &[u8]) -> bool {
-    json::<AdminRequest>(bytes).is_some()
-}
-
-/// What a site's administrator reads there.
-pub(crate) fn admin_reply(bytes: &[u8]) -> bool {
-    json::<AdminReply>(bytes).is_some()
 }
 
 /// A checkpoint as another node signed it.

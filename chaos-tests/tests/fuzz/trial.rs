@@ -17,7 +17,7 @@ use warifu_protocol::{
     AnchorEntry, Blob, CeremonyConfirm, CeremonyId, Command, Genesis, LogEntry, NodeId, NodeSigned, NodeStatement,
     OrderBody, OrderCommand, OrderId, RepairCommitments, Round1, Round2Hashes, Sha256, UnixMillis,
 };
-use warifu_testkit::{Officers, apply_to, founded_store, hashes_for, identity};
+use warifu_testkit::{HOUR, Officers, apply_to, founded_store, hashes_for, identity};
 use warifu_threshold::ed25519::identifier;
 
 use super::cluster::NOW;
@@ -25,7 +25,6 @@ use super::corpus::{is_written_anew, kept};
 
 const SITES: u8 = 5;
 pub(crate) const THRESHOLD: u8 = 3;
-pub(crate) const HOUR: u64 = 60 * 60 * 1000;
 /// Added to a site's number for the seed of the keys of its second store.
 pub(crate) const SECOND_KEYS: u8 = 0xb0;
 
@@ -192,11 +191,8 @@ impl Trial {
                 Ok(EdwardsPoint::mul_base(&Scalar::from_bytes_mod_order(delta)).compress().0)
             });
             let commitments = vec![points.collect::<anyhow::Result<_>>()?];
-            self.testify(
-                *helper,
-                RepairCommitments { ceremony, attempt: record.attempt, commitments },
-                Command::RepairCommitted,
-            )?;
+            let said = RepairCommitments { ceremony, attempt: record.attempt, commitments };
+            self.testify(*helper, said, Command::RepairCommitted)?;
         }
         Ok(record)
     }

@@ -102,17 +102,12 @@ async fn story() -> anyhow::Result<()> {
     let mut sign = async |id: &str| session.sign(sample::prescription(id), DocumentKind::Prescription).await;
     sign("11111111-1111-4111-8111-111111111111").await?;
     for node in confined {
-        let socket = cluster.node_directory(node).join("data").join("admin.sock");
+        let socket = cluster.admin_socket(node);
         rotate(&socket).await.with_context(|| format!("node {node}"))?;
         // Where nobody but the administrator looks, and the node itself has a directory of that name too.
         let out = directory.path().join(format!("backup-{node}"));
-        must_run(
-            Command::new(program)
-                .args([NODE_COMMAND, "admin", "--socket"])
-                .arg(&socket)
-                .args(["backup", "--out"])
-                .arg(&out),
-        )?;
+        let mut admin = Command::new(program);
+        must_run(admin.args([NODE_COMMAND, "admin", "--socket"]).arg(&socket).args(["backup", "--out"]).arg(&out))?;
         ensure!(BackupSummary::read(&File::open(&out)?)?.shares == 2, "node {node}");
     }
     sign("22222222-2222-4222-8222-222222222222").await?;
@@ -286,7 +281,7 @@ async fn custody(socket: &Path, request: AdminRequest) -> anyhow::Result<Custody
 }
 
 async fn kek(cluster: &LocalCluster, node: NodeId) -> anyhow::Result<CustodyStatus> {
-    custody(&cluster.node_directory(node).join("data").join("admin.sock"), AdminRequest::Kek).await
+    custody(&cluster.admin_socket(node), AdminRequest::Kek).await
 }
 
 async fn rotate(socket: &Path) -> anyhow::Result<()> {

@@ -15,7 +15,7 @@ const FILTER: &str = include_str!("confine.c");
 
 /// Settings that take nothing from a daemon that `confine.sh` does not take from every one: they are for the service
 /// manager, or need its control groups.
-const OF_THE_MANAGER: [&str; 20] = [
+const OF_THE_MANAGER: [&str; 22] = [
     "Type",
     "ExecStart",
     "ExecReload",
@@ -37,10 +37,11 @@ const OF_THE_MANAGER: [&str; 20] = [
     "ProtectControlGroups",
     // Without capabilities and devices, and by the filter of calls: clocks, modules and the kernel's log.
     "ProtectClock",
+    "ProtectKernelLogs",
+    "ProtectKernelModules",
 ];
-const OF_CAPABILITIES: [&str; 2] = ["ProtectKernelLogs", "ProtectKernelModules"];
 /// What `confine.sh` does.
-const OF_THE_SCRIPT: [&str; 15] = [
+const OF_THE_SCRIPT: [&str; 16] = [
     "LimitCORE",
     "LimitMEMLOCK",
     "StateDirectory",
@@ -56,6 +57,7 @@ const OF_THE_SCRIPT: [&str; 15] = [
     "PrivateDevices",
     "ProtectKernelTunables",
     "ProtectProc",
+    "ProcSubset",
 ];
 /// What `confine.c` does.
 const OF_THE_FILTER: [&str; 9] = [
@@ -116,15 +118,8 @@ impl Unit {
             let (name, value) = line.split_once('=').with_context(|| format!("no setting: {line}"))?;
             settings.entry(name.to_owned()).or_default().push(value.to_owned());
         }
-        let known: BTreeSet<&str> = OF_THE_MANAGER
-            .iter()
-            .chain(&OF_CAPABILITIES)
-            .chain(&OF_THE_SCRIPT)
-            .chain(&OF_THE_FILTER)
-            .copied()
-            .chain(["ProcSubset"])
-            .collect();
-        let unknown: Vec<&String> = settings.keys().filter(|name| !known.contains(name.as_str())).collect();
+        let known = [&OF_THE_MANAGER[..], &OF_THE_SCRIPT, &OF_THE_FILTER].concat();
+        let unknown: Vec<&String> = settings.keys().filter(|name| !known.contains(&name.as_str())).collect();
         ensure!(unknown.is_empty(), "nobody says here what these settings take from a daemon: {unknown:?}");
         for option in options {
             ensure!(settings.contains_key(*option), "the unit has no {option}");
@@ -181,7 +176,7 @@ impl Unit {
         }
 
         let mut text = String::new();
-        for name in OF_THE_SCRIPT.iter().chain(&["ProcSubset"]).filter(|name| self.0.contains_key(**name)) {
+        for name in OF_THE_SCRIPT.iter().filter(|name| self.0.contains_key(**name)) {
             writeln!(text, "{name}='{}'", self.all(name))?;
         }
         let groups: Vec<String> =
@@ -236,9 +231,8 @@ fn system_calls(name: &str) -> anyhow::Result<BTreeSet<String>> {
     if !name.starts_with('@') {
         return Ok([name.to_owned()].into());
     }
-    let output = Command::new("systemd-analyze").args(["syscall-filter", name]).output()?;
-    ensure!(output.status.success(), "systemd does not know {name}");
-    let text = String::from_utf8(output.stdout)?;
+    let text = must_run(Command::new("systemd-analyze").args(["syscall-filter", name]));
+    let text = text.with_context(|| format!("systemd does not know {name}"))?;
     let mut calls = BTreeSet::new();
     for member in text.lines().skip(1).map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#')) {
         calls.extend(system_calls(member)?);
