@@ -3,8 +3,10 @@
 use warifu_core::registry::Registry;
 use warifu_protocol::limits::AUTHENTICATORS_MAX;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{AuthenticatorKind, Blob, BoundCardApproval, ClusterId, Command, OrderCommand, SubjectFields};
-use warifu_testkit::{Ca, Card, DAY, NOW, World, set_validity, signing_params};
+use warifu_protocol::{AuthenticatorKind, Blob, BoundCardApproval, ClusterId, Command, OrderCommand};
+use warifu_testkit::{Ca, Card, DAY, NOW, World, set_validity};
+
+use crate::support::Steps as _;
 
 type Edit<'a> = &'a dyn Fn(&mut OrderCommand);
 
@@ -13,14 +15,6 @@ macro_rules! bind {
     ($order:expr, $($field:ident),+) => {
         let OrderCommand::BindAuthenticator { $($field),+, .. } = $order else { panic!("a binding") };
     };
-}
-
-fn hpki_card(world: &World, serial: u64, subject: &SubjectFields) -> Card {
-    let policy = world.hpki_card_ca.policy();
-    let named = |params: &mut rcgen::CertificateParams| {
-        params.distinguished_name = signing_params(subject, "Dentist", policy).distinguished_name;
-    };
-    Card::p384(&world.hpki_card_ca, serial, named).of_kind(AuthenticatorKind::HpkiCard)
 }
 
 #[test]
@@ -82,18 +76,15 @@ fn a_card_is_bound_only_with_its_own_signature_over_this_binding() {
 fn two_operators_bind_a_card() {
     let (mut world, [physician, _]) = World::certified();
     let order = world.binding(physician.credential, &physician.card, None);
-    for officers in [&["op-1"][..], &["op-2"], &["op-1", "op-1"], &["op-1", "so-1"]] {
-        let body = world.order_body(order.clone());
-        let code = match officers {
-            [_] => "approvals-missing",
-            [_, "so-1"] => "officer-role",
-            _ => "approval-duplicate",
-        };
-        let order = world.approve(body, officers);
-        world.refuses(&format!("{officers:?}"), code, Command::Order(order));
+    for (officers, code) in [
+        (&["op-1"][..], "approvals-missing"),
+        (&["op-2"], "approvals-missing"),
+        (&["op-1", "op-1"], "approval-duplicate"),
+        (&["op-1", "so-1"], "officer-role"),
+    ] {
+        world.refuses_approvals(&format!("{officers:?}"), code, order.clone(), officers);
     }
-    let body = world.order_body(order);
-    let order = world.approve(body, &["op-3", "op-2"]);
+    let order = world.approved(order, &["op-3", "op-2"]);
     world.must(Command::Order(order));
 }
 
@@ -104,18 +95,15 @@ fn a_card_that_its_ca_no_longer_vouches_for_is_not_bound() {
     let unpinned = Ca::new(warifu_protocol::AnchorKind::JpkiUserAuthentication, "Trial JPKI CA");
     let forged = Card::p384(&unpinned, 32, |_| {});
     for (case, card) in [("expired", &expired), ("of a CA that is not pinned", &forged)] {
-        let order = world.binding(physician.credential, card, None);
-        world.refuses_order(case, "card-refused", order);
+        world.refuses_binding(case, "card-refused", physician.credential, card, None);
     }
-    let der = world.card_ca.crl(2, world.now, &[physician.card.serial]);
-    world.must_load_list(&der, 2);
+    world.must_load_card_list(2, &[physician.card.serial]);
     let order = world.binding(physician.credential, &physician.card, None);
     world.refuses_order("revoked", "card-revoked", order.clone());
     world.now = world.now.plus(3 * DAY + 1);
     world.refuses_order("on a stale list", "card-revoked", order);
     let good = Card::p384(&world.card_ca, 33, |_| {});
-    let order = world.binding(physician.credential, &good, None);
-    world.refuses_order("with a stale list", "crl-stale", order);
+    world.refuses_binding("with a stale list", "crl-stale", physician.credential, &good, None);
 }
 
 #[test]
@@ -124,18 +112,13 @@ fn a_card_belongs_to_one_credential() {
     let bound = &physician.card;
     let order = world.binding(pharmacist.credential, bound, Some(&pharmacist.card));
     world.refuses_order("bound elsewhere", "card-bound-already", order);
-    let order = world.binding(physician.credential, bound, Some(bound));
-    world.refuses_order("bound here", "card-bound-already", order);
+    world.refuses_binding("bound here", "card-bound-already", physician.credential, bound, Some(bound));
 
-    world.must_order(OrderCommand::UnbindAuthenticator { credential: physician.credential, card: bound.hash() });
+    let unbind = OrderCommand::UnbindAuthenticator { credential: physician.credential, card: bound.hash() };
+    world.must_order(unbind.clone());
     assert_eq!(world.credential(physician.credential).state, CredentialState::Certified);
-    world.refuses_order(
-        "unbound twice",
-        "card-unbound",
-        OrderCommand::UnbindAuthenticator { credential: physician.credential, card: bound.hash() },
-    );
-    let order = world.binding(pharmacist.credential, bound, Some(&pharmacist.card));
-    world.must_order(order);
+    world.refuses_order("unbound twice", "card-unbound", unbind);
+    world.must_bind(pharmacist.credential, bound, Some(&pharmacist.card));
 }
 
 #[test]
@@ -143,13 +126,11 @@ fn a_further_card_needs_the_signature_of_a_bound_one() {
     let (mut world, [physician, pharmacist]) = World::ready();
     let second = Card::p384(&world.card_ca, 41, |_| {});
     let stolen = Card::p384(&world.card_ca, 42, |_| {});
-    let order = world.binding(physician.credential, &second, None);
-    world.refuses_order("nobody's", "bound-card-needed", order);
+    world.refuses_binding("nobody's", "bound-card-needed", physician.credential, &second, None);
     for (case, approver) in
         [("its own", &second), ("another holder's", &pharmacist.card), ("an unbound card's", &stolen)]
     {
-        let order = world.binding(physician.credential, &second, Some(approver));
-        world.refuses_order(case, "card-unbound", order);
+        world.refuses_binding(case, "card-unbound", physician.credential, &second, Some(approver));
     }
     let mut order = world.binding(physician.credential, &second, Some(&physician.card));
     bind!(&mut order, bound_card, card_signature);
@@ -157,9 +138,7 @@ fn a_further_card_needs_the_signature_of_a_bound_one() {
         Some(BoundCardApproval { certificate: physician.card.der.clone(), signature: card_signature.clone() });
     world.refuses_order("another card's in its name", "card-signature-invalid", order);
     let order = world.binding(physician.credential, &second, Some(&physician.card));
-    let body = world.order_body(order.clone());
-    let one = world.approve(body, &["op-1"]);
-    world.refuses("one operator", "approvals-missing", Command::Order(one));
+    world.refuses_approvals("one operator", "approvals-missing", order.clone(), &["op-1"]);
     world.must_order(order);
 
     for serial in 43.. {
@@ -177,30 +156,23 @@ fn a_further_card_needs_the_signature_of_a_bound_one() {
 fn a_bound_card_that_was_revoked_or_has_ended_brings_no_further_card() {
     let (mut world, [physician, _]) = World::ready();
     let second = Card::p384(&world.card_ca, 51, |params| set_validity(params, NOW.minus(DAY), NOW.plus(DAY)));
-    let order = world.binding(physician.credential, &second, Some(&physician.card));
-    world.must_order(order);
-    let der = world.card_ca.crl(2, world.now, &[physician.card.serial]);
-    world.must_load_list(&der, 2);
+    world.must_bind(physician.credential, &second, Some(&physician.card));
+    world.must_load_card_list(2, &[physician.card.serial]);
     let third = Card::p384(&world.card_ca, 52, |_| {});
-    let order = world.binding(physician.credential, &third, Some(&physician.card));
-    world.refuses_order("a stolen card's", "card-revoked", order);
+    world.refuses_binding("a stolen card's", "card-revoked", physician.credential, &third, Some(&physician.card));
     world.now = world.now.plus(DAY + 1000);
-    let order = world.binding(physician.credential, &third, Some(&second));
-    world.refuses_order("an expired card's", "card-refused", order);
+    world.refuses_binding("an expired card's", "card-refused", physician.credential, &third, Some(&second));
 }
 
 #[test]
 fn an_hpki_card_is_bound_to_its_own_subject_only() {
     let (mut world, [physician, pharmacist]) = World::certified();
-    let card = hpki_card(&world, 61, &pharmacist.subject);
-    let order = world.binding(physician.credential, &card, None);
-    world.refuses_order("another person's", "card-subject-mismatch", order);
+    let card = world.hpki_card(61, &pharmacist.subject);
+    world.refuses_binding("another person's", "card-subject-mismatch", physician.credential, &card, None);
     let nameless = Card::p384(&world.hpki_card_ca, 62, |_| {}).of_kind(AuthenticatorKind::HpkiCard);
-    let order = world.binding(physician.credential, &nameless, None);
-    world.refuses_order("nobody's", "card-subject-mismatch", order);
-    let own = hpki_card(&world, 63, &physician.subject);
-    let order = world.binding(physician.credential, &own, None);
-    world.must_order(order);
+    world.refuses_binding("nobody's", "card-subject-mismatch", physician.credential, &nameless, None);
+    let own = world.hpki_card(63, &physician.subject);
+    world.must_bind(physician.credential, &own, None);
     let session = world.must_open(physician.credential, &own);
     assert!(world.store.session(session).unwrap().is_some());
 }

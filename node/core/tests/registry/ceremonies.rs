@@ -1,17 +1,19 @@
 //! What nodes may say in a key generation, and how one goes on without a node that is away.
 
-use frost_ed25519::keys::KeyPackage;
+use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;
 use warifu_core::ceremony::{CeremonyEffect, Dkg, OpenShare};
-use warifu_core::registry::{CeremonyRecord, CeremonyStep, Holding, Registry};
+use warifu_core::registry::{CeremonyRecord, CeremonyStep, Holding, Registry, table};
 use warifu_protocol::limits::CEREMONY_ATTEMPTS_MAX;
 use warifu_protocol::wire::{Applied, CeremonyReply, CredentialState, Round2};
 use warifu_protocol::{
     Blob, CeremonyAbort, CeremonyAccusation, CeremonyConfirm, CeremonyId, CeremonyOverdue, Command, CredentialId,
-    Enrolment, Epoch, NodeSigned, OrderCommand, Round1, Round2Hashes, Sha256, SubjectFields,
+    Enrolment, Epoch, NodeSigned, OrderCommand, Round1, Round2Hashes, Sha256,
 };
-use warifu_testkit::{NODES, World, bytes16, dealt, hashes_for, identity, name, node};
+use warifu_testkit::{NODES, World, dealt, hashes_for, identity, node};
+
+use crate::support::{Steps as _, enrolment};
 
 /// A node before its first key.
 struct NoShares;
@@ -36,15 +38,8 @@ struct Stage {
 impl Stage {
     fn new() -> Self {
         let mut world = World::founded();
-        let enrolments: Vec<_> = (1..=2)
-            .map(|number| Enrolment {
-                credential: CredentialId::new(bytes16(0xc0 + number)),
-                holder: name(&format!("holder-{number}")),
-                subject: SubjectFields::new("JP", None, "Jiro Shika", format!("TRIAL-{number}")).unwrap(),
-            })
-            .collect();
-        let applied = world.must_order(OrderCommand::Enrol { enrolments: enrolments.clone() });
-        let Applied::CeremonyStarted(ceremony) = applied else { panic!("no ceremony") };
+        let enrolments = vec![enrolment(1, "holder-1"), enrolment(2, "holder-2")];
+        let ceremony = world.must_begin(OrderCommand::Enrol { enrolments: enrolments.clone() });
         Self { world, ceremony, enrolments }
     }
 
@@ -213,10 +208,7 @@ fn a_key_comes_into_use_only_when_all_have_confirmed_the_same() {
     for (case, command) in after {
         stage.world.refuses(case, "ceremony-step", command);
     }
-    assert!(
-        !stage.world.store.0.keys().any(|key| key[0] == warifu_core::registry::table::CEREMONY_MESSAGE),
-        "messages are not kept"
-    );
+    assert_eq!(stage.world.records_in(table::CEREMONY_MESSAGE), 0, "messages are not kept");
 }
 
 #[test]
@@ -243,29 +235,13 @@ fn whoever_confirms_something_else_than_most_is_left_out_however_early_it_speaks
 
 #[test]
 fn packages_that_are_no_keys_of_this_cluster_are_not_taken_even_from_all() {
-    let few = frost_ed25519::keys::generate_with_dealer(
-        4,
-        3,
-        frost_ed25519::keys::IdentifierList::Default,
-        ChaCha20Rng::seed_from_u64(1),
-    );
-    let weak = frost_ed25519::keys::generate_with_dealer(
-        5,
-        2,
-        frost_ed25519::keys::IdentifierList::Default,
-        ChaCha20Rng::seed_from_u64(1),
-    );
-    let [few, weak] = [few, weak].map(|dealt| dealt.unwrap().1.serialize().unwrap());
-    for (case, package) in [("no package", vec![1, 2, 3]), ("of too few", few), ("of a lower threshold", weak)] {
+    let (few, weak) = (dealt_to(&[1, 2, 3, 4], 3), dealt_to(&[1, 2, 3, 4, 5], 2));
+    for (case, package) in [("no package", Blob(vec![1, 2, 3])), ("of too few", few), ("of a lower threshold", weak)] {
         let mut stage = Stage::at_confirm();
         for from in 1..NODES {
-            stage.world.must(stage.confirm(from, |body| body.public_key_packages[1] = Blob(package.clone())));
+            stage.world.must(stage.confirm(from, |body| body.public_key_packages[1] = package.clone()));
         }
-        stage.world.refuses(
-            case,
-            "malformed",
-            stage.confirm(NODES, |body| body.public_key_packages[1] = Blob(package)),
-        );
+        stage.world.refuses(case, "malformed", stage.confirm(NODES, |body| body.public_key_packages[1] = package));
     }
 }
 
@@ -285,13 +261,10 @@ fn whoever_gives_up_early_loses_its_own_place_and_nobody_elses() {
         "ceremony-unknown",
         stage.round1(1, |body| body.attempt = 1),
     );
-    assert!(
-        !stage.world.store.0.keys().any(|key| key[0] == warifu_core::registry::table::CEREMONY_MESSAGE),
-        "its messages are gone"
-    );
+    assert_eq!(stage.world.records_in(table::CEREMONY_MESSAGE), 0, "its messages are gone");
 
     // With four of five the ceremony still ends well.
-    stage.world.run_ceremony_as(stage.ceremony, |_| dealt_to_four());
+    stage.world.run_ceremony_as(stage.ceremony, |_| dealt_to(&[1, 2, 4, 5], 3));
     assert_eq!(
         stage.world.credential(stage.enrolments[1].credential).share_nodes,
         [1, 2, 4, 5].map(|number| Holding { node: node(number), store_number: 0 })
@@ -319,9 +292,7 @@ fn after_the_deadline_those_who_were_missing_are_left_out() {
         stage.world.refuses("too early by the log's time", "ceremony-not-overdue", stage.overdue(1));
         stage.world.now = stage.record().deadline;
         stage.world.must(stage.overdue(1));
-        let Command::CeremonyOverdue(late) = stage.overdue(1) else { panic!("no such command") };
-        let mut before = late.body;
-        before.attempt = 1;
+        let before = CeremonyOverdue { ceremony: stage.ceremony, attempt: 1 };
         let before = Command::CeremonyOverdue(identity(stage.world.cluster(), 1).sign(before));
         stage.world.refuses("of the attempt before", "ceremony-unknown", before);
         assert_eq!(stage.numbers(), [1, 2, 4, 5], "{step:?}");
@@ -447,14 +418,10 @@ fn the_nodes_own_key_generation_satisfies_the_registry() {
     assert_eq!(stage.world.credential(stage.enrolments[0].credential).state, CredentialState::Generated);
 }
 
-fn dealt_to_four() -> Blob {
-    let identifiers = [1_u16, 2, 4, 5].map(|number| number.try_into().unwrap());
-    let list = frost_ed25519::keys::IdentifierList::Custom(&identifiers);
-    Blob(
-        frost_ed25519::keys::generate_with_dealer(4, 3, list, ChaCha20Rng::seed_from_u64(4))
-            .unwrap()
-            .1
-            .serialize()
-            .unwrap(),
-    )
+/// The public half of a key that these nodes share.
+fn dealt_to(nodes: &[u16], threshold: u16) -> Blob {
+    let identifiers: Vec<_> = nodes.iter().map(|number| (*number).try_into().unwrap()).collect();
+    let (list, rng) = (IdentifierList::Custom(&identifiers), ChaCha20Rng::seed_from_u64(4));
+    let (_, public) = generate_with_dealer(nodes.len() as u16, threshold, list, rng).unwrap();
+    Blob(public.serialize().unwrap())
 }

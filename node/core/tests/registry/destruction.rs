@@ -2,9 +2,11 @@
 
 use warifu_core::describe;
 use warifu_core::registry::{DESTROYED_PER_ENTRY_MAX, Registry};
-use warifu_protocol::wire::{Applied, CredentialState};
+use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialChange, CredentialId, Enrolment, OrderCommand, Policy};
 use warifu_testkit::{HOUR, Holder, World, bytes16, name};
+
+use crate::support::{Steps as _, policy};
 
 /// A world in which revoked credentials are destroyed after this many milliseconds, and a physician who may sign in it.
 fn with_delay(delay: Option<u64>) -> (World, Holder) {
@@ -14,15 +16,7 @@ fn with_delay(delay: Option<u64>) -> (World, Holder) {
 }
 
 fn set_delay(world: &mut World, delay: Option<u64>) {
-    let policy = Policy { destroy_after_revocation_millis: delay, ..Policy::default() };
-    world.must_order(OrderCommand::UpdatePolicy { policy });
-}
-
-/// Something that has nothing to do with it is applied after a while.
-fn pass(world: &mut World, millis: u64) {
-    world.now = world.now.plus(millis);
-    let facility = name(&format!("clinic-{}", world.now.0));
-    world.must_order(OrderCommand::EnrolFacility { facility });
+    world.must_order(policy(|policy| policy.destroy_after_revocation_millis = delay));
 }
 
 fn destroyed(world: &World) -> Vec<CredentialId> {
@@ -53,9 +47,9 @@ fn a_revocation_destroys_at_once_later_or_never_as_the_policy_says() {
         assert_eq!((after(&world), world.credential(credential).destroy_at), ((CredentialState::Revoked, 0), at));
         assert_eq!(world.store.pending_destructions(9).unwrap(), usize::from(delay.is_some()));
         assert_eq!(world.store.pending_bindings(9).unwrap(), 0);
-        pass(&mut world, waits[0]);
+        world.pass_to(world.now.plus(waits[0]));
         assert_eq!(after(&world).0, CredentialState::Revoked, "{delay:?}: not before its time");
-        pass(&mut world, waits[1]);
+        world.pass_to(world.now.plus(waits[1]));
         if delay.is_none() {
             assert_eq!(after(&world), (CredentialState::Revoked, 0), "only by order");
             continue;
@@ -78,7 +72,7 @@ fn the_policy_of_the_revocation_counts_and_an_order_is_quicker() {
     world.must_order(OrderCommand::Revoke { credential });
     set_delay(&mut world, None);
     world.must_order(OrderCommand::Revoke { credential });
-    pass(&mut world, 2 * HOUR);
+    world.pass_to(world.now.plus(2 * HOUR));
     assert_eq!(world.credential(credential).state, CredentialState::Destroyed, "a later policy takes nothing back");
 
     let (mut world, physician) = with_delay(None);
@@ -86,7 +80,7 @@ fn the_policy_of_the_revocation_counts_and_an_order_is_quicker() {
     world.must_order(OrderCommand::Revoke { credential });
     set_delay(&mut world, Some(0));
     world.must_order(OrderCommand::Revoke { credential });
-    pass(&mut world, HOUR);
+    world.pass_to(world.now.plus(HOUR));
     assert_eq!(
         world.credential(credential).state,
         CredentialState::Revoked,
@@ -99,16 +93,15 @@ fn the_policy_of_the_revocation_counts_and_an_order_is_quicker() {
     world.must_order(OrderCommand::Revoke { credential });
     world.must_order(OrderCommand::Destroy { credential });
     assert_eq!(world.store.pending_destructions(9).unwrap(), 0, "nothing is left to come due");
-    pass(&mut world, 3 * HOUR);
+    world.pass_to(world.now.plus(3 * HOUR));
     assert_eq!(destroyed(&world), [credential], "once is enough");
 }
 
 #[test]
 fn a_list_of_the_ca_suspends_and_destroys_nothing() {
     let (mut world, physician) = with_delay(Some(0));
-    let list = world.signing_ca.crl(7, world.now, &[physician.serial]);
-    world.must_load_list(&list, 7);
-    pass(&mut world, HOUR);
+    world.must_load_signing_list(7, &[physician.serial]);
+    world.pass_to(world.now.plus(HOUR));
     assert_eq!(world.credential(physician.credential).state, CredentialState::Suspended);
     assert_eq!(destroyed(&world), []);
 }
@@ -116,20 +109,16 @@ fn a_list_of_the_ca_suspends_and_destroys_nothing() {
 #[test]
 fn many_that_come_due_together_are_destroyed_in_bounded_steps_and_none_is_skipped() {
     const HOLDERS: usize = 150;
-    let (mut world, _) = with_delay(Some(HOUR));
+    let (mut world, template) = with_delay(Some(HOUR));
     let ids: Vec<CredentialId> =
         (0..HOLDERS).map(|number| CredentialId::new(bytes16(0xd000 + number as u64))).collect();
-    let (_, [template, _]) = World::generated();
     let enrolments = ids.iter().enumerate();
     let enrolments = enrolments.map(|(number, credential)| Enrolment {
         credential: *credential,
         holder: name(&format!("holder-d{number}")),
         ..template.enrolment()
     });
-    let Applied::CeremonyStarted(ceremony) = world.must_order(OrderCommand::Enrol { enrolments: enrolments.collect() })
-    else {
-        panic!("no ceremony")
-    };
+    let ceremony = world.must_begin(OrderCommand::Enrol { enrolments: enrolments.collect() });
     world.run_ceremony(ceremony);
     for credential in &ids {
         world.must_order(OrderCommand::Revoke { credential: *credential });
@@ -138,7 +127,7 @@ fn many_that_come_due_together_are_destroyed_in_bounded_steps_and_none_is_skippe
     let mut counts = Vec::new();
     while destroyed(&world).len() < HOLDERS {
         let before = destroyed(&world).len();
-        pass(&mut world, 1);
+        world.pass_to(world.now.plus(1));
         counts.push(destroyed(&world).len() - before);
     }
     assert!(counts.len() > 2 && counts.iter().all(|count| *count < DESTROYED_PER_ENTRY_MAX), "{counts:?}");

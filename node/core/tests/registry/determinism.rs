@@ -3,10 +3,12 @@
 use std::sync::OnceLock;
 
 use proptest::prelude::*;
-use warifu_core::registry::{MemoryStore, Overlay, apply, found, state_root};
+use warifu_core::registry::{MemoryStore, Overlay, apply, state_root};
 use warifu_protocol::wire::Verdict;
 use warifu_protocol::{Command, Genesis, LogEntry, OrderCommand, SessionClosing, Sha256, closing_message};
-use warifu_testkit::{DAY, HOUR, World, identity, name, node, rebuilt_root, session_key};
+use warifu_testkit::{DAY, HOUR, World, founded_store, name, node, rebuilt_root, session_key};
+
+use crate::support::{Steps as _, change};
 
 /// A cluster's life in entries, good and refused ones.
 struct Life {
@@ -19,19 +21,7 @@ fn life() -> &'static Life {
     static LIFE: OnceLock<Life> = OnceLock::new();
     LIFE.get_or_init(|| {
         let (mut world, [physician, pharmacist]) = World::ready();
-        let cluster = world.cluster();
-        for number in 1..=3 {
-            let started = warifu_protocol::NodeStarted {
-                store: warifu_protocol::StoreId::new([number; 16]),
-                incarnation: 1,
-                boot: warifu_protocol::BootId::new([number; 16]),
-                earlier: Vec::new(),
-                audit_size: 1,
-                raft_index: 0,
-                log_version: 1,
-            };
-            world.must(Command::NodeStarted(identity(cluster, number).sign(started)));
-        }
+        (1..=3).for_each(|number| world.must_start(number));
         let session = world.must_open(physician.credential, &physician.card);
         let signature = session_key().sign(&closing_message(session));
         world.must(Command::SessionClosed(SessionClosing { session, signature }));
@@ -39,10 +29,8 @@ fn life() -> &'static Life {
         world.now = world.now.plus(9 * HOUR);
         world.must_open(pharmacist.credential, &pharmacist.card);
         world.must_open(physician.credential, &physician.card);
-        let der = world.card_ca.crl(2, world.now, &[physician.card.serial]);
-        world.must_load_list(&der, 2);
-        let der = world.signing_ca.crl(2, world.now, &[physician.serial]);
-        world.must_load_list(&der, 2);
+        world.must_load_card_list(2, &[physician.card.serial]);
+        world.must_load_signing_list(2, &[physician.serial]);
         world.must_order(OrderCommand::Suspend { credential: pharmacist.credential });
         world.must_order(OrderCommand::Resume { credential: pharmacist.credential });
         world.now = world.now.plus(DAY);
@@ -57,11 +45,7 @@ fn node_applying<'a>(
     entries: impl Iterator<Item = &'a Vec<u8>>,
     batches: &[usize],
 ) -> (MemoryStore, Vec<Verdict>, Vec<Sha256>) {
-    let mut store = MemoryStore::default();
-    let mut overlay = Overlay::new(&store);
-    found(&mut overlay, &life().genesis).unwrap();
-    let changes = overlay.into_changes();
-    store.write(&changes);
+    let mut store = founded_store(&life().genesis);
     let (mut verdicts, mut roots) = (Vec::new(), Vec::new());
     let mut entries = entries.zip(1..).peekable();
     let mut sizes = batches.iter().cycle();
@@ -93,10 +77,7 @@ fn the_entries_of_another_cluster_change_nothing_here() {
     let mut store = World::founded().store;
     for (bytes, index) in life().entries.iter().zip(1..) {
         let command = LogEntry::decode(bytes).unwrap().command;
-        let mut overlay = Overlay::new(&store);
-        let outcome = apply(&mut overlay, index, bytes).unwrap();
-        let changes = overlay.into_changes();
-        store.write(&changes);
+        let outcome = change(&mut store, |state| apply(state, index, bytes).unwrap());
         assert!(outcome.verdict.outcome.is_err(), "{} was applied", command.kind());
     }
     assert_eq!(warifu_core::registry::Registry::node(&store, node(1)).unwrap(), None);

@@ -2,14 +2,11 @@
 
 use warifu_core::registry::Registry;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
-use warifu_protocol::wire::{Applied, CredentialState};
-use warifu_protocol::{CeremonyId, Command, CredentialId, Enrolment, OrderCommand, SubjectFields};
-use warifu_testkit::{HOUR, World, bytes16, name};
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{CeremonyId, Command, Enrolment, OrderCommand};
+use warifu_testkit::{HOUR, World, name};
 
-fn enrolment(number: u64, holder: &str) -> Enrolment {
-    let subject = SubjectFields::new("JP", None, "Jiro Shika", format!("TRIAL-{number}")).unwrap();
-    Enrolment { credential: CredentialId::new(bytes16(0x1000 + number)), holder: name(holder), subject }
-}
+use crate::support::{Steps as _, enrolment};
 
 fn enrol(enrolments: Vec<Enrolment>) -> OrderCommand {
     OrderCommand::Enrol { enrolments }
@@ -45,9 +42,7 @@ fn a_batch_is_enrolled_whole_or_not_at_all() {
 #[test]
 fn an_enrolment_is_known_by_holder_and_starts_a_ceremony_of_all_nodes() {
     let mut world = World::founded();
-    let Applied::CeremonyStarted(ceremony) = world.must_order(enrol(vec![enrolment(1, "a"), enrolment(2, "b")])) else {
-        panic!("no ceremony")
-    };
+    let ceremony = world.must_begin(enrol(vec![enrolment(1, "a"), enrolment(2, "b")]));
     let record = world.store.ceremony(ceremony).unwrap().unwrap();
     assert_eq!(record.credentials, [enrolment(1, "a").credential, enrolment(2, "b").credential]);
     assert_eq!((record.attempt, record.participants.len()), (1, 5));

@@ -8,11 +8,13 @@ use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::IMPORTS_OPEN_MAX;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{
-    CeremonyId, Command, CommandClass, CredentialChange, CredentialId, EncodedPoint, Enrolment, ImportAbort,
-    ImportConfirm, ImportFailure, KeyImport, NodeId, OfficerRole, OrderCommand, OrderId, Origin, Refusal, Sha256,
+    CeremonyId, Command, CredentialChange, CredentialId, EncodedPoint, Enrolment, ImportAbort, ImportConfirm,
+    ImportFailure, KeyImport, NodeId, OfficerRole, OrderBody, OrderCommand, OrderId, Origin, Refusal, Sha256,
     SubjectFields,
 };
 use warifu_testkit::{HOUR, NODES, World, bytes16, identity, name, node};
+
+use crate::support::Steps as _;
 
 fn enrolment(number: u64) -> Enrolment {
     let subject = SubjectFields::new("JP", None, "Hanako Iryo", format!("HPKI-{number}")).unwrap();
@@ -52,10 +54,7 @@ fn changed(number: u64, change: impl FnOnce(&mut KeyImport)) -> OrderCommand {
 
 #[track_caller]
 fn must_import(world: &mut World, import: &KeyImport) -> CeremonyId {
-    let Applied::CeremonyStarted(ceremony) = world.must_order(OrderCommand::Import { import: import.clone() }) else {
-        panic!("no ceremony")
-    };
-    ceremony
+    world.must_begin(OrderCommand::Import { import: import.clone() })
 }
 
 fn confirmation(world: &World, ceremony: CeremonyId, import: &KeyImport, number: u8) -> Command {
@@ -67,11 +66,12 @@ fn aborted(world: &World, ceremony: CeremonyId, number: u8, cause: ImportFailure
     Command::ImportAborted(identity(world.cluster(), number).sign(ImportAbort { ceremony, cause }))
 }
 
+/// The nodes that have not confirmed it yet do so.
 #[track_caller]
 fn must_finish(world: &mut World, ceremony: CeremonyId, import: &KeyImport) {
-    for number in 1..=NODES {
-        let command = confirmation(world, ceremony, import, number);
-        world.must(command);
+    let confirmed = world.store.import(ceremony).unwrap().unwrap().confirmed;
+    for number in (1..=NODES).filter(|number| !confirmed.contains(&node(*number))) {
+        world.must(confirmation(world, ceremony, import, number));
     }
     assert_eq!(world.store.import(ceremony).unwrap().unwrap().step, ImportStep::Done);
 }
@@ -112,8 +112,7 @@ fn an_imported_credential_that_is_destroyed_says_imported_and_keeps_its_key_take
     let id = first.enrolment.credential;
     world.must_order(OrderCommand::Destroy { credential: id });
     assert!(matches!(world.credential(id).origin, Origin::Imported { .. }));
-    let mut again = import(1);
-    again.enrolment = enrolment(2);
+    let again = KeyImport { enrolment: enrolment(2), ..import(1) };
     let refusal = world.refuses_order("a destroyed key", "key-used", OrderCommand::Import { import: again });
     assert_eq!(refusal, Refusal::KeyUsed { credential: id });
 }
@@ -164,8 +163,7 @@ fn what_may_not_be_imported_is_refused_and_leaves_nothing() {
         world.refuses_order(case, code, order);
     }
     let ceremony = must_import(&mut world, &import(1));
-    let mut twin = import(1);
-    twin.enrolment = enrolment(2);
+    let twin = KeyImport { enrolment: enrolment(2), ..import(1) };
     world.refuses_order("a key that is being imported", "key-used", OrderCommand::Import { import: twin });
     must_finish(&mut world, ceremony, &import(1));
 }
@@ -180,9 +178,8 @@ fn an_import_takes_two_security_officers() {
         (&["so-1", "op-1"], Refusal::OfficerRole { officer: name("op-1"), needs: OfficerRole::SecurityOfficer }),
         (&["op-1", "op-2"], Refusal::OfficerRole { officer: name("op-1"), needs: OfficerRole::SecurityOfficer }),
     ] {
-        let body = world.order_body(OrderCommand::Import { import: import(1) });
-        let order = world.approve(body, officers);
-        let refusal = world.refuses(&format!("{officers:?}"), &expected.code(), Command::Order(order));
+        let order = OrderCommand::Import { import: import(1) };
+        let refusal = world.refuses_approvals(&format!("{officers:?}"), &expected.code(), order, officers);
         assert_eq!(refusal, expected);
     }
 }
@@ -233,12 +230,13 @@ fn only_participants_confirm_what_was_ordered_and_once() {
     let (first, second) = (import(1), import(2));
     let ceremony = must_import(&mut world, &first);
     let other = must_import(&mut world, &second);
-    let swapped = confirmation(&world, ceremony, &second, 1);
-    world.refuses("another import's transcript", "malformed", swapped);
-    let unknown = confirmation(&world, CeremonyId::new([9; 16]), &first, 1);
-    world.refuses("an unknown import", "ceremony-unknown", unknown);
-    let outsider = confirmation(&world, ceremony, &first, 9);
-    world.refuses("an outsider", "node-unknown", outsider);
+    for (case, code, command) in [
+        ("another import's transcript", "malformed", confirmation(&world, ceremony, &second, 1)),
+        ("an unknown import", "ceremony-unknown", confirmation(&world, CeremonyId::new([9; 16]), &first, 1)),
+        ("an outsider", "node-unknown", confirmation(&world, ceremony, &first, 9)),
+    ] {
+        world.refuses(case, code, command);
+    }
     let Command::ImportConfirmed(mut forged) = confirmation(&world, ceremony, &first, 1) else {
         panic!("a confirmation")
     };
@@ -247,17 +245,8 @@ fn only_participants_confirm_what_was_ordered_and_once() {
     let honest = confirmation(&world, ceremony, &first, 1);
     world.must(honest.clone());
     world.refuses("twice", "ceremony-duplicate", honest);
-    must_finish_rest(&mut world, ceremony, &first);
+    must_finish(&mut world, ceremony, &first);
     must_finish(&mut world, other, &second);
-}
-
-#[track_caller]
-fn must_finish_rest(world: &mut World, ceremony: CeremonyId, import: &KeyImport) {
-    for number in 2..=NODES {
-        let command = confirmation(world, ceremony, import, number);
-        world.must(command);
-    }
-    assert_eq!(world.store.import(ceremony).unwrap().unwrap().step, ImportStep::Done);
 }
 
 #[test]
@@ -284,14 +273,12 @@ fn the_identifier_of_an_import_begins_no_other_ceremony_even_when_its_order_is_f
     }
     let id = OrderId::new(*ceremony.as_bytes());
     assert!(!world.store.order_applied(digest).unwrap(), "an order is forgotten after its end");
-    for command in [OrderCommand::Import { import: import(2) }, OrderCommand::Enrol { enrolments: vec![enrolment(3)] }]
-    {
-        let mut body = world.order_body(command);
-        body.id = id;
-        let order = world.approve(
-            body.clone(),
-            if body.command.class() == CommandClass::Import { &["so-1", "so-2"] } else { &["op-1"] },
-        );
+    for (command, officers) in [
+        (OrderCommand::Import { import: import(2) }, &["so-1", "so-2"][..]),
+        (OrderCommand::Enrol { enrolments: vec![enrolment(3)] }, &["op-1"]),
+    ] {
+        let body = OrderBody { id, ..world.order_body(command) };
+        let order = world.approve(body, officers);
         world.refuses("under a used identifier", "order-replayed", Command::Order(order));
     }
 }

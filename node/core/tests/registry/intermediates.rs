@@ -5,17 +5,13 @@ use warifu_protocol::wire::Applied;
 use warifu_protocol::{AnchorKind, Blob, Command, OrderCommand, Refusal, SessionOpening};
 use warifu_testkit::{Ca, Card, DAY, Holder, NOW, World, set_validity};
 
+use crate::support::Steps as _;
+
 /// Brings a list in with its CA's certificate and returns what came of it: the refusal of the announcement or of the
 /// last piece.
 fn load(world: &mut World, der: &[u8], number: u64, issuer: &Blob) -> Result<Applied, Refusal> {
-    let mut outcome = Ok(Applied::Done);
-    for command in world.list_commands_of(der, number, Some(issuer.clone())) {
-        outcome = world.apply(command).outcome;
-        if outcome.is_err() {
-            break;
-        }
-    }
-    outcome
+    let commands = world.list_commands_of(der, number, Some(issuer.clone()));
+    commands.into_iter().try_fold(Applied::Done, |_, command| world.apply(command).outcome)
 }
 
 fn binding(world: &mut World, holder: &Holder, card: &Card, bound: Option<&Card>, ca: &Ca) -> OrderCommand {
@@ -26,8 +22,7 @@ fn binding(world: &mut World, holder: &Holder, card: &Card, bound: Option<&Card>
 }
 
 fn opening(world: &mut World, holder: &Holder, card: &Card, ca: &Ca) -> Command {
-    let statement = world.statement(holder.credential);
-    let opening = world.opening(statement, card);
+    let opening = world.login(holder.credential, card);
     Command::SessionOpened(SessionOpening { intermediates: vec![ca.der.clone()], ..opening })
 }
 
@@ -68,12 +63,7 @@ fn a_ca_that_no_pinned_ca_vouches_for_brings_no_list() {
             world.card_ca.under(514, "Sub CA", |params| set_validity(params, NOW.minus(9 * DAY), NOW.minus(DAY))),
         ),
         ("of a CA of another policy", world.card_ca.under(515, "Sub CA", |params| params.custom_extensions.clear())),
-        (
-            "of something that is no CA",
-            world.card_ca.under(517, "Sub CA", |params| {
-                params.is_ca = rcgen::IsCa::NoCa;
-            }),
-        ),
+        ("of something that is no CA", world.card_ca.under(517, "Sub CA", |params| params.is_ca = rcgen::IsCa::NoCa)),
     ];
     for (number, (case, ca)) in (1..).zip(cases) {
         let list = ca.crl(number, world.now, &[]);
@@ -106,8 +96,7 @@ fn what_a_revoked_intermediate_ca_issued_ends_at_once() {
     world.must(command);
     assert!(!world.store.authority_revoked(ca.spki()).unwrap());
 
-    let roots = world.card_ca.crl(2, world.now, &[521]);
-    world.must_load_list(&roots, 2);
+    world.must_load_card_list(2, &[521]);
     assert!(world.store.authority_revoked(ca.spki()).unwrap(), "nodes refuse its cards in open sessions");
     assert!(world.store.crls_of(ca.spki()).unwrap().is_empty());
     let command = opening(&mut world, &holder, &card, &ca);
@@ -118,8 +107,7 @@ fn what_a_revoked_intermediate_ca_issued_ends_at_once() {
     world.must_open(holder.credential, &holder.card);
 
     // The pinned CA takes it back: its lists count again once one is brought in.
-    let roots = world.card_ca.crl(3, world.now, &[]);
-    world.must_load_list(&roots, 3);
+    world.must_load_card_list(3, &[]);
     assert!(world.store.authority_revoked(ca.spki()).unwrap());
     assert_eq!(load(&mut world, &list, 2, &ca.der), Ok(Applied::CrlActive));
     assert!(!world.store.authority_revoked(ca.spki()).unwrap());
@@ -139,11 +127,9 @@ fn a_holders_certificate_of_an_intermediate_ca_is_installed_while_its_ca_is_good
     world.refuses_order("without its CA's list", "crl-missing", order.clone());
     let list = ca.crl(1, world.now, &[]);
     assert_eq!(load(&mut world, &list, 1, &ca.der), Ok(Applied::CrlActive));
-    let roots = world.signing_ca.crl(2, world.now, &[531]);
-    world.must_load_list(&roots, 2);
+    world.must_load_signing_list(2, &[531]);
     world.refuses_order("with its CA revoked", "certificate-refused", order.clone());
-    let roots = world.signing_ca.crl(3, world.now, &[]);
-    world.must_load_list(&roots, 3);
+    world.must_load_signing_list(3, &[]);
     assert_eq!(load(&mut world, &list, 1, &ca.der), Ok(Applied::CrlActive));
     world.must_order(order);
 }

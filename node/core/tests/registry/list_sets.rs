@@ -5,7 +5,9 @@ use warifu_core::registry::{crl_tally, crls_after, table};
 use warifu_protocol::limits::{CRL_CHUNK_BYTES, CRL_SETS_MAX, CRL_UPLOAD_IDLE_MILLIS, CRL_UPLOAD_MILLIS_MAX, CRLS_MAX};
 use warifu_protocol::wire::{Applied, CrlsTaken};
 use warifu_protocol::{Blob, Command, CrlSet, OrderCommand, OrderId, Refusal, Sha256};
-use warifu_testkit::{Ca, Card, DAY, World, reload};
+use warifu_testkit::{Ca, Card, DAY, World};
+
+use crate::support::Steps as _;
 
 /// More than the first release looked at.
 const MANY: u64 = 300;
@@ -15,14 +17,14 @@ fn point(number: u64) -> CrlDistributionPoint {
 }
 
 /// The list for one municipality.
-fn list(ca: &Ca, world: &World, municipality: u64, number: u64, revoked: &[u64]) -> Vec<u8> {
+pub(crate) fn list(ca: &Ca, world: &World, municipality: u64, number: u64, revoked: &[u64]) -> Vec<u8> {
     ca.crl_with(number, world.now, revoked, |params| {
         params.issuing_distribution_point =
             Some(CrlIssuingDistributionPoint { distribution_point: point(municipality), scope: None });
     })
 }
 
-fn card_of(world: &World, serial: u64, municipality: u64) -> Card {
+pub(crate) fn card_of(world: &World, serial: u64, municipality: u64) -> Card {
     Card::p384(&world.card_ca, serial, |params| params.crl_distribution_points = vec![point(municipality)])
 }
 
@@ -46,12 +48,10 @@ fn must_bring(world: &mut World, lists: &[Vec<u8>]) -> CrlsTaken {
     let mut all = CrlsTaken { next: None, active: 0, unchanged: 0, refused: Vec::new() };
     for command in commands(world, lists, |_| {}).1 {
         if let Applied::CrlsTaken(taken) = world.must(command) {
-            all = CrlsTaken {
-                next: taken.next,
-                active: all.active + taken.active,
-                unchanged: all.unchanged + taken.unchanged,
-                refused: [all.refused, taken.refused].concat(),
-            };
+            all.next = taken.next;
+            all.active += taken.active;
+            all.unchanged += taken.unchanged;
+            all.refused.extend(taken.refused);
         }
     }
     all
@@ -78,19 +78,16 @@ fn every_one_of_many_lists_is_seen_and_a_login_without_one_is_told_which_is_miss
     assert_eq!(must_bring(&mut world, &renewed).active, MANY as u32);
 
     let revoked = card_of(&world, 5000 + MANY - 1, MANY - 1);
-    let order = world.binding(physician.credential, &revoked, None);
-    world.refuses_order("a card on the last list", "card-revoked", order);
+    world.refuses_binding("a card on the last list", "card-revoked", physician.credential, &revoked, None);
     let elsewhere = card_of(&world, 3, MANY);
     let order = world.binding(physician.credential, &elsewhere, None);
     let refused = world.refuses_order("a card whose municipality has no list", "crl-stale", order.clone()).to_string();
     assert!(refused.contains(&format!("/{MANY}.crl")), "{refused}");
     for (holder, municipality) in [(&physician, 0), (&pharmacist, MANY - 1)] {
         let card = card_of(&world, municipality + 1, municipality);
-        let order = world.binding(holder.credential, &card, None);
-        world.must_order(order);
+        world.must_bind(holder.credential, &card, None);
     }
-    world.store.0.retain(|key, _| key[0] != table::CRL_POINT);
-    world.store = reload(&world.store);
+    world.clear_tables(&[table::CRL_POINT]);
     let unbound = world.refuses_order("no list at all", "crl-missing", order).to_string();
     assert!(
         unbound.contains(&format!("Trial JPKI CA,C=JP for the distribution point http://crl.trial.invalid/{MANY}.crl")),
@@ -192,22 +189,16 @@ fn lists_that_came_by_entries_of_the_first_version_are_found_beside_later_ones()
     let (mut world, [physician, pharmacist]) = World::ready();
     assert_eq!(crl_tally(&world.store).unwrap(), None);
     let early = world.must_open(physician.credential, &physician.card);
-    let revoking = world.card_ca.crl(2, world.now, &[pharmacist.card.serial]);
-    world.must_load_list(&revoking, 2);
+    world.must_load_card_list(2, &[pharmacist.card.serial]);
     world.upgrade();
     let later = list(&world.card_ca, &world, 1, 7, &[]);
     world.must_load_list(&later, 7);
     assert_eq!(crl_tally(&world.store).unwrap().unwrap().lists, 4);
     assert!(!world.session(early).closed);
     world.must_open(physician.credential, &physician.card);
-    let statement = world.statement(pharmacist.credential);
-    let opening = world.opening(statement, &pharmacist.card);
-    world.refuses("revoked by then", "card-revoked", Command::SessionOpened(opening));
+    world.refuses_login("revoked by then", "card-revoked", pharmacist.credential, &pharmacist.card);
     // The next list has its serials in the other form, and takes those of this one away.
-    let renewed = world.card_ca.crl(3, world.now, &[pharmacist.card.serial, 77]);
-    world.must_load_list(&renewed, 3);
+    world.must_load_card_list(3, &[pharmacist.card.serial, 77]);
     assert!(world.store.0.keys().all(|key| key[0] != table::CRL_ENTRY));
-    let statement = world.statement(pharmacist.credential);
-    let opening = world.opening(statement, &pharmacist.card);
-    world.refuses("still revoked", "card-revoked", Command::SessionOpened(opening));
+    world.refuses_login("still revoked", "card-revoked", pharmacist.credential, &pharmacist.card);
 }

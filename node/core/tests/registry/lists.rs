@@ -1,14 +1,17 @@
 //! How revocation lists come into the log, and what they do there.
 
 use der::asn1::ObjectIdentifier;
-use warifu_core::registry::{Registry, crls_missing};
+use warifu_core::registry::{Registry, crls_missing, table};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::{
     CRL_BYTES_MAX, CRL_CHUNK_BYTES, CRL_UPLOAD_IDLE_MILLIS, CRL_UPLOAD_MILLIS_MAX, CRL_UPLOADS_MAX,
 };
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{AnchorKind, Blob, Command, OrderCommand, OrderId, Refusal, Sha256};
-use warifu_testkit::{Ca, Card, DAY, Holder, World};
+use warifu_testkit::{Ca, Card, DAY, World};
+
+use crate::list_sets::{card_of, list};
+use crate::support::Steps as _;
 
 /// A list with so many entries that it comes in several pieces.
 fn large(ca: &Ca, world: &World, number: u64) -> Vec<u8> {
@@ -56,7 +59,7 @@ fn pieces_are_taken_in_order_and_in_full_and_only_with_the_last_does_anything_be
     world.refuses("the last again", unexpected, piece(last));
     let active = world.store.crls_of(world.card_ca.spki()).unwrap();
     assert_eq!((active.len(), active[0].1.number, active[0].1.revoked), (1, 2, 20_000));
-    assert!(!world.store.0.keys().any(|key| key[0] == warifu_core::registry::table::CRL_CHUNK), "pieces are not kept");
+    assert_eq!(world.records_in(table::CRL_CHUNK), 0, "pieces are not kept");
 }
 
 #[test]
@@ -95,21 +98,13 @@ fn a_list_that_is_not_what_was_announced_or_not_a_good_list_is_refused() {
         world.refuses(case, code, last);
         world.now = world.now.plus(CRL_UPLOAD_MILLIS_MAX + 1);
     }
-    let mut announcement = world.list_commands(&good, 9);
-    if let Command::Order(order) = &mut announcement[0] {
-        let mut announced = OrderCommand::update_crl(&good, 9, None);
-        let OrderCommand::UpdateCrl { hash, .. } = &mut announced else { panic!("an announcement") };
-        *hash = Sha256::new(sha256(b"another list"));
-        let body = world.order_body(announced);
-        *order = world.approve(body, &["op-1"]);
-        let id = order.body.id;
-        world.must(announcement[0].clone());
-        world.refuses(
-            "another hash",
-            "crl-refused",
-            Command::CrlChunk { order: id, index: 0, bytes: Blob(good.clone()) },
-        );
-    }
+    let mut announced = OrderCommand::update_crl(&good, 9, None);
+    let OrderCommand::UpdateCrl { hash, .. } = &mut announced else { panic!("an announcement") };
+    *hash = Sha256::new(sha256(b"another list"));
+    let order = world.approved(announced, &["op-1"]);
+    let piece = Command::CrlChunk { order: order.body.id, index: 0, bytes: Blob(good.clone()) };
+    world.must(Command::Order(order));
+    world.refuses("another hash", "crl-refused", piece);
     world.must_load_list(&good, 9);
 }
 
@@ -117,8 +112,7 @@ fn a_list_that_is_not_what_was_announced_or_not_a_good_list_is_refused() {
 fn lists_that_are_refused_keep_no_place_from_others() {
     let mut world = World::equipped();
     world.upgrade();
-    let der = world.card_ca.crl(9, world.now, &[]);
-    world.must_load_list(&der, 9);
+    world.must_load_card_list(9, &[]);
     let old = world.card_ca.crl(3, world.now, &[]);
     for _ in 0..=CRL_UPLOADS_MAX {
         let [announcement, last] = world.list_commands(&old, 3).try_into().expect("a list of one piece");
@@ -127,8 +121,7 @@ fn lists_that_are_refused_keep_no_place_from_others() {
         let outcome = world.apply_bytes(entry);
         assert!(outcome.ends_something && outcome.verdict.outcome == Err(Refusal::CrlOlder), "{outcome:?}");
     }
-    let good = world.card_ca.crl(10, world.now, &[]);
-    world.must_load_list(&good, 10);
+    world.must_load_card_list(10, &[]);
 }
 
 #[test]
@@ -160,8 +153,7 @@ fn announcements_are_bounded_in_size_number_and_time() {
     world.now = world.now.plus(CRL_UPLOAD_MILLIS_MAX + 1);
     world.refuses("after its time", "crl-chunk-unexpected", waiting[1].clone());
     world.must_order(update(9));
-    let uploads = world.store.0.keys().filter(|key| key[0] == warifu_core::registry::table::CRL_UPLOAD).count();
-    assert_eq!(uploads, 1, "those that ran out are forgotten");
+    assert_eq!(world.records_in(table::CRL_UPLOAD), 1, "those that ran out are forgotten");
     let unknown = Command::CrlChunk { order: OrderId::new([9; 16]), index: 0, bytes: Blob(vec![1]) };
     world.refuses("of an unknown order", "crl-chunk-unexpected", unknown);
 }
@@ -172,8 +164,7 @@ fn a_revoked_certificate_suspends_its_credential_until_another_is_installed() {
     let credential = physician.credential;
     let session = world.must_open(credential, &physician.card);
     let other = world.must_open(pharmacist.credential, &pharmacist.card);
-    let der = world.signing_ca.crl(2, world.now, &[physician.serial]);
-    world.must_load_list(&der, 2);
+    world.must_load_signing_list(2, &[physician.serial]);
     assert_eq!(world.credential(credential).state, CredentialState::Suspended);
     assert!(world.session(session).closed);
     assert!(!world.session(other).closed);
@@ -181,11 +172,9 @@ fn a_revoked_certificate_suspends_its_credential_until_another_is_installed() {
     world.refuses_order("resume", "certificate-revoked", OrderCommand::Resume { credential });
 
     // Not even a list without it brings a revoked certificate back.
-    let der = world.signing_ca.crl(3, world.now, &[]);
-    world.must_load_list(&der, 3);
+    world.must_load_signing_list(3, &[]);
     world.refuses_order("resume", "certificate-revoked", OrderCommand::Resume { credential });
-    let order = world.installation(&Holder { serial: 2009, ..physician }, |_| {});
-    world.must_order(order);
+    world.must_install(&physician, 2009, |_| {});
     assert_eq!(world.credential(credential).state, CredentialState::Active);
 }
 
@@ -197,14 +186,11 @@ fn neither_officers_nor_a_new_certificate_end_the_others_suspension() {
         if officers_first {
             world.must_order(OrderCommand::Suspend { credential });
         }
-        let der = world.signing_ca.crl(2, world.now, &[physician.serial]);
-        world.must_load_list(&der, 2);
+        world.must_load_signing_list(2, &[physician.serial]);
         if !officers_first {
             world.must_order(OrderCommand::Suspend { credential });
         }
-        let renewed = Holder { serial: 2009, ..physician };
-        let order = world.installation(&renewed, |_| {});
-        world.must_order(order);
+        world.must_install(&physician, 2009, |_| {});
         assert_eq!(
             world.credential(credential).state,
             CredentialState::Suspended,
@@ -214,8 +200,7 @@ fn neither_officers_nor_a_new_certificate_end_the_others_suspension() {
         assert_eq!(world.credential(credential).state, CredentialState::Active);
 
         world.must_order(OrderCommand::Suspend { credential });
-        let der = world.signing_ca.crl(3, world.now, &[2009]);
-        world.must_load_list(&der, 3);
+        world.must_load_signing_list(3, &[2009]);
         world.must_order(OrderCommand::Resume { credential });
         assert_eq!(
             world.credential(credential).state,
@@ -230,13 +215,11 @@ fn neither_officers_nor_a_new_certificate_end_the_others_suspension() {
 fn a_revoked_card_ends_the_sessions_that_it_opened_and_nothing_else() {
     let (mut world, [physician, pharmacist]) = World::ready();
     let second = Card::p384(&world.card_ca, 95, |_| {});
-    let order = world.binding(physician.credential, &second, Some(&physician.card));
-    world.must_order(order);
+    world.must_bind(physician.credential, &second, Some(&physician.card));
     let lost = world.must_open(physician.credential, &physician.card);
     let kept =
         [world.must_open(physician.credential, &second), world.must_open(pharmacist.credential, &pharmacist.card)];
-    let der = world.card_ca.crl(2, world.now, &[physician.card.serial]);
-    world.must_load_list(&der, 2);
+    world.must_load_card_list(2, &[physician.card.serial]);
     assert!(world.session(lost).closed);
     assert!(kept.iter().all(|session| !world.session(*session).closed));
     assert_eq!(world.credential(physician.credential).state, CredentialState::Active);
@@ -244,39 +227,26 @@ fn a_revoked_card_ends_the_sessions_that_it_opened_and_nothing_else() {
 
 #[test]
 fn every_list_that_covers_a_certificate_is_asked() {
-    const POINT: &str = "http://crl.trial.invalid/cards.crl";
-    let point = || rcgen::CrlDistributionPoint { uris: vec![POINT.to_owned()] };
+    const POINT: u64 = 1;
     // A CA that goes over to a list of its own for each distribution point keeps the whole list for a while: either may
     // know more.
     for (whole, of_point) in [(vec![], vec![96]), (vec![96], vec![])] {
         let (mut world, [physician, _]) = World::ready();
-        let card = Card::p384(&world.card_ca, 96, |params| params.crl_distribution_points = vec![point()]);
-        let order = world.binding(physician.credential, &card, Some(&physician.card));
-        world.must_order(order);
+        let card = card_of(&world, 96, POINT);
+        world.must_bind(physician.credential, &card, Some(&physician.card));
         let session = world.must_open(physician.credential, &card);
-        let der = world.card_ca.crl(2, world.now, &whole);
-        world.must_load_list(&der, 2);
-        let der = world.card_ca.crl_with(2, world.now, &of_point, |params| {
-            params.issuing_distribution_point =
-                Some(rcgen::CrlIssuingDistributionPoint { distribution_point: point(), scope: None });
-        });
+        world.must_load_card_list(2, &whole);
+        let der = list(&world.card_ca, &world, POINT, 2, &of_point);
         world.must_load_list(&der, 2);
         assert_eq!(world.store.crls_of(world.card_ca.spki()).unwrap().len(), 2);
         assert!(world.session(session).closed);
-        let statement = world.statement(physician.credential);
-        let opening = world.opening(statement, &card);
-        world.refuses("on one of two lists", "card-revoked", Command::SessionOpened(opening));
+        world.refuses_login("on one of two lists", "card-revoked", physician.credential, &card);
         // The whole list grows old and is not renewed; what it says still counts.
         world.now = world.now.plus(2 * DAY);
-        let der = world.card_ca.crl_with(3, world.now, &of_point, |params| {
-            params.issuing_distribution_point =
-                Some(rcgen::CrlIssuingDistributionPoint { distribution_point: point(), scope: None });
-        });
+        let der = list(&world.card_ca, &world, POINT, 3, &of_point);
         world.must_load_list(&der, 3);
         world.now = world.now.plus(2 * DAY);
-        let statement = world.statement(physician.credential);
-        let opening = world.opening(statement, &card);
-        world.refuses("on a list that is stale", "card-revoked", Command::SessionOpened(opening));
+        world.refuses_login("on a list that is stale", "card-revoked", physician.credential, &card);
     }
 }
 
@@ -287,8 +257,7 @@ fn a_pinned_ca_without_a_list_is_named_until_its_first_list_is_active() {
     let named = missing(&world);
     assert_eq!(named.len(), 3, "{named:?}");
     assert!(named.iter().any(|issuer| issuer.contains("Trial JPKI CA")), "{named:?}");
-    let list = world.card_ca.crl(1, world.now, &[]);
-    world.must_load_list(&list, 1);
+    world.must_load_card_list(1, &[]);
     assert!(
         missing(&world).len() == 2 && !missing(&world).iter().any(|issuer| issuer.contains("JPKI")),
         "{:?}",

@@ -25,5 +25,6 @@ mod sessions;
 mod shares_lost;
 mod states;
 mod stops;
+mod support;
 mod versions;
 mod words;

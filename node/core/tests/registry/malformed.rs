@@ -1,10 +1,12 @@
 //! Bytes that are no log entry.
 
 use proptest::prelude::*;
-use warifu_core::registry::{EntryOutcome, MemoryStore, Overlay, apply, state_root};
+use warifu_core::registry::{apply, state_root};
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
 use warifu_protocol::{Command, LogEntry, OrderCommand};
-use warifu_testkit::{World, name};
+use warifu_testkit::{World, name, order_body};
+
+use crate::support::change;
 
 fn good_entry(world: &mut World) -> Vec<u8> {
     let order = world.order(OrderCommand::EnrolFacility { facility: name("clinic-1") });
@@ -37,14 +39,6 @@ fn bytes_that_are_no_entry_are_refused_and_change_nothing() {
     world.apply_bytes(good).verdict.outcome.unwrap();
 }
 
-fn apply_to(store: &mut MemoryStore, bytes: &[u8]) -> EntryOutcome {
-    let mut overlay = Overlay::new(&*store);
-    let outcome = apply(&mut overlay, 7, bytes).unwrap();
-    let changes = overlay.into_changes();
-    store.write(&changes);
-    outcome
-}
-
 proptest! {
     #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() })]
 
@@ -53,7 +47,7 @@ proptest! {
         let bytes = if behind_a_version { [&[1], &bytes[..]].concat() } else { bytes };
         let mut store = world().store.clone();
         let before = store.clone();
-        let outcome = apply_to(&mut store, &bytes);
+        let outcome = change(&mut store, |state| apply(state, 7, &bytes).unwrap());
         prop_assert!(outcome.verdict.outcome.is_err());
         prop_assert_eq!(outcome.root, state_root::root(&store).unwrap());
         if outcome.kind == "malformed" {
@@ -69,7 +63,7 @@ proptest! {
         let place = signed.start + place.index(signed.len());
         bytes[place] ^= flip;
         let mut store = world().store.clone();
-        let outcome = apply_to(&mut store, &bytes);
+        let outcome = change(&mut store, |state| apply(state, 7, &bytes).unwrap());
         prop_assert!(outcome.verdict.outcome.is_err(), "byte {} ^ {}: {:?}", place, flip, outcome);
     }
 }
@@ -81,13 +75,8 @@ fn world() -> &'static World {
 
 fn signed_entry() -> Vec<u8> {
     let world = world();
-    let body = warifu_protocol::OrderBody {
-        cluster: world.cluster(),
-        id: warifu_protocol::OrderId::new([5; 16]),
-        not_after: world.now.plus(1000),
-        object_version: warifu_protocol::ObjectVersion(0),
-        command: OrderCommand::EnrolFacility { facility: name("clinic-1") },
-    };
+    let command = OrderCommand::EnrolFacility { facility: name("clinic-1") };
+    let body = order_body(world.cluster(), 5, world.now.plus(1000), command);
     let order = world.approve(body, &["op-1"]);
     LogEntry::new(world.now, Command::Order(order)).encode().unwrap()
 }

@@ -21,6 +21,14 @@ fn started(world: &World, number: u8, edit: impl FnOnce(&mut NodeStarted)) -> No
     identity(world.cluster(), number).sign(body)
 }
 
+/// The start of node 1 that follows the one of [`started`].
+fn restarted(world: &World, edit: impl FnOnce(&mut NodeStarted)) -> NodeSigned<NodeStarted> {
+    started(world, 1, |body| {
+        body.incarnation = 4;
+        edit(body);
+    })
+}
+
 const fn boot(number: u8) -> BootId {
     BootId::new([number; 16])
 }
@@ -48,22 +56,8 @@ fn a_node_may_only_go_forward_from_what_is_remembered_of_it() {
         ("from outside the roster", "node-unknown", started(&world, 9, |_| {})),
         ("said again", "node-rolled-back", good),
         ("a lower incarnation", "node-rolled-back", started(&world, 1, |body| body.incarnation = 2)),
-        (
-            "a smaller audit log",
-            "node-rolled-back",
-            started(&world, 1, |body| {
-                body.incarnation = 4;
-                body.audit_size = 9;
-            }),
-        ),
-        (
-            "a shorter raft log",
-            "node-rolled-back",
-            started(&world, 1, |body| {
-                body.incarnation = 4;
-                body.raft_index = 19;
-            }),
-        ),
+        ("a smaller audit log", "node-rolled-back", restarted(&world, |body| body.audit_size = 9)),
+        ("a shorter raft log", "node-rolled-back", restarted(&world, |body| body.raft_index = 19)),
         (
             "an older store",
             "node-rolled-back",
@@ -80,22 +74,12 @@ fn a_node_may_only_go_forward_from_what_is_remembered_of_it() {
                 body.earlier = vec![boot(3); EARLIER_BOOTS_MAX + 1];
             }),
         ),
-        (
-            "another store",
-            "node-store-changed",
-            started(&world, 1, |body| {
-                body.store = StoreId::new([2; 16]);
-                body.incarnation = 4;
-            }),
-        ),
+        ("another store", "node-store-changed", restarted(&world, |body| body.store = StoreId::new([2; 16]))),
     ];
     for (case, code, command) in cases {
         world.refuses(case, code, Command::NodeStarted(command));
     }
-    let again = started(&world, 1, |body| {
-        body.incarnation = 4;
-        body.earlier = vec![boot(2), boot(3)];
-    });
+    let again = restarted(&world, |body| body.earlier = vec![boot(2), boot(3)]);
     let index = world.entries.len() as u64 + 1;
     world.must(Command::NodeStarted(again));
     assert_eq!(world.store.node(node(1)).unwrap().unwrap().started_at, index);
@@ -138,10 +122,7 @@ fn a_checkpoint_grows_or_stays_the_same() {
     world.must(checkpoint(&world, 1, 13, 2));
     let record = world.store.node(node(1)).unwrap().unwrap();
     assert_eq!((record.audit_size, record.audit_root), (13, Some(Sha256::new([2; 32]))));
-    let old = started(&world, 1, |body| {
-        body.incarnation = 4;
-        body.audit_size = 12;
-    });
+    let old = restarted(&world, |body| body.audit_size = 12);
     world.refuses("a start behind its checkpoint", "node-rolled-back", Command::NodeStarted(old));
 }
 
@@ -151,10 +132,7 @@ fn the_first_checkpoint_after_a_start_may_be_of_the_size_that_the_start_named() 
     let start = started(&world, 1, |_| {});
     world.must(Command::NodeStarted(start));
     world.must(checkpoint(&world, 1, 12, 1));
-    let again = started(&world, 1, |body| {
-        body.incarnation = 4;
-        body.audit_size = 15;
-    });
+    let again = restarted(&world, |body| body.audit_size = 15);
     world.must(Command::NodeStarted(again));
     world.must(checkpoint(&world, 1, 15, 3));
 

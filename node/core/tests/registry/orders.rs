@@ -2,10 +2,10 @@
 
 use warifu_core::registry::{Registry, is_stop_logged};
 use warifu_protocol::limits::{APPROVALS_MAX, ORDER_MILLIS_MAX};
-use warifu_protocol::{
-    Approval, Blob, ClusterId, Command, ObjectVersion, Order, OrderBody, OrderCommand, OrderId, StopCommand,
-};
+use warifu_protocol::{Blob, ClusterId, Command, ObjectVersion, Order, OrderBody, OrderCommand, OrderId, StopCommand};
 use warifu_testkit::{DESK, HOUR, NOW, Signer, World, name};
+
+use crate::support::{Steps as _, add_approval};
 
 fn facility(text: &str) -> OrderCommand {
     OrderCommand::EnrolFacility { facility: name(text) }
@@ -74,24 +74,22 @@ fn an_entry_with_an_old_time_does_not_bring_an_order_back() {
 #[test]
 fn approvals_are_checked_one_by_one() {
     let stranger = Signer::ed25519(0x77);
-    let approve = |order: &mut Order, officer: &str, key: &Signer| {
-        let signature = key.sign(&order.body.message());
-        order.approvals.push(Approval { officer: name(officer), signature });
-    };
+
     let mut world = World::founded();
     let mut refuses = |case: &str, code: &str, officers: &[&str], edit: &dyn Fn(&mut Order)| {
-        let body = world.order_body(facility("clinic-1"));
-        let mut order = world.approve(body, officers);
+        let mut order = world.approved(facility("clinic-1"), officers);
         edit(&mut order);
         world.refuses(case, code, Command::Order(order));
     };
     refuses("nobody", "approvals-missing", &[], &|_| {});
-    refuses("of a person without an office", "officer-unknown", &["op-1"], &|order| approve(order, "op-9", &stranger));
+    refuses("of a person without an office", "officer-unknown", &["op-1"], &|order| {
+        add_approval(order, "op-9", &stranger)
+    });
     refuses("of a security officer alone", "officer-role", &["so-1"], &|_| {});
     refuses("of a security officer beside an operator", "officer-role", &["op-1", "so-1"], &|_| {});
     refuses("of one operator twice", "approval-duplicate", &["op-1", "op-1"], &|_| {});
-    refuses("with another's key", "signature-invalid", &[], &|order| approve(order, "op-1", &stranger));
-    refuses("one good, one bad", "signature-invalid", &["op-1"], &|order| approve(order, "op-2", &stranger));
+    refuses("with another's key", "signature-invalid", &[], &|order| add_approval(order, "op-1", &stranger));
+    refuses("one good, one bad", "signature-invalid", &["op-1"], &|order| add_approval(order, "op-2", &stranger));
     refuses("for another body", "signature-invalid", &["op-1"], &|order| order.body.command = facility("clinic-2"));
     refuses("for a later end", "signature-invalid", &["op-1"], &|order| order.body.not_after.0 += 1);
     refuses("for another id", "signature-invalid", &["op-1"], &|order| order.body.id = OrderId::new([8; 16]));
@@ -101,8 +99,7 @@ fn approvals_are_checked_one_by_one() {
     });
     refuses("more than are read", "too-large", &["op-1"; APPROVALS_MAX + 1], &|_| {});
     for officer in ["op-1", "op-2", "op-3"] {
-        let body = world.order_body(facility(officer));
-        let order = world.approve(body, &[officer]);
+        let order = world.approved(facility(officer), &[officer]);
         world.must(Command::Order(order));
     }
 }
@@ -117,9 +114,7 @@ fn a_class_that_needs_two_operators_is_not_content_with_one() {
         OrderCommand::UnbindAuthenticator { credential: physician.credential, card },
     ];
     for order in orders {
-        let body = world.order_body(order);
-        let order = world.approve(body, &["op-3"]);
-        world.refuses("one operator", "approvals-missing", Command::Order(order));
+        world.refuses_approvals("one operator", "approvals-missing", order, &["op-3"]);
     }
 }
 

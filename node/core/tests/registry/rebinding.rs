@@ -3,10 +3,10 @@
 use warifu_core::registry::{Registry, table};
 use warifu_protocol::limits::AUTHENTICATORS_MAX;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{
-    AuthenticatorKind, CertificateHash, Command, CredentialChange, CredentialId, OrderCommand, Policy,
-};
-use warifu_testkit::{Card, HOUR, Holder, World, signing_params};
+use warifu_protocol::{CertificateHash, Command, CredentialChange, CredentialId, OrderCommand, Policy};
+use warifu_testkit::{Card, HOUR, Holder, World};
+
+use crate::support::Steps as _;
 
 fn suspend(credential: CredentialId, card: &Card) -> OrderCommand {
     OrderCommand::SuspendBinding { credential, card: card.hash() }
@@ -20,9 +20,10 @@ fn unbind(credential: CredentialId, card: &Card) -> OrderCommand {
     OrderCommand::UnbindAuthenticator { credential, card: card.hash() }
 }
 
-fn opens(world: &mut World, holder: &Holder, card: &Card) -> Command {
-    let statement = world.statement(holder.credential);
-    Command::SessionOpened(world.opening(statement, card))
+#[track_caller]
+fn must_bind_with_notice(world: &mut World, holder: &Holder, card: &Card) {
+    let order = world.binding_with_notice(holder.credential, card);
+    world.must_order(order);
 }
 
 /// Lets time pass, with lists that stay fresh.
@@ -38,14 +39,8 @@ fn delay() -> u64 {
 /// A holder with a My Number Card and an HPKI card bound.
 fn with_two_cards() -> (World, Holder, Card) {
     let (mut world, [physician, _]) = World::ready();
-    let policy = world.hpki_card_ca.policy();
-    let subject = physician.subject.clone();
-    let named = |params: &mut rcgen::CertificateParams| {
-        params.distinguished_name = signing_params(&subject, "Medical Doctor", policy).distinguished_name;
-    };
-    let second = Card::p384(&world.hpki_card_ca, 81, named).of_kind(AuthenticatorKind::HpkiCard);
-    let order = world.binding(physician.credential, &second, Some(&physician.card));
-    world.must_order(order);
+    let second = world.hpki_card(81, &physician.subject);
+    world.must_bind(physician.credential, &second, Some(&physician.card));
     (world, physician, second)
 }
 
@@ -75,14 +70,12 @@ fn a_lost_card_is_suspended_by_one_operator_and_ends_only_its_own_sessions() {
     let (mut world, holder, second) = with_two_cards();
     let lost = world.must_open(holder.credential, &holder.card);
     let kept = world.must_open(holder.credential, &second);
-    let body = world.order_body(suspend(holder.credential, &holder.card));
-    let order = world.approve(body, &["op-2"]);
+    let order = world.approved(suspend(holder.credential, &holder.card), &["op-2"]);
     world.must(Command::Order(order));
     assert!(world.session(lost).closed);
     assert!(!world.session(kept).closed, "the other card goes on");
     assert_eq!(world.credential(holder.credential).state, CredentialState::Active);
-    let opening = opens(&mut world, &holder, &holder.card);
-    world.refuses("a suspended card", "card-suspended", opening);
+    world.refuses_login("a suspended card", "card-suspended", holder.credential, &holder.card);
     world.must_open(holder.credential, &second);
 
     let third = Card::p384(&world.card_ca, 82, |_| {});
@@ -102,12 +95,10 @@ fn a_holder_whose_only_card_is_suspended_signs_nothing_until_it_is_found() {
     let version = world.credential(holder.credential).version;
     world.must_order(suspend(holder.credential, &holder.card));
     assert_eq!(world.credential(holder.credential).version, version, "a second time changes nothing");
-    let opening = opens(&mut world, &holder, &holder.card);
-    world.refuses("a suspended card", "card-suspended", opening);
-    let body = world.order_body(resume(holder.credential, &holder.card));
-    let one = world.approve(body, &["op-1"]);
-    world.refuses("resumed by one operator", "approvals-missing", Command::Order(one));
-    world.must_order(resume(holder.credential, &holder.card));
+    world.refuses_login("a suspended card", "card-suspended", holder.credential, &holder.card);
+    let found = resume(holder.credential, &holder.card);
+    world.refuses_approvals("resumed by one operator", "approvals-missing", found.clone(), &["op-1"]);
+    world.must_order(found);
     assert_eq!(world.credential(holder.credential).state, CredentialState::Active);
 }
 
@@ -133,11 +124,9 @@ fn a_card_that_is_not_bound_is_neither_suspended_nor_resumed() {
 #[test]
 fn a_stop_that_was_kept_back_still_stops_and_a_resumption_does_not_resume() {
     let (mut world, holder, second) = with_two_cards();
-    let body = world.order_body(suspend(holder.credential, &second));
-    let stop = world.approve(body, &["op-1"]);
+    let stop = world.approved(suspend(holder.credential, &second), &["op-1"]);
     world.must_order(suspend(holder.credential, &holder.card));
-    let body = world.order_body(resume(holder.credential, &holder.card));
-    let late = world.approve(body, &["op-1", "op-2"]);
+    let late = world.approved(resume(holder.credential, &holder.card), &["op-1", "op-2"]);
     world.must(Command::Order(stop));
     world.refuses("written before the other stop", "object-version-moved", Command::Order(late));
 }
@@ -147,14 +136,12 @@ fn a_renewed_card_takes_the_place_of_the_old_one_that_agreed_to_it() {
     let (mut world, [holder, _]) = World::ready();
     let renewed = Card::p384(&world.card_ca, 83, |_| {});
     let old_session = world.must_open(holder.credential, &holder.card);
-    let order = world.binding(holder.credential, &renewed, Some(&holder.card));
-    world.must_order(order);
+    world.must_bind(holder.credential, &renewed, Some(&holder.card));
     let new_session = world.must_open(holder.credential, &renewed);
     world.must_order(unbind(holder.credential, &holder.card));
     assert!(world.session(old_session).closed);
     assert!(!world.session(new_session).closed);
-    let opening = opens(&mut world, &holder, &holder.card);
-    world.refuses("the old card", "card-unbound", opening);
+    world.refuses_login("the old card", "card-unbound", holder.credential, &holder.card);
 }
 
 #[test]
@@ -162,12 +149,10 @@ fn after_its_cards_are_unbound_a_credential_gets_no_first_card_again() {
     let (mut world, [holder, _]) = World::ready();
     world.must_order(unbind(holder.credential, &holder.card));
     let thief = Card::p384(&world.card_ca, 84, |_| {});
-    let order = world.binding(holder.credential, &thief, None);
-    world.refuses_order("two operators", "bound-card-needed", order);
+    world.refuses_binding("two operators", "bound-card-needed", holder.credential, &thief, None);
     let order = world.binding(holder.credential, &thief, Some(&holder.card));
     world.refuses_order("with the word of a card that was unbound", "card-unbound", order);
-    let order = world.binding(holder.credential, &holder.card, None);
-    world.refuses_order("even the same card", "bound-card-needed", order);
+    world.refuses_binding("even the same card", "bound-card-needed", holder.credential, &holder.card, None);
 }
 
 #[test]
@@ -184,9 +169,7 @@ fn a_card_without_a_bound_ones_word_needs_both_roles() {
         (&["op-1", "op-2", "so-1", "so-1"], "approval-duplicate"),
         (&[], "approvals-missing"),
     ] {
-        let body = world.order_body(order.clone());
-        let order = world.approve(body, officers);
-        world.refuses(&format!("{officers:?}"), code, Command::Order(order));
+        world.refuses_approvals(&format!("{officers:?}"), code, order.clone(), officers);
     }
     let mut unsigned = order.clone();
     if let OrderCommand::BindWithNotice { card_signature, .. } = &mut unsigned {
@@ -202,21 +185,18 @@ fn a_binding_with_notice_takes_effect_by_itself_and_only_after_the_delay() {
     let (mut world, [holder, other]) = World::ready();
     world.must_order(unbind(holder.credential, &holder.card));
     let card = Card::p384(&world.card_ca, 86, |_| {});
-    let order = world.binding_with_notice(holder.credential, &card);
-    world.must_order(order);
+    must_bind_with_notice(&mut world, &holder, &card);
     let effective_at = world.now.plus(delay());
     let view =
         world.credential(holder.credential).view(holder.credential, &world.store.store_numbers().expect("a genesis"));
     assert_eq!((view.authenticators.len(), view.pending.len(), view.state), (0, 1, CredentialState::Certified));
     assert_eq!(view.pending[0].effective_at, effective_at);
-    let order = world.binding(other.credential, &card, Some(&other.card));
-    world.refuses_order("pending elsewhere", "card-bound-already", order);
+    world.refuses_binding("pending elsewhere", "card-bound-already", other.credential, &card, Some(&other.card));
     let order = world.binding_with_notice(holder.credential, &card);
     world.refuses_order("twice", "card-bound-already", order);
 
     wait(&mut world, delay() - 1, 2);
-    let opening = opens(&mut world, &holder, &card);
-    world.refuses("a millisecond early", "card-pending", opening);
+    world.refuses_login("a millisecond early", "card-pending", holder.credential, &card);
     world.now = effective_at;
     world.must_open(holder.credential, &card);
     let record = world.credential(holder.credential);
@@ -228,8 +208,7 @@ fn a_binding_with_notice_takes_effect_by_itself_and_only_after_the_delay() {
 fn time_alone_makes_it_effective_even_where_the_entry_is_refused() {
     let (mut world, [holder, _]) = World::ready();
     let card = Card::p384(&world.card_ca, 87, |_| {});
-    let order = world.binding_with_notice(holder.credential, &card);
-    world.must_order(order);
+    must_bind_with_notice(&mut world, &holder, &card);
     world.now = world.now.plus(delay());
     let refused = world.order(OrderCommand::Resume { credential: holder.credential });
     assert!(world.apply(Command::Order(refused)).outcome.is_err());
@@ -241,8 +220,7 @@ fn whatever_stops_the_holder_or_the_card_ends_a_pending_binding() {
     type End = fn(&mut World, &Holder, &Card);
     let cases: [(&str, End); 5] = [
         ("one operator suspends the card", |world, holder, card| {
-            let body = world.order_body(suspend(holder.credential, card));
-            let order = world.approve(body, &["op-3"]);
+            let order = world.approved(suspend(holder.credential, card), &["op-3"]);
             world.must(Command::Order(order));
         }),
         ("unbound", |world, holder, card| {
@@ -255,19 +233,17 @@ fn whatever_stops_the_holder_or_the_card_ends_a_pending_binding() {
             world.must_order(OrderCommand::Revoke { credential: holder.credential });
         }),
         ("the card revoked by its CA", |world, _, card| {
-            let der = world.card_ca.crl(2, world.now, &[card.serial]);
-            world.must_load_list(&der, 2);
+            world.must_load_card_list(2, &[card.serial]);
         }),
     ];
     for (case, end) in cases {
         let (mut world, [holder, _]) = World::ready();
         let card = Card::p384(&world.card_ca, 88, |_| {});
-        let order = world.binding_with_notice(holder.credential, &card);
-        world.must_order(order);
+        must_bind_with_notice(&mut world, &holder, &card);
         end(&mut world, &holder, &card);
         assert_eq!(world.store.pending_bindings(10).unwrap(), 0, "{case}");
         assert!(world.credential(holder.credential).pending.is_empty(), "{case}");
-        assert!(!world.store.0.keys().any(|key| key[0] == table::DUE), "{case}");
+        assert_eq!(world.records_in(table::DUE), 0, "{case}");
         wait(&mut world, delay() + HOUR, 5);
         let bound: Vec<_> = world.credential(holder.credential).authenticators.iter().map(|bound| bound.card).collect();
         assert_eq!(bound, [holder.card.hash()], "{case}");
@@ -279,12 +255,10 @@ fn pending_cards_count_against_the_bound() {
     let (mut world, [holder, _]) = World::ready();
     for number in 1..AUTHENTICATORS_MAX as u64 {
         let card = Card::p384(&world.card_ca, 900 + number, |_| {});
-        let order = world.binding_with_notice(holder.credential, &card);
-        world.must_order(order);
+        must_bind_with_notice(&mut world, &holder, &card);
     }
     let card = Card::p384(&world.card_ca, 950, |_| {});
     let order = world.binding_with_notice(holder.credential, &card);
     world.refuses_order("one more", "too-large", order);
-    let order = world.binding(holder.credential, &card, Some(&holder.card));
-    world.refuses_order("one more with a word", "too-large", order);
+    world.refuses_binding("one more with a word", "too-large", holder.credential, &card, Some(&holder.card));
 }

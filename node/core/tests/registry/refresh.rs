@@ -5,16 +5,15 @@ use warifu_protocol::wire::Applied;
 use warifu_protocol::{CredentialId, OrderCommand};
 use warifu_testkit::World;
 
+use crate::support::{Steps as _, two_keys};
+
 fn refresh(credentials: &[CredentialId]) -> OrderCommand {
     OrderCommand::Refresh { credentials: credentials.to_vec() }
 }
 
 #[test]
 fn a_refresh_names_credentials_in_use_that_the_same_t_plus_1_nodes_hold_and_no_other_ceremony_has() {
-    let (mut world, holders) = World::generated();
-    let mut ids = holders.map(|holder| holder.credential);
-    ids.sort_unstable();
-    let [first, second] = ids;
+    let (mut world, [first, second]) = two_keys();
     world.refuses_order("none", "too-large", refresh(&[]));
     world.refuses_order("descending", "too-large", refresh(&[second, first]));
     world.refuses_order("twice", "too-large", refresh(&[first, first]));
@@ -22,9 +21,7 @@ fn a_refresh_names_credentials_in_use_that_the_same_t_plus_1_nodes_hold_and_no_o
     world.refuses_order("unknown", "credential-unknown", refresh(&[CredentialId::new([0xff; 16])]));
     let whole = world.credential(second);
     let put = |world: &mut World, count: usize| {
-        let mut record = whole.clone();
-        record.share_nodes.truncate(count);
-        world.put_credential(second, &record);
+        world.edit_credential(second, |record| record.share_nodes = whole.share_nodes[..count].to_vec());
     };
     put(&mut world, 3);
     world.refuses_order("held by t nodes only", "holders-too-few", refresh(&[second]));

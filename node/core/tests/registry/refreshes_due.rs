@@ -1,6 +1,6 @@
 //! Which keys are due for a refresh without an order of their own, and who may open one.
 
-use warifu_core::registry::{Holding, Overlay, RefreshCause, RefreshRules, Registry, RepairRecord, encode, key, table};
+use warifu_core::registry::{Holding, RefreshCause, RefreshRules, Registry, RepairRecord, encode, key, table};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
     BootId, Command, CredentialId, Epoch, EpochReceipt, EpochRetired, LogEntry, NodeSigned, OrderCommand, RefreshStart,
@@ -8,28 +8,26 @@ use warifu_protocol::{
 };
 use warifu_testkit::{HOUR, World, identity, name, node};
 
-use crate::roster::{new_keys, policy, reach, replacement, roster, without};
+use crate::roster::{leaves, new_keys, replacement, roster, without};
+use crate::support::{Steps as _, change, policy, two_keys_at_started_nodes};
 
 fn start(world: &World, by: u8, credentials: &[CredentialId]) -> NodeSigned<RefreshStart> {
     identity(world.cluster(), by).sign(RefreshStart { credentials: credentials.to_vec() })
+}
+
+/// Its shares are newer than all that is in the log.
+fn as_if_refreshed(world: &mut World, id: CredentialId) {
+    let index = world.entries.len() as u64 + 1;
+    world.edit_credential(id, |record| record.epoch_made.index = index);
 }
 
 fn cause(world: &World, id: CredentialId) -> Option<RefreshCause> {
     RefreshRules::read(&world.store).unwrap().cause(&world.credential(id))
 }
 
-/// Two keys at five nodes that have all started.
-fn generated() -> (World, [CredentialId; 2]) {
-    let (mut world, holders) = World::generated();
-    (1..=5).for_each(|number| world.must_start(number));
-    let mut ids = holders.map(|holder| holder.credential);
-    ids.sort_unstable();
-    (world, ids)
-}
-
 #[test]
 fn what_a_removed_node_was_given_is_due_and_nothing_else_can_be_refreshed_without_an_order() {
-    let (mut world, [first, second]) = generated();
+    let (mut world, [first, second]) = two_keys_at_started_nodes();
     assert!(RefreshRules::read(&world.store).unwrap().is_idle());
     let early = start(&world, 1, &[first]);
     world.refuses("that is not due", "refresh-not-due", Command::RefreshStarted(early.clone()));
@@ -70,11 +68,9 @@ fn what_a_removed_node_was_given_is_due_and_nothing_else_can_be_refreshed_withou
 
 #[test]
 fn what_a_lost_store_had_is_due_once_its_site_has_been_given_it_again_and_repairs_go_first() {
-    let (mut world, [first, second]) = generated();
+    let (mut world, [first, second]) = two_keys_at_started_nodes();
     // Of the second key, the lost store had no share.
-    let mut record = world.credential(second);
-    record.epoch_made.given.retain(|given| *given != node(5));
-    world.put_credential(second, &record);
+    world.edit_credential(second, |record| record.epoch_made.given.retain(|given| *given != node(5)));
     world.must_order(replacement(5, 1));
     assert_eq!((cause(&world, first), cause(&world, second)), (None, None), "before the site has a share again");
     assert!(!RefreshRules::read(&world.store).unwrap().is_idle());
@@ -102,20 +98,15 @@ fn what_a_lost_store_had_is_due_once_its_site_has_been_given_it_again_and_repair
     assert_eq!((cause(&world, first), cause(&world, second)), (Some(RefreshCause::StoreReplaced(node(5))), None));
     world.put(table::REPAIR, &[7; 16], encode(&repair));
     assert_eq!(cause(&world, first), None, "while the site is being given others");
-    let mut ended = Overlay::new(&world.store);
-    ended.delete(key(table::REPAIR, &[&[7; 16]]));
-    let changes = ended.into_changes();
-    world.store.write(&changes);
+    change(&mut world.store, |state| state.delete(key(table::REPAIR, &[&[7; 16]])));
     assert_eq!(cause(&world, first), Some(RefreshCause::StoreReplaced(node(5))));
-    let mut record = world.credential(first);
-    record.epoch_made.index = world.entries.len() as u64 + 1;
-    world.put_credential(first, &record);
+    as_if_refreshed(&mut world, first);
     assert_eq!(cause(&world, first), None, "its shares were made after the store was lost");
 }
 
 #[test]
 fn a_key_that_is_stopped_for_good_is_not_due() {
-    let (mut world, [first, _]) = generated();
+    let (mut world, [first, _]) = two_keys_at_started_nodes();
     let order = without(&world, 5);
     world.must_order(order);
     world.must_order(OrderCommand::Revoke { credential: first });
@@ -126,7 +117,7 @@ fn a_key_that_is_stopped_for_good_is_not_due() {
 
 #[test]
 fn no_more_refreshes_without_an_order_are_open_than_may_be() {
-    let (mut world, ids) = generated();
+    let (mut world, ids) = two_keys_at_started_nodes();
     let third = CredentialId::new([0xee; 16]);
     let record = world.credential(ids[0]);
     world.put_credential(third, &record);
@@ -142,10 +133,8 @@ fn no_more_refreshes_without_an_order_are_open_than_may_be() {
 
 #[test]
 fn an_order_for_all_keys_makes_those_due_that_are_older_and_one_for_a_nodes_keys_only_those() {
-    let (mut world, [first, second]) = generated();
-    let mut record = world.credential(second);
-    record.epoch_made.given.retain(|given| *given != node(3));
-    world.put_credential(second, &record);
+    let (mut world, [first, second]) = two_keys_at_started_nodes();
+    world.edit_credential(second, |record| record.epoch_made.given.retain(|given| *given != node(3)));
     world.refuses_order(
         "of a node that is not there",
         "node-unknown",
@@ -156,16 +145,14 @@ fn an_order_for_all_keys_makes_those_due_that_are_older_and_one_for_a_nodes_keys
     world.must_order(OrderCommand::RefreshAll { held_by: None });
     assert_eq!(cause(&world, second), Some(RefreshCause::Ordered));
     for id in [first, second] {
-        let mut record = world.credential(id);
-        record.epoch_made.index = world.entries.len() as u64 + 1;
-        world.put_credential(id, &record);
+        as_if_refreshed(&mut world, id);
         assert_eq!(cause(&world, id), None, "its shares were made after the order");
     }
 }
 
 #[test]
 fn shares_are_due_at_the_age_that_the_policy_names_and_a_policy_of_no_age_never_asks() {
-    let (mut world, [first, _]) = generated();
+    let (mut world, [first, _]) = two_keys_at_started_nodes();
     world.must_order(policy(|policy| policy.refresh_after_millis = HOUR));
     assert_eq!(cause(&world, first), None);
     world.now = world.credential(first).epoch_made.at.plus(HOUR - 1);
@@ -183,7 +170,7 @@ fn shares_are_due_at_the_age_that_the_policy_names_and_a_policy_of_no_age_never_
 
 #[test]
 fn a_refresh_that_has_ended_cannot_be_replayed_when_the_key_is_due_again() {
-    let (mut world, [first, _]) = generated();
+    let (mut world, [first, _]) = two_keys_at_started_nodes();
     world.must_order(policy(|policy| policy.refresh_after_millis = HOUR));
     world.now = world.credential(first).epoch_made.at.plus(HOUR);
     world.must_order(OrderCommand::EnrolFacility { facility: name("clinic-8") });
@@ -213,17 +200,13 @@ fn a_refresh_that_has_ended_cannot_be_replayed_when_the_key_is_due_again() {
 
 #[test]
 fn the_identifier_of_a_removed_node_comes_back_only_when_what_it_was_given_is_refreshed() {
-    let (mut world, ids) = generated();
-    let order = without(&world, 5);
-    world.must_order(order);
-    reach(&mut world);
+    let (mut world, ids) = two_keys_at_started_nodes();
+    leaves(&mut world, 5);
     let order = roster(&world, |nodes| nodes.push(new_keys(5, 1)));
     let refusal = world.refuses_order("at once", "refresh-pending", order);
     assert_eq!(refusal, Refusal::RefreshPending { node: node(5), credential: ids[0] });
     for id in ids {
-        let mut record = world.credential(id);
-        record.epoch_made.given = [1, 2, 3, 4].map(node).to_vec();
-        world.put_credential(id, &record);
+        world.edit_credential(id, |record| record.epoch_made.given = [1, 2, 3, 4].map(node).to_vec());
     }
     let order = roster(&world, |nodes| nodes.push(new_keys(5, 1)));
     world.must_order(order);
@@ -231,10 +214,8 @@ fn the_identifier_of_a_removed_node_comes_back_only_when_what_it_was_given_is_re
 
 #[test]
 fn what_a_leaving_node_has_confirmed_in_a_ceremony_is_not_counted_as_held() {
-    let (mut world, ids) = generated();
-    let order = without(&world, 4);
-    world.must_order(order);
-    reach(&mut world);
+    let (mut world, ids) = two_keys_at_started_nodes();
+    leaves(&mut world, 4);
     let opened = start(&world, 1, &ids);
     let Applied::CeremonyStarted(ceremony) = world.must(Command::RefreshStarted(opened)) else { panic!("no ceremony") };
     // Its disk is lost in the middle of it: another store must not inherit what went to the old one, and three are too

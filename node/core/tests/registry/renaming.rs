@@ -5,6 +5,8 @@ use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{Command, CredentialChange, OrderCommand, SubjectFields};
 use warifu_testkit::{World, name};
 
+use crate::support::{Steps as _, install};
+
 fn subject(common_name: &str) -> SubjectFields {
     SubjectFields::new("JP", Some("Trial Clinic".to_owned()), common_name, "TRIAL-0001").unwrap()
 }
@@ -35,8 +37,7 @@ fn a_holder_signs_under_the_old_name_until_a_certificate_under_the_new_one_is_in
 
     let key = world.group_key(credential);
     let installation = |world: &World, serial, subject: &SubjectFields| {
-        let certificate = world.signing_ca.certify(serial, &key, subject, physician.role, |_| {});
-        OrderCommand::InstallCertificate { credential, certificate, intermediates: Vec::new() }
+        install(credential, world.signing_ca.certify(serial, &key, subject, physician.role, |_| {}))
     };
     let under_old_name = installation(&world, 2003, &physician.subject);
     world.refuses_order("a certificate under the old name", "certificate-refused", under_old_name);
@@ -51,12 +52,9 @@ fn a_new_name_takes_two_operators_and_a_key_that_lives() {
     let (mut world, [physician, pharmacist]) = World::ready();
     world.upgrade();
     let rename = |credential| OrderCommand::Rename { credential, subject: subject("Hanako Yakuzai") };
-    for (case, officers) in [("one operator", &["op-1"][..]), ("one operator twice", &["op-1", "op-1"])] {
-        let body = world.order_body(rename(physician.credential));
-        let order = world.approve(body, officers);
-        let code = if officers.len() == 1 { "approvals-missing" } else { "approval-duplicate" };
-        world.refuses(case, code, Command::Order(order));
-    }
+    let order = rename(physician.credential);
+    world.refuses_approvals("one operator", "approvals-missing", order.clone(), &["op-1"]);
+    world.refuses_approvals("one operator twice", "approval-duplicate", order, &["op-1", "op-1"]);
     let mut body = world.order_body(rename(physician.credential));
     body.object_version.0 -= 1;
     let order = world.approve(body, &["op-1", "op-2"]);

@@ -5,19 +5,15 @@ use std::collections::BTreeSet;
 use std::slice::from_ref;
 
 use warifu_core::identity::NodeIdentity;
-use warifu_core::registry::{MembershipPlans, Overlay, Registry, membership_applied};
+use warifu_core::registry::{Holding, MembershipPlans, Registry, membership_applied};
 use warifu_protocol::{
-    AnchorKind, BootId, CeremonyAbort, Command, CommandClass, Consent, CredentialId, Enrolment, NodeEntry, NodeId,
-    NodeStarted, ObjectVersion, OfficerRole, Order, OrderCommand, Policy, Refusal, RepairStart, RosterFile, SpkiHash,
-    StoreId, SubjectFields, verify_roster_chain,
+    AnchorKind, BootId, CeremonyAbort, Command, CommandClass, Consent, CredentialId, NodeEntry, NodeId, NodeStarted,
+    ObjectVersion, OfficerRole, Order, OrderCommand, Policy, Refusal, RepairStart, RosterFile, SpkiHash, StoreId,
+    verify_roster_chain,
 };
 use warifu_testkit::{Ca, HOUR, Signer, World, identity, name, node, node_entry};
 
-pub(crate) fn policy(edit: impl FnOnce(&mut Policy)) -> OrderCommand {
-    let mut policy = Policy::default();
-    edit(&mut policy);
-    OrderCommand::UpdatePolicy { policy }
-}
+use crate::support::{Steps as _, change, enrolment, policy};
 
 /// The roster as it stands, changed.
 pub(crate) fn roster(world: &World, edit: impl FnOnce(&mut Vec<NodeEntry>)) -> OrderCommand {
@@ -45,12 +41,9 @@ fn growing() -> World {
 }
 
 /// Consensus does what the plan says.
-pub(crate) fn reach(world: &mut World) {
+fn reach(world: &mut World) {
     let plans = world.store.membership_plans().unwrap();
-    let mut overlay = Overlay::new(&world.store);
-    membership_applied(&mut overlay, &[plans.current.voters], &plans.current.nodes).unwrap();
-    let changes = overlay.into_changes();
-    world.store.write(&changes);
+    change(&mut world.store, |state| membership_applied(state, &[plans.current.voters], &plans.current.nodes).unwrap());
 }
 
 fn voters(world: &World) -> Vec<u8> {
@@ -70,10 +63,9 @@ fn start(store: u8, boot: u8) -> NodeStarted {
 #[test]
 fn consents_are_checked_one_by_one() {
     let mut world = World::founded();
-    let change = || policy(|policy| policy.session_signatures_max = 100);
+    let update = || policy(|policy| policy.session_signatures_max = 100);
     let mut refuses = |case: &str, code: &str, consents: &[u8], edit: &dyn Fn(&mut Order)| {
-        let body = world.order_body(change());
-        let order = world.approve(body, &["so-1", "so-2"]);
+        let order = world.approved(update(), &["so-1", "so-2"]);
         let mut order = world.consent(order, consents);
         edit(&mut order);
         world.refuses(case, code, Command::Order(order));
@@ -89,14 +81,12 @@ fn consents_are_checked_one_by_one() {
     refuses("to an altered order", "signature-invalid", &[1, 2, 3], &|order| order.body.not_after.0 += 1);
     refuses("of one officer only", "approvals-missing", &[1, 2, 3], &|order| order.approvals.truncate(1));
     refuses("more than there can be", "too-large", &[1; 16], &|_| {});
-    let body = world.order_body(change());
-    let order = world.approve(body, &["so-1", "so-2"]);
+    let order = world.approved(update(), &["so-1", "so-2"]);
     let mut foreign = world.consent(order.clone(), &[1, 2]);
     let consent = Consent { order: warifu_protocol::Sha256::new([7; 32]) };
     foreign.consents.push(identity(world.cluster(), 3).sign(consent));
     world.refuses("to another order", "consent-foreign", Command::Order(foreign));
-    let operators = world.order_body(change());
-    let operators = world.approve(operators, &["op-1", "op-2"]);
+    let operators = world.approved(update(), &["op-1", "op-2"]);
     let operators = world.consent(operators, &[1, 2, 3]);
     world.refuses("approved by operators", "officer-role", Command::Order(operators));
     let facility = world.order(OrderCommand::EnrolFacility { facility: name("clinic-1") });
@@ -162,45 +152,28 @@ fn anchors_are_replaced_whole_and_must_be_usable() {
 fn a_roster_that_breaks_a_rule_of_the_genesis_or_moves_too_far_is_refused_before_anything_happens() {
     let mut world = World::founded();
     let cluster = world.store.cluster().unwrap();
-    let cases: Vec<(&str, OrderCommand)> = vec![
+    let staffed = |coordinators: &[_], officers: &[_]| OrderCommand::UpdateRoster {
+        nodes: cluster.nodes.clone(),
+        coordinators: coordinators.to_vec(),
+        officers: officers.to_vec(),
+    };
+    let p256 = NodeEntry { identity: Signer::p256().public(), ..new_keys(6, 1) };
+    let cases = [
         ("two nodes go", roster(&world, |nodes| nodes.truncate(3))),
         ("one goes and one comes", roster(&world, |nodes| nodes[0] = new_keys(6, 1))),
         ("t is no majority any more", roster(&world, |nodes| nodes.push(new_keys(6, 1)))),
         ("a node twice", roster(&world, |nodes| nodes.push(node_entry(5)))),
         ("another's identity key", roster(&world, |nodes| nodes[4].identity = node_entry(1).identity)),
         ("other keys under an old identifier", roster(&world, |nodes| nodes[4] = new_keys(5, 1))),
-        (
-            "a P-256 identity",
-            roster(&world, |nodes| {
-                let mut entry = new_keys(6, 1);
-                entry.identity = Signer::p256().public();
-                nodes.push(entry);
-            }),
-        ),
-        (
-            "no coordinator",
-            OrderCommand::UpdateRoster {
-                nodes: cluster.nodes.clone(),
-                coordinators: vec![],
-                officers: cluster.officers.clone(),
-            },
-        ),
-        (
-            "too few officers for the policy",
-            OrderCommand::UpdateRoster {
-                nodes: cluster.nodes.clone(),
-                coordinators: cluster.coordinators.clone(),
-                officers: cluster.officers[..4].to_vec(),
-            },
-        ),
+        ("a P-256 identity", roster(&world, |nodes| nodes.push(p256))),
+        ("no coordinator", staffed(&[], &cluster.officers)),
+        ("too few officers for the policy", staffed(&cluster.coordinators, &cluster.officers[..4])),
     ];
     for (case, order) in cases {
         world.refuses_order(case, "roster-refused", order);
     }
     // Down to t + 1, and no further.
-    let order = without(&world, 5);
-    world.must_order(order);
-    reach(&mut world);
+    leaves(&mut world, 5);
     let order = without(&world, 4);
     world.refuses_order("n would be t", "roster-refused", order);
 }
@@ -249,26 +222,13 @@ fn a_new_node_votes_only_after_its_start_and_a_removed_one_is_forgotten_with_its
 fn a_replaced_store_is_the_only_one_that_counts() {
     let mut world = World::founded();
     world.must(Command::NodeStarted(identity(world.cluster(), 2).sign(start(2, 2))));
+    let on_store = |node, store: u8| OrderCommand::ReplaceStore { node, store: StoreId::new([store; 16]) };
+    let with_anothers_key = NodeEntry { identity: node_entry(3).identity, ..new_keys(2, 1) };
     for (case, code, order) in [
         ("a node that is not there", "node-unknown", replacement(6, 1)),
-        (
-            "on the store that was lost",
-            "roster-refused",
-            OrderCommand::ReplaceStore { node: new_keys(2, 1), store: StoreId::new([2; 16]) },
-        ),
-        (
-            "with the old keys",
-            "roster-refused",
-            OrderCommand::ReplaceStore { node: node_entry(2), store: StoreId::new([9; 16]) },
-        ),
-        (
-            "with another's key",
-            "roster-refused",
-            OrderCommand::ReplaceStore {
-                node: NodeEntry { identity: node_entry(3).identity, ..new_keys(2, 1) },
-                store: StoreId::new([9; 16]),
-            },
-        ),
+        ("on the store that was lost", "roster-refused", on_store(new_keys(2, 1), 2)),
+        ("with the old keys", "roster-refused", on_store(node_entry(2), 9)),
+        ("with another's key", "roster-refused", on_store(with_anothers_key, 9)),
     ] {
         world.refuses_order(case, code, order);
     }
@@ -305,11 +265,8 @@ fn replacing_too_many_at_once_would_lose_the_majority_and_is_refused() {
 #[test]
 fn no_credential_is_left_with_fewer_shares_than_sign() {
     let (mut world, [physician, pharmacist]) = World::generated();
-    let holders =
-        [1, 2, 3].map(|number| warifu_core::registry::Holding { node: node(number), store_number: 0 }).to_vec();
-    let mut record = world.credential(physician.credential);
-    record.share_nodes = holders;
-    world.put_credential(physician.credential, &record);
+    let holders = [1, 2, 3].map(|number| Holding { node: node(number), store_number: 0 }).to_vec();
+    world.edit_credential(physician.credential, |record| record.share_nodes = holders);
     let order = without(&world, 2);
     let refusal = world.refuses_order("a holder goes", "shares-lost", order);
     assert_eq!(refusal, Refusal::SharesLost { credential: physician.credential, remaining: 2, needed: 3 });
@@ -319,7 +276,7 @@ fn no_credential_is_left_with_fewer_shares_than_sign() {
     assert_eq!(world.credential(pharmacist.credential).share_nodes.len(), 5, "what it held is left to repair");
 }
 
-fn leaves(world: &mut World, number: u8) {
+pub(crate) fn leaves(world: &mut World, number: u8) {
     let order = without(world, number);
     world.must_order(order);
     reach(world);
@@ -331,6 +288,14 @@ fn comes(world: &mut World, number: u8) {
     reach(world);
 }
 
+/// Node 6 starts, and consensus takes it in.
+fn sixth_starts(world: &mut World) -> NodeIdentity {
+    let sixth = sixth(world);
+    world.must(Command::NodeStarted(sixth.sign(start(6, 6))));
+    reach(world);
+    sixth
+}
+
 /// Attempt and participants of the ceremony that is open.
 fn attempt(world: &World) -> Option<(u32, Vec<u8>)> {
     let open = world.store.open_ceremonies(9).unwrap();
@@ -340,9 +305,7 @@ fn attempt(world: &World) -> Option<(u32, Vec<u8>)> {
 #[test]
 fn a_key_is_generated_by_those_who_are_there_when_too_few_are_left_of_those_it_began_with() {
     let mut world = World::founded();
-    let subject = SubjectFields::new("JP", None, "Jiro Iryo", "TRIAL-0003").unwrap();
-    let enrolment = Enrolment { credential: CredentialId::new([0x33; 16]), holder: name("holder-3"), subject };
-    world.must_order(OrderCommand::Enrol { enrolments: vec![enrolment] });
+    world.must_order(OrderCommand::Enrol { enrolments: vec![enrolment(3, "holder-3")] });
     leaves(&mut world, 5);
     assert_eq!(attempt(&world), Some((2, vec![1, 2, 3, 4])));
     comes(&mut world, 6);
@@ -407,9 +370,7 @@ fn repair(world: &World) -> Option<(u8, u32, Vec<u8>)> {
 fn repairing() -> (World, CredentialId) {
     let (mut world, [physician, _]) = World::generated_in(growing());
     comes(&mut world, 6);
-    let sixth = sixth(&world);
-    world.must(Command::NodeStarted(sixth.sign(start(6, 6))));
-    reach(&mut world);
+    let sixth = sixth_starts(&mut world);
     let body = RepairStart { boot: BootId::new([1; 16]), credentials: vec![physician.credential] };
     world.must(Command::RepairStarted(sixth.sign(body)));
     (world, physician.credential)
@@ -446,13 +407,9 @@ fn a_repair_ends_at_once_when_its_receiver_is_gone_and_goes_on_without_a_helper_
 #[test]
 fn a_site_that_comes_after_another_left_is_given_shares_in_an_epoch_of_which_that_one_has_none() {
     let (mut world, [physician, _]) = World::generated_in(growing());
-    let order = without(&world, 5);
-    world.must_order(order);
-    reach(&mut world);
+    leaves(&mut world, 5);
     comes(&mut world, 6);
-    let sixth = sixth(&world);
-    world.must(Command::NodeStarted(sixth.sign(start(6, 6))));
-    reach(&mut world);
+    let sixth = sixth_starts(&mut world);
     world.upgrade();
     let body = RepairStart { boot: BootId::new([1; 16]), credentials: vec![physician.credential] };
     world.refuses(
@@ -460,9 +417,7 @@ fn a_site_that_comes_after_another_left_is_given_shares_in_an_epoch_of_which_tha
         "credential-state",
         Command::RepairStarted(sixth.sign(body.clone())),
     );
-    let mut record = world.credential(physician.credential);
-    record.epoch_made.given.retain(|given| *given != node(5));
-    world.put_credential(physician.credential, &record);
+    world.edit_credential(physician.credential, |record| record.epoch_made.given.retain(|given| *given != node(5)));
     world.must(Command::RepairStarted(sixth.sign(body)));
 }
 
@@ -483,16 +438,12 @@ fn only_the_plan_and_the_one_before_may_stand_in_a_membership_entry() {
     elsewhere.get_mut(&node(6)).unwrap().spki = SpkiHash::new([0xee; 32]);
     assert!(!plans.allow(from_ref(&old.voters), &elsewhere), "another key under the new node's identifier");
 
-    let sixth = sixth(&world);
-    world.must(Command::NodeStarted(sixth.sign(start(6, 6))));
-    reach(&mut world);
+    sixth_starts(&mut world);
     let plans: MembershipPlans = world.store.membership_plans().unwrap();
     let joint = [new.voters.clone(), plans.current.voters.clone()];
     assert!(plans.allow(&joint, &new.nodes), "both while one passes into the other");
     reach(&mut world);
-    let order = without(&world, 6);
-    world.must_order(order);
-    reach(&mut world);
+    leaves(&mut world, 6);
     let order = without(&world, 5);
     world.must_order(order);
     let later = world.store.membership_plans().unwrap();
@@ -503,9 +454,7 @@ fn only_the_plan_and_the_one_before_may_stand_in_a_membership_entry() {
 fn whoever_has_the_genesis_and_the_orders_comes_to_the_same_cluster() {
     let mut world = growing();
     world.must_order(policy(|policy| policy.session_signatures_max = 300));
-    let order = roster(&world, |nodes| nodes.push(new_keys(6, 1)));
-    world.must_order(order);
-    reach(&mut world);
+    comes(&mut world, 6);
     world.must_order(replacement(1, 1));
     let orders = world.store.roster_orders(0, 100).unwrap();
     let followed = verify_roster_chain(&world.genesis, &orders).unwrap();

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use warifu_core::registry::{Overlay, VerifiedCard, apply_verified};
-use warifu_core::registry::{Registry, StoreNumbers};
+use warifu_core::registry::{Overlay, Registry, StoreNumbers, VerifiedCard, apply_verified, table};
 use warifu_pki::{CertificateKey, SignatureAlgorithm, enquiry};
 use warifu_protocol::limits::{SESSION_MILLIS_MAX, SESSIONS_OPEN_MAX, STATEMENT_AGE_MILLIS_MAX, WORKPLACE_MILLIS};
 use warifu_protocol::wire::{Applied, Whose};
@@ -12,18 +11,30 @@ use warifu_protocol::{
     SessionEnquiry, SessionId, SessionOpening, SignedEnquiry, Statement, TerminalId, card_closing_message,
     closing_message,
 };
-use warifu_testkit::{COUNTER, Card, DAY, DESK, HOUR, Holder, RETIRED, Signer, World, name, reload, session_key};
+use warifu_testkit::{COUNTER, Card, DAY, DESK, HOUR, Holder, RETIRED, Signer, World, name, session_key};
+
+use crate::support::Steps as _;
 
 /// What policy grants by default; `Policy::default` says the same.
 const SIGNATURES_MAX: u32 = 2_000;
 const SKEW: u64 = 30_000;
 
+/// A further terminal at the clinic, with the key of its desk.
+fn enrol_terminal(world: &mut World, terminal: TerminalId) {
+    let key = Signer::ed25519(0xd1).public();
+    world.must_order(OrderCommand::EnrolTerminal { terminal, facility: name("clinic-1"), key });
+}
+
 #[test]
 fn the_statement_must_hold_in_every_field() {
-    let p384 = Signer::p384().public();
-    let edit = |change: &'static dyn Fn(&mut Statement)| change;
     let (mut world, [physician, _]) = World::ready();
     let now = world.now;
+    let mut refuses = |case: &str, code: &str, edit: &dyn Fn(&mut Statement)| {
+        let mut statement = world.statement(physician.credential);
+        edit(&mut statement);
+        let opening = world.opening(statement, &physician.card);
+        world.refuses(case, code, Command::SessionOpened(opening));
+    };
     let times: [(&str, u64, u64); 6] = [
         ("longer than 18 hours", now.0, now.0 + SESSION_MILLIS_MAX + 1),
         ("ends before it begins", now.0 + 1000, now.0 + 999),
@@ -33,40 +44,20 @@ fn the_statement_must_hold_in_every_field() {
         ("has ended", now.0 - 60_000, now.0),
     ];
     for (case, from, to) in times {
-        let mut statement = world.statement(physician.credential);
-        (statement.not_before.0, statement.not_after.0) = (from, to);
-        let opening = world.opening(statement, &physician.card);
-        world.refuses(case, "statement-times", Command::SessionOpened(opening));
+        refuses(case, "statement-times", &|statement| (statement.not_before.0, statement.not_after.0) = (from, to));
     }
-    let fields = [
-        ("another cluster's", "wrong-cluster", edit(&|statement| statement.cluster = ClusterId::new([9; 32]))),
-        ("no signatures", "session-signatures", edit(&|statement| statement.max_signatures = 0)),
-        ("too many signatures", "session-signatures", edit(&|statement| statement.max_signatures = SIGNATURES_MAX + 1)),
-        (
-            "an unknown credential",
-            "credential-unknown",
-            edit(&|statement| statement.credential = CredentialId::new([9; 16])),
-        ),
-        ("an unknown facility", "facility-unknown", edit(&|statement| statement.facility = name("clinic-9"))),
-        ("another facility's terminal", "terminal-unknown", edit(&|statement| statement.terminal = COUNTER)),
-        (
-            "the terminal's other facility",
-            "terminal-unknown",
-            edit(&|statement| statement.facility = name("pharmacy-1")),
-        ),
-        ("a retired terminal", "terminal-unknown", edit(&|statement| statement.terminal = RETIRED)),
-        ("an unknown terminal", "terminal-unknown", edit(&|statement| statement.terminal = TerminalId::new([9; 16]))),
-    ];
-    for (case, code, change) in fields {
-        let mut statement = world.statement(physician.credential);
-        change(&mut statement);
-        let opening = world.opening(statement, &physician.card);
-        world.refuses(case, code, Command::SessionOpened(opening));
-    }
-    let mut statement = world.statement(physician.credential);
-    statement.session_key = p384;
-    let opening = world.opening(statement, &physician.card);
-    world.refuses("a P-384 session key", "key-algorithm", Command::SessionOpened(opening));
+    refuses("another cluster's", "wrong-cluster", &|statement| statement.cluster = ClusterId::new([9; 32]));
+    refuses("no signatures", "session-signatures", &|statement| statement.max_signatures = 0);
+    refuses("too many signatures", "session-signatures", &|statement| statement.max_signatures = SIGNATURES_MAX + 1);
+    refuses("an unknown credential", "credential-unknown", &|statement| {
+        statement.credential = CredentialId::new([9; 16])
+    });
+    refuses("an unknown facility", "facility-unknown", &|statement| statement.facility = name("clinic-9"));
+    refuses("another facility's terminal", "terminal-unknown", &|statement| statement.terminal = COUNTER);
+    refuses("the terminal's other facility", "terminal-unknown", &|statement| statement.facility = name("pharmacy-1"));
+    refuses("a retired terminal", "terminal-unknown", &|statement| statement.terminal = RETIRED);
+    refuses("an unknown terminal", "terminal-unknown", &|statement| statement.terminal = TerminalId::new([9; 16]));
+    refuses("a P-384 session key", "key-algorithm", &|statement| statement.session_key = Signer::p384().public());
 }
 
 #[test]
@@ -92,8 +83,7 @@ fn card_terminal_and_session_key_must_each_have_signed_this_statement() {
     let stranger = Signer::ed25519(0x99);
     let unbound = Card::p384(&world.card_ca, 91, |_| {});
     let mut refuses = |case: &str, code: &str, edit: &dyn Fn(&mut SessionOpening)| {
-        let statement = world.statement(physician.credential);
-        let mut opening = world.opening(statement, &physician.card);
+        let mut opening = world.login(physician.credential, &physician.card);
         edit(&mut opening);
         world.refuses(case, code, Command::SessionOpened(opening))
     };
@@ -150,40 +140,27 @@ fn the_sha1_signature_that_is_refused_is_a_valid_one() {
 #[test]
 fn the_credential_must_be_active() {
     let (mut world, [physician, pharmacist]) = World::certified();
-    let order = world.binding(pharmacist.credential, &pharmacist.card, None);
-    world.must_order(order);
-    let mut refuses = |case: &str, credential, card: &Card| {
-        let statement = world.statement(credential);
-        let opening = world.opening(statement, card);
-        world.refuses(case, "credential-state", Command::SessionOpened(opening));
-        world.must_order(OrderCommand::Suspend { credential: pharmacist.credential });
-    };
-    refuses("certified", physician.credential, &physician.card);
-    refuses("suspended", pharmacist.credential, &pharmacist.card);
+    world.must_bind(pharmacist.credential, &pharmacist.card, None);
+    world.refuses_login("certified", "credential-state", physician.credential, &physician.card);
+    world.must_order(OrderCommand::Suspend { credential: pharmacist.credential });
+    world.refuses_login("suspended", "credential-state", pharmacist.credential, &pharmacist.card);
     world.must_order(OrderCommand::Revoke { credential: pharmacist.credential });
-    let statement = world.statement(pharmacist.credential);
-    let opening = world.opening(statement, &pharmacist.card);
-    world.refuses("revoked", "credential-state", Command::SessionOpened(opening));
+    world.refuses_login("revoked", "credential-state", pharmacist.credential, &pharmacist.card);
 }
 
 #[test]
 fn a_revoked_card_or_a_stale_list_opens_nothing() {
     let (mut world, [physician, pharmacist]) = World::ready();
-    let der = world.card_ca.crl(2, world.now, &[physician.card.serial]);
-    world.must_load_list(&der, 2);
-    let statement = world.statement(physician.credential);
-    let opening = world.opening(statement, &physician.card);
-    world.refuses("revoked", "card-revoked", Command::SessionOpened(opening));
+    world.must_load_card_list(2, &[physician.card.serial]);
+    world.refuses_login("revoked", "card-revoked", physician.credential, &physician.card);
     world.must_open(pharmacist.credential, &pharmacist.card);
 
     world.now = world.now.plus(3 * DAY);
     world.must_open(pharmacist.credential, &pharmacist.card);
     world.now = world.now.plus(1);
-    let statement = world.statement(pharmacist.credential);
-    let opening = world.opening(statement, &pharmacist.card);
+    let opening = world.login(pharmacist.credential, &pharmacist.card);
     world.refuses("older than policy allows", "crl-stale", Command::SessionOpened(opening.clone()));
-    world.store.0.retain(|key, _| key[0] != warifu_core::registry::table::CRL);
-    world.store = reload(&world.store);
+    world.clear_tables(&[table::CRL]);
     world.refuses("no list at all", "crl-missing", Command::SessionOpened(opening));
 }
 
@@ -215,8 +192,7 @@ fn a_credential_has_a_bounded_number_of_sessions_that_have_not_ended() {
     for _ in 0..SESSIONS_OPEN_MAX {
         sessions.push(world.must_open(physician.credential, &physician.card));
     }
-    let statement = world.statement(physician.credential);
-    let opening = world.opening(statement, &physician.card);
+    let opening = world.login(physician.credential, &physician.card);
     world.refuses("one more", "sessions-too-many", Command::SessionOpened(opening.clone()));
     world.must_open(pharmacist.credential, &pharmacist.card);
     world.must_order(OrderCommand::CloseSession { session: sessions[3] });
@@ -264,11 +240,7 @@ fn a_session_is_closed_by_its_own_key_once_or_twice() {
 fn a_login_ends_the_holders_session_at_the_same_terminal_and_no_other() {
     let (mut world, [physician, pharmacist]) = World::ready();
     let ward = TerminalId::new([0xda; 16]);
-    world.must_order(OrderCommand::EnrolTerminal {
-        terminal: ward,
-        facility: name("clinic-1"),
-        key: Signer::ed25519(0xd1).public(),
-    });
+    enrol_terminal(&mut world, ward);
     world.upgrade();
     let open_at = |world: &mut World, terminal: TerminalId, credential, card: &Card| {
         let statement = Statement { terminal, ..world.statement(credential) };
@@ -304,11 +276,7 @@ fn the_bound_on_open_sessions_is_one_of_terminals() {
     world.upgrade();
     let terminals: Vec<_> = (0..=SESSIONS_OPEN_MAX).map(|number| TerminalId::new([number as u8; 16])).collect();
     for terminal in &terminals {
-        world.must_order(OrderCommand::EnrolTerminal {
-            terminal: *terminal,
-            facility: name("clinic-1"),
-            key: Signer::ed25519(0xd1).public(),
-        });
+        enrol_terminal(&mut world, *terminal);
     }
     let login = |world: &mut World, terminal: &TerminalId| {
         let statement = Statement { terminal: *terminal, ..world.statement(physician.credential) };
@@ -366,8 +334,7 @@ fn a_session_is_closed_by_the_card_that_opened_it_and_by_no_other() {
     }
     // Whatever became of the card, its holder ends what it opened: also when its CA has no fresh list any more.
     world.now = world.now.plus(5 * HOUR);
-    world.store.0.retain(|key, _| key[0] != warifu_core::registry::table::CRL);
-    world.store = reload(&world.store);
+    world.clear_tables(&[table::CRL]);
     world.must(closing(session, &physician.card, &right));
     assert!(world.session(session).closed && !world.session(other).closed);
     let closed = world.store.clone();
@@ -381,15 +348,13 @@ fn a_card_that_opens_sessions_may_ask_for_them_for_a_while() {
     let (cluster, now) = (world.store.cluster().unwrap(), world.now);
     let view =
         |holder: &Holder| world.credential(holder.credential).view(holder.credential, &StoreNumbers::of(&cluster));
-    let ask = |card: &Card, edit: &dyn Fn(&mut SessionEnquiry)| {
+    let sign = |shown: &Card, signing: &Card, edit: &dyn Fn(&mut SessionEnquiry)| {
         let mut enquiry = SessionEnquiry { cluster: cluster.cluster, credential: physician.credential, at: now };
         edit(&mut enquiry);
-        let signed = SignedEnquiry {
-            card_certificate: card.der.clone(),
-            card_signature: card.sign(&enquiry.message()),
-            enquiry,
-        };
-        enquiry::check(&signed, &cluster, &view(&physician), now).map_err(|refusal| refusal.code())
+        SignedEnquiry { card_certificate: shown.der.clone(), card_signature: signing.sign(&enquiry.message()), enquiry }
+    };
+    let ask = |card: &Card, edit: &dyn Fn(&mut SessionEnquiry)| {
+        enquiry::check(&sign(card, card, edit), &cluster, &view(&physician), now).map_err(|refusal| refusal.code())
     };
     let refused = |code: &str| Err(code.to_owned());
     let card = &physician.card;
@@ -399,18 +364,11 @@ fn a_card_that_opens_sessions_may_ask_for_them_for_a_while() {
     assert_eq!(ask(card, &|enquiry| enquiry.at = now.plus(SKEW + 1)), refused("statement-times"));
     assert_eq!(ask(card, &|enquiry| enquiry.cluster = ClusterId::new([9; 32])), refused("wrong-cluster"));
     assert_eq!(ask(&pharmacist.card, &|_| {}), refused("card-unbound"));
-    let enquiry = SessionEnquiry { cluster: cluster.cluster, credential: physician.credential, at: now };
-    let forged = SignedEnquiry {
-        card_certificate: card.der.clone(),
-        card_signature: pharmacist.card.sign(&enquiry.message()),
-        enquiry,
-    };
+    let forged = sign(card, &pharmacist.card, &|_| {});
     assert_eq!(enquiry::check(&forged, &cluster, &view(&physician), now), Err(Refusal::CardSignatureInvalid));
     let mut lost = view(&physician);
     lost.authenticators[0].suspended = true;
-    let enquiry = SessionEnquiry { cluster: cluster.cluster, credential: physician.credential, at: now };
-    let signed =
-        SignedEnquiry { card_certificate: card.der.clone(), card_signature: card.sign(&enquiry.message()), enquiry };
+    let signed = sign(card, card, &|_| {});
     assert_eq!(enquiry::check(&signed, &cluster, &lost, now), Err(Refusal::CardSuspended));
 }
 
@@ -422,9 +380,7 @@ fn a_p256_session_key_and_terminal_will_do() {
     world.must_order(OrderCommand::EnrolTerminal { terminal: id, facility: name("clinic-1"), key: terminal.public() });
     let mut statement = world.statement(physician.credential);
     (statement.terminal, statement.session_key) = (id, key.public());
-    let mut opening = world.opening(statement, &physician.card);
-    opening.terminal_signature = terminal.sign(&opening.statement.terminal_message());
-    opening.possession = key.sign(&opening.statement.possession_message());
+    let opening = physician.card.opening(statement, &terminal, &key);
     world.must(Command::SessionOpened(opening));
 }
 
@@ -452,8 +408,7 @@ fn a_holder_is_found_by_card_and_by_name_with_the_facilities_of_the_last_year() 
     world.now = first.plus(HOUR);
     let statement =
         Statement { terminal: COUNTER, facility: name("pharmacy-1"), ..world.statement(physician.credential) };
-    let mut opening = world.opening(statement, &physician.card);
-    opening.terminal_signature = Signer::ed25519(0xd3).sign(&opening.statement.terminal_message());
+    let opening = physician.card.opening(statement, &Signer::ed25519(0xd3), &session_key());
     world.must(Command::SessionOpened(opening));
     world.must_open(pharmacist.credential, &pharmacist.card);
     let both = [("pharmacy-1".to_owned(), first.plus(HOUR)), ("clinic-1".to_owned(), first)];
@@ -469,8 +424,7 @@ fn a_holder_is_found_by_card_and_by_name_with_the_facilities_of_the_last_year() 
 #[test]
 fn a_purpose_that_is_not_known_cannot_even_be_read() {
     let (mut world, [physician, _]) = World::ready();
-    let statement = world.statement(physician.credential);
-    let opening = world.opening(statement, &physician.card);
+    let opening = world.login(physician.credential, &physician.card);
     let json = serde_json::to_string(&opening).unwrap();
     assert_eq!(serde_json::from_str::<SessionOpening>(&json).unwrap(), opening);
     for wrong in [json.replace("e-prescription", "anything"), json.replace("\"purpose\":\"e-prescription\",", "")] {

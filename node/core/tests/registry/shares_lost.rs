@@ -7,6 +7,8 @@ use warifu_protocol::{
 };
 use warifu_testkit::{World, identity, node};
 
+use crate::support::two_keys_at_started_nodes;
+
 /// The number of a node's next word.
 fn next(world: &World, by: u8) -> u64 {
     world.store.node(node(by)).unwrap().map_or(0, |record| record.next_share_report_seq())
@@ -59,11 +61,7 @@ fn refuses_what_is_not_right<T: NodeStatement + Clone>(
 
 #[test]
 fn a_lost_share_counts_as_missing_and_is_repaired() {
-    let (mut world, credentials) = World::generated();
-    let mut ids = credentials.map(|holder| holder.credential);
-    ids.sort_unstable();
-    let [first, second] = ids;
-    (1..=5).for_each(|number| world.must_start(number));
+    let (mut world, [first, second]) = two_keys_at_started_nodes();
     let repair = RepairStart { boot: BootId::new([1; 16]), credentials: vec![first] };
     let repair = Command::RepairStarted(identity(world.cluster(), 2).sign(repair));
     world.refuses("a repair of what is there", "share-not-missing", repair.clone());
@@ -108,11 +106,7 @@ fn found(world: &World, by: u8, shares: &[(CredentialId, Epoch)]) -> NodeSigned<
 
 #[test]
 fn a_share_that_a_backup_brought_back_counts_again_and_only_if_it_was_missing() {
-    let (mut world, credentials) = World::generated();
-    let mut ids = credentials.map(|holder| holder.credential);
-    ids.sort_unstable();
-    let [first, second] = ids;
-    (1..=5).for_each(|number| world.must_start(number));
+    let (mut world, [first, second]) = two_keys_at_started_nodes();
     world.refuses(
         "what is not missing",
         "shares-not-wanted",

@@ -6,6 +6,8 @@ use warifu_protocol::wire::CredentialState::{self, Active, Certified, Generated,
 use warifu_protocol::{Command, CredentialChange, CredentialId, Enrolment, OrderCommand};
 use warifu_testkit::{Card, Holder, World, bytes16, name};
 
+use crate::support::Steps as _;
+
 /// A world in which the physician's credential is in this state.
 fn in_state(state: CredentialState) -> (World, Holder) {
     if state == Generating {
@@ -110,8 +112,7 @@ fn a_suspension_returns_to_the_state_before_it_even_when_that_has_changed_meanwh
 
     let (mut world, holder) = in_state(Suspended);
     let credential = holder.credential;
-    let order = world.installation(&Holder { serial: 2009, ..holder }, |_| {});
-    world.must_order(order);
+    world.must_install(&holder, 2009, |_| {});
     let suspended = world.credential(credential);
     assert_eq!(suspended.state, Suspended, "a new certificate does not end an officer's suspension");
     world.must_order(OrderCommand::UnbindAuthenticator { credential, card: suspended.authenticators[0].card });
@@ -138,8 +139,7 @@ fn suspension_and_revocation_end_every_session_of_the_credential_and_no_other() 
 fn unbinding_a_card_ends_the_sessions_that_it_opened() {
     let (mut world, [physician, _]) = World::ready();
     let second = Card::p384(&world.card_ca, 81, |_| {});
-    let order = world.binding(physician.credential, &second, Some(&physician.card));
-    world.must_order(order);
+    world.must_bind(physician.credential, &second, Some(&physician.card));
     let first_session = world.must_open(physician.credential, &physician.card);
     let second_session = world.must_open(physician.credential, &second);
     world.must_order(OrderCommand::UnbindAuthenticator { credential: physician.credential, card: second.hash() });
@@ -202,14 +202,12 @@ fn a_destroyed_credential_leaves_a_record_and_frees_its_holder_and_cards() {
     let (mut world, [physician, _]) = World::ready();
     let credential = physician.credential;
     let session = world.must_open(credential, &physician.card);
-    let body = world.order_body(OrderCommand::Destroy { credential });
     for (case, code, officers) in [
         ("nobody's", "approvals-missing", &[][..]),
         ("one security officer's", "approvals-missing", &["so-1"]),
         ("operators'", "officer-role", &["op-1", "op-2"]),
     ] {
-        let order = world.approve(body.clone(), officers);
-        world.refuses(case, code, Command::Order(order));
+        world.refuses_approvals(case, code, OrderCommand::Destroy { credential }, officers);
     }
     world.must_order(OrderCommand::Destroy { credential });
     let record = world.credential(credential);

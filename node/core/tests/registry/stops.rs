@@ -3,10 +3,12 @@
 use warifu_core::registry::{StopStanding, check_stop, is_stop_logged};
 use warifu_protocol::limits::ORDER_MILLIS_MAX;
 use warifu_protocol::{
-    Approval, Blob, CardClosing, ClusterId, Command, CredentialId, Order, OrderCommand, SessionClosing, SessionId,
-    StopCommand, card_closing_message, closing_message,
+    Blob, CardClosing, ClusterId, Command, CredentialId, Order, OrderCommand, SessionClosing, SessionId, StopCommand,
+    card_closing_message, closing_message,
 };
 use warifu_testkit::{Card, HOUR, NOW, Signer, World, name, session_key};
+
+use crate::support::{Steps as _, add_approval};
 
 const HELD: Result<StopStanding, String> = Ok(StopStanding::Hold { known: true });
 const APPLIED: Result<StopStanding, String> = Ok(StopStanding::Applied);
@@ -49,14 +51,11 @@ fn a_stop_that_the_log_would_refuse_is_not_held() {
     let (mut world, [physician, _]) = World::ready();
     let credential = physician.credential;
     let session = world.must_open(credential, &physician.card);
-    fn approve(order: &mut Order, officer: &str, key: &Signer) {
-        let signature = key.sign(&order.body.message());
-        order.approvals.push(Approval { officer: name(officer), signature });
-    }
+
     let cases: [(&str, &str, &[&str], Edit); 10] = [
         ("nobody's", "approvals-missing", &[], |_| {}),
-        ("a stranger's", "officer-unknown", &[], |order| approve(order, "op-9", &Signer::ed25519(0x77))),
-        ("with another's key", "signature-invalid", &[], |order| approve(order, "op-1", &Signer::ed25519(0x77))),
+        ("a stranger's", "officer-unknown", &[], |order| add_approval(order, "op-9", &Signer::ed25519(0x77))),
+        ("with another's key", "signature-invalid", &[], |order| add_approval(order, "op-1", &Signer::ed25519(0x77))),
         ("a security officer's", "officer-role", &["so-1"], |_| {}),
         ("of one operator twice", "approval-duplicate", &["op-1", "op-1"], |_| {}),
         ("changed", "signature-invalid", &["op-1"], |order| order.body.not_after.0 += 1),
@@ -71,8 +70,7 @@ fn a_stop_that_the_log_would_refuse_is_not_held() {
         }),
     ];
     for (case, code, officers, edit) in cases {
-        let body = world.order_body(OrderCommand::Suspend { credential });
-        let mut order = world.approve(body, officers);
+        let mut order = world.approved(OrderCommand::Suspend { credential }, officers);
         edit(&mut order);
         assert_eq!(judge(&world, &StopCommand::Order(order)), refused(code), "{case}");
     }
@@ -150,8 +148,6 @@ fn the_end_of_a_session_by_its_card_is_held_once_the_log_can_take_it() {
 #[test]
 fn the_log_looks_at_who_orders_a_stop_before_it_looks_at_the_object() {
     let mut world = World::equipped();
-    let credential = CredentialId::new([9; 16]);
-    let body = world.order_body(OrderCommand::Suspend { credential });
-    let order = world.approve(body, &[]);
-    world.refuses("unapproved, of an unknown credential", "approvals-missing", Command::Order(order));
+    let stop = OrderCommand::Suspend { credential: CredentialId::new([9; 16]) };
+    world.refuses_approvals("unapproved, of an unknown credential", "approvals-missing", stop, &[]);
 }

@@ -1,0 +1,163 @@
+//! Steps that tests of many subjects take.
+
+use rcgen::CertificateParams;
+use warifu_core::registry::{CredentialRecord, MemoryStore, Overlay};
+use warifu_protocol::wire::Applied;
+use warifu_protocol::{
+    Approval, AuthenticatorKind, Blob, CeremonyId, Command, CredentialId, Enrolment, Order, OrderCommand, Policy,
+    Refusal, SessionOpening, SubjectFields, UnixMillis,
+};
+use warifu_testkit::{Card, Holder, Signer, World, bytes16, name, reload, signing_params};
+
+pub(crate) trait Steps {
+    /// With the approvals of these officers, whatever it needs.
+    fn approved(&mut self, command: OrderCommand, officers: &[&str]) -> Order;
+    fn refuses_approvals(&mut self, case: &str, code: &str, command: OrderCommand, officers: &[&str]) -> Refusal;
+    /// Applies an order that starts a ceremony.
+    fn must_begin(&mut self, command: OrderCommand) -> CeremonyId;
+    /// Installs another certificate for the holder's key.
+    fn must_install(&mut self, holder: &Holder, serial: u64, edit: impl FnOnce(&mut CertificateParams));
+    fn hpki_card(&self, serial: u64, subject: &SubjectFields) -> Card;
+    /// `bound` is the card that agrees to it.
+    fn must_bind(&mut self, credential: CredentialId, card: &Card, bound: Option<&Card>);
+    fn refuses_binding(&mut self, case: &str, code: &str, id: CredentialId, card: &Card, bound: Option<&Card>);
+    /// A new statement with all its signatures.
+    fn login(&mut self, credential: CredentialId, card: &Card) -> SessionOpening;
+    fn refuses_login(&mut self, case: &str, code: &str, credential: CredentialId, card: &Card);
+    /// Loads a fresh list of the CA of cards, with these serials on it.
+    fn must_load_card_list(&mut self, number: u64, revoked: &[u64]);
+    /// The same of the CA of signing certificates.
+    fn must_load_signing_list(&mut self, number: u64, revoked: &[u64]);
+    /// Something that has nothing to do with the test is applied at this instant.
+    fn pass_to(&mut self, at: UnixMillis);
+    fn edit_credential(&mut self, id: CredentialId, edit: impl FnOnce(&mut CredentialRecord));
+    fn records_in(&self, table: u8) -> usize;
+    fn clear_tables(&mut self, tables: &[u8]);
+}
+
+impl Steps for World {
+    fn approved(&mut self, command: OrderCommand, officers: &[&str]) -> Order {
+        let body = self.order_body(command);
+        self.approve(body, officers)
+    }
+
+    #[track_caller]
+    fn refuses_approvals(&mut self, case: &str, code: &str, command: OrderCommand, officers: &[&str]) -> Refusal {
+        let order = self.approved(command, officers);
+        self.refuses(case, code, Command::Order(order))
+    }
+
+    #[track_caller]
+    fn must_begin(&mut self, command: OrderCommand) -> CeremonyId {
+        let Applied::CeremonyStarted(ceremony) = self.must_order(command) else { panic!("no ceremony") };
+        ceremony
+    }
+
+    #[track_caller]
+    fn must_install(&mut self, holder: &Holder, serial: u64, edit: impl FnOnce(&mut CertificateParams)) {
+        let key = self.group_key(holder.credential);
+        let certificate = self.signing_ca.certify(serial, &key, &holder.subject, holder.role, edit);
+        self.must_order(install(holder.credential, certificate));
+    }
+
+    fn hpki_card(&self, serial: u64, subject: &SubjectFields) -> Card {
+        let named = signing_params(subject, "Medical Doctor", self.hpki_card_ca.policy()).distinguished_name;
+        let card = Card::p384(&self.hpki_card_ca, serial, |params| params.distinguished_name = named);
+        card.of_kind(AuthenticatorKind::HpkiCard)
+    }
+
+    #[track_caller]
+    fn must_bind(&mut self, credential: CredentialId, card: &Card, bound: Option<&Card>) {
+        self.must_order(card.binding(self.cluster(), credential, bound));
+    }
+
+    #[track_caller]
+    fn refuses_binding(&mut self, case: &str, code: &str, id: CredentialId, card: &Card, bound: Option<&Card>) {
+        self.refuses_order(case, code, card.binding(self.cluster(), id, bound));
+    }
+
+    fn login(&mut self, credential: CredentialId, card: &Card) -> SessionOpening {
+        let statement = self.statement(credential);
+        self.opening(statement, card)
+    }
+
+    #[track_caller]
+    fn refuses_login(&mut self, case: &str, code: &str, credential: CredentialId, card: &Card) {
+        let opening = self.login(credential, card);
+        self.refuses(case, code, Command::SessionOpened(opening));
+    }
+
+    #[track_caller]
+    fn must_load_card_list(&mut self, number: u64, revoked: &[u64]) {
+        self.must_load_list(&self.card_ca.crl(number, self.now, revoked), number);
+    }
+
+    #[track_caller]
+    fn must_load_signing_list(&mut self, number: u64, revoked: &[u64]) {
+        self.must_load_list(&self.signing_ca.crl(number, self.now, revoked), number);
+    }
+
+    fn pass_to(&mut self, at: UnixMillis) {
+        self.now = at;
+        self.must_order(OrderCommand::EnrolFacility { facility: name(&format!("clinic-{}", at.0)) });
+    }
+
+    fn edit_credential(&mut self, id: CredentialId, edit: impl FnOnce(&mut CredentialRecord)) {
+        let mut record = self.credential(id);
+        edit(&mut record);
+        self.put_credential(id, &record);
+    }
+
+    fn records_in(&self, table: u8) -> usize {
+        self.store.0.keys().filter(|key| key[0] == table).count()
+    }
+
+    fn clear_tables(&mut self, tables: &[u8]) {
+        self.store.0.retain(|key, _| !tables.contains(&key[0]));
+        self.store = reload(&self.store);
+    }
+}
+
+/// Two generated keys, in ascending order.
+pub(crate) fn two_keys() -> (World, [CredentialId; 2]) {
+    let (world, holders) = World::generated();
+    let mut ids = holders.map(|holder| holder.credential);
+    ids.sort_unstable();
+    (world, ids)
+}
+
+pub(crate) fn two_keys_at_started_nodes() -> (World, [CredentialId; 2]) {
+    let (mut world, ids) = two_keys();
+    (1..=5).for_each(|number| world.must_start(number));
+    (world, ids)
+}
+
+pub(crate) fn enrolment(number: u64, holder: &str) -> Enrolment {
+    let subject = SubjectFields::new("JP", None, "Jiro Shika", format!("TRIAL-{number}")).unwrap();
+    Enrolment { credential: CredentialId::new(bytes16(0x1000 + number)), holder: name(holder), subject }
+}
+
+pub(crate) fn install(credential: CredentialId, certificate: Blob) -> OrderCommand {
+    OrderCommand::InstallCertificate { credential, certificate, intermediates: Vec::new() }
+}
+
+pub(crate) fn policy(edit: impl FnOnce(&mut Policy)) -> OrderCommand {
+    let mut policy = Policy::default();
+    edit(&mut policy);
+    OrderCommand::UpdatePolicy { policy }
+}
+
+/// In this officer's name, whoever the key belongs to.
+pub(crate) fn add_approval(order: &mut Order, officer: &str, key: &Signer) {
+    let signature = key.sign(&order.body.message());
+    order.approvals.push(Approval { officer: name(officer), signature });
+}
+
+/// Keeps what `edit` writes.
+pub(crate) fn change<T>(store: &mut MemoryStore, edit: impl FnOnce(&mut Overlay<'_, MemoryStore>) -> T) -> T {
+    let mut overlay = Overlay::new(&*store);
+    let made = edit(&mut overlay);
+    let changes = overlay.into_changes();
+    store.write(&changes);
+    made
+}
