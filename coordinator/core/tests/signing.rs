@@ -13,10 +13,10 @@ use support::{Behaviour, World, node};
 use warifu_coordinator_core::limits::{
     BUSY_LOOK_MILLIS, BUSY_MILLIS_MAX, EXCLUSION_MILLIS, HEDGE_MILLIS_MAX, HEDGE_MILLIS_MIN, SIGNING_DEADLINE_MILLIS,
 };
-use warifu_coordinator_core::{Effect, GroupKey, Job, MonotonicMillis, NodeNote, SignFailure, Signing};
+use warifu_coordinator_core::{Effect, GroupKey, MonotonicMillis, NodeNote, SignFailure, Signing};
 use warifu_protocol::limits::LOG_AHEAD_MILLIS_MAX;
 use warifu_protocol::wire::NotYet;
-use warifu_protocol::{CredentialId, Epoch, ObjectVersion, Refusal, SessionId, StopObject, Threshold};
+use warifu_protocol::{Refusal, SessionId, StopObject, Threshold};
 
 #[test]
 fn t_of_n_honest_nodes_sign_in_one_attempt() {
@@ -32,10 +32,7 @@ fn t_of_n_honest_nodes_sign_in_one_attempt() {
 #[test]
 fn equal_nodes_share_the_load() {
     let mut world = World::new(5, 3, 1, 2);
-    for _ in 0..60 {
-        world.must_sign();
-        world.refill();
-    }
+    world.must_sign_many(60);
     for number in 1..=5 {
         let asked = world.sent.iter().filter(|sent| **sent == node(number)).count();
         assert!((20..=52).contains(&asked), "node {number} was asked {asked} times of 180");
@@ -61,17 +58,11 @@ fn a_node_that_was_slow_once_is_given_work_again_soon_after_it_says_how_it_is() 
     (1..=4).for_each(|number| world.fleet.call_answered(node(number), 0, 3_000, MonotonicMillis(0)));
     world.fleet.call_answered(node(5), 0, 1_000_000, MonotonicMillis(0));
     let asked = |world: &World| world.sent.iter().filter(|sent| **sent == node(5)).count();
-    for _ in 0..20 {
-        world.must_sign();
-        world.refill();
-    }
+    world.must_sign_many(20);
     assert_eq!(asked(&world), 0, "others are faster");
     for _ in 0..12 {
         (1..=5).for_each(|number| world.fleet.status_answered(node(number), 1_000));
-        for _ in 0..3 {
-            world.must_sign();
-            world.refill();
-        }
+        world.must_sign_many(3);
     }
     assert!(asked(&world) >= 5, "asked {} times", asked(&world));
 }
@@ -103,7 +94,7 @@ fn a_node_that_gives_a_false_share_is_named_and_left_out_and_another_set_signs()
 fn signers_that_answer_others_are_busy_and_waited_for_but_not_for_ever() {
     let signed = |answers_others: bool, behaviour: Behaviour| {
         let mut world = World::new(7, 3, 1, 8);
-        (1..=7).for_each(|number| world.behave(number, behaviour.clone()));
+        world.all_behave(1..=7, &behaviour);
         let heard = world.now.plus(u64::from(answers_others));
         (1..=7).for_each(|number| world.fleet.call_answered(node(number), 0, 3_000, heard));
         world.must_sign().attempts
@@ -145,10 +136,7 @@ fn two_liars_of_five_are_both_named() {
     let mut world = World::new(5, 3, 1, 4);
     world.behave(1, Behaviour::FalseShare);
     world.behave(4, Behaviour::Garbage);
-    for _ in 0..20 {
-        world.must_sign();
-        world.refill();
-    }
+    world.must_sign_many(20);
     let culprits: BTreeSet<_> =
         world.notes.iter().filter(|(_, note)| *note == NodeNote::Culprit).map(|(node, _)| *node).collect();
     assert_eq!(culprits, BTreeSet::from([node(1), node(4)]));
@@ -157,15 +145,8 @@ fn two_liars_of_five_are_both_named() {
 #[test]
 fn when_every_signer_seems_to_lie_nobody_is_blamed_and_the_view_counts_as_stale() {
     let mut world = World::new(3, 2, 0, 5);
-    let other = World::new(3, 2, 0, 6);
-    let job = Job::csr(
-        CredentialId::new([1; 16]),
-        ObjectVersion(1),
-        support::MESSAGE.to_vec(),
-        Epoch(1),
-        Arc::clone(&other.key),
-    );
-    assert_eq!(world.sign_job(job), Err(SignFailure::ViewStale));
+    world.key = World::new(3, 2, 0, 6).key;
+    assert_eq!(world.sign(), Err(SignFailure::ViewStale));
     assert_eq!(world.notes, []);
 }
 
@@ -206,9 +187,7 @@ fn a_slow_node_is_hedged_with_a_set_without_it_and_avoided_afterwards() {
 #[test]
 fn a_slow_answer_is_still_taken_when_there_is_no_other_node() {
     let mut world = World::new(3, 2, 0, 8);
-    world.behave(1, Behaviour::Slow(2_000));
-    world.behave(2, Behaviour::Slow(2_000));
-    world.behave(3, Behaviour::Slow(2_000));
+    world.all_behave(1..=3, &Behaviour::Slow(2_000));
     world.must_sign();
 }
 
@@ -217,8 +196,7 @@ fn n_minus_t_dead_nodes_cost_time_but_no_signature() {
     for dead in [Behaviour::Down, Behaviour::Silent] {
         for seed in 0..10 {
             let mut world = World::new(5, 3, 1, seed);
-            world.behave(2, dead.clone());
-            world.behave(5, dead.clone());
+            world.all_behave([2, 5], &dead);
             world.must_sign();
         }
     }
@@ -237,9 +215,7 @@ fn a_hedge_that_fails_is_replaced_while_the_slow_set_is_still_out() {
 #[test]
 fn fewer_than_t_nodes_fail_at_the_deadline_and_say_so() {
     let mut world = World::new(5, 3, 1, 9);
-    for number in 1..=3 {
-        world.behave(number, Behaviour::Down);
-    }
+    world.all_behave(1..=3, &Behaviour::Down);
     let before = world.now;
     let Err(SignFailure::Unavailable { threshold: 3, millis, .. }) = world.sign() else {
         panic!("too few nodes signed")
@@ -250,9 +226,7 @@ fn fewer_than_t_nodes_fail_at_the_deadline_and_say_so() {
 #[test]
 fn a_restarted_node_gives_fresh_commitments_and_signs() {
     let mut world = World::new(3, 2, 0, 10);
-    for number in 1..=3 {
-        world.behave(number, Behaviour::Forgets(1));
-    }
+    world.all_behave(1..=3, &Behaviour::Forgets(1));
     let signed = world.must_sign();
     assert!(signed.attempts > 1);
     assert!(world.notes.iter().all(|(_, note)| *note == NodeNote::CommitmentsGone));
@@ -272,8 +246,7 @@ fn nodes_that_are_behind_or_busy_or_unconfirmed_are_replaced() {
     for reason in [NotYet::StateBehind, NotYet::Busy, NotYet::Unconfirmed, NotYet::ClockBehind] {
         for seed in 0..5 {
             let mut world = World::new(5, 3, 1, seed);
-            world.behave(1, Behaviour::NotYet(reason));
-            world.behave(2, Behaviour::NotYet(reason));
+            world.all_behave([1, 2], &Behaviour::NotYet(reason));
             world.must_sign();
         }
     }
@@ -285,9 +258,7 @@ fn a_leader_whose_clock_is_ahead_of_all_others_costs_documents_that_much_and_no_
         let mut world = World::new(5, 3, 1, seed);
         for _ in 0..4 {
             let before = world.now;
-            for number in 2..=5 {
-                world.behave(number, Behaviour::ClockBehind(before.plus(ahead)));
-            }
+            world.all_behave(2..=5, &Behaviour::ClockBehind(before.plus(ahead)));
             world.must_sign();
             let took = world.now.since(before);
             assert!((ahead..ahead + 100).contains(&took), "{took} ms where the others wait for {ahead}");
@@ -301,9 +272,7 @@ fn a_session_that_has_not_reached_the_nodes_yet_is_waited_for() {
     for seed in 0..5 {
         let mut world = World::new(5, 3, 1, seed);
         let before = world.now;
-        for number in 2..=5 {
-            world.behave(number, Behaviour::SessionBehind(before.plus(1_500)));
-        }
+        world.all_behave(2..=5, &Behaviour::SessionBehind(before.plus(1_500)));
         let signed = world.must_sign();
         let took = world.now.since(before);
         assert!((1_500..2_100).contains(&took), "{took} ms");
@@ -335,9 +304,7 @@ fn the_same_refusal_of_enough_nodes_is_the_answer() {
     ];
     for (nodes, threshold, liars, quorum) in table {
         let mut world = World::new(nodes, threshold, liars, 11);
-        for number in 1..=nodes {
-            world.behave(number, Behaviour::Refuses(Refusal::SeqUsed));
-        }
+        world.all_behave(1..=nodes, &Behaviour::Refuses(Refusal::SeqUsed));
         match world.sign() {
             Err(SignFailure::Refused { refusal: Refusal::SeqUsed, nodes }) => assert_eq!(nodes.len(), quorum),
             other => panic!("{other:?}"),
@@ -375,18 +342,18 @@ fn refusals_for_different_reasons_are_reported_without_choosing_one() {
 #[test]
 fn a_moved_certificate_makes_the_view_stale() {
     let mut world = World::new(5, 3, 1, 13);
-    for number in 1..=5 {
-        world.behave(number, Behaviour::Refuses(Refusal::CertificateMoved));
-    }
+    world.all_behave(1..=5, &Behaviour::Refuses(Refusal::CertificateMoved));
     assert_eq!(world.sign(), Err(SignFailure::ViewStale));
 }
 
-/// By a view with this key.
-fn must_be_stale_at_once(world: &mut World, key: GroupKey) {
-    let job =
-        Job::csr(CredentialId::new([1; 16]), ObjectVersion(1), support::MESSAGE.to_vec(), Epoch(1), Arc::new(key));
+/// The coordinator believes that these nodes hold the key.
+fn set_holders(world: &mut World, numbers: [u8; 4]) {
+    world.key = Arc::new(GroupKey::clone(&world.key).held_by(&numbers.map(node)).expect("enough share_nodes"));
+}
+
+fn must_be_stale_at_once(world: &mut World) {
     let before = world.now;
-    assert_eq!(world.sign_job(job), Err(SignFailure::ViewStale));
+    assert_eq!(world.sign(), Err(SignFailure::ViewStale));
     assert!(world.now.since(before) < HEDGE_MILLIS_MAX, "nothing is waited for");
 }
 
@@ -396,11 +363,9 @@ fn a_view_is_stale_at_once_when_too_few_of_its_holders_are_left_that_do_not_cont
         let mut world = World::new(5, 3, 1, seed);
         // Refreshed since: the epoch is over, and the fifth site, which lacked its share before, is none of the view's
         // holders.
-        for number in 1..=5 {
-            world.behave(number, Behaviour::Refuses(Refusal::ShareMissing));
-        }
-        let key = GroupKey::clone(&world.key).held_by(&[1, 2, 3, 4].map(node)).expect("enough share_nodes");
-        must_be_stale_at_once(&mut world, key);
+        world.all_behave(1..=5, &Behaviour::Refuses(Refusal::ShareMissing));
+        set_holders(&mut world, [1, 2, 3, 4]);
+        must_be_stale_at_once(&mut world);
     }
 }
 
@@ -411,11 +376,9 @@ fn a_view_is_stale_at_once_when_a_holder_by_it_has_left_the_cluster_and_another_
         // The fourth site was removed, and the keys were refreshed among the others; the fifth and the second have not
         // answered yet that it is so.
         world.fleet.set_nodes([1, 2, 3, 5].map(node));
-        for number in [1, 3, 5] {
-            world.behave(number, Behaviour::Refuses(Refusal::ShareMissing));
-        }
-        let key = GroupKey::clone(&world.key).held_by(&[1, 2, 3, 4].map(node)).expect("enough share_nodes");
-        must_be_stale_at_once(&mut world, key);
+        world.all_behave([1, 3, 5], &Behaviour::Refuses(Refusal::ShareMissing));
+        set_holders(&mut world, [1, 2, 3, 4]);
+        must_be_stale_at_once(&mut world);
     }
 }
 
@@ -424,11 +387,8 @@ fn a_view_that_an_honest_node_contradicts_is_stale_when_the_others_cannot_be_ask
     for seed in 0..10 {
         let mut world = World::new(5, 3, 1, seed);
         world.behave(4, Behaviour::Down);
-        for number in [1, 5] {
-            world.behave(number, Behaviour::Refuses(Refusal::ShareMissing));
-        }
-        let key = GroupKey::clone(&world.key);
-        must_be_stale_at_once(&mut world, key);
+        world.all_behave([1, 5], &Behaviour::Refuses(Refusal::ShareMissing));
+        must_be_stale_at_once(&mut world);
     }
 }
 
@@ -437,11 +397,8 @@ fn the_rest_of_a_set_is_heard_when_one_of_it_contradicts_the_view_and_there_is_n
     for seed in 0..10 {
         let mut world = World::new(5, 4, 1, seed);
         world.fleet.note(node(5), world.now, NodeNote::Culprit);
-        for number in 1..=4 {
-            world.behave(number, Behaviour::Refuses(Refusal::ShareMissing));
-        }
-        let key = GroupKey::clone(&world.key);
-        must_be_stale_at_once(&mut world, key);
+        world.all_behave(1..=4, &Behaviour::Refuses(Refusal::ShareMissing));
+        must_be_stale_at_once(&mut world);
     }
 }
 
@@ -449,8 +406,7 @@ fn the_rest_of_a_set_is_heard_when_one_of_it_contradicts_the_view_and_there_is_n
 fn one_liar_cannot_make_a_view_stale_while_others_may_come_back() {
     let mut world = World::new(5, 3, 1, 17);
     world.behave(1, Behaviour::Refuses(Refusal::ShareMissing));
-    world.behave(4, Behaviour::Down);
-    world.behave(5, Behaviour::Down);
+    world.all_behave([4, 5], &Behaviour::Down);
     assert!(matches!(world.sign(), Err(SignFailure::Unavailable { .. })));
 }
 
@@ -474,10 +430,7 @@ proptest! {
         for (number, kind) in &faults {
             world.behave(*number, kinds[*kind].clone());
         }
-        for _ in 0..4 {
-            world.must_sign();
-            world.refill();
-        }
+        world.must_sign_many(4);
         for (culprit, _) in world.notes.iter().filter(|(_, note)| *note == NodeNote::Culprit) {
             prop_assert!(matches!(
                 world.behaviour(culprit.get()),

@@ -16,7 +16,7 @@ use warifu_coordinator_core::{
 use warifu_protocol::wire::{FreshCommitments, NotYet, SignAnswer, SignItem};
 use warifu_protocol::{CredentialId, Epoch, NodeId, NonceId, ObjectVersion, Refusal, Threshold};
 
-pub const MESSAGE: &[u8] = b"the bytes that every node renders by itself";
+const MESSAGE: &[u8] = b"the bytes that every node renders by itself";
 const FIRST: MonotonicMillis = MonotonicMillis(10_000);
 
 /// How a node behaves.
@@ -100,6 +100,10 @@ impl World {
         self.nodes.get_mut(&node(number)).expect("a node").behaviour = behaviour;
     }
 
+    pub fn all_behave(&mut self, numbers: impl IntoIterator<Item = u8>, behaviour: &Behaviour) {
+        numbers.into_iter().for_each(|number| self.behave(number, behaviour.clone()));
+    }
+
     pub fn behaviour(&self, number: u8) -> &Behaviour {
         &self.nodes[&node(number)].behaviour
     }
@@ -116,21 +120,17 @@ impl World {
         }
     }
 
-    pub fn job(&self) -> Job {
+    fn job(&self) -> Job {
         Job::csr(CredentialId::new([1; 16]), ObjectVersion(1), MESSAGE.to_vec(), Epoch(1), Arc::clone(&self.key))
     }
 
     /// Runs one job to its end on virtual time.
     pub fn sign(&mut self) -> Result<Signed, SignFailure> {
-        self.sign_job(self.job())
-    }
-
-    pub fn sign_job(&mut self, job: Job) -> Result<Signed, SignFailure> {
         enum Event {
             Answer(SignAnswer),
             Failure,
         }
-        let mut signing = Signing::new(job, self.rules, self.now);
+        let mut signing = Signing::new(self.job(), self.rules, self.now);
         let mut queue = BTreeMap::new();
         loop {
             if signing.wants_signers(self.now) {
@@ -144,16 +144,14 @@ impl World {
                             assert!(self.nonces_used.insert((node, signer.nonce)), "a nonce was asked for twice");
                         }
                         let mut after = 2 + u64::from(self.rng.next_u32() % 4);
-                        let event = match self.nodes[&node].behaviour {
+                        let site = self.nodes.get_mut(&node).expect("a node");
+                        if let Behaviour::Slow(millis) = site.behaviour {
+                            after += millis;
+                        }
+                        let event = match site.behaviour {
                             Behaviour::Silent => continue,
                             Behaviour::Down => Event::Failure,
-                            Behaviour::Slow(millis) => {
-                                after += millis;
-                                Event::Answer(self.nodes.get_mut(&node).expect("a node").answer(node, &item, self.now))
-                            }
-                            _ => {
-                                Event::Answer(self.nodes.get_mut(&node).expect("a node").answer(node, &item, self.now))
-                            }
+                            _ => Event::Answer(site.answer(node, &item, self.now)),
                         };
                         queue.insert((self.now.plus(after), self.rng.next_u64()), (attempt, node, event));
                     }
@@ -221,6 +219,14 @@ impl World {
         key.verify_strict(MESSAGE, &ed25519_dalek::Signature::from_slice(&signed.signature).expect("64 bytes"))
             .expect("it verifies");
         signed
+    }
+
+    /// One document after the other, with fresh commitments after each.
+    pub fn must_sign_many(&mut self, documents: usize) {
+        for _ in 0..documents {
+            self.must_sign();
+            self.refill();
+        }
     }
 }
 

@@ -1,7 +1,6 @@
 //! What counts as a certificate at all.
 
-use const_oid::ObjectIdentifier;
-use der::asn1::{BitString, OctetString};
+use der::asn1::BitString;
 use der::{Any, Decode, Encode};
 use rcgen::{KeyPair, PKCS_ECDSA_P384_SHA384, PKCS_RSA_SHA256, RsaKeySize};
 use spki::AlgorithmIdentifierOwned;
@@ -9,13 +8,9 @@ use x509_cert::Certificate as Parts;
 use x509_cert::ext::Extension;
 use x509_cert::serial_number::SerialNumber;
 
-use super::support::{Case, TestCa, card_params, resign};
+use super::support::{Case, TestCa, assert_refused, card_params, extension, oid, resign};
 use crate::certificate_key::{CertificateKeyError as K, RSA_BITS_MAX};
 use crate::{Certificate, CertificateError as E, CertificateKey, ExtensionError as X, Profile, SignatureAlgorithm};
-
-fn oid(text: &str) -> ObjectIdentifier {
-    ObjectIdentifier::new(text).unwrap()
-}
 
 fn card() -> (TestCa, Vec<u8>) {
     let ca = TestCa::root("Card CA");
@@ -52,11 +47,7 @@ fn no_certificate_with_a_changed_byte_verifies() {
 #[test]
 fn certificates_outside_the_profile_are_refused() {
     let (ca, der) = card();
-    let extension = |id: &str, critical: bool, value: &[u8]| Extension {
-        extn_id: oid(id),
-        critical,
-        extn_value: OctetString::new(value).unwrap(),
-    };
+
     let algorithm = |parts: &mut Parts, id: &str| {
         let identifier = AlgorithmIdentifierOwned { oid: oid(id), parameters: None };
         parts.tbs_certificate.signature = identifier.clone();
@@ -69,15 +60,6 @@ fn certificates_outside_the_profile_are_refused() {
     let cases: Vec<Case<Edit<'_>, E>> = vec![
         ("version 1", Box::new(|parts| parts.tbs_certificate.version = x509_cert::certificate::Version::V1), |error| {
             *error == E::Version
-        }),
-        ("sha1WithRSAEncryption", Box::new(|parts| algorithm(parts, "1.2.840.113549.1.1.5")), |error| {
-            matches!(error, E::Key { source: K::BrokenHash { .. } })
-        }),
-        ("ecdsa-with-SHA1", Box::new(|parts| algorithm(parts, "1.2.840.10045.4.1")), |error| {
-            matches!(error, E::Key { source: K::BrokenHash { .. } })
-        }),
-        ("md5WithRSAEncryption", Box::new(|parts| algorithm(parts, "1.2.840.113549.1.1.4")), |error| {
-            matches!(error, E::Key { source: K::BrokenHash { .. } })
         }),
         ("RSASSA-PSS", Box::new(|parts| algorithm(parts, "1.2.840.113549.1.1.10")), |error| {
             matches!(error, E::Key { source: K::SignatureAlgorithm { .. } })
@@ -109,10 +91,15 @@ fn certificates_outside_the_profile_are_refused() {
         }),
     ];
     for (name, edit, expected) in cases {
-        match Certificate::parse(&resign(&der, &ca.0.key, edit)) {
-            Err(error) => assert!(expected(&error), "{name}: {error:?}"),
-            Ok(_) => panic!("{name} was accepted"),
-        }
+        assert_refused(name, Certificate::parse(&resign(&der, &ca.0.key, edit)), expected);
+    }
+    for (name, id) in [
+        ("sha1WithRSAEncryption", "1.2.840.113549.1.1.5"),
+        ("ecdsa-with-SHA1", "1.2.840.10045.4.1"),
+        ("md5WithRSAEncryption", "1.2.840.113549.1.1.4"),
+    ] {
+        let parsed = Certificate::parse(&resign(&der, &ca.0.key, |parts| algorithm(parts, id)));
+        assert_refused(name, parsed, |error| matches!(error, E::Key { source: K::BrokenHash { .. } }));
     }
     let unknown = resign(&der, &ca.0.key, add(extension("1.2.3.4", false, &[5, 0])));
     assert!(Certificate::parse(&unknown).is_ok(), "an unknown extension that is not critical is passed over");
@@ -186,10 +173,7 @@ fn keys_outside_the_profile_are_refused() {
         ("Ed448", spki("1.3.101.113", None, &[1; 57]), |error| matches!(error, K::Algorithm { .. })),
     ];
     for (name, der, expected) in cases {
-        match CertificateKey::parse_spki(&der) {
-            Err(error) => assert!(expected(&error), "{name}: {error:?}"),
-            Ok(_) => panic!("{name} was accepted"),
-        }
+        assert_refused(name, CertificateKey::parse_spki(&der), expected);
     }
 }
 

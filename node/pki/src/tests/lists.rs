@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use const_oid::ObjectIdentifier;
 use der::asn1::{Int, OctetString};
 use der::{Decode, Encode};
 use rcgen::{
@@ -11,11 +10,10 @@ use rcgen::{
 };
 use spki::AlgorithmIdentifierOwned;
 use x509_cert::crl::{CertificateList, TbsCertList};
-use x509_cert::ext::Extension;
 use x509_cert::ext::pkix::crl::CrlDistributionPoints;
 use x509_cert::ext::pkix::crl::dp::{DistributionPoint, Reasons};
 
-use super::support::{Case, DAY, NOW, TestCa, card_params, resign, resign_crl};
+use super::support::{DAY, NOW, TestCa, card_params, extension, oid, resign, resign_crl};
 use crate::certificate_key::CertificateKeyError as K;
 use crate::{Certificate, CertificateSerial, Crl, CrlError as E, ExtensionError as X, Profile, RevocationReason};
 
@@ -175,104 +173,37 @@ fn bytes_that_are_not_one_whole_list_are_refused() {
 fn lists_outside_the_profile_are_refused() {
     let ca = TestCa::root("CA");
     let der = ca.crl(&[&SERIAL]);
-    type Edit = fn(&mut CertificateList);
-    let cases: Vec<Case<Edit, E>> = vec![
-        ("version 1", |list| list.tbs_cert_list.version = x509_cert::Version::V1, |error| *error == E::Version),
-        (
-            "no nextUpdate",
-            |list| list.tbs_cert_list.next_update = None,
-            |error| matches!(error, E::Missing { part: "nextUpdate" }),
-        ),
-        ("no extensions", |list| list.tbs_cert_list.crl_extensions = None, |error| matches!(error, E::Missing { .. })),
-        (
-            "no CRLNumber",
-            |list| drop_extension(list, NUMBER),
-            |error| matches!(error, E::Missing { part: "CRLNumber" }),
-        ),
-        (
-            "no authorityKeyIdentifier",
-            |list| drop_extension(list, AUTHORITY_KEY),
-            |error| matches!(error, E::Missing { .. }),
-        ),
-        (
-            "sha1WithRSAEncryption",
-            |list| set_algorithm(list, "1.2.840.113549.1.1.5"),
-            |error| matches!(error, E::Algorithm { source: K::BrokenHash { .. } }),
-        ),
-        (
-            "two algorithms",
-            |list| list.tbs_cert_list.signature.oid = oid("1.2.840.10045.4.3.3"),
-            |error| *error == E::AlgorithmMismatch,
-        ),
-        (
-            "CRLNumber of 21 bytes",
-            |list| {
-                drop_extension(list, NUMBER);
-                add(list, NUMBER, false, &Int::new(&[1; 21]).unwrap().to_der().unwrap());
-            },
-            |error| *error == E::NumberTooLarge,
-        ),
-        (
-            "CRLNumber twice",
-            |list| add(list, NUMBER, false, &[2, 1, 8]),
-            |error| matches!(error, E::Extension { source: X::Duplicate { .. } }),
-        ),
-        ("a delta", |list| add(list, "2.5.29.27", true, &[2, 1, 1]), |error| matches!(error, E::NotComplete { .. })),
-        (
-            "a delta that hides it",
-            |list| add(list, "2.5.29.27", false, &[2, 1, 1]),
-            |error| matches!(error, E::NotComplete { .. }),
-        ),
-        (
-            "indirect",
-            |list| add(list, POINT, true, &[0x30, 3, 0x84, 1, 0xff]),
-            |error| matches!(error, E::NotComplete { .. }),
-        ),
-        (
-            "some reasons",
-            |list| add(list, POINT, true, &[0x30, 4, 0x83, 2, 6, 0x40]),
-            |error| matches!(error, E::NotComplete { .. }),
-        ),
-        (
-            "attribute certificates",
-            |list| add(list, POINT, true, &[0x30, 3, 0x85, 1, 0xff]),
-            |error| matches!(error, E::NotComplete { .. }),
-        ),
-        (
-            "unknown critical",
-            |list| add(list, "1.2.392.1.1", true, &[5, 0]),
-            |error| matches!(error, E::Extension { source: X::UnknownCritical { .. } }),
-        ),
-        (
-            "entry of another issuer",
-            |list| add_to_entry(list, "2.5.29.29", true, &[0x30, 0]),
-            |error| matches!(error, E::NotComplete { .. }),
-        ),
-        (
-            "unknown critical in an entry",
-            |list| add_to_entry(list, "1.2.392.1.1", true, &[5, 0]),
-            |error| matches!(error, E::Extension { source: X::UnknownCritical { .. } }),
-        ),
-        (
-            "removeFromCRL",
-            |list| {
-                entry(list).crl_entry_extensions = None;
-                add_to_entry(list, "2.5.29.21", false, &[0x0a, 1, 8]);
-            },
-            |error| matches!(error, E::NotComplete { .. }),
-        ),
-    ];
-    for (name, edit, expected) in cases {
-        match Crl::parse(&resign_crl(&der, &ca.0.key, edit)) {
-            Err(error) => assert!(expected(&error), "{name}: {error:?}"),
-            Ok(_) => panic!("{name} was accepted"),
-        }
+    let refusal = |edit: fn(&mut CertificateList)| Crl::parse(&resign_crl(&der, &ca.0.key, edit)).err();
+    assert_eq!(refusal(|list| list.tbs_cert_list.version = x509_cert::Version::V1), Some(E::Version));
+    assert_eq!(refusal(|list| list.tbs_cert_list.next_update = None), Some(E::Missing { part: "nextUpdate" }));
+    assert_eq!(refusal(|list| drop_extension(list, NUMBER)), Some(E::Missing { part: "CRLNumber" }));
+    assert!(matches!(refusal(|list| list.tbs_cert_list.crl_extensions = None), Some(E::Missing { .. })));
+    assert!(matches!(refusal(|list| drop_extension(list, AUTHORITY_KEY)), Some(E::Missing { .. })));
+    let sha1_with_rsa = refusal(|list| set_algorithm(list, "1.2.840.113549.1.1.5"));
+    assert!(matches!(sha1_with_rsa, Some(E::Algorithm { source: K::BrokenHash { .. } })), "{sha1_with_rsa:?}");
+    let two_algorithms = refusal(|list| list.tbs_cert_list.signature.oid = oid("1.2.840.10045.4.3.3"));
+    assert_eq!(two_algorithms, Some(E::AlgorithmMismatch));
+    assert_eq!(refusal(|list| set_number(list, &[1; 21])), Some(E::NumberTooLarge));
+    let two_numbers = refusal(|list| add(list, NUMBER, false, &[2, 1, 8]));
+    assert!(matches!(two_numbers, Some(E::Extension { source: X::Duplicate { .. } })), "{two_numbers:?}");
+    for (name, error) in [
+        ("a delta", refusal(|list| add(list, "2.5.29.27", true, &[2, 1, 1]))),
+        ("a delta that hides it", refusal(|list| add(list, "2.5.29.27", false, &[2, 1, 1]))),
+        ("indirect", refusal(|list| add(list, POINT, true, &[0x30, 3, 0x84, 1, 0xff]))),
+        ("some reasons", refusal(|list| add(list, POINT, true, &[0x30, 4, 0x83, 2, 6, 0x40]))),
+        ("attribute certificates", refusal(|list| add(list, POINT, true, &[0x30, 3, 0x85, 1, 0xff]))),
+        ("entry of another issuer", refusal(|list| add_to_entry(list, "2.5.29.29", true, &[0x30, 0]))),
+        ("removeFromCRL", refusal(|list| set_reason(list, 8))),
+    ] {
+        assert!(matches!(error, Some(E::NotComplete { .. })), "{name}: {error:?}");
     }
-    let held = resign_crl(&der, &ca.0.key, |list| {
-        entry(list).crl_entry_extensions = None;
-        add_to_entry(list, "2.5.29.21", false, &[0x0a, 1, 6]);
-    });
-    let held = Crl::parse(&held).unwrap();
+    for (name, error) in [
+        ("unknown critical", refusal(|list| add(list, "1.2.392.1.1", true, &[5, 0]))),
+        ("unknown critical in an entry", refusal(|list| add_to_entry(list, "1.2.392.1.1", true, &[5, 0]))),
+    ] {
+        assert!(matches!(error, Some(E::Extension { source: X::UnknownCritical { .. } })), "{name}: {error:?}");
+    }
+    let held = Crl::parse(&resign_crl(&der, &ca.0.key, |list| set_reason(list, 6))).unwrap();
     assert_eq!(
         held.check_not_revoked(&card(&ca, &[]), &ca.certificate(), NOW, DAY, 0),
         Err(E::Revoked { since: NOW.minus(DAY), reason: Some(RevocationReason::CertificateHold) }),
@@ -284,17 +215,14 @@ fn lists_outside_the_profile_are_refused() {
 fn long_numbers_and_entries_that_no_certificate_can_have_are_taken_as_rfc_5280_asks_but_not_by_the_first_release() {
     let ca = TestCa::root("CA");
     let der = ca.crl(&[&SERIAL, &[1]]);
-    let number = |list: &mut CertificateList, octets: &[u8]| {
-        drop_extension(list, NUMBER);
-        add(list, NUMBER, false, &Int::new(octets).unwrap().to_der().unwrap());
-    };
+
     let serial = |list: &mut CertificateList, der: &[u8]| {
         entry(list).serial_number = x509_cert::serial_number::SerialNumber::from_der(der).unwrap()
     };
     type Edit<'a> = &'a dyn Fn(&mut CertificateList);
     let cases: [(&str, Edit<'_>); 4] = [
-        ("a number of 9 octets", &|list| number(list, &[0x40, 0, 0, 0, 0, 0, 0xab, 0xcd, 0xef])),
-        ("a number of 20 octets", &|list| number(list, &[0x7a; 20])),
+        ("a number of 9 octets", &|list| set_number(list, &[0x40, 0, 0, 0, 0, 0, 0xab, 0xcd, 0xef])),
+        ("a number of 20 octets", &|list| set_number(list, &[0x7a; 20])),
         ("an entry with serial 0", &|list| serial(list, &[2, 1, 0])),
         ("an entry with a negative serial", &|list| serial(list, &[2, 1, 0x80])),
     ];
@@ -324,14 +252,6 @@ const NUMBER: &str = "2.5.29.20";
 const AUTHORITY_KEY: &str = "2.5.29.35";
 const POINT: &str = "2.5.29.28";
 
-fn oid(text: &str) -> ObjectIdentifier {
-    ObjectIdentifier::new(text).unwrap()
-}
-
-fn extension(id: &str, critical: bool, value: &[u8]) -> Extension {
-    Extension { extn_id: oid(id), critical, extn_value: OctetString::new(value).unwrap() }
-}
-
 fn add(list: &mut CertificateList, id: &str, critical: bool, value: &[u8]) {
     list.tbs_cert_list.crl_extensions.get_or_insert_default().push(extension(id, critical, value));
 }
@@ -347,6 +267,15 @@ fn entry(list: &mut CertificateList) -> &mut x509_cert::crl::RevokedCert {
 
 fn drop_extension(list: &mut CertificateList, id: &str) {
     list.tbs_cert_list.crl_extensions.as_mut().unwrap().retain(|extension| extension.extn_id != oid(id));
+}
+
+fn set_number(list: &mut CertificateList, octets: &[u8]) {
+    drop_extension(list, NUMBER);
+    add(list, NUMBER, false, &Int::new(octets).unwrap().to_der().unwrap());
+}
+
+fn set_reason(list: &mut CertificateList, code: u8) {
+    entry(list).crl_entry_extensions = Some(vec![extension("2.5.29.21", false, &[0x0a, 1, code])]);
 }
 
 fn set_algorithm(list: &mut CertificateList, id: &str) {

@@ -11,8 +11,8 @@ use x509_cert::ext::Extension;
 use x509_cert::name::Name;
 
 use super::support::{
-    CARD_POLICY, Case, DAY, NOW, SIGNING_POLICY, TestCa, card_params, policies, resign, resign_crl, set_validity,
-    signing_params,
+    CARD_POLICY, Case, DAY, NOW, SIGNING_POLICY, TestCa, assert_refused, card_params, policies, resign, resign_crl,
+    set_validity, signing_params,
 };
 use crate::path::{AnchorError, INTERMEDIATES_MAX};
 use crate::{Certificate, Crl, PathError as E, Profile, TrustAnchor, verify_path};
@@ -21,6 +21,10 @@ const MNC: AnchorKind = AnchorKind::JpkiUserAuthentication;
 
 fn card_key() -> KeyPair {
     KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384).unwrap()
+}
+
+fn set_policy(params: &mut CertificateParams, policy: &str) {
+    params.custom_extensions = vec![policies(&[policy], true)];
 }
 
 fn issue(ca: &TestCa, edit: impl FnOnce(&mut CertificateParams)) -> Certificate {
@@ -32,7 +36,7 @@ fn issue(ca: &TestCa, edit: impl FnOnce(&mut CertificateParams)) -> Certificate 
 #[test]
 fn a_card_chains_in_one_or_two_steps() {
     let root = TestCa::root("Root");
-    let ca = root.under("CA", |params| params.custom_extensions = vec![policies(&[CARD_POLICY], true)]);
+    let ca = root.under("CA", |params| set_policy(params, CARD_POLICY));
     let anchors = [root.anchor(MNC, &[CARD_POLICY])];
     let intermediates = [ca.certificate()];
 
@@ -93,46 +97,25 @@ fn end_entities_outside_the_profile_of_a_card_are_refused() {
     let ca = TestCa::root("Card CA");
     let anchors = [ca.anchor(MNC, &[CARD_POLICY])];
     type Edit = fn(&mut CertificateParams);
-    let cases: Vec<Case<Edit, E>> = vec![
-        ("no keyUsage", |params| params.key_usages.clear(), |error| matches!(error, E::EndEntityUsage { .. })),
-        (
-            "nonRepudiation",
-            |params| params.key_usages = vec![KeyUsagePurpose::ContentCommitment],
-            |error| matches!(error, E::EndEntityUsage { .. }),
-        ),
-        (
-            "digitalSignature and more",
-            |params| params.key_usages.push(KeyUsagePurpose::ContentCommitment),
-            |error| matches!(error, E::EndEntityUsage { .. }),
-        ),
-        (
-            "a CA",
-            |params| params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained),
-            |error| matches!(error, E::EndEntityIsCa { .. }),
-        ),
-        ("no policy", |params| params.custom_extensions.clear(), |error| matches!(error, E::Policy { .. })),
-        (
-            "another policy",
-            |params| params.custom_extensions = vec![policies(&["1.2.392.200149.8.5.1.1.20"], true)],
-            |error| matches!(error, E::Policy { .. }),
-        ),
-        (
-            "anyPolicy",
-            |params| params.custom_extensions = vec![policies(&["2.5.29.32.0"], true)],
-            |error| matches!(error, E::Policy { .. }),
-        ),
-        (
-            "for time stamps",
-            |params| params.extended_key_usages = vec![ExtendedKeyUsagePurpose::TimeStamping],
-            |error| matches!(error, E::EndEntityPurpose { .. }),
-        ),
-    ];
-    for (name, edit, expected) in cases {
-        match verify_path(&issue(&ca, edit), &[], &anchors, MNC, NOW) {
-            Err(error) => assert!(expected(&error), "{name}: {error:?}"),
-            Ok(_) => panic!("{name} was accepted"),
-        }
+    let refusal = |edit: Edit| verify_path(&issue(&ca, edit), &[], &anchors, MNC, NOW).err();
+    for (name, error) in [
+        ("no keyUsage", refusal(|params| params.key_usages.clear())),
+        ("nonRepudiation", refusal(|params| params.key_usages = vec![KeyUsagePurpose::ContentCommitment])),
+        ("digitalSignature and more", refusal(|params| params.key_usages.push(KeyUsagePurpose::ContentCommitment))),
+    ] {
+        assert!(matches!(error, Some(E::EndEntityUsage { .. })), "{name}: {error:?}");
     }
+    for (name, error) in [
+        ("no policy", refusal(|params| params.custom_extensions.clear())),
+        ("another policy", refusal(|params| set_policy(params, "1.2.392.200149.8.5.1.1.20"))),
+        ("anyPolicy", refusal(|params| set_policy(params, "2.5.29.32.0"))),
+    ] {
+        assert!(matches!(error, Some(E::Policy { .. })), "{name}: {error:?}");
+    }
+    let of_a_ca = refusal(|params| params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained));
+    assert!(matches!(of_a_ca, Some(E::EndEntityIsCa { .. })), "{of_a_ca:?}");
+    let for_time_stamps = refusal(|params| params.extended_key_usages = vec![ExtendedKeyUsagePurpose::TimeStamping]);
+    assert!(matches!(for_time_stamps, Some(E::EndEntityPurpose { .. })), "{for_time_stamps:?}");
     let fit: [Edit; 4] = [
         |params| params.custom_extensions = vec![policies(&[CARD_POLICY], false)],
         |params| params.custom_extensions = vec![policies(&["1.2.392.200149.8.5.1.3.31", CARD_POLICY], true)],
@@ -140,7 +123,7 @@ fn end_entities_outside_the_profile_of_a_card_are_refused() {
         |params| params.is_ca = IsCa::ExplicitNoCa,
     ];
     for (index, edit) in fit.into_iter().enumerate() {
-        verify_path(&issue(&ca, edit), &[], &anchors, MNC, NOW).unwrap_or_else(|error| panic!("{index}: {error}"));
+        assert_eq!(refusal(edit), None, "{index}");
     }
 
     let key_usage = |extension: &&mut Extension| extension.extn_id.to_string() == "2.5.29.15";
@@ -157,7 +140,7 @@ fn end_entities_outside_the_profile_of_a_card_are_refused() {
 
 #[test]
 fn issuers_that_may_not_issue_are_refused() {
-    let with_policy = |params: &mut CertificateParams| params.custom_extensions = vec![policies(&[CARD_POLICY], true)];
+    let with_policy = |params: &mut CertificateParams| set_policy(params, CARD_POLICY);
     type Edit = fn(&mut CertificateParams);
     let root = TestCa::root("Root");
     let cases: Vec<Case<Edit, E>> = vec![
@@ -177,12 +160,9 @@ fn issuers_that_may_not_issue_are_refused() {
             edit(params);
         });
         let anchors = [root.anchor(MNC, &[CARD_POLICY])];
-        match verify_path(&issue(&ca, |_| {}), &[ca.certificate()], &anchors, MNC, NOW) {
-            Err(error) => assert!(expected(&error), "{name}: {error:?}"),
-            Ok(_) => panic!("{name} was accepted"),
-        }
+        assert_refused(name, verify_path(&issue(&ca, |_| {}), &[ca.certificate()], &anchors, MNC, NOW), expected);
     }
-    let any_policy = root.under("CA", |params| params.custom_extensions = vec![policies(&["2.5.29.32.0"], true)]);
+    let any_policy = root.under("CA", |params| set_policy(params, "2.5.29.32.0"));
     let anchors = [root.anchor(MNC, &[CARD_POLICY])];
     assert!(verify_path(&issue(&any_policy, |_| {}), &[any_policy.certificate()], &anchors, MNC, NOW).is_ok());
 
@@ -205,8 +185,7 @@ fn issuers_that_may_not_issue_are_refused() {
 #[test]
 fn nothing_chains_to_a_stranger() {
     let (ca, stranger) = (TestCa::root("Card CA"), TestCa::root("Other CA"));
-    let impostor =
-        TestCa::root_with("Card CA", |params| params.custom_extensions = vec![policies(&[CARD_POLICY], true)]);
+    let impostor = TestCa::root_with("Card CA", |params| set_policy(params, CARD_POLICY));
     let card = issue(&ca, |_| {});
     let anchor = |ca: &TestCa, kind| [ca.anchor(kind, &[CARD_POLICY])];
     let no_anchor =
@@ -239,8 +218,8 @@ fn nothing_chains_to_a_stranger() {
         Err(E::TooManyIntermediates { given: many.len() })
     );
     // Four certificates are one too many.
-    let second = ca.under("Second", |params| params.custom_extensions = vec![policies(&[CARD_POLICY], true)]);
-    let third = second.under("Third", |params| params.custom_extensions = vec![policies(&[CARD_POLICY], true)]);
+    let second = ca.under("Second", |params| set_policy(params, CARD_POLICY));
+    let third = second.under("Third", |params| set_policy(params, CARD_POLICY));
     let deep = issue(&third, |_| {});
     let between = [third.certificate(), second.certificate()];
     assert!(matches!(verify_path(&deep, &between, &anchor(&ca, MNC), MNC, NOW), Err(E::NoAnchor { .. })));

@@ -11,7 +11,7 @@ use rcgen::{CertificateParams, DnType, KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ED2
 use warifu_protocol::{AnchorKind, SubjectFields};
 
 use super::support::{
-    CARD_POLICY, Case, NOW, RawKey, SIGNING_POLICY, TestCa, hc_roles, policies, resign, signing_params, subject,
+    CARD_POLICY, NOW, RawKey, SIGNING_POLICY, TestCa, hc_roles, policies, resign, signing_params, subject,
 };
 use crate::card::ECDSA_P384_RAW_LEN;
 use crate::{
@@ -163,75 +163,46 @@ fn openssl_accepts_the_request() {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
+/// A certificate for the holder's group key.
+fn certify(ca: &TestCa, edit: fn(&mut CertificateParams)) -> Vec<u8> {
+    let mut params = signing_params();
+    edit(&mut params);
+    ca.issue(&params, &RawKey(&PKCS_ED25519, group_key().verifying_key().to_bytes().to_vec()))
+}
+
+/// Its roles, and whether its subject says more than who the holder is.
+fn check_for_installation(pinned: &TestCa, der: &[u8]) -> Result<(Vec<String>, bool), S> {
+    let anchors = [pinned.anchor(AnchorKind::HpkiSigning, &[SIGNING_POLICY])];
+    let key = CertificateKey::Ed25519(group_key().verifying_key().to_bytes());
+    check_signing_certificate(&Certificate::parse(der).unwrap(), &key, &subject(), &[], &anchors, NOW)
+        .map(|checked| (checked.roles, checked.has_more))
+}
+
 #[test]
 fn only_the_right_certificate_is_installed() {
     let ca = TestCa::root("Signing CA");
-    let anchors = [ca.anchor(AnchorKind::HpkiSigning, &[SIGNING_POLICY])];
-    let group_key = group_key().verifying_key().to_bytes();
-    let spki = RawKey(&PKCS_ED25519, group_key.to_vec());
-    let subject = subject();
-    let check = |der: &[u8]| {
-        let certificate = Certificate::parse(der).unwrap();
-        check_signing_certificate(&certificate, &CertificateKey::Ed25519(group_key), &subject, &[], &anchors, NOW)
-            .map(|checked| checked.roles)
-    };
-    let issue = |edit: fn(&mut CertificateParams)| {
-        let mut params = signing_params();
-        edit(&mut params);
-        ca.issue(&params, &spki)
-    };
+    let check = |der: &[u8]| check_for_installation(&ca, der).map(|(roles, _)| roles);
+    let issue = |edit: fn(&mut CertificateParams)| certify(&ca, edit);
     assert_eq!(check(&issue(|_| {})), Ok(vec!["Medical Doctor".to_owned()]));
 
-    type Edit = fn(&mut CertificateParams);
-    let cases: Vec<Case<Edit, S>> = vec![
-        (
-            "no hcRole",
-            |params| params.custom_extensions = vec![policies(&[SIGNING_POLICY], true)],
-            |error| *error == S::NoHcRole,
-        ),
-        (
-            "malformed hcRole",
-            |params| params.custom_extensions[1] = hc_roles(vec![0x30, 2, 0x30, 0]),
-            |error| matches!(error, S::HcRole { source: HcRoleError::Malformed { .. } }),
-        ),
-        (
-            "keyUsage of a card",
-            |params| params.key_usages = vec![rcgen::KeyUsagePurpose::DigitalSignature],
-            |error| matches!(error, S::Path { source: PathError::EndEntityUsage { .. } }),
-        ),
-        (
-            "policy of a card",
-            |params| params.custom_extensions[0] = policies(&[CARD_POLICY], true),
-            |error| matches!(error, S::Path { source: PathError::Policy { .. } }),
-        ),
-        (
-            "another person",
-            |params| params.distinguished_name.push(DnType::CommonName, "Hanako Other"),
-            |error| *error == S::OtherSubject,
-        ),
-        (
-            "another organization",
-            |params| {
-                params.distinguished_name.remove(DnType::OrganizationName);
-            },
-            |error| *error == S::OtherSubject,
-        ),
-    ];
-    for (name, edit, expected) in cases {
-        match check(&issue(edit)) {
-            Err(error) => assert!(expected(&error), "{name}: {error:?}"),
-            Ok(_) => panic!("{name} was accepted"),
-        }
-    }
+    let no_role = check(&issue(|params| params.custom_extensions = vec![policies(&[SIGNING_POLICY], true)]));
+    assert_eq!(no_role, Err(S::NoHcRole));
+    let bad_role = check(&issue(|params| params.custom_extensions[1] = hc_roles(vec![0x30, 2, 0x30, 0])));
+    assert!(matches!(bad_role, Err(S::HcRole { source: HcRoleError::Malformed { .. } })), "{bad_role:?}");
+    let card_usage = check(&issue(|params| params.key_usages = vec![rcgen::KeyUsagePurpose::DigitalSignature]));
+    assert!(matches!(card_usage, Err(S::Path { source: PathError::EndEntityUsage { .. } })), "{card_usage:?}");
+    let card_policy = check(&issue(|params| params.custom_extensions[0] = policies(&[CARD_POLICY], true)));
+    assert!(matches!(card_policy, Err(S::Path { source: PathError::Policy { .. } })), "{card_policy:?}");
+    let other_person = check(&issue(|params| params.distinguished_name.push(DnType::CommonName, "Hanako Other")));
+    assert_eq!(other_person, Err(S::OtherSubject));
+    let other_organization = check(&issue(|params| _ = params.distinguished_name.remove(DnType::OrganizationName)));
+    assert_eq!(other_organization, Err(S::OtherSubject));
     let other = RawKey(&PKCS_ED25519, SigningKey::from_bytes(&[9; 32]).verifying_key().to_bytes().to_vec());
     assert_eq!(check(&ca.issue(&signing_params(), &other)), Err(S::OtherKey));
     let p256 = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap();
     assert_eq!(check(&ca.issue(&signing_params(), &p256)), Err(S::KeyKind { kind: "P-256", needs: "Ed25519" }));
     let stranger = TestCa::root("Signing CA");
-    assert!(matches!(
-        check(&stranger.issue(&signing_params(), &spki)),
-        Err(S::Path { source: PathError::NoAnchor { .. } })
-    ));
+    assert!(matches!(check(&certify(&stranger, |_| {})), Err(S::Path { source: PathError::NoAnchor { .. } })));
     let forged = resign(&issue(|_| {}), &stranger.0.key, |_| {});
     assert!(matches!(check(&forged), Err(S::Path { source: PathError::Signature { .. } })));
 }
@@ -239,19 +210,8 @@ fn only_the_right_certificate_is_installed() {
 #[test]
 fn who_the_holder_is_does_not_depend_on_how_the_ca_writes_it_nor_on_what_stands_beside_it() {
     let ca = TestCa::root("Signing CA");
-    let anchors = [ca.anchor(AnchorKind::HpkiSigning, &[SIGNING_POLICY])];
-    let group_key = group_key().verifying_key().to_bytes();
-    let spki = RawKey(&PKCS_ED25519, group_key.to_vec());
-    let issue = |edit: fn(&mut CertificateParams)| {
-        let mut params = signing_params();
-        edit(&mut params);
-        ca.issue(&params, &spki)
-    };
-    let check = |der: &[u8]| {
-        let certificate = Certificate::parse(der).unwrap();
-        check_signing_certificate(&certificate, &CertificateKey::Ed25519(group_key), &subject(), &[], &anchors, NOW)
-            .map(|checked| checked.has_more)
-    };
+    let check = |der: &[u8]| check_for_installation(&ca, der).map(|(_, has_more)| has_more);
+    let issue = |edit: fn(&mut CertificateParams)| certify(&ca, edit);
     let manager = issue(|params| params.distinguished_name.push(DnType::OrganizationalUnitName, "Director"));
     let titled =
         issue(|params| params.distinguished_name.push(DnType::CustomDnType(vec![2, 5, 4, 12]), "Head of the clinic"));

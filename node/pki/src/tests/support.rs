@@ -1,10 +1,14 @@
 //! The kit's CAs, with certificates and anchors in this crate's own types.
 
+use std::fmt::Debug;
+
 use const_oid::ObjectIdentifier;
+use der::asn1::OctetString;
 use rcgen::{BasicConstraints, CertificateParams, CertificateRevocationListParams, IsCa, PublicKeyData, SerialNumber};
 use warifu_protocol::{AnchorKind, SubjectFields};
 use warifu_testkit::{Ca, revoked};
 pub(super) use warifu_testkit::{DAY, NOW, RawKey, hc_roles, policies, resign, resign_crl, set_validity};
+use x509_cert::ext::Extension;
 
 use crate::{Certificate, TrustAnchor};
 
@@ -15,6 +19,20 @@ pub(super) const SIGNING_POLICY: &str = "1.2.392.100495.1.5.1.1.0.1";
 
 /// A row of a table of bad input: its name, the input, and what the error must be.
 pub(super) type Case<Input, Error> = (&'static str, Input, fn(&Error) -> bool);
+
+#[track_caller]
+pub(super) fn assert_refused<T, E: Debug>(name: &str, outcome: Result<T, E>, expected: fn(&E) -> bool) {
+    let Err(error) = outcome else { panic!("{name} was accepted") };
+    assert!(expected(&error), "{name}: {error:?}");
+}
+
+pub(super) fn oid(text: &str) -> ObjectIdentifier {
+    ObjectIdentifier::new(text).unwrap()
+}
+
+pub(super) fn extension(id: &str, critical: bool, value: &[u8]) -> Extension {
+    Extension { extn_id: oid(id), critical, extn_value: OctetString::new(value).unwrap() }
+}
 
 pub(super) struct TestCa(pub(super) Ca);
 
@@ -43,7 +61,7 @@ impl TestCa {
     }
 
     pub(super) fn anchor(&self, kind: AnchorKind, policies: &[&str]) -> TrustAnchor {
-        let policies = policies.iter().map(|policy| ObjectIdentifier::new(policy).unwrap()).collect();
+        let policies = policies.iter().map(|policy| oid(policy)).collect();
         TrustAnchor { certificate: self.certificate(), kind, policies }
     }
 

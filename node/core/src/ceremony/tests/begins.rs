@@ -41,9 +41,7 @@ fn a_helper_that_may_begin_nothing_holds_a_repair_up_for_half_of_its_time() {
     assert_eq!(cluster.sites[&node(1)].store.ceremony(CEREMONY).unwrap().unwrap().attempt, 1);
     cluster.replace_store(2);
     (1..=5).for_each(|number| cluster.site(number).repairs.allow_begins(0));
-    let site = cluster.site(2);
-    let command = site.repairs.ask(CREDENTIALS.to_vec());
-    cluster.propose(command);
+    cluster.propose_repair(2, &CREDENTIALS);
     cluster.tick();
     run_for_nearly_half(&mut cluster);
     let (_, record) = cluster.sites[&node(1)].store.open_repairs().unwrap().remove(0);
@@ -52,6 +50,5 @@ fn a_helper_that_may_begin_nothing_holds_a_repair_up_for_half_of_its_time() {
     let holds =
         |cluster: &Cluster| CREDENTIALS.iter().all(|credential| cluster.holders(1, *credential).contains(&node(2)));
     cluster.run_while(|cluster| !holds(cluster));
-    let log = cluster.log.iter().map(|bytes| warifu_protocol::LogEntry::decode(bytes).unwrap().command);
-    assert_eq!(log.filter(|command| matches!(command, Command::RepairAborted(_))).count(), 0, "in the first attempt");
+    assert!(!cluster.commands().any(|command| matches!(command, Command::RepairAborted(_))), "in the first attempt");
 }

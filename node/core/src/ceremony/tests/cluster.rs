@@ -9,7 +9,7 @@ use rand_core::{RngCore as _, SeedableRng as _};
 use warifu_protocol::wire::{CeremonyReply, CredentialState, RepairScalars, Round2};
 use warifu_protocol::{
     BootId, CeremonyAbort, CeremonyAccusation, CeremonyId, ClusterId, Command, CredentialId, Epoch, LogEntry,
-    NodeEntry, NodeId, NodeSigned, OrderId, Origin, Policy, RetiredNode, SealingKey, StoreId, SubjectFields,
+    NodeEntry, NodeId, NodeSigned, OrderId, Origin, Policy, Refusal, RetiredNode, SealingKey, StoreId, SubjectFields,
     UnixMillis,
 };
 pub(in crate::ceremony) use warifu_testkit::node;
@@ -197,6 +197,17 @@ impl Cluster {
         self.log.push(LogEntry::new(self.now, command).encode().unwrap());
     }
 
+    /// What a command would come to at node 1.
+    pub(in crate::ceremony) fn verdict(&self, command: Command) -> Result<(), Refusal> {
+        let entry = LogEntry::new(self.now, command).encode().unwrap();
+        apply(&mut Overlay::new(&self.sites[&node(1)].store), 10_000, &entry).unwrap().verdict.outcome.map(|_| ())
+    }
+
+    pub(in crate::ceremony) fn propose_repair(&mut self, number: u8, credentials: &[CredentialId]) {
+        let command = self.site(number).repairs.ask(credentials.to_vec());
+        self.propose(command);
+    }
+
     /// A disk is lost, and an order has admitted the node on a new one.
     pub(in crate::ceremony) fn replace_store(&mut self, number: u8) {
         for site in self.sites.values_mut() {
@@ -238,8 +249,12 @@ impl Cluster {
         }
     }
 
-    fn logged<T>(&self, pick: fn(Command) -> Option<T>) -> Vec<T> {
-        self.log.iter().filter_map(|bytes| pick(LogEntry::decode(bytes).unwrap().command)).collect()
+    pub(in crate::ceremony) fn commands(&self) -> impl Iterator<Item = Command> {
+        self.log.iter().map(|bytes| LogEntry::decode(bytes).unwrap().command)
+    }
+
+    pub(in crate::ceremony) fn logged<T>(&self, pick: fn(Command) -> Option<T>) -> Vec<T> {
+        self.commands().filter_map(pick).collect()
     }
 
     pub(in crate::ceremony) fn aborts(&self) -> Vec<NodeSigned<CeremonyAbort>> {
@@ -331,7 +346,7 @@ impl Cluster {
                         Command::CeremonyConfirm(_) | Command::RepairConfirmed(_) | Command::ImportConfirmed(_)
                     );
                     assert!(stored || !confirms, "confirmed before the shares were stored");
-                    self.log.push(LogEntry::new(self.now, command).encode().unwrap());
+                    self.propose(command);
                 }
                 CeremonyEffect::SendRound2 { to, message } => self.network.push((to, Message::Round2(message))),
                 CeremonyEffect::SendRepair { to, message } => self.network.push((to, Message::Repair(message))),
@@ -364,18 +379,13 @@ impl Cluster {
                 Message::Round2(message) => {
                     let (from, ceremony, attempt) = (message.node, message.body.ceremony, message.body.attempt);
                     if site.dkg.handle_round2(from, message, &site.store).unwrap() == CeremonyReply::Taken {
-                        self.sites.get_mut(&from).unwrap().dkg.round2_acknowledged(ceremony, attempt, to);
+                        self.site(from.get()).dkg.round2_acknowledged(ceremony, attempt, to);
                     }
                 }
                 Message::Repair(message) => {
                     let (from, part) = (message.part.node, message.part.body.clone());
                     if site.repairs.handle(from, message, &site.store).unwrap() == CeremonyReply::Taken {
-                        self.sites.get_mut(&from).unwrap().repairs.acknowledged(
-                            part.ceremony,
-                            part.attempt,
-                            part.kind,
-                            to,
-                        );
+                        self.site(from.get()).repairs.acknowledged(part.ceremony, part.attempt, part.kind, to);
                     }
                 }
             }

@@ -108,13 +108,19 @@ fn assert_imported(cluster: &Cluster) {
     }
 }
 
+/// With these packets the import ends in the new state.
+#[track_caller]
+fn must_finish(cluster: &mut Cluster, packets: &[ImportPacket]) {
+    give_all(cluster, packets);
+    run_until(cluster, ImportStep::Done);
+    assert_imported(cluster);
+}
+
 #[test]
 fn a_key_that_existed_before_signs_with_shares_under_the_public_key_that_it_had() {
     let (mut cluster, packets) = ordered(200);
     assert_eq!(cluster.credential(1, CREDENTIAL).state, CredentialState::Generating);
-    give_all(&mut cluster, &packets);
-    run_until(&mut cluster, ImportStep::Done);
-    assert_imported(&cluster);
+    must_finish(&mut cluster, &packets);
     assert_eq!(cluster.credential(1, CREDENTIAL).state, CredentialState::Generated);
     let site = &cluster.sites[&node(1)];
     let history: Vec<_> = site.store.history(CREDENTIAL).unwrap().into_iter().map(|event| event.change).collect();
@@ -140,22 +146,11 @@ fn an_imported_key_is_refreshed_and_repaired_like_any_other_and_says_imported_ev
     });
     assert_imported(&cluster);
     cluster.replace_store(4);
-    let site = cluster.site(4);
-    let command = site.repairs.ask(vec![CREDENTIAL]);
-    cluster.propose(command);
+    cluster.propose_repair(4, &[CREDENTIAL]);
     cluster.run_while(|cluster| cluster.holders(1, CREDENTIAL).len() < 5);
     assert_imported(&cluster);
-    let site = &cluster.sites[&node(2)];
-    assert_eq!(
-        site.store
-            .credential(CREDENTIAL)
-            .unwrap()
-            .unwrap()
-            .view(CREDENTIAL, &site.store.store_numbers().unwrap())
-            .origin
-            .to_string(),
-        "imported"
-    );
+    let stores = cluster.site(2).store.store_numbers().unwrap();
+    assert_eq!(cluster.credential(2, CREDENTIAL).view(CREDENTIAL, &stores).origin.to_string(), "imported");
 }
 
 #[test]
@@ -190,9 +185,7 @@ fn a_fast_clock_does_not_end_an_import_early() {
         cluster.tick();
     }
     assert_eq!(record(&cluster, 1).step, ImportStep::Open);
-    give_all(&mut cluster, &packets);
-    run_until(&mut cluster, ImportStep::Done);
-    assert_imported(&cluster);
+    must_finish(&mut cluster, &packets);
 }
 
 /// Where node 3 crashes.
@@ -231,9 +224,7 @@ fn a_crash_at_each_arrow_leaves_the_new_state_when_the_packets_are_brought_again
     for arrow in ARROWS {
         let (mut cluster, packets) = crashed(arrow);
         assert_eq!(record(&cluster, 1).confirmed.contains(&node(3)), arrow == Arrow::Confirmed, "{arrow:?}");
-        give_all(&mut cluster, &packets);
-        run_until(&mut cluster, ImportStep::Done);
-        assert_imported(&cluster);
+        must_finish(&mut cluster, &packets);
     }
 }
 
@@ -258,9 +249,7 @@ fn a_leader_that_loses_the_confirmation_is_asked_again() {
         }
         effects
     });
-    give_all(&mut cluster, &packets);
-    run_until(&mut cluster, ImportStep::Done);
-    assert_imported(&cluster);
+    must_finish(&mut cluster, &packets);
 }
 
 #[test]
@@ -290,9 +279,7 @@ fn a_packet_that_is_not_the_one_ordered_for_the_node_is_refused_and_changes_noth
     let unknown = ImportPacket { order: OrderId::new([9; 16]), ..packets[0].clone() };
     assert_eq!(give(&mut cluster, 1, &unknown), PacketAnswer::NotYet, "its order may be on its way");
     assert_eq!(step(&mut cluster, 1), [], "nothing of this is told to anybody");
-    give_all(&mut cluster, &packets);
-    run_until(&mut cluster, ImportStep::Done);
-    assert_imported(&cluster);
+    must_finish(&mut cluster, &packets);
 }
 
 #[test]
@@ -331,19 +318,14 @@ fn a_packet_as_ordered_that_holds_no_share_of_the_commitment_ends_the_import_at_
         cases.push((what, cluster, packets));
     }
     // Sealed for another node's key, or another order's context.
-    for (what, recipient, id) in
-        [("another key", 3, ORDER), ("another order", 2, OrderId::new([3; 16])), ("another node", 2, ORDER)]
+    for (what, recipient, id, to) in
+        [("another key", 3, ORDER, 2), ("another order", 2, OrderId::new([3; 16]), 2), ("another node", 2, ORDER, 3)]
     {
         let mut cluster = founded(208);
         let (mut import, mut packets, record) = good(&cluster);
-        let to = if what == "another node" { node(3) } else { node(2) };
-        let context = import.packet_context(CLUSTER, id, to);
-        packets[1].sealed = seal_packet(
-            record.node(node(recipient)).unwrap().sealing_key.as_slice(),
-            &context,
-            &packet_plaintext(&scalar),
-        )
-        .unwrap();
+        let context = import.packet_context(CLUSTER, id, node(to));
+        let sealing_key = record.node(node(recipient)).unwrap().sealing_key.as_slice();
+        packets[1].sealed = seal_packet(sealing_key, &context, &packet_plaintext(&scalar)).unwrap();
         import.packets[1].1 = Sha256::new(sha256(packets[1].sealed.as_slice()));
         order(&mut cluster, ORDER, import);
         cases.push((what, cluster, packets));

@@ -1,11 +1,9 @@
 use std::collections::BTreeMap;
 
-use rand_chacha::ChaCha20Rng;
-use rand_core::SeedableRng as _;
-use warifu_protocol::{Blob, CeremonyAccusation, CeremonyId, Command, LogEntry, NodeId};
+use warifu_protocol::{Blob, CeremonyAccusation, CeremonyId, Command, NodeId};
 
 use super::cluster::{CEREMONY, CREDENTIALS, Cluster, NODES, START, identity, node};
-use super::mischief::{is_no_abort, node_2_lies_to_node_3, node_2_proposes};
+use super::mischief::{is_no_abort, node_2_lies_to_node_3, node_2_proposes, round1_package, withheld_by};
 use crate::ceremony::{
     ATTEMPTS_MAX, CEREMONIES_BEGUN_MAX, CeremonyEffect, DEADLINE_GRACE_MILLIS, PROPOSE_RETRY_MILLIS, SEND_RETRY_MILLIS,
 };
@@ -92,9 +90,7 @@ fn a_fast_clock_costs_nobody_its_place() {
     let mut cluster = Cluster::new(16);
     cluster.ahead = BTreeMap::from([(1, 15_000)]);
     cluster.site(5).alive = false;
-    while cluster.overdue().is_empty() {
-        cluster.tick();
-    }
+    cluster.run_while(|cluster| cluster.overdue().is_empty());
     assert!(cluster.now < START.plus(10_000), "the fast clock asks long before the deadline");
     cluster.site(5).alive = true;
     cluster.run_until(1, CeremonyStep::Done);
@@ -103,18 +99,7 @@ fn a_fast_clock_costs_nobody_its_place() {
 
 #[test]
 fn a_bad_package_in_round_1_is_found_and_its_author_left_out() {
-    let other_degree = {
-        let mut rng = ChaCha20Rng::seed_from_u64(5);
-        let (_, package) =
-            frost_ed25519::keys::dkg::part1(warifu_threshold::ed25519::identifier(node(2)), 5, 2, &mut rng).unwrap();
-        package.serialize().unwrap()
-    };
-    let other_proof = {
-        let mut rng = ChaCha20Rng::seed_from_u64(6);
-        let (_, package) =
-            frost_ed25519::keys::dkg::part1(warifu_threshold::ed25519::identifier(node(4)), 5, 3, &mut rng).unwrap();
-        package.serialize().unwrap()
-    };
+    let (other_degree, other_proof) = (round1_package(2, 2, 5), round1_package(4, 3, 6));
     for bad in [Vec::new(), vec![0; 200], other_degree, other_proof] {
         let mut cluster = Cluster::new(3);
         cluster.mischief = node_2_proposes(Blob(bad));
@@ -169,9 +154,7 @@ fn a_node_that_is_away_is_left_out_after_the_deadline() {
 fn nobody_is_left_out_before_the_deadline() {
     let mut cluster = Cluster::new(6);
     cluster.site(4).alive = false;
-    while cluster.now < START.plus(20_000 + DEADLINE_GRACE_MILLIS - 400) {
-        cluster.tick();
-    }
+    cluster.run_while(|cluster| cluster.now < START.plus(20_000 + DEADLINE_GRACE_MILLIS - 400));
     assert!(cluster.aborts().is_empty() && cluster.overdue().is_empty());
 }
 
@@ -210,15 +193,9 @@ fn packages_that_were_logged_after_a_restart_are_known_as_lost() {
 fn a_node_that_restarts_after_its_confirmation_has_nothing_left_to_do() {
     let mut cluster = Cluster::new(9);
     // Node 5 is kept from confirming, so that the ceremony stays open.
-    cluster.mischief = Box::new(|who, mut effects| {
-        effects.retain(|effect| {
-            who.node() != node(5) || !matches!(effect, CeremonyEffect::Propose(Command::CeremonyConfirm(_)))
-        });
-        effects
-    });
-    while !cluster.record(1).confirmed.contains(&node(3)) {
-        cluster.tick();
-    }
+    cluster.mischief =
+        withheld_by(&[5], |effect| matches!(effect, CeremonyEffect::Propose(Command::CeremonyConfirm(_))));
+    cluster.run_while(|cluster| !cluster.record(1).confirmed.contains(&node(3)));
     cluster.restart(3);
     assert_eq!(cluster.step(3), Vec::new());
     cluster.mischief = Box::new(|_, effects| effects);
@@ -287,7 +264,7 @@ fn what_is_under_way_goes_on_when_ceremonies_with_smaller_ids_are_opened() {
         cluster.put_ceremony(CeremonyId::new([number; 16]), &other);
     }
     cluster.tick();
-    let begun = cluster.log.iter().filter(|bytes| match LogEntry::decode(bytes).unwrap().command {
+    let begun = cluster.commands().filter(|command| match command {
         Command::CeremonyRound1(message) => message.node == node(1) && message.body.ceremony != CEREMONY,
         _ => false,
     });

@@ -1,6 +1,10 @@
 //! What a corrupt site does with the effects of its core before they leave.
 
+use frost_ed25519::keys::dkg::part1;
+use rand_chacha::ChaCha20Rng;
+use rand_core::SeedableRng as _;
 use warifu_protocol::{Blob, Command};
+use warifu_threshold::ed25519::identifier;
 
 use super::cluster::{Mischief, identity, node};
 use crate::ceremony::{CeremonyEffect, round2_hash};
@@ -9,6 +13,21 @@ use crate::identity::NodeIdentity;
 /// A liar does not give itself away: it keeps quiet about its own log entries being others than it made.
 pub(super) fn is_no_abort(effect: &CeremonyEffect) -> bool {
     !matches!(effect, CeremonyEffect::Propose(Command::CeremonyAbort(_)))
+}
+
+/// These nodes keep such effects to themselves.
+pub(super) fn withheld_by(numbers: &[u8], is_withheld: fn(&CeremonyEffect) -> bool) -> Mischief {
+    let numbers = numbers.to_vec();
+    Box::new(move |who, mut effects| {
+        effects.retain(|effect| !(numbers.contains(&who.node().get()) && is_withheld(effect)));
+        effects
+    })
+}
+
+/// What a node of five would log in round 1 of a key generation with this threshold.
+pub(super) fn round1_package(number: u8, threshold: u16, seed: u64) -> Vec<u8> {
+    let (_, package) = part1(identifier(node(number)), 5, threshold, ChaCha20Rng::seed_from_u64(seed)).unwrap();
+    package.serialize().unwrap()
 }
 
 /// Node 2 has this package for the second credential in its first attempt, in place of its own.

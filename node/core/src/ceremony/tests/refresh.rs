@@ -1,11 +1,13 @@
+use frost_ed25519::keys::refresh::refresh_dkg_part1;
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;
-use warifu_protocol::{Blob, CeremonyId, Command, Epoch, EpochReceipt, EpochRetired, LogEntry, NodeId, Refusal};
+use warifu_protocol::{Blob, CeremonyId, Command, Epoch, EpochReceipt, EpochRetired, NodeId, Refusal};
+use warifu_threshold::ed25519::identifier;
 
 use super::cluster::{CREDENTIALS, Cluster, identity, node};
-use super::mischief::{node_2_lies_to_node_3, node_2_proposes};
+use super::mischief::{node_2_lies_to_node_3, node_2_proposes, round1_package, withheld_by};
 use crate::ceremony::CeremonyEffect;
-use crate::registry::{CeremonyRecord, CeremonyStep, Overlay, Registry as _, apply, table};
+use crate::registry::{CeremonyRecord, CeremonyStep, Registry as _, table};
 
 const REFRESH: CeremonyId = CeremonyId::new([0xfe; 16]);
 
@@ -28,25 +30,16 @@ fn run_until(cluster: &mut Cluster, step: CeremonyStep) {
     });
 }
 
-fn verdict(cluster: &Cluster, command: Command) -> Result<(), Refusal> {
-    let entry = LogEntry::new(cluster.now, command).encode().unwrap();
-    apply(&mut Overlay::new(&cluster.sites[&node(1)].store), 10_000, &entry).unwrap().verdict.outcome.map(|_| ())
-}
-
-fn keep_receipts_back(cluster: &mut Cluster, number: u8) {
-    cluster.mischief = Box::new(move |who, mut effects| {
-        effects.retain(|effect| {
-            who.node() != node(number) || !matches!(effect, CeremonyEffect::Propose(Command::EpochReceived(_)))
-        });
-        effects
-    });
+fn keep_receipts_back(cluster: &mut Cluster, numbers: &[u8]) {
+    cluster.mischief =
+        withheld_by(numbers, |effect| matches!(effect, CeremonyEffect::Propose(Command::EpochReceived(_))));
 }
 
 #[test]
 fn a_refresh_makes_new_shares_of_the_same_key_and_both_epochs_sign_until_all_have_them() {
     let mut cluster = refreshing(100);
     let before = cluster.credential(1, CREDENTIALS[0]);
-    keep_receipts_back(&mut cluster, 5);
+    keep_receipts_back(&mut cluster, &[5]);
     run_until(&mut cluster, CeremonyStep::Switch);
     for _ in 0..20 {
         cluster.tick();
@@ -62,9 +55,9 @@ fn a_refresh_makes_new_shares_of_the_same_key_and_both_epochs_sign_until_all_hav
         }
     }
     let again = Command::EpochReceived(identity(1).sign(EpochReceipt { ceremony: REFRESH, attempt: 1 }));
-    assert_eq!(verdict(&cluster, again), Err(Refusal::CeremonyDuplicate { node: node(1) }));
+    assert_eq!(cluster.verdict(again), Err(Refusal::CeremonyDuplicate { node: node(1) }));
     let early = Command::EpochRetired(identity(1).sign(EpochRetired { ceremony: REFRESH, attempt: 1 }));
-    assert_eq!(verdict(&cluster, early).map_err(|refusal| refusal.code()), Err("ceremony-not-overdue".to_owned()));
+    assert_eq!(cluster.verdict(early).map_err(|refusal| refusal.code()), Err("ceremony-not-overdue".to_owned()));
     cluster.mischief = Box::new(|_, effects| effects);
     run_until(&mut cluster, CeremonyStep::Done);
     let after = cluster.credential(1, CREDENTIALS[0]);
@@ -75,21 +68,13 @@ fn a_refresh_makes_new_shares_of_the_same_key_and_both_epochs_sign_until_all_hav
 }
 
 fn retired(cluster: &Cluster) -> Vec<NodeId> {
-    let commands = cluster.log.iter().map(|bytes| LogEntry::decode(bytes).unwrap().command);
-    commands
-        .filter_map(|command| if let Command::EpochRetired(said) = command { Some(said.node) } else { None })
-        .collect()
+    cluster.logged(|command| if let Command::EpochRetired(said) = command { Some(said.node) } else { None })
 }
 
 #[test]
 fn the_old_epoch_ends_though_the_participant_whose_turn_it_is_says_nothing() {
     let mut cluster = refreshing(107);
-    cluster.mischief = Box::new(|who, mut effects| {
-        effects.retain(|effect| {
-            who.node() != node(1) || !matches!(effect, CeremonyEffect::Propose(Command::EpochRetired(_)))
-        });
-        effects
-    });
+    cluster.mischief = withheld_by(&[1], |effect| matches!(effect, CeremonyEffect::Propose(Command::EpochRetired(_))));
     run_until(&mut cluster, CeremonyStep::Done);
     assert_eq!(retired(&cluster), [node(2)]);
 }
@@ -97,11 +82,7 @@ fn the_old_epoch_ends_though_the_participant_whose_turn_it_is_says_nothing() {
 #[test]
 fn the_old_epoch_stays_while_fewer_than_t_stores_are_known_to_have_the_new_one() {
     let mut cluster = refreshing(108);
-    cluster.mischief = Box::new(|who, mut effects| {
-        let is_quiet = [4, 5].map(node).contains(&who.node());
-        effects.retain(|effect| !is_quiet || !matches!(effect, CeremonyEffect::Propose(Command::EpochReceived(_))));
-        effects
-    });
+    keep_receipts_back(&mut cluster, &[4, 5]);
     run_until(&mut cluster, CeremonyStep::Switch);
     cluster.run_while(|cluster| record(cluster, 1).receipts != [1, 2, 3].map(node));
     cluster.replace_store(1);
@@ -112,7 +93,7 @@ fn the_old_epoch_stays_while_fewer_than_t_stores_are_known_to_have_the_new_one()
     }
     assert_eq!(retired(&cluster), [], "nobody asks for what would be refused");
     let end = Command::EpochRetired(identity(2).sign(EpochRetired { ceremony: REFRESH, attempt: 1 }));
-    let refused = verdict(&cluster, end).map_err(|refusal| refusal.code());
+    let refused = cluster.verdict(end).map_err(|refusal| refusal.code());
     assert_eq!(refused, Err("shares-lost".to_owned()), "two stores would be left with shares, and three sign");
     assert_eq!(cluster.try_sign(CREDENTIALS[0], &[(2, Epoch(1)), (3, Epoch(1)), (4, Epoch(1))]), Ok(()));
     cluster.mischief = Box::new(|_, effects| effects);
@@ -135,24 +116,9 @@ fn a_stolen_share_of_an_old_epoch_and_t_minus_1_new_ones_cannot_sign() {
 
 #[test]
 fn a_package_of_another_threshold_names_its_sender_and_a_refresh_goes_on_without_it() {
-    let other_degree = {
-        let mut rng = ChaCha20Rng::seed_from_u64(5);
-        let (_, package) = frost_ed25519::keys::refresh::refresh_dkg_part1(
-            warifu_threshold::ed25519::identifier(node(2)),
-            5,
-            2,
-            &mut rng,
-        )
-        .unwrap();
-        package.serialize().unwrap()
-    };
-    let with_constant = {
-        let mut rng = ChaCha20Rng::seed_from_u64(5);
-        let (_, package) =
-            frost_ed25519::keys::dkg::part1(warifu_threshold::ed25519::identifier(node(2)), 5, 3, &mut rng).unwrap();
-        package.serialize().unwrap()
-    };
-    for bad in [other_degree, with_constant, Vec::new()] {
+    let (_, other_degree) = refresh_dkg_part1(identifier(node(2)), 5, 2, ChaCha20Rng::seed_from_u64(5)).unwrap();
+    let with_constant = round1_package(2, 3, 5);
+    for bad in [other_degree.serialize().unwrap(), with_constant, Vec::new()] {
         let mut cluster = refreshing(102);
         cluster.mischief = node_2_proposes(Blob(bad));
         run_until(&mut cluster, CeremonyStep::Done);
@@ -182,9 +148,7 @@ fn a_holder_that_is_away_is_left_out_and_repaired_into_the_new_epoch() {
     assert_eq!(cluster.holders(1, CREDENTIALS[0]), [1, 2, 3, 5].map(node));
     cluster.site(4).alive = true;
     cluster.catch_up(4);
-    let site = cluster.site(4);
-    let command = site.repairs.ask(CREDENTIALS.to_vec());
-    cluster.propose(command);
+    cluster.propose_repair(4, &CREDENTIALS);
     cluster.run_while(|cluster| cluster.holders(4, CREDENTIALS[1]).len() < 5);
     cluster.assert_signs([1, 4, 5]);
 }
@@ -192,7 +156,7 @@ fn a_holder_that_is_away_is_left_out_and_repaired_into_the_new_epoch() {
 #[test]
 fn a_participant_that_stays_away_in_the_switch_is_no_longer_waited_for_after_the_deadline() {
     let mut cluster = refreshing(105);
-    keep_receipts_back(&mut cluster, 3);
+    keep_receipts_back(&mut cluster, &[3]);
     run_until(&mut cluster, CeremonyStep::Switch);
     let deadline = record(&cluster, 1).deadline;
     cluster.site(3).alive = false;
@@ -206,7 +170,7 @@ fn a_participant_that_stays_away_in_the_switch_is_no_longer_waited_for_after_the
 fn a_crash_at_each_step_leaves_the_old_epoch_or_the_new() {
     for step in [CeremonyStep::Round1, CeremonyStep::Round2, CeremonyStep::Confirm, CeremonyStep::Switch] {
         let mut cluster = refreshing(106);
-        keep_receipts_back(&mut cluster, 5);
+        keep_receipts_back(&mut cluster, &[5]);
         if step == CeremonyStep::Round1 {
             let effects = cluster.step(3);
             cluster.carry_out(3, effects);

@@ -8,34 +8,34 @@ use warifu_protocol::{
 };
 
 use super::fixture::{CERTIFICATE_ISSUER, CREDENTIAL, Fixture, HOUR, MONOTONIC, NOW, coordinator, holdings};
-use crate::registry::{AuthenticatorRecord, PreviousEpoch, decode, encode, key, table};
+use crate::registry::{AuthenticatorRecord, CredentialRecord, PreviousEpoch, decode, encode, key, table};
 use crate::signer::{CheckError, refused_event};
 
 const SKEW: u64 = 30_000;
 
 /// What node 1 says to the item that `change` makes out of a good one, in the state that it makes.
-fn verdict_at(now: UnixMillis, change: impl FnOnce(&mut Fixture, &mut SignItem)) -> Result<(), CheckError> {
+fn verdict(change: impl FnOnce(&mut Fixture, &mut SignItem)) -> Result<(), CheckError> {
     let mut fixture = Fixture::new();
     let mut item = fixture.good_item();
     change(&mut fixture, &mut item);
-    fixture.check_at(1, now, &item).map(|_| ())
+    fixture.check_at(1, NOW, &item).map(|_| ())
 }
 
-fn verdict(change: impl FnOnce(&mut Fixture, &mut SignItem)) -> Result<(), CheckError> {
-    verdict_at(NOW, change)
+fn with_credential(change: impl FnOnce(&mut CredentialRecord)) -> Result<(), CheckError> {
+    verdict(|fixture, _| fixture.put_credential(change))
 }
 
 fn with_request(change: impl FnOnce(&mut warifu_protocol::Request)) -> Result<(), CheckError> {
-    verdict(|fixture, item| {
-        let request = fixture.request(change);
-        let SignWork::Document { request: place, .. } = &mut item.work else { panic!("a document") };
-        *place = request;
-    })
+    verdict(|fixture, item| *request_of(item) = fixture.request(change))
+}
+
+fn request_of(item: &mut SignItem) -> &mut SignedRequest {
+    let SignWork::Document { request, .. } = &mut item.work else { panic!("a document") };
+    request
 }
 
 fn set_signature(item: &mut SignItem, signature: Vec<u8>) {
-    let SignWork::Document { request, .. } = &mut item.work else { panic!("a document") };
-    request.signature = Blob(signature);
+    request_of(item).signature = Blob(signature);
 }
 
 #[track_caller]
@@ -139,21 +139,15 @@ fn of_a_ca_with_several_lists_those_count_that_cover_the_certificate() {
 
 #[test]
 fn nothing_is_signed_once_an_intermediate_ca_of_card_or_certificate_is_revoked() {
-    let revoke = |fixture: &mut Fixture, issuer: SpkiHash| {
-        fixture.store.0.insert(key(table::AUTHORITY_REVOKED, &[issuer.as_ref()]), Vec::new());
-    };
     let (of_certificate, of_card, other) = (CERTIFICATE_ISSUER, SpkiHash::new([0x16; 32]), SpkiHash::new([0x17; 32]));
     for (revoked, expected) in
         [(other, None), (of_certificate, Some(Refusal::CertificateRevoked)), (of_card, Some(Refusal::CardRevoked))]
     {
         let outcome = verdict(|fixture, _| {
             bind_card(fixture, of_card);
-            revoke(fixture, revoked);
+            fixture.store.0.insert(key(table::AUTHORITY_REVOKED, &[revoked.as_ref()]), Vec::new());
         });
-        match expected {
-            Some(refusal) => assert_refused(outcome, refusal),
-            None => assert_eq!(outcome, Ok(())),
-        }
+        assert_eq!(outcome.err(), expected.map(CheckError::Refused));
     }
 }
 
@@ -163,32 +157,19 @@ fn a_request_is_signed_by_its_sessions_key() {
     assert_refused(verdict(|_, item| set_signature(item, vec![0; 64])), refusal());
     assert_refused(verdict(|_, item| set_signature(item, Vec::new())), refusal());
     assert_refused(verdict(|_, item| set_signature(item, vec![0; 100_000])), refusal());
-    assert_refused(
-        verdict(|fixture, item| {
-            let message = fixture.request(|_| {}).request.message();
-            set_signature(item, SigningKey::from_bytes(&[66; 32]).sign(&message).to_bytes().to_vec());
-        }),
-        refusal(),
-    );
+    let by_another_key = verdict(|_, item| {
+        let message = request_of(item).request.message();
+        set_signature(item, SigningKey::from_bytes(&[66; 32]).sign(&message).to_bytes().to_vec());
+    });
+    assert_refused(by_another_key, refusal());
     // A request of another holder, put under this session.
-    assert_refused(
-        verdict(|fixture, item| {
-            let other = SessionId::new([9; 32]);
-            let mut request = fixture.request(|request| request.session = other);
-            request.request.session = fixture.session;
-            let SignWork::Document { request: place, .. } = &mut item.work else { panic!("a document") };
-            *place = request;
-        }),
-        refusal(),
-    );
+    let moved = verdict(|fixture, item| {
+        *request_of(item) = fixture.request(|request| request.session = SessionId::new([9; 32]));
+        request_of(item).request.session = fixture.session;
+    });
+    assert_refused(moved, refusal());
     // Another document under the same signature.
-    assert_refused(
-        verdict(|_, item| {
-            let SignWork::Document { request, .. } = &mut item.work else { panic!("a document") };
-            request.request.digest = [0; 32].into();
-        }),
-        refusal(),
-    );
+    assert_refused(verdict(|_, item| request_of(item).request.digest = [0; 32].into()), refusal());
 }
 
 #[test]
@@ -200,8 +181,7 @@ fn requests_that_were_signed_together_get_their_shares_and_no_other_request_does
     for request in SignedRequest::sign_all(requests, sign).unwrap() {
         let mut item = fixture.item(request.clone());
         assert!(matches!(fixture.share(1, MONOTONIC, &item), SignAnswer::Share(_) | SignAnswer::CommittedShare { .. }));
-        let SignWork::Document { request, .. } = &mut item.work else { panic!("a document") };
-        request.request.digest = [0; 32].into();
+        request_of(&mut item).request.digest = [0; 32].into();
         assert_eq!(fixture.share(3, MONOTONIC, &item), SignAnswer::Refused(Refusal::RequestSignatureInvalid));
     }
 }
@@ -255,17 +235,17 @@ fn only_an_active_credential_signs_documents() {
         CredentialState::Revoked,
     ] {
         assert_refused(
-            verdict(|fixture, _| fixture.put_credential(|record| record.state = state)),
+            with_credential(|record| record.state = state),
             Refusal::CredentialState { state: state.to_string(), needs: "active".to_owned() },
         );
     }
     let active = "active".to_owned();
     assert_refused(
-        verdict(|fixture, _| fixture.put_credential(|record| record.certificate = None)),
+        with_credential(|record| record.certificate = None),
         Refusal::CredentialState { state: active.clone(), needs: "a certificate".to_owned() },
     );
     assert_refused(
-        verdict(|fixture, _| fixture.put_credential(|record| record.key = None)),
+        with_credential(|record| record.key = None),
         Refusal::CredentialState { state: active, needs: "a generated key".to_owned() },
     );
 }
@@ -280,11 +260,9 @@ fn the_certificate_is_the_credentials_and_valid_now() {
         Refusal::CertificateMoved,
     );
     let valid = |from: UnixMillis, to: UnixMillis| {
-        verdict(|fixture, _| {
-            fixture.put_credential(|record| {
-                let certificate = record.certificate.as_mut().unwrap();
-                (certificate.not_before, certificate.not_after) = (from, to);
-            });
+        with_credential(|record| {
+            let certificate = record.certificate.as_mut().unwrap();
+            (certificate.not_before, certificate.not_after) = (from, to);
         })
     };
     assert_eq!(valid(NOW, NOW), Ok(()));
@@ -299,10 +277,7 @@ fn physicians_and_dentists_prescribe_and_pharmacists_dispense() {
             fixture.put_credential(|record| {
                 record.certificate.as_mut().unwrap().roles = roles.iter().map(|role| (*role).to_owned()).collect();
             });
-            *item = {
-                let request = fixture.request(|request| request.kind = kind);
-                fixture.item(request)
-            };
+            *request_of(item) = fixture.request(|request| request.kind = kind);
         })
     };
     let (prescription, dispensing) = (DocumentKind::Prescription, DocumentKind::Dispensing);
@@ -328,10 +303,7 @@ fn physicians_and_dentists_prescribe_and_pharmacists_dispense() {
 #[test]
 fn a_node_signs_with_a_share_of_the_current_epoch_only() {
     assert_refused(verdict(|_, item| item.epoch = Epoch(1)), Refusal::ShareMissing);
-    assert_refused(
-        verdict(|fixture, _| fixture.put_credential(|record| record.share_nodes = holdings(&[2, 3, 4]))),
-        Refusal::ShareMissing,
-    );
+    assert_refused(with_credential(|record| record.share_nodes = holdings(&[2, 3, 4])), Refusal::ShareMissing);
     assert_refused(verdict(|fixture, _| fixture.put_new_store(1)), Refusal::ShareMissing);
 }
 
@@ -373,10 +345,7 @@ fn the_signers_are_t_different_holders_with_this_node_among_them() {
         assert_refused(verdict(|fixture, item| item.signers = fixture.signers(numbers)), refusal());
     }
     // Of the cluster, but no holder.
-    assert_refused(
-        verdict(|fixture, _| fixture.put_credential(|record| record.share_nodes = holdings(&[1, 3, 5]))),
-        refusal(),
-    );
+    assert_refused(with_credential(|record| record.share_nodes = holdings(&[1, 3, 5])), refusal());
     // Its share was lost with its store.
     assert_refused(verdict(|fixture, _| fixture.put_new_store(4)), refusal());
 }

@@ -1,6 +1,7 @@
 use std::collections::BTreeSet;
 
 use ed25519_dalek::VerifyingKey;
+use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
 use warifu_protocol::limits::NONCE_LIFE_MILLIS;
 use warifu_protocol::wire::{CredentialState, NotYet, SignAnswer, SignCall, SignItem, SignReply, SignWork};
 use warifu_protocol::{AuditEvent, BootId, Epoch, NonceId, Refusal, RequestHash, StopObject};
@@ -13,14 +14,8 @@ use crate::site::{MapItems, RateBound, ShareGiver, SpendOutcome};
 use warifu_threshold::ed25519::{Commitments, identifier};
 
 fn must_share(answer: SignAnswer) -> [u8; 32] {
-    match answer {
-        SignAnswer::CommittedShare { share, .. } => share,
-        SignAnswer::Share(_)
-        | SignAnswer::NotYet { .. }
-        | SignAnswer::Refused(_)
-        | SignAnswer::Part(_)
-        | SignAnswer::Proof(_) => panic!("no share: {answer:?}"),
-    }
+    let SignAnswer::CommittedShare { share, .. } = answer else { panic!("no share: {answer:?}") };
+    share
 }
 
 fn must_sign(fixture: &mut Fixture, item: &SignItem) -> (Vec<u8>, [u8; 64]) {
@@ -136,19 +131,11 @@ fn made_up_commitments_of_the_others_give_a_share_that_is_good_for_nothing() {
 #[test]
 fn a_share_of_another_key_or_node_or_threshold_is_not_used() {
     let mut fixture = Fixture::new();
-    let mut other = Fixture::new();
-    let (secrets, _) =
-        frost_ed25519::keys::generate_with_dealer(5, 3, frost_ed25519::keys::IdentifierList::Default, &mut other.rng)
-            .unwrap();
-    let foreign = frost_ed25519::keys::KeyPackage::try_from(secrets[&identifier(node(1))].clone()).unwrap();
+    let (secrets, _) = generate_with_dealer(5, 3, IdentifierList::Default, &mut fixture.rng).unwrap();
+    let foreign = KeyPackage::try_from(secrets[&identifier(node(1))].clone()).unwrap();
     let own = fixture.shares[&node(1)].clone();
-    let lower = frost_ed25519::keys::KeyPackage::new(
-        *own.identifier(),
-        *own.signing_share(),
-        *own.verifying_share(),
-        *own.verifying_key(),
-        2,
-    );
+    let lower =
+        KeyPackage::new(*own.identifier(), *own.signing_share(), *own.verifying_share(), *own.verifying_key(), 2);
     for wrong in [foreign, fixture.shares[&node(3)].clone(), lower] {
         let item = fixture.good_item();
         let work = fixture.check_at(1, NOW, &item).unwrap();
