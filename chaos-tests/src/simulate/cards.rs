@@ -39,26 +39,16 @@ impl World {
         let Some(holder) = self.workload.holders.get(number) else { return };
         let (credential, bound) = (holder.credential, holder.card.clone());
         let nonce = Challenge::new(self.workload.dice.bytes());
-        let binding = Binding {
-            cluster: self.people.cluster(),
-            credential,
-            kind: AuthenticatorKind::MyNumberCard,
-            card: card.hash(),
-            nonce,
-        };
+        let (cluster, kind) = (self.people.cluster(), AuthenticatorKind::MyNumberCard);
+        let binding = Binding { cluster, credential, kind, card: card.hash(), nonce };
         let card_signature = TrialPki::get().card_sign(&binding.message());
         let (certificate, intermediates) = (card.der.clone(), Vec::new());
+        let bound_card = (how == How::Further).then(|| BoundCardApproval {
+            certificate: bound.der,
+            signature: TrialPki::get().card_sign(&binding.message()),
+        });
         let order = match how {
-            How::First => OrderCommand::BindAuthenticator {
-                binding,
-                certificate,
-                intermediates,
-                card_signature,
-                bound_card: None,
-            },
-            How::Further => {
-                let signature = TrialPki::get().card_sign(&binding.message());
-                let bound_card = Some(BoundCardApproval { certificate: bound.der, signature });
+            How::First | How::Further => {
                 OrderCommand::BindAuthenticator { binding, certificate, intermediates, card_signature, bound_card }
             }
             How::WithNotice => OrderCommand::BindWithNotice { binding, certificate, intermediates, card_signature },
@@ -81,8 +71,7 @@ impl World {
 
     /// The holder gets a second card that ends soon.
     pub(super) fn take_brief_card(&mut self, number: usize) {
-        let (least, most) = BRIEF_MILLIS;
-        let ends = self.unix().plus(self.workload.dice.between(least, most));
+        let ends = self.unix().plus(self.workload.dice.within(BRIEF_MILLIS));
         let Some(card) = self.new_card(ends) else { return };
         if let Some(holder) = self.workload.holders.get_mut(number) {
             holder.brief = Some(card.clone());
@@ -115,12 +104,8 @@ impl World {
         key_number: u64,
     ) -> Option<SessionOpening> {
         let (now, nonce) = (self.unix(), Challenge::new(self.workload.dice.bytes()));
-        let (least, most) = SESSION_MILLIS_BRIEF;
-        let millis = if !self.is_quiet && self.workload.dice.permille(200) {
-            self.workload.dice.between(least, most)
-        } else {
-            SESSION_MILLIS
-        };
+        let is_brief = !self.is_quiet && self.workload.dice.permille(200);
+        let millis = if is_brief { self.workload.dice.within(SESSION_MILLIS_BRIEF) } else { SESSION_MILLIS };
         let key = self.people.session(key_number);
         let statement = Statement {
             cluster: self.people.cluster(),
@@ -158,16 +143,11 @@ impl World {
         };
         // The owner of a lost card is the one whose credential it is bound to; the adversary knows whom it took it
         // from.
-        let owner = |world: &Self, card: &Card| {
-            let hash = card.hash();
-            let of = |id: &CredentialId| world.truth().credential(*id).ok().flatten();
-            let bound = |id: &CredentialId| {
-                of(id).is_some_and(|record| record.authenticators.iter().any(|bound| bound.card == hash))
-            };
-            world.workload.holders.iter().map(|holder| holder.credential).find(bound)
+        let owner = |card: &Card| {
+            self.workload.holders.iter().map(|holder| holder.credential).find(|id| self.is_bound(*id, card))
         };
         let (credential, card) = match card {
-            Some(card) => (owner(self, &card)?, card),
+            Some(card) => (owner(&card)?, card),
             None => {
                 let holder = self.workload.holders.first()?;
                 (holder.credential, holder.card.clone())
@@ -178,6 +158,12 @@ impl World {
         let (session, kind) = (opening.statement.session(), warifu_protocol::DocumentKind::Prescription);
         self.adversary.steal(Stolen { session, credential, key: key_number, kind });
         Some(opening)
+    }
+
+    /// Whether the log has a card bound to a credential.
+    pub(super) fn is_bound(&self, credential: CredentialId, card: &Card) -> bool {
+        let (record, hash) = (self.truth().credential(credential).ok().flatten(), card.hash());
+        record.is_some_and(|record| record.authenticators.iter().any(|bound| bound.card == hash))
     }
 
     fn is_dead(&self, card: &Card) -> bool {

@@ -4,7 +4,7 @@
 //! What does nothing else is timed where it is called. Inside of what does more (applying entries, checking requests)
 //! the signatures that are verified are counted, and taken to cost what one costs on this machine now.
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -48,7 +48,7 @@ struct Spent {
 
 thread_local! {
     /// A run is one thread's.
-    static SPENT: Cell<Spent> = const { Cell::new(Spent { threshold: Duration::ZERO, signatures: Duration::ZERO, ed25519: 0, rsa: 0, points: 0 }) };
+    static SPENT: RefCell<Spent> = RefCell::default();
 }
 
 /// Begins a run. Gives the time now, for [`end`].
@@ -68,18 +68,16 @@ pub(super) fn of<T>(what: Of, work: impl FnOnce() -> T) -> T {
     let began = now();
     let done = work();
     let took = now().saturating_sub(began);
-    let mut spent = SPENT.get();
-    match what {
+    SPENT.with_borrow_mut(|spent| match what {
         Of::Threshold => spent.threshold += took,
         Of::Signatures => spent.signatures += took,
-    }
-    SPENT.set(spent);
+    });
     done
 }
 
 /// Times a step of ceremonies that may find nothing to do: then it only read the state, which is no arithmetic.
 pub(super) fn of_arithmetic(step: impl FnOnce() -> CeremoniesStep) -> CeremoniesStep {
-    let before = SPENT.get();
+    let before = SPENT.with_borrow(|spent| *spent);
     let done = of(Of::Threshold, step);
     if done.effects.is_empty() {
         SPENT.set(before);
@@ -89,17 +87,13 @@ pub(super) fn of_arithmetic(step: impl FnOnce() -> CeremoniesStep) -> Ceremonies
 
 /// So many signatures are verified inside of other work.
 pub(super) fn count(ed25519: u64, rsa: u64) {
-    let mut spent = SPENT.get();
-    spent.ed25519 += ed25519;
-    spent.rsa += rsa;
-    SPENT.set(spent);
+    SPENT.with_borrow_mut(|spent| spent.ed25519 += ed25519);
+    SPENT.with_borrow_mut(|spent| spent.rsa += rsa);
 }
 
 /// So many points of FROST's commitments are read inside of other work.
 pub(super) fn count_points(points: u64) {
-    let mut spent = SPENT.get();
-    spent.points += points;
-    SPENT.set(spent);
+    SPENT.with_borrow_mut(|spent| spent.points += points);
 }
 
 /// How many Ed25519 and RSA signatures are verified when a command is applied, as if nothing else were wrong with it.
@@ -199,11 +193,8 @@ mod tests {
         count(20, 0);
         let cost = end(began);
         assert!(cost.threshold >= 0.005 && cost.signatures > 0.0, "{cost:?}");
-        assert!(
-            cost.total >= 0.01
-                && (cost.outside() - (1.0 - (cost.threshold + cost.signatures) / cost.total)).abs() < 1e-9,
-            "{cost:?}"
-        );
+        let outside = 1.0 - (cost.threshold + cost.signatures) / cost.total;
+        assert!(cost.total >= 0.01 && (cost.outside() - outside).abs() < 1e-9, "{cost:?}");
         let began = begin();
         count_points(10);
         let points = end(began).threshold;

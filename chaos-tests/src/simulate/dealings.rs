@@ -19,8 +19,8 @@ use warifu_threshold::rsa::{KeySize, Members, SecretKey, SiteSet};
 
 use super::coordinator::Wish;
 use super::cost::{self, Of};
-use super::event::{Party, Request, Then};
 use super::fact::{Fact, Unshown};
+use super::imports::ORDERED_MILLIS;
 use super::pki::{EPOCH, TrialPki};
 use super::workload::YEAR;
 use super::world::World;
@@ -36,10 +36,6 @@ const LOOK_LATE_MILLIS: u64 = 5_000;
 const LATE_AFTER_MILLIS: u64 = 15_000;
 /// Time for the log to have what was brought into it, or for a signature, before it is asked for again.
 const AGAIN_MILLIS: u64 = 3_000;
-/// Time for a site to take a packet.
-const BRING_DEADLINE: u64 = 2_000;
-/// An order that is not in the log by then never will be.
-const ORDERED_MILLIS: u64 = 60_000;
 
 fn made(number: u64) -> SecretKey {
     SecretKey::generate(KeySize::Rsa2048, &mut ChaCha20Rng::seed_from_u64(number))
@@ -108,18 +104,11 @@ impl World {
         let to_deal = KeyToDeal { enrolment, key: id, bits, made, certificate, intermediates: Vec::new() };
         let order = OrderId::new(self.workload.dice.bytes());
         let command = OrderCommand::DealKeys { keys: vec![to_deal] };
-        let Ok(signed) = self.people.order(self.log.truth(), self.unix(), order, command) else { return false };
-        let (now, holder) = (self.now, number);
-        self.workload.dealings.push(Dealing {
-            order,
-            holder,
-            credential,
-            key,
-            cut: None,
-            ordered_at: now,
-            look_at: now,
-            again_at: now,
-        });
+        let Some(signed) = self.approved(order, command) else { return false };
+        let (holder, now) = (number, self.now);
+        let dealing =
+            Dealing { order, holder, credential, key, cut: None, ordered_at: now, look_at: now, again_at: now };
+        self.workload.dealings.push(dealing);
         self.begin_errand(Some(number), Command::Order(signed));
         true
     }
@@ -160,8 +149,12 @@ impl World {
         let (order, credential) = (dealing.order, dealing.credential);
         match key.state {
             Some(_) if key.ready != nodes => {
-                let missing = packets.iter().filter(|packet| !key.ready.contains(&packet.node)).cloned().collect();
-                self.bring_key_packets(missing);
+                let coordinator = self.pick_coordinator();
+                for packet in packets.iter().filter(|packet| !key.ready.contains(&packet.node)) {
+                    let call =
+                        |node, sealed| OrderCall::KeyPacket(Box::new(KeyPacket { order, credential, node, sealed }));
+                    self.bring(coordinator, packet.node, &packet.sealed, call);
+                }
             }
             _ if now < dealing.again_at => {}
             Some(state) => {
@@ -194,26 +187,6 @@ impl World {
         self.secrets.extend(seeds.values().flatten());
         self.tell(Fact::RsaKeyCut { credential, seeds: Unshown(seeds) });
         Some((Blob(dealt.order.encode()), packets))
-    }
-
-    fn bring_key_packets(&mut self, packets: Vec<KeyPacket>) {
-        let coordinator = self.pick_coordinator();
-        let Some(lies) = self.coordinators.get(coordinator).filter(|one| one.is_up).map(|one| one.lies) else { return };
-        for packet in packets {
-            if lies
-                && self.faults.attack_every > 0
-                && let Some((node, sealed)) = self.mislead(packet.node, &packet.sealed)
-            {
-                self.bring_key_packet(coordinator, KeyPacket { node, sealed, ..packet });
-            }
-            self.bring_key_packet(coordinator, packet);
-        }
-    }
-
-    fn bring_key_packet(&mut self, coordinator: usize, packet: KeyPacket) {
-        let site = packet.node;
-        let request = Request::Order(OrderCall::KeyPacket(Box::new(packet)));
-        self.call(Party::Coordinator(coordinator), site, request, BRING_DEADLINE, Then::Nothing);
     }
 
     /// A dealt key has signed the line that it is tested with.

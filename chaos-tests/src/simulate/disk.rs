@@ -327,7 +327,7 @@ mod tests {
     fn a_store_that_lacks_the_start_entries_or_log_that_the_cluster_remembers_has_less() {
         let mut disk = must_disk();
         disk.open(BootId::new([3; 16]));
-        let mut record = NodeRecord {
+        let record = NodeRecord {
             store: StoreId::new([2; 16]),
             store_number: 0,
             incarnation: 1,
@@ -339,13 +339,8 @@ mod tests {
             share_report_seq: 0,
         };
         assert!(!disk.is_less_than(&record));
-        record.audit_size = 1;
-        assert!(disk.is_less_than(&record));
-        record.audit_size = 0;
-        record.raft_index = 1;
-        assert!(disk.is_less_than(&record));
-        record.raft_index = 0;
-        record.boot = BootId::new([4; 16]);
-        assert!(disk.is_less_than(&record));
+        assert!(disk.is_less_than(&NodeRecord { audit_size: 1, ..record }));
+        assert!(disk.is_less_than(&NodeRecord { raft_index: 1, ..record }));
+        assert!(disk.is_less_than(&NodeRecord { boot: BootId::new([4; 16]), ..record }));
     }
 }

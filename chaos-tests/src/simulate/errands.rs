@@ -3,68 +3,79 @@
 
 use warifu_core::registry::Registry as _;
 use warifu_protocol::wire::{Applied, Verdict};
-use warifu_protocol::{Blob, Command, OrderCommand, OrderId, StopCommand};
+use warifu_protocol::{Blob, Command, Order, OrderCommand, OrderId, StopCommand};
 
 use super::fact::Fact;
 use super::workload::{Acknowledged, Errand, PATIENCE_MILLIS};
 use super::world::World;
 
+/// Life of an order in a run.
+const ORDER_MILLIS: u64 = 10 * 60 * 1000;
+
 impl World {
-    pub(super) fn stop_something(&mut self, number: usize, order: OrderCommand) {
+    /// What officers order now.
+    pub(super) fn approved(&self, id: OrderId, command: OrderCommand) -> Option<Order> {
+        self.people.order(self.truth(), self.unix().plus(ORDER_MILLIS), id, command)
+    }
+
+    /// The same under a new id.
+    pub(super) fn new_order(&mut self, command: OrderCommand) -> Option<Order> {
         let id = OrderId::new(self.workload.dice.bytes());
-        let Ok(order) = self.people.order(self.log.truth(), self.unix(), id, order) else { return };
+        self.approved(id, command)
+    }
+
+    pub(super) fn stop_something(&mut self, number: usize, order: OrderCommand) {
+        let Some(order) = self.new_order(order) else { return };
         self.begin_stop(number, StopCommand::Order(order));
     }
 
     pub(super) fn begin_stop(&mut self, number: usize, stop: StopCommand) {
-        let errand = self.workload.next();
-        let until = self.now + PATIENCE_MILLIS;
-        if let Some(holder) = self.workload.holders.get_mut(number) {
-            holder.busy_until = until;
-        }
-        self.workload
-            .errands
-            .insert(errand, Errand { holder: Some(number), command: stop.clone().into_command(), tries: 0 });
+        let errand = self.note_errand(Some(number), stop.clone().into_command());
         let coordinator = self.pick_coordinator();
         self.notice_stop(coordinator, &stop);
         self.stop(coordinator, errand, stop);
     }
 
     pub(super) fn order(&mut self, holder: Option<usize>, order: OrderCommand) {
-        let id = OrderId::new(self.workload.dice.bytes());
-        let Ok(order) = self.people.order(self.log.truth(), self.unix(), id, order) else { return };
+        let Some(order) = self.new_order(order) else { return };
         self.begin_errand(holder, Command::Order(order));
     }
 
     pub(super) fn begin_errand(&mut self, holder: Option<usize>, command: Command) {
-        let errand = self.workload.next();
-        let until = self.now + PATIENCE_MILLIS;
-        if let Some(holder) = holder.and_then(|number| self.workload.holders.get_mut(number)) {
-            holder.busy_until = until;
-        }
-        self.workload.errands.insert(errand, Errand { holder, command: command.clone(), tries: 0 });
+        let errand = self.note_errand(holder, command.clone());
         let coordinator = self.pick_coordinator();
         self.errand(coordinator, errand, command);
     }
 
-    /// A command's verdict came, or none. `after_unknown` says that an earlier try may be the one that was applied.
-    pub(super) fn errand_over(&mut self, number: u64, outcome: Option<(Verdict, bool)>) {
+    /// Gives the number of a new errand, which its holder waits for.
+    fn note_errand(&mut self, holder: Option<usize>, command: Command) -> u64 {
+        let errand = self.workload.next();
+        if let Some(holder) = holder.and_then(|number| self.workload.holders.get_mut(number)) {
+            holder.busy_until = self.now + PATIENCE_MILLIS;
+        }
+        self.workload.errands.insert(errand, Errand { holder, command, tries: 0 });
+        errand
+    }
+
+    /// A command's verdict came, or none.
+    pub(super) fn errand_over(&mut self, number: u64, outcome: Option<Verdict>) {
         let Some(errand) = self.workload.errands.remove(&number) else { return };
-        let now = self.now;
-        let holder = errand.holder.and_then(|holder| self.workload.holders.get_mut(holder));
-        let Some((verdict, _)) = outcome else {
+        let Some(verdict) = outcome else {
             self.counters.orders_unknown += 1;
             // The same again: that is what an unknown outcome asks for.
             if errand.tries < 3 {
                 let coordinator = self.pick_coordinator();
-                let Errand { holder, command, tries } = errand;
-                self.workload.errands.insert(number, Errand { holder, command: command.clone(), tries: tries + 1 });
-                self.retry_errand(coordinator, number, command);
+                // A coordinator that is down is not asked in a circle.
+                if self.coordinators.get(coordinator).is_some_and(|one| one.is_up) {
+                    let command = errand.command.clone();
+                    self.workload.errands.insert(number, Errand { tries: errand.tries + 1, ..errand });
+                    self.errand(coordinator, number, command);
+                }
             }
             return;
         };
-        if let Some(holder) = holder {
-            holder.busy_until = now;
+        if let Some(holder) = errand.holder.and_then(|holder| self.workload.holders.get_mut(holder)) {
+            holder.busy_until = self.now;
         }
         match (errand.command, verdict.outcome) {
             (Command::Order(order), Ok(applied)) => {
@@ -82,13 +93,8 @@ impl World {
                 if is_open {
                     self.acknowledge(Acknowledged::Session(session));
                 }
-                if let Some(held) = self
-                    .workload
-                    .holders
-                    .iter_mut()
-                    .filter_map(|holder| holder.session.as_mut())
-                    .find(|held| held.id == session)
-                {
+                let mut sessions = self.workload.holders.iter_mut().filter_map(|holder| holder.session.as_mut());
+                if let Some(held) = sessions.find(|held| held.id == session) {
                     held.is_open = is_open;
                 }
             }
@@ -100,15 +106,6 @@ impl World {
                 self.workload.lists_wanted.remove(0);
             }
             _ => {}
-        }
-    }
-
-    fn retry_errand(&mut self, coordinator: usize, errand: u64, command: Command) {
-        // Through the queue, so that a coordinator that is down is not asked in a circle.
-        if self.coordinators.get(coordinator).is_some_and(|one| one.is_up) {
-            self.errand(coordinator, errand, command);
-        } else {
-            self.workload.errands.remove(&errand);
         }
     }
 
@@ -133,12 +130,9 @@ impl World {
 
     /// Whether officers wait for an order that changes who is in the roster.
     pub(super) fn is_roster_awaited(&self) -> bool {
-        let changes = |order: &OrderCommand| {
-            matches!(order, OrderCommand::ReplaceStore { .. } | OrderCommand::UpdateRoster { .. })
-        };
-        self.workload
-            .errands
-            .values()
-            .any(|errand| matches!(&errand.command, Command::Order(order) if changes(&order.body.command)))
+        self.workload.errands.values().any(|errand| {
+            let Command::Order(order) = &errand.command else { return false };
+            matches!(order.body.command, OrderCommand::ReplaceStore { .. } | OrderCommand::UpdateRoster { .. })
+        })
     }
 }

@@ -1,7 +1,6 @@
 //! What travels and what is waited for in a run.
 
 use warifu_coordinator_core::AttemptId;
-use warifu_core::ceremony::CeremonyEffect;
 use warifu_core::site::Parcel;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderCall, OrderReply, SignCall, SignReply};
 use warifu_protocol::{BootId, Command, CredentialId, Name, NodeId, StopCommand, StopId};
@@ -236,6 +235,3 @@ pub(super) struct StopErrand {
     /// Sent again until then.
     pub(super) until: u64,
 }
-
-/// Effects of a ceremony that wait for the one before them.
-pub(super) type Effects = std::collections::VecDeque<CeremonyEffect>;

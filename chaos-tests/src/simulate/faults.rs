@@ -1,14 +1,17 @@
 //! Faults that come by themselves, how they end, and when everything is well again.
 
+use std::collections::BTreeSet;
+
 use warifu_core::registry::{CredentialRecord, Registry as _, StoreNumbers};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Epoch, NodeId, StopId, StopKind, StopObject};
 
 use super::event::{Event, Fault, Party, Place};
 use super::fact::Fact;
-use super::knowledge::is_over_for_good;
+use super::knowledge::{is_over_for_good, state_of};
 use super::people::desk;
 use super::plan::Faults;
+use super::site::{Process, Site};
 use super::workload::Acknowledged;
 use super::world::World;
 
@@ -23,24 +26,35 @@ const UNHEARD_MILLIS: u64 = 9_000;
 const IMAGE_MILLIS: (u64, u64) = (200, 15_000);
 
 impl World {
-    pub(super) fn fault(&mut self, fault: Fault) {
-        let every = match fault {
-            Fault::Cut => self.faults.cut_every,
-            Fault::Crash => self.faults.crash_every,
-            Fault::Full => self.faults.full_every,
-            Fault::Restore => self.faults.restore_every,
-            Fault::Clone => self.faults.clone_every,
-            Fault::Jump => self.faults.jump_every,
-            Fault::CoordinatorCrash => self.faults.coordinator_crash_every,
-            Fault::Election => self.faults.election_every,
-            Fault::Attack => self.faults.attack_every,
-            Fault::Replace => self.faults.replace_every,
-            Fault::Rot => self.faults.rot_every,
-            Fault::Roster => self.faults.roster_every,
-        };
-        if every == 0 {
-            return;
+    /// The faults that are on, each with about how often it comes.
+    fn recurring(&self) -> impl Iterator<Item = (u64, Fault)> + use<> {
+        let faults = &self.faults;
+        let all = [
+            (faults.cut_every, Fault::Cut),
+            (faults.crash_every, Fault::Crash),
+            (faults.full_every, Fault::Full),
+            (faults.restore_every, Fault::Restore),
+            (faults.clone_every, Fault::Clone),
+            (faults.jump_every, Fault::Jump),
+            (faults.coordinator_crash_every, Fault::CoordinatorCrash),
+            (faults.election_every, Fault::Election),
+            (faults.attack_every, Fault::Attack),
+            (faults.replace_every, Fault::Replace),
+            (faults.rot_every, Fault::Rot),
+            (faults.roster_every, Fault::Roster),
+        ];
+        all.into_iter().filter(|(every, _)| *every > 0)
+    }
+
+    pub(super) fn schedule_faults(&mut self) {
+        for (every, fault) in self.recurring() {
+            let after = self.dice.below(2 * every);
+            self.after(after, Event::Fault(fault));
         }
+    }
+
+    pub(super) fn fault(&mut self, fault: Fault) {
+        let Some((every, _)) = self.recurring().find(|(_, on)| *on == fault) else { return };
         let after = 1 + self.dice.below(2 * every);
         self.after(after, Event::Fault(fault));
         // An adversary that is on asks all the time.
@@ -78,23 +92,19 @@ impl World {
     }
 
     fn pick_site(&mut self) -> Option<Place> {
-        let places: Vec<Place> = self.reached.values().copied().collect();
+        let places = self.places();
         self.dice.pick(&places).copied()
     }
 
     fn cut(&mut self) {
         let mut parties: Vec<Party> = self.reached.values().map(|place| Party::Site(*place)).collect();
         parties.extend((0..self.coordinators.len()).map(Party::Coordinator));
-        let (least, most) = CUT_MILLIS;
-        let until = self.now + self.dice.between(least, most);
+        let until = self.now + self.dice.within(CUT_MILLIS);
         let (from, to) = (self.dice.pick(&parties).copied(), self.dice.pick(&parties).copied());
         let (Some(from), Some(to)) = (from, to) else { return };
         if from == to {
             // A whole site is cut off, both ways.
-            for other in parties {
-                self.cuts.insert((from, other), until);
-                self.cuts.insert((other, from), until);
-            }
+            self.cut_off(from, &parties, until);
             self.counters.injected("site cut off", 1);
         } else {
             self.cuts.insert((from, to), until);
@@ -103,8 +113,7 @@ impl World {
     }
 
     fn fill_disk(&mut self) {
-        let (least, most) = FULL_MILLIS;
-        let until = self.now + self.dice.between(least, most);
+        let until = self.now + self.dice.within(FULL_MILLIS);
         if let Some(site) = self.pick_site().and_then(|place| self.sites.get_mut(&place)) {
             site.full_until = until;
             self.counters.injected("disk full", 1);
@@ -128,15 +137,12 @@ impl World {
 
     /// Takes an image of a disk, or puts one back. No more sites at once are set back than may lie.
     fn restore(&mut self) {
-        let held: Vec<Place> =
-            self.sites.iter().filter(|(_, site)| site.image.is_some()).map(|(place, _)| *place).collect();
-        let Some(place) = held.first().copied() else {
+        let Some(place) = self.sites.iter().find(|(_, site)| site.image.is_some()).map(|(place, _)| *place) else {
             if let Some(place) = self.pick_site()
                 && let Some(site) = self.sites.get_mut(&place).filter(|site| !site.is_lost && site.mischief.is_none())
             {
                 site.image = Some(site.disk.clone());
-                let (least, most) = IMAGE_MILLIS;
-                let after = self.dice.between(least, most);
+                let after = self.dice.within(IMAGE_MILLIS);
                 self.after(after, Event::Fault(Fault::Restore));
             }
             return;
@@ -166,10 +172,7 @@ impl World {
             // Nobody tells it what they remember: then the log must.
             let others: Vec<Party> =
                 self.reached.values().filter(|other| **other != place).map(|other| Party::Site(*other)).collect();
-            for other in others {
-                self.cuts.insert((Party::Site(place), other), self.now + UNHEARD_MILLIS);
-                self.cuts.insert((other, Party::Site(place)), self.now + UNHEARD_MILLIS);
-            }
+            self.cut_off(Party::Site(place), &others, self.now + UNHEARD_MILLIS);
         }
     }
 
@@ -186,17 +189,13 @@ impl World {
     pub(super) fn can_spare(&self, node: NodeId) -> bool {
         let stores = StoreNumbers::of(self.log.cluster());
         let is_sound = |node: NodeId| self.plan.corrupt.contains_key(&node) || !self.suspects.contains(&node);
-        let is_whole = |place: &Place| place.node != node && is_sound(place.node) && !self.may_go(place.node);
-        let others = self
-            .reached
-            .values()
-            .copied()
-            .filter(is_whole)
-            .filter_map(|place| Some((place.node, self.sites.get(&place)?)));
-        let others: Vec<_> = others.filter(|(_, site)| !site.is_lost).collect();
+        let is_whole = |(other, site): &(NodeId, &Site)| {
+            *other != node && is_sound(*other) && !self.may_go(*other) && !site.is_lost
+        };
+        let others: Vec<_> = self.reached_sites().filter(is_whole).collect();
         let threshold = usize::from(self.plan.threshold);
         let is_sparing = |(id, record): &(CredentialId, CredentialRecord)| {
-            let has_share = |(node, site): &&(NodeId, &super::site::Site)| {
+            let has_share = |(node, site): &&(NodeId, &Site)| {
                 stores.holds(&record.share_nodes, *node) && site.disk.local.shares.contains_key(&(*id, record.epoch))
             };
             !record.needs_shares() || others.iter().filter(has_share).count() >= threshold
@@ -226,8 +225,7 @@ impl World {
         }
         self.after(1, Event::Start(copy));
         self.after(1, Event::Replicate(copy));
-        let (least, most) = COPY_MILLIS;
-        let after = self.dice.between(least, most);
+        let after = self.dice.within(COPY_MILLIS);
         self.after(after, Event::EndCopy(place.node));
         self.counters.injected("site copied", 1);
     }
@@ -251,18 +249,13 @@ impl World {
         let truth = self.truth();
         let Some(site) = self.sites.get(&place).filter(|site| !site.is_lost) else { return };
         let is_held_by_all = |credential, epoch| {
-            let record = truth
-                .credential(credential)
-                .ok()
-                .flatten()
-                .filter(|record| record.epoch == epoch && record.previous.is_none());
-            record.is_some_and(|record| record.needs_shares() && stores.share_nodes(&record.share_nodes).len() == ids)
+            let Ok(Some(record)) = truth.credential(credential) else { return false };
+            let is_only_epoch = record.epoch == epoch && record.previous.is_none();
+            is_only_epoch && record.needs_shares() && stores.share_nodes(&record.share_nodes).len() == ids
         };
         // One that is gone elsewhere is held until its site has seen that it is.
         let is_on_all_disks = |key: &(CredentialId, Epoch)| {
-            self.reached
-                .values()
-                .all(|at| self.sites.get(at).is_some_and(|site| site.disk.local.shares.contains_key(key)))
+            self.reached_sites().all(|(_, site)| site.disk.local.shares.contains_key(key))
         };
         let mut keys = site.disk.local.shares.keys().copied();
         let Some(key) = keys.find(|key| is_held_by_all(key.0, key.1) && is_on_all_disks(key)) else { return };
@@ -281,15 +274,12 @@ impl World {
         self.gone.clone().into_iter().for_each(|node| self.switch_off(node));
         let copies: Vec<NodeId> = self.sites.keys().filter(|place| place.copy > 0).map(|place| place.node).collect();
         copies.into_iter().for_each(|node| self.end_copy(node));
-        let places: Vec<Place> = self.sites.keys().copied().collect();
-        for place in &places {
-            if let Some(site) = self.sites.get_mut(place) {
-                site.skew = 0;
-                site.full_until = 0;
-                site.lag = 0;
-                site.mischief = None;
-                site.image = None;
-            }
+        for site in self.sites.values_mut() {
+            site.skew = 0;
+            site.full_until = 0;
+            site.lag = 0;
+            site.mischief = None;
+            site.image = None;
         }
     }
 
@@ -297,20 +287,18 @@ impl World {
     /// replaced. An alarm may be another site's lie: while faults are on its site is replaced only if the others can
     /// spare it, and once nobody lies any more it is started again first, and replaced if it raises one again.
     fn look_after(&mut self) {
-        let places: Vec<Place> = self.reached.values().copied().collect();
-        for place in places {
+        for place in self.places() {
             let is_quiet = self.is_quiet;
             let Some(site) = self.sites.get_mut(&place) else { continue };
             let is_alarmed = site.process.as_ref().is_some_and(|process| process.gate.alarm().is_some());
             if is_alarmed && is_quiet && !std::mem::replace(&mut site.is_tried_again, true) {
                 self.crash(place);
             } else if site.is_lost || is_alarmed {
-                let (is_lost, identity) = (site.is_lost, site.identity.public_key());
-                let is_member = self.log.cluster().node(place.node).is_some_and(|entry| entry.identity == identity);
+                let (is_lost, is_member) = (site.is_lost, site.is_in(self.log.cluster(), place.node));
                 if is_member && !self.is_roster_awaited() && (is_lost || is_quiet || self.can_spare(place.node)) {
                     self.replace_site(place.node);
                 }
-            } else if site.process.as_ref().is_some_and(super::site::Process::has_failed) {
+            } else if site.process.as_ref().is_some_and(Process::has_failed) {
                 self.crash(place);
             }
         }
@@ -328,9 +316,7 @@ impl World {
     pub(super) fn is_warm(&self) -> bool {
         let is_equipped = self.workload.lists_wanted.is_empty()
             && self.truth().terminal(desk(self.workload.desk)).is_ok_and(|desk| desk.is_some());
-        let is_confirmed = |place: &Place| {
-            self.sites.get(place).and_then(|site| site.process.as_ref()).is_some_and(|process| process.gate.is_open())
-        };
+        let is_confirmed = |place: &Place| self.process(*place).is_some_and(|process| process.gate.is_open());
         let has_session = || {
             self.workload.holders.iter().all(|holder| holder.session.as_ref().is_some_and(|session| session.is_open))
         };
@@ -345,19 +331,17 @@ impl World {
     /// What is not well yet; empty when everything is.
     pub(super) fn why_not_well(&self) -> String {
         let last = self.log.last();
-        for place in self.reached.values() {
-            let Some(site) = self.sites.get(place) else { continue };
-            let Some(process) = &site.process else { return format!("site {} does not run", place.node) };
+        for (node, site) in self.reached_sites() {
+            let Some(process) = &site.process else { return format!("site {node} does not run") };
             if !process.gate.is_open() {
                 return format!(
-                    "site {} may not sign: {:?}; it {}",
-                    place.node,
+                    "site {node} may not sign: {:?}; it {}",
                     process.gate.reasons(),
                     process.confirmation()
                 );
             }
             if site.disk.state.applied + 3 < last {
-                return format!("site {} has applied {} of {last} entries", place.node, site.disk.state.applied);
+                return format!("site {node} has applied {} of {last} entries", site.disk.state.applied);
             }
         }
         let truth = self.truth();
@@ -373,10 +357,8 @@ impl World {
             if record.previous.is_some() {
                 return format!("credential {id} has two epochs");
             }
-            if record.needs_shares()
-                && !is_rsa
-                && record.epoch_made.given.iter().any(|site| !self.reached.contains_key(site))
-            {
+            let is_removed = |site: &NodeId| !self.reached.contains_key(site);
+            if record.needs_shares() && !is_rsa && record.epoch_made.given.iter().any(is_removed) {
                 return format!("credential {id} has shares at a site that was removed: {:?}", record.epoch_made.given);
             }
         }
@@ -397,7 +379,7 @@ impl World {
             }
         }
         for (number, holder) in self.workload.holders.iter().enumerate() {
-            let state = truth.credential(holder.credential).ok().flatten().map(|record| record.state);
+            let state = state_of(truth, holder.credential);
             if state != Some(CredentialState::Active) || !holder.has_signed {
                 return format!("holder {number} has not signed since; credential {} is {state:?}", holder.credential);
             }
@@ -410,11 +392,8 @@ impl World {
 
     /// Stops that sites hold and the log does not have.
     pub(super) fn open_holds(&self) -> Vec<StopId> {
-        let processes = self.reached.values().filter_map(|place| self.sites.get(place)?.process.as_ref());
-        let mut open: Vec<StopId> =
-            processes.flat_map(|process| process.holds.open().into_iter().map(|(stop, _)| stop)).collect();
-        open.sort_unstable();
-        open.dedup();
-        open
+        let processes = self.reached_sites().filter_map(|(_, site)| site.process.as_ref());
+        let open: BTreeSet<StopId> = processes.flat_map(|process| process.holds.open()).map(|(stop, _)| stop).collect();
+        open.into_iter().collect()
     }
 }

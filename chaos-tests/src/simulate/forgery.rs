@@ -15,7 +15,7 @@ pub(super) fn forge(command: &Command, people: &People, dice: &mut Dice) -> Opti
         Command::Order(order) => match dice.below(6) {
             // Somebody else's order under these approvals.
             0 => order.body.id = OrderId::new(dice.bytes()),
-            1 => order.body.command = another(&order.body.command)?,
+            1 => worsen(&mut order.body.command)?,
             // Too few approvals.
             2 => drop(order.approvals.pop()),
             // One officer twice.
@@ -97,36 +97,19 @@ fn forge_signed<T: warifu_protocol::NodeStatement>(signed: &mut NodeSigned<T>, d
     }
 }
 
-/// The same approvals for something worse.
-fn another(order: &OrderCommand) -> Option<OrderCommand> {
-    Some(match order {
+/// The same approvals for something worse, if there is anything.
+fn worsen(order: &mut OrderCommand) -> Option<()> {
+    match order {
         OrderCommand::Suspend { credential } | OrderCommand::Resume { credential } => {
-            OrderCommand::Revoke { credential: *credential }
+            *order = OrderCommand::Revoke { credential: *credential }
         }
-        OrderCommand::Revoke { credential } => OrderCommand::Destroy { credential: *credential },
-        OrderCommand::Destroy { credential } => OrderCommand::Resume { credential: *credential },
-        OrderCommand::InstallCertificate { credential, certificate, intermediates } => {
-            let mut certificate = certificate.clone();
-            flip(&mut certificate);
-            OrderCommand::InstallCertificate {
-                credential: *credential,
-                certificate,
-                intermediates: intermediates.clone(),
-            }
-        }
-        OrderCommand::BindAuthenticator { binding, certificate, intermediates, card_signature, bound_card } => {
-            let mut card_signature = card_signature.clone();
-            flip(&mut card_signature);
-            OrderCommand::BindAuthenticator {
-                binding: binding.clone(),
-                certificate: certificate.clone(),
-                intermediates: intermediates.clone(),
-                card_signature,
-                bound_card: bound_card.clone(),
-            }
-        }
+        OrderCommand::Revoke { credential } => *order = OrderCommand::Destroy { credential: *credential },
+        OrderCommand::Destroy { credential } => *order = OrderCommand::Resume { credential: *credential },
+        OrderCommand::InstallCertificate { certificate, .. } => flip(certificate),
+        OrderCommand::BindAuthenticator { card_signature, .. } => flip(card_signature),
         _ => return None,
-    })
+    }
+    Some(())
 }
 
 fn flip(bytes: &mut Blob) {

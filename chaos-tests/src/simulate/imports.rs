@@ -18,7 +18,7 @@ const BRING_MILLIS: u64 = 400;
 /// Time for a site to take one.
 const BRING_DEADLINE: u64 = 2_000;
 /// An order that is not in the log by then never will be.
-const ORDERED_MILLIS: u64 = 60_000;
+pub(super) const ORDERED_MILLIS: u64 = 60_000;
 
 pub(super) struct Importing {
     order: OrderId,
@@ -45,16 +45,9 @@ impl World {
         let Ok((import, packets)) = prepared else { return };
         let sites = packets.iter().map(|packet| packet.node).collect();
         let scalars = Unshown(std::mem::take(dealt.get_mut()));
-        self.tell(Fact::SharesDealt {
-            credential,
-            sites,
-            scalars,
-            group_key: import.group_key().map(|key| *key.as_bytes()),
-        });
-        let Ok(signed) = self.people.order(self.log.truth(), self.unix(), order, OrderCommand::Import { import })
-        else {
-            return;
-        };
+        let group_key = import.group_key().map(|key| *key.as_bytes());
+        self.tell(Fact::SharesDealt { credential, sites, scalars, group_key });
+        let Some(signed) = self.approved(order, OrderCommand::Import { import }) else { return };
         let ordered_until = self.now + ORDERED_MILLIS;
         self.workload.imports.push(Importing { order, packets, bring_at: self.now, ordered_until });
         self.counters.injected("key imported", 1);
@@ -73,9 +66,8 @@ impl World {
             importing.bring_at = now + BRING_MILLIS;
             match truth.import(CeremonyId::new(*importing.order.as_bytes())).ok().flatten() {
                 Some(record) if record.step == ImportStep::Open => {
-                    due.extend(
-                        importing.packets.iter().filter(|packet| !record.confirmed.contains(&packet.node)).cloned(),
-                    );
+                    let missing = importing.packets.iter().filter(|packet| !record.confirmed.contains(&packet.node));
+                    due.extend(missing.cloned());
                     true
                 }
                 Some(_) => false,
@@ -86,23 +78,31 @@ impl World {
             return;
         }
         let coordinator = self.pick_coordinator();
-        let Some(lies) = self.coordinators.get(coordinator).filter(|one| one.is_up).map(|one| one.lies) else { return };
         for packet in due {
-            if lies && self.faults.attack_every > 0 {
-                self.bring_wrongly(coordinator, &packet);
-            }
-            self.bring(coordinator, packet.node, packet);
+            let call =
+                |node, sealed| OrderCall::ImportPacket(Box::new(ImportPacket { node, sealed, ..packet.clone() }));
+            self.bring(coordinator, packet.node, &packet.sealed, call);
         }
     }
 
-    fn bring_wrongly(&mut self, liar: usize, packet: &ImportPacket) {
-        if let Some((node, sealed)) = self.mislead(packet.node, &packet.sealed) {
-            self.bring(liar, node, ImportPacket { node, sealed, ..packet.clone() });
+    /// A coordinator brings a site what is sealed for it; one that lies brings it wrongly first.
+    pub(super) fn bring(
+        &mut self,
+        coordinator: usize,
+        site: NodeId,
+        sealed: &Blob,
+        call: impl Fn(NodeId, Blob) -> OrderCall,
+    ) {
+        let Some(lies) = self.coordinators.get(coordinator).filter(|one| one.is_up).map(|one| one.lies) else { return };
+        let wrong = if lies && self.faults.attack_every > 0 { self.mislead(site, sealed) } else { None };
+        for (site, sealed) in wrong.into_iter().chain([(site, sealed.clone())]) {
+            let request = Request::Order(call(site, sealed));
+            self.call(Party::Coordinator(coordinator), site, request, BRING_DEADLINE, Then::Nothing);
         }
     }
 
     /// Has a site's packet go to another site, or changes it on the way.
-    pub(super) fn mislead(&mut self, of: NodeId, sealed: &Blob) -> Option<(NodeId, Blob)> {
+    fn mislead(&mut self, of: NodeId, sealed: &Blob) -> Option<(NodeId, Blob)> {
         let sites: Vec<NodeId> = self.reached.keys().copied().collect();
         let dice = &mut self.adversary.dice;
         let site = dice.pick(&sites).copied()?;
@@ -113,10 +113,5 @@ impl World {
         }
         self.counters.injected("packet changed or misled", 1);
         Some((site, wrong))
-    }
-
-    fn bring(&mut self, coordinator: usize, site: NodeId, packet: ImportPacket) {
-        let request = Request::Order(OrderCall::ImportPacket(Box::new(packet)));
-        self.call(Party::Coordinator(coordinator), site, request, BRING_DEADLINE, Then::Nothing);
     }
 }

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use warifu_core::registry::{MemoryStore, Registry as _};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CertificateHash, Command, OrderId, SessionId, StopId, StopKind, StopObject, UnixMillis};
+use warifu_protocol::{
+    CertificateHash, Command, CredentialId, OrderId, SessionId, StopId, StopKind, StopObject, TerminalId, UnixMillis,
+};
 
 use super::attack::digest;
 use super::fact::CardLife;
@@ -27,12 +29,21 @@ pub(super) struct Knowledge {
     pub(super) settled: BTreeSet<StopId>,
 }
 
+pub(super) fn state_of(registry: &MemoryStore, credential: CredentialId) -> Option<CredentialState> {
+    registry.credential(credential).ok().flatten().map(|record| record.state)
+}
+
+/// Whether a terminal was given up, or never enrolled.
+pub(super) fn is_retired(registry: &MemoryStore, terminal: TerminalId) -> bool {
+    registry.terminal(terminal).ok().flatten().is_none_or(|terminal| terminal.retired)
+}
+
 /// Whether the log says of what is stopped that it never signs again: then a stop of it has nothing left to do.
 pub(super) fn is_over_for_good(truth: &MemoryStore, object: StopObject, kind: StopKind) -> bool {
     match object {
         StopObject::Session(session) => truth.session(session).ok().flatten().is_some_and(|session| session.closed),
         StopObject::Credential(credential) | StopObject::Card { credential, .. } => {
-            let state = truth.credential(credential).ok().flatten().map(|record| record.state);
+            let state = state_of(truth, credential);
             state == Some(CredentialState::Destroyed)
                 || (state == Some(CredentialState::Revoked) && kind != StopKind::Destroy)
         }
@@ -70,14 +81,7 @@ impl World {
                     // A certificate's last second is whole.
                     Some(life) if life.ends.as_secs() < now.as_secs() => Some("its card is past its end"),
                     Some(life) if life.listed_at.is_some() => Some("its card is revoked"),
-                    Some(_)
-                        if truth
-                            .terminal(opening.statement.terminal)
-                            .is_ok_and(|known| known.is_none_or(|known| known.retired)) =>
-                    {
-                        Some("its terminal is not enrolled")
-                    }
-                    Some(_) => None,
+                    Some(_) => is_retired(truth, opening.statement.terminal).then_some("its terminal is not enrolled"),
                 }
             }
             Command::NodeStarted(signed) => {

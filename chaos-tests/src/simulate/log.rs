@@ -72,11 +72,7 @@ struct Pending {
 
 impl TheLog {
     pub(super) fn found(people: &People) -> anyhow::Result<Self> {
-        let mut truth = MemoryStore::default();
-        let mut overlay = Overlay::new(&truth);
-        registry::found(&mut overlay, &people.genesis)?;
-        let changes = overlay.into_changes();
-        truth.write(&changes);
+        let truth = people.first_registry()?;
         let (cluster, plans) = (read_cluster(&truth), truth.membership_plans()?);
         Ok(Self {
             entries: Vec::new(),
@@ -168,11 +164,8 @@ impl World {
     pub(super) fn take_command(&mut self, leader: Place, command: Command, reply: Option<ReplyTo>) {
         if self.log.leader != Some(leader.node) || self.reached.get(&leader.node) != Some(&leader) {
             if let Some(reply) = reply {
-                self.reply(
-                    leader,
-                    reply,
-                    Reply::Order(OrderReply::Unknown { reason: "another node leads".to_owned() }),
-                );
+                let unknown = OrderReply::Unknown { reason: "another node leads".to_owned() };
+                self.reply(leader, reply, Reply::Order(unknown));
             }
             return;
         }
@@ -228,10 +221,6 @@ impl World {
         }
         let Pending { command, at, reply, .. } = pending;
         let kind = command.kind();
-        let ceremony = match &command {
-            Command::CeremonyConfirm(signed) => Some(signed.body.ceremony),
-            _ => None,
-        };
         let void = self.why_void(&command, at);
         let version = registry::log_version(&self.log.truth).expect("a map in memory does not fail");
         let Ok(bytes) = LogEntry::new(at, command.clone()).in_version(version).encode() else { return };
@@ -239,24 +228,8 @@ impl World {
         let verdict = self.commit_payload(Payload::Command(Arc::from(bytes)), kind, void);
         if let Some(Verdict { index, outcome: Ok(_), .. }) = &verdict {
             self.learn(&command, *index);
+            self.counters.ceremonies += u64::from(self.has_ended_ceremony(&command));
         }
-        let imported = match &command {
-            Command::ImportConfirmed(signed) => Some(signed.body.ceremony),
-            _ => None,
-        };
-        let is_imported =
-            |id| self.truth().import(id).ok().flatten().is_some_and(|record| record.step == ImportStep::Done);
-        let is_over = |id| {
-            let record = self.truth().ceremony(id).ok().flatten();
-            record.is_none_or(|record| matches!(record.step, CeremonyStep::Done | CeremonyStep::Switch))
-        };
-        let is_done = verdict.as_ref().is_some_and(|verdict| verdict.outcome.is_ok());
-        self.counters.ceremonies += u64::from(
-            is_done
-                && (matches!(kind, "repair-confirmed" | "key-tested")
-                    || ceremony.is_some_and(is_over)
-                    || imported.is_some_and(is_imported)),
-        );
         if let (Some(verdict), Some((leader, reply))) = (verdict, reply)
             && self.is_running(leader)
         {
@@ -269,6 +242,21 @@ impl World {
             if self.log.leader.is_some_and(|leader| !self.voters().contains(&leader)) {
                 self.depose();
             }
+        }
+    }
+
+    /// Whether a command that took effect was the last of a ceremony that ended well.
+    fn has_ended_ceremony(&self, command: &Command) -> bool {
+        match command {
+            Command::CeremonyConfirm(signed) => {
+                let record = self.truth().ceremony(signed.body.ceremony).ok().flatten();
+                record.is_none_or(|record| matches!(record.step, CeremonyStep::Done | CeremonyStep::Switch))
+            }
+            Command::ImportConfirmed(signed) => {
+                let record = self.truth().import(signed.body.ceremony).ok().flatten();
+                record.is_some_and(|record| record.step == ImportStep::Done)
+            }
+            other => matches!(other.kind(), "repair-confirmed" | "key-tested"),
         }
     }
 
@@ -287,16 +275,14 @@ impl World {
             self.log.plans = self.log.truth.membership_plans().expect("a log that was founded has a membership");
         }
         if changes.keys().any(|key| key.first() == Some(&table::CREDENTIAL)) {
-            self.read_credentials();
+            self.credentials = self.truth().credentials(None, usize::MAX).unwrap_or_default();
         }
         let bytes = if let Payload::Command(bytes) = &payload { bytes.to_vec() } else { Vec::new() };
         self.log.entries.push((self.now, payload));
         self.counters.entries += 1;
-        let refused = outcome
-            .as_ref()
-            .and_then(|outcome| outcome.verdict.outcome.as_ref().err())
-            .map(|refusal| refusal.to_string());
-        let settles = outcome.as_ref().and_then(|outcome| settled(&bytes, outcome.verdict.outcome.as_ref().err()));
+        let refusal = outcome.as_ref().and_then(|outcome| outcome.verdict.outcome.as_ref().err());
+        let refused = refusal.map(Refusal::to_string);
+        let settles = outcome.as_ref().and_then(|_| settled(&bytes, refusal));
         self.known.settled.extend(settles);
         self.tell(Fact::Committed { index, kind, void, refused, settles, root, bytes: Unshown(bytes) });
         outcome.map(|outcome| outcome.verdict)
@@ -307,21 +293,31 @@ impl World {
         &self.log.plans.current.voters
     }
 
+    /// The process that leads.
+    fn leader(&self) -> Option<Place> {
+        self.reached.get(&self.log.leader?).copied()
+    }
+
+    /// Whether a site and its leader hear each other.
+    fn is_connected(&self, leader: Place, place: Place) -> bool {
+        let (from, to) = (Party::Site(leader), Party::Site(place));
+        place == leader || !(self.is_cut(from, to) || self.is_cut(to, from))
+    }
+
+    /// Voters that run.
+    fn voters_up(&self) -> impl Iterator<Item = Place> {
+        self.reached.values().copied().filter(|place| self.voters().contains(&place.node) && self.is_running(*place))
+    }
+
     /// Whether more than half of the voters have an entry on their disks. Followers append none that is ahead of their
     /// clocks, nor, unless an earlier term left it, one that is older than clocks may differ.
     fn followed(&self, at: UnixMillis, inherited: bool) -> Followed {
-        let Some(leader) = self.log.leader.and_then(|leader| self.reached.get(&leader)).copied() else {
-            return Followed::Away;
-        };
+        let Some(leader) = self.leader() else { return Followed::Away };
         let skew = self.log.cluster().policy.clock_skew_millis_max;
         let voters = self.voters();
         let mut reached = 0;
         let mut appended = 0;
-        for place in self.reached.values().copied().filter(|place| voters.contains(&place.node)) {
-            let (from, to) = (Party::Site(leader), Party::Site(place));
-            if !self.is_running(place) || (place != leader && (self.is_cut(from, to) || self.is_cut(to, from))) {
-                continue;
-            }
+        for place in self.voters_up().filter(|place| self.is_connected(leader, *place)) {
             let clock = self.clock_of(place);
             reached += 1;
             appended += usize::from(place == leader || (at <= clock && (inherited || clock <= at.plus(skew))));
@@ -345,16 +341,10 @@ impl World {
     }
 
     pub(super) fn elect(&mut self) {
-        let voters = self.voters();
-        let up: Vec<NodeId> = self
-            .reached
-            .values()
-            .filter(|place| voters.contains(&place.node) && self.is_running(**place))
-            .map(|place| place.node)
-            .collect();
+        let up: Vec<NodeId> = self.voters_up().map(|place| place.node).collect();
         let others: Vec<NodeId> = up.iter().copied().filter(|node| Some(*node) != self.log.leader).collect();
         let candidates = if others.is_empty() { &up } else { &others };
-        if up.len() * 2 > voters.len()
+        if up.len() * 2 > self.voters().len()
             && let Some(leader) = self.dice.pick(candidates)
         {
             self.log.leader = Some(*leader);
@@ -373,8 +363,7 @@ impl World {
     /// The leader is gone, or is to go.
     pub(super) fn depose(&mut self) {
         self.log.leader = None;
-        let (least, most) = ELECTION_MILLIS;
-        let after = self.dice.between(least, most);
+        let after = self.dice.within(ELECTION_MILLIS);
         self.after(after, Event::Elect);
     }
 
@@ -384,16 +373,14 @@ impl World {
         let lag = site.lag.min(self.faults.log_lag_max);
         let pause = REPLICATE_MILLIS + self.dice.below(REPLICATE_MILLIS);
         self.after(pause, Event::Replicate(place));
-        let Some(leader) = self.log.leader.and_then(|leader| self.reached.get(&leader)).copied() else { return };
-        let (from, to) = (Party::Site(leader), Party::Site(place));
-        let connected = place == leader || !(self.is_cut(from, to) || self.is_cut(to, from));
-        if !connected || !self.is_running(leader) || !self.is_member(place) {
+        let Some(leader) = self.leader() else { return };
+        if !self.is_connected(leader, place) || !self.is_running(leader) || !self.is_member(place) {
             return;
         }
         let last = self.log.last_by(self.now.saturating_sub(lag));
         let is_late = lag > LAG_USUAL && last < self.log.last_by(self.now - LAG_USUAL.min(self.now));
         self.counters.injected("entries late at a site", u64::from(is_late));
-        let known = self.sites.get(&place).and_then(|site| site.process.as_ref()).map_or(last, |process| process.known);
+        let known = self.process(place).map_or(last, |process| process.known);
         let is_purged = self.faults.log_kept > 0 && known + self.faults.log_kept < last;
         if is_purged && place != leader {
             let forged = self.dice.permille(self.faults.leader_forges);

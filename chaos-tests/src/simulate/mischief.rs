@@ -247,34 +247,19 @@ mod tests {
             change(&mut SeedTree::new(1).rng("mischief", 0), &mut counters);
             counters.faults.into_iter().collect::<Vec<_>>()
         };
-        let batch = |mischief| {
-            counted(&|dice, counters| {
-                let mut batch = [
-                    SignAnswer::CommittedShare { share: [1; 32], commitment: [1; 32] },
-                    SignAnswer::Refused(Refusal::ShareMissing),
-                    SignAnswer::CommittedShare { share: [2; 32], commitment: [2; 32] },
-                ];
-                answers(mischief, &mut batch, dice, counters);
-            })
-        };
+        let share = |byte| SignAnswer::CommittedShare { share: [byte; 32], commitment: [byte; 32] };
+        let honest = [share(1), SignAnswer::Refused(Refusal::ShareMissing), share(2)];
+        let batch = |mischief| counted(&|dice, counters| answers(mischief, &mut honest.clone(), dice, counters));
         let false_shares = batch(Some(Mischief::FalseShares));
         assert_eq!(false_shares.iter().map(|(_, times)| times).sum::<u64>(), 2, "{false_shares:?}");
-        assert_eq!(
-            batch(Some(Mischief::Refuses)),
-            [("share refused by a liar", 2)],
-            "what was refused anyway is not its doing"
-        );
+        let refused = batch(Some(Mischief::Refuses));
+        assert_eq!(refused, [("share refused by a liar", 2)], "what was refused anyway is not its doing");
         assert_eq!(batch(Some(Mischief::FalseRoot)), []);
         assert_eq!(batch(None), []);
         let kept_back = |mischief| {
             counted(&|dice, counters| {
-                let batch = [
-                    SignAnswer::CommittedShare { share: [1; 32], commitment: [1; 32] },
-                    SignAnswer::Refused(Refusal::ShareMissing),
-                    SignAnswer::CommittedShare { share: [2; 32], commitment: [2; 32] },
-                ];
-                while !falls_silent(Some(mischief), &batch, dice, counters) && mischief == Mischief::FallsSilent {}
-                assert!(!falls_silent(Some(mischief), &batch[1..2], dice, counters), "there is nothing to keep back");
+                while !falls_silent(Some(mischief), &honest, dice, counters) && mischief == Mischief::FallsSilent {}
+                assert!(!falls_silent(Some(mischief), &honest[1..2], dice, counters), "there is nothing to keep back");
             })
         };
         assert_eq!(kept_back(Mischief::FallsSilent), [("signature share withheld", 2)]);
@@ -298,12 +283,8 @@ mod tests {
         let offered = |number: u8| {
             counted(&|dice, counters| {
                 let one = |pair| FreshCommitments { nonce: NonceId::new([pair; 16]), commitments: Blob(vec![pair]) };
-                commitments(
-                    Some(Mischief::FalseCommitments),
-                    &mut (0..number).map(one).collect::<Vec<_>>(),
-                    dice,
-                    counters,
-                );
+                let mut fresh: Vec<_> = (0..number).map(one).collect();
+                commitments(Some(Mischief::FalseCommitments), &mut fresh, dice, counters);
             })
         };
         assert_eq!(offered(1), [], "there is no other to mix it up with");

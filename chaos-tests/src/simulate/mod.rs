@@ -51,5 +51,5 @@ pub use options::Options;
 pub use plan::{Faults, Focus, Mischief, Plan, SAFETY_MILLIS};
 pub use replay::{ReplayError, ReplayOptions, replay};
 pub use report::{Report, UnderFault};
-pub use run::{Outcome, run, run_focused, run_seed};
+pub use run::{Outcome, run, run_seed};
 pub use seed::{Dice, SeedTree};

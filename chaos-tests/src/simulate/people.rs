@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use ed25519_dalek::{Signer as _, SigningKey};
 use warifu_core::identity::NodeIdentity;
-use warifu_core::registry::{Registry as _, StateStore, StateStoreError};
+use warifu_core::registry::{MemoryStore, Overlay, Registry as _, found};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{
     Approval, Blob, ClusterId, CoordinatorEntry, Genesis, GenesisBody, Name, NodeEntry, NodeId, OfficerRole, Order,
@@ -24,8 +24,6 @@ use super::seed::SeedTree;
 const CEREMONY_MILLIS: u64 = 6_000;
 /// Notice of a card that no bound card agrees to.
 const BINDING_DELAY_MILLIS: u64 = 2_000;
-/// Life of an order in a run.
-const ORDER_MILLIS: u64 = 10 * 60 * 1000;
 /// Where all trial terminals stand.
 pub(super) const CLINIC: &str = "clinic-1";
 
@@ -71,6 +69,16 @@ impl People {
         self.genesis.cluster()
     }
 
+    /// The registry before the first entry of the log.
+    pub(super) fn first_registry(&self) -> anyhow::Result<MemoryStore> {
+        let mut registry = MemoryStore::default();
+        let mut overlay = Overlay::new(&registry);
+        found(&mut overlay, &self.genesis)?;
+        let changes = overlay.into_changes();
+        registry.write(&changes);
+        Ok(registry)
+    }
+
     /// A site's identity on its `store`th store.
     pub(super) fn identity(&self, site: NodeId, store: u32) -> NodeIdentity {
         NodeIdentity::new(site, self.cluster(), site_key(self.seed, site, store))
@@ -107,32 +115,16 @@ impl People {
     }
 
     /// An order with exactly the approvals that it needs, for its object as `state` knows it.
-    pub(super) fn order<S: StateStore>(
+    pub(super) fn order(
         &self,
-        state: &S,
-        now: UnixMillis,
-        id: OrderId,
-        order: OrderCommand,
-    ) -> Result<Order, StateStoreError> {
-        self.order_until(state, now.plus(ORDER_MILLIS), id, order)
-    }
-
-    /// The same with an end of its own.
-    pub(super) fn order_until<S: StateStore>(
-        &self,
-        state: &S,
+        state: &MemoryStore,
         not_after: UnixMillis,
         id: OrderId,
-        order: OrderCommand,
-    ) -> Result<Order, StateStoreError> {
-        let body = OrderBody {
-            cluster: self.cluster(),
-            id,
-            not_after,
-            object_version: state.version_for(&order)?,
-            command: order,
-        };
-        Ok(cost::of(Of::Signatures, || self.officers.approve(body, &[])))
+        command: OrderCommand,
+    ) -> Option<Order> {
+        let object_version = state.version_for(&command).ok()?;
+        let body = OrderBody { cluster: self.cluster(), id, not_after, object_version, command };
+        Some(cost::of(Of::Signatures, || self.officers.approve(body, &[])))
     }
 
     /// Approvals of so many officers with this role.

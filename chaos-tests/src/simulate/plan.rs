@@ -247,8 +247,7 @@ impl Plan {
         };
         let mut rsa = tree.rng("rsa", 0);
         if rsa.permille(RSA) {
-            let (least, most) = RSA_HOLDERS;
-            plan.rsa_holders = rsa.between(least, most) as u8;
+            plan.rsa_holders = rsa.within(RSA_HOLDERS) as u8;
         }
         if dice.permille(500) {
             // As often at most f, for which stops promise more, as up to t-1.
@@ -270,44 +269,35 @@ impl Plan {
 }
 
 impl Faults {
-    /// Each is on in about every other run, with its own intensity.
+    /// Each is on in about every other run, with its own intensity. Drawn in the order of these lines.
     fn draw(dice: &mut Dice) -> Self {
-        let mut chance = |most: u64| if dice.permille(450) { dice.between(1, most) as u32 } else { 0 };
-        let (loss, duplicate, crash_at_effect) = (chance(150), chance(150), chance(8));
-        let (write_fails, write_slow, leader_forges) = (chance(4), chance(40), chance(200));
-        let mut every = |least: u64, most: u64| if dice.permille(450) { dice.between(least, most) } else { 0 };
-        let (cut_every, crash_every, full_every) = (every(1_500, 15_000), every(4_000, 20_000), every(15_000, 40_000));
-        let (restore_every, clone_every, jump_every) =
-            (every(15_000, 60_000), every(15_000, 60_000), every(8_000, 40_000));
-        let (coordinator_crash_every, election_every) = (every(8_000, 30_000), every(4_000, 20_000));
-        let (replace_every, rot_every, roster_every) =
-            (every(20_000, 50_000), every(8_000, 30_000), every(10_000, 40_000));
+        let sometimes = |dice: &mut Dice, least, most| if dice.permille(450) { dice.between(least, most) } else { 0 };
         Self {
-            loss,
-            duplicate,
+            loss: sometimes(dice, 1, 150) as u32,
+            duplicate: sometimes(dice, 1, 150) as u32,
+            crash_at_effect: sometimes(dice, 1, 8) as u32,
+            write_fails: sometimes(dice, 1, 4) as u32,
+            write_slow: sometimes(dice, 1, 40) as u32,
+            leader_forges: sometimes(dice, 1, 200) as u32,
+            cut_every: sometimes(dice, 1_500, 15_000),
+            crash_every: sometimes(dice, 4_000, 20_000),
+            full_every: sometimes(dice, 15_000, 40_000),
+            restore_every: sometimes(dice, 15_000, 60_000),
+            clone_every: sometimes(dice, 15_000, 60_000),
+            jump_every: sometimes(dice, 8_000, 40_000),
+            coordinator_crash_every: sometimes(dice, 8_000, 30_000),
+            election_every: sometimes(dice, 4_000, 20_000),
+            replace_every: sometimes(dice, 20_000, 50_000),
+            rot_every: sometimes(dice, 8_000, 30_000),
+            roster_every: sometimes(dice, 10_000, 40_000),
             delay_max: if dice.permille(700) { dice.between(DELAY_USUAL, 400) } else { DELAY_USUAL },
-            cut_every,
-            crash_every,
-            crash_at_effect,
-            write_fails,
-            write_slow,
-            full_every,
-            restore_every,
-            clone_every,
             skew_max: if dice.permille(400) { dice.between(10, 12_000) } else { 0 },
-            jump_every,
-            coordinator_crash_every,
-            election_every,
-            leader_forges,
             leader_censors: dice.permille(250),
             log_lag_max: if dice.permille(500) { dice.between(50, 6_000) } else { LAG_USUAL },
             log_kept: if dice.permille(500) { dice.between(4, 60) } else { 0 },
             // What an adversary asks for costs little, and finds more than anything else does.
             attack_every: if dice.permille(750) { dice.between(60, 500) } else { 0 },
             ambush: if dice.permille(500) { dice.between(100, 700) as u32 } else { 0 },
-            replace_every,
-            rot_every,
-            roster_every,
         }
     }
 

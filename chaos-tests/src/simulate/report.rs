@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::fmt::Write as _;
 use std::time::Duration;
 
 use clap::ValueEnum as _;
@@ -12,13 +11,13 @@ use warifu_protocol::canonical::sha256;
 use super::cost::Cost;
 use super::counters::Counters;
 use super::invariants::Invariants;
-use super::plan::Focus;
+use super::plan::{Focus, Plan};
 use super::run::Outcome;
 use super::timeline::Timeline;
 use crate::command::commit;
 use crate::plot::{escaped, page};
 
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub struct Report {
     pub first_seed: u64,
     pub seeds: u64,
@@ -118,25 +117,8 @@ impl UnderFault {
 
 impl Report {
     pub(super) fn new(safety_millis: u64, focus: Option<Focus>, elapsed: Duration) -> Self {
-        Self {
-            first_seed: 0,
-            seeds: 0,
-            seeds_with_rsa: 0,
-            safety_millis,
-            focus,
-            seconds: elapsed.as_secs_f64(),
-            commit: commit(),
-            counters: Counters::default(),
-            faults: BTreeMap::new(),
-            cost: Cost::default(),
-            hash: String::new(),
-            hashes: BTreeMap::new(),
-            invariants: Invariants::names(),
-            failures: Vec::new(),
-            same_twice: None,
-            longest: (0.0, 0),
-            drawn: None,
-        }
+        let (seconds, invariants) = (elapsed.as_secs_f64(), Invariants::names());
+        Self { safety_millis, focus, seconds, commit: commit(), invariants, ..Self::default() }
     }
 
     /// Takes a run; says how many have failed so far.
@@ -192,56 +174,33 @@ impl Report {
     }
 
     fn lines(&self) -> Vec<(&'static str, String)> {
-        let counters = &self.counters;
+        let Self { seeds, seconds, longest: (longest, longest_seed), counters, .. } = self;
+        let Counters { events, messages, entries, requests, signed, failed, unknown, ceremonies, .. } = *counters;
+        let Counters { acknowledged, orders_unknown, longest_gap_millis, healed_after_millis, .. } = *counters;
         let virtual_seconds = (counters.virtual_millis / 1_000).max(1);
+        let (Cost { threshold, signatures, total }, outside) = (self.cost, 100.0 * self.cost.outside());
+        let arithmetic = format!(
+            "{threshold:.1} s in threshold keys, about {signatures:.1} s in signatures; outside of both {outside:.0} % of {total:.1} s"
+        );
+        let ceremonies_a_seed = ceremonies as f64 / self.seeds.max(1) as f64;
         vec![
             ("commit", self.commit.clone()),
-            ("seeds", format!("{} from {}", self.seeds, self.first_seed)),
-            (
-                "real time",
-                format!("{:.1} s; longest seed {} with {:.1} s", self.seconds, self.longest.1, self.longest.0),
-            ),
+            ("seeds", format!("{seeds} from {}", self.first_seed)),
+            ("real time", format!("{seconds:.1} s; longest seed {longest_seed} with {longest:.1} s")),
             ("virtual time", format!("{virtual_seconds} s, {} s of each with faults", self.safety_millis / 1_000)),
-            (
-                "arithmetic",
-                format!(
-                    "{:.1} s in threshold keys, about {:.1} s in signatures; outside of both {:.0} % of {:.1} s",
-                    self.cost.threshold,
-                    self.cost.signatures,
-                    100.0 * self.cost.outside(),
-                    self.cost.total
-                ),
-            ),
+            ("arithmetic", arithmetic),
             ("hash", self.hash.clone()),
-            (
-                "events, messages, log entries",
-                format!("{}, {}, {}", counters.events, counters.messages, counters.entries),
-            ),
+            ("events, messages, log entries", format!("{events}, {messages}, {entries}")),
             ("invariants checked", format!("{} times, {} of them", counters.checks, self.invariants.len())),
-            (
-                "signatures asked for",
-                format!(
-                    "{}: {} signed, {} failed, {} unknown",
-                    counters.requests, counters.signed, counters.failed, counters.unknown
-                ),
-            ),
+            ("signatures asked for", format!("{requests}: {signed} signed, {failed} failed, {unknown} unknown")),
             ("signed with RSA keys", format!("{}, in {} seeds", counters.signed_with_rsa, self.seeds_with_rsa)),
-            ("signatures a virtual second", format!("{:.2}", counters.signed as f64 / virtual_seconds as f64)),
+            ("signatures a virtual second", format!("{:.2}", signed as f64 / virtual_seconds as f64)),
             ("signature shares", counters.shares.to_string()),
-            (
-                "orders and sessions acknowledged",
-                format!("{}, {} tries without an answer", counters.acknowledged, counters.orders_unknown),
-            ),
+            ("orders and sessions acknowledged", format!("{acknowledged}, {orders_unknown} tries without an answer")),
             ("stops acknowledged", counters.stops.to_string()),
-            (
-                "ceremonies that ended well",
-                format!("{}, {:.1} a seed", counters.ceremonies, counters.ceremonies as f64 / self.seeds.max(1) as f64),
-            ),
-            ("longest time without a signature", format!("{} virtual ms", counters.longest_gap_millis)),
-            (
-                "longest until all was well again",
-                format!("{} virtual ms after the last fault", counters.healed_after_millis),
-            ),
+            ("ceremonies that ended well", format!("{ceremonies}, {ceremonies_a_seed:.1} a seed")),
+            ("longest time without a signature", format!("{longest_gap_millis} virtual ms")),
+            ("longest until all was well again", format!("{healed_after_millis} virtual ms after the last fault")),
         ]
     }
 
@@ -254,24 +213,17 @@ impl Report {
         page("simulate", &format!("{}<pre>{}</pre>", drawn.unwrap_or_default(), escaped(&self.to_string())))
     }
 
-    fn describe(&self, failure: &Outcome) -> String {
-        let mut text = String::new();
+    fn describe(&self, failure: &Outcome, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "\nSEED {} FAILED (commit {})", failure.seed, self.commit)?;
         for violation in &failure.violations {
-            let _ = writeln!(text, "BROKEN {}: {}", violation.invariant, violation.what);
+            writeln!(f, "BROKEN {}: {}", violation.invariant, violation.what)?;
         }
-        let plan = &failure.plan;
-        let _ = writeln!(
-            text,
-            "n = {}, t = {}, f = {}, {} coordinators, {} holders, corrupt {:?}",
-            plan.nodes, plan.threshold, plan.liars, plan.coordinators, plan.holders, plan.corrupt
-        );
-        let _ = writeln!(text, "{:?}", plan.faults);
-        let _ = writeln!(text, "what happened last:");
-        for line in &failure.last {
-            let _ = writeln!(text, "  {line}");
-        }
-        let _ = writeln!(text, "again: {}", self.command(failure.seed));
-        text
+        let Plan { nodes, threshold, liars, coordinators, holders, corrupt, faults, .. } = &failure.plan;
+        write!(f, "n = {nodes}, t = {threshold}, f = {liars}, ")?;
+        writeln!(f, "{coordinators} coordinators, {holders} holders, corrupt {corrupt:?}")?;
+        writeln!(f, "{faults:?}\nwhat happened last:")?;
+        failure.last.iter().try_for_each(|line| writeln!(f, "  {line}"))?;
+        writeln!(f, "again: {}", self.command(failure.seed))
     }
 }
 
@@ -285,23 +237,16 @@ impl fmt::Display for Report {
         writeln!(f)?;
         for (fault, under) in &self.faults {
             write!(f, "  {fault:<32}")?;
-            let columns = under.values().into_iter().zip(UnderFault::COLUMNS);
-            columns
-                .into_iter()
-                .try_for_each(|(value, column)| write!(f, " {value:>width$}", width = column.len().max(8)))?;
+            for (value, column) in under.values().into_iter().zip(UnderFault::COLUMNS) {
+                write!(f, " {value:>width$}", width = column.len().max(8))?;
+            }
             writeln!(f)?;
         }
         if let Some(same) = self.same_twice {
-            writeln!(
-                f,
-                "run twice: {}",
-                if same { "the same facts" } else { "DIFFERENT FACTS: the run is not determined by its seed" }
-            )?;
+            let facts = if same { "the same facts" } else { "DIFFERENT FACTS: the run is not determined by its seed" };
+            writeln!(f, "run twice: {facts}")?;
         }
-        for failure in &self.failures {
-            writeln!(f, "\nSEED {} FAILED (commit {})", failure.seed, self.commit)?;
-            write!(f, "{}", self.describe(failure))?;
-        }
+        self.failures.iter().try_for_each(|failure| self.describe(failure, f))?;
         if self.passes() { write!(f, "no invariant broke") } else { write!(f, "{} seeds failed", self.failures.len()) }
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use warifu_core::registry::ClusterRecord;
-use warifu_protocol::{Command, Consent, NodeEntry, NodeId, OrderCommand, OrderId};
+use warifu_protocol::{Command, Consent, NodeEntry, NodeId, OrderCommand};
 
 use super::event::{Event, Place};
 use super::site::Site;
@@ -22,8 +22,7 @@ const SET_UP_MILLIS: u64 = 300;
 impl World {
     /// Brings an order into the log that needs the consent of t sites.
     pub(super) fn order_with_consents(&mut self, order: OrderCommand) {
-        let id = OrderId::new(self.workload.dice.bytes());
-        let Ok(mut order) = self.people.order(self.log.truth(), self.unix(), id, order) else { return };
+        let Some(mut order) = self.new_order(order) else { return };
         // Administrators consent at their own sites, which sign for them.
         let digest = order.body.digest();
         let sites =
@@ -57,8 +56,14 @@ impl World {
         } else {
             return;
         }
+        self.order_sites(entries);
+    }
+
+    /// Officers order that these are the sites; everybody else stays.
+    pub(super) fn order_sites(&mut self, nodes: Vec<NodeEntry>) {
+        let cluster = self.log.cluster();
         let (coordinators, officers) = (cluster.coordinators.clone(), cluster.officers.clone());
-        self.order_with_consents(OrderCommand::UpdateRoster { nodes: entries, coordinators, officers });
+        self.order_with_consents(OrderCommand::UpdateRoster { nodes, coordinators, officers });
     }
 
     fn expect_to_go(&mut self, node: NodeId) {
@@ -87,7 +92,7 @@ impl World {
         let Some(place) = self.reached.get(&node).copied() else { return };
         let Some(site) = self.sites.get(&place) else { return };
         let store_number = site.store_number + 1;
-        let lost = self.reached.values().filter_map(|place| self.sites.get(place)).filter(|site| site.is_lost).count();
+        let lost = self.reached_sites().filter(|(_, site)| site.is_lost).count();
         if lost > self.reached.len().saturating_sub(usize::from(self.plan.threshold)) {
             return;
         }
@@ -137,8 +142,7 @@ impl World {
         self.end_copy(node);
         self.reached.remove(&node);
         self.gone.insert(node);
-        let (least, most) = GONE_MILLIS;
-        let after = self.dice.between(least, most);
+        let after = self.dice.within(GONE_MILLIS);
         self.after(after, Event::SwitchOff(node));
     }
 

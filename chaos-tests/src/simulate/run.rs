@@ -44,27 +44,12 @@ pub struct Outcome {
 
 /// Runs one seed. `log` is told every fact, as JSON.
 pub fn run_seed(seed: u64, safety_millis: u64, log: Option<&mut dyn std::io::Write>) -> anyhow::Result<Outcome> {
-    run_focused(seed, safety_millis, None, log)
+    run_with(seed, safety_millis, None, log, World::run)
 }
 
-/// The same for a run that is mostly about something.
-pub fn run_focused(
-    seed: u64,
-    safety_millis: u64,
-    focus: Option<Focus>,
-    log: Option<&mut dyn std::io::Write>,
-) -> anyhow::Result<Outcome> {
-    run_with(seed, safety_millis, focus, log, World::run)
-}
-
-/// The same, except that a panic is what broke in this seed.
-fn try_focused(
-    seed: u64,
-    safety_millis: u64,
-    focus: Option<Focus>,
-    log: Option<&mut dyn std::io::Write>,
-) -> anyhow::Result<Outcome> {
-    run_with(seed, safety_millis, focus, log, |world| catch_panic(world, World::run))
+/// The same as the options say, except that a panic is what broke in this seed.
+fn try_seed(seed: u64, options: &Options, log: Option<&mut dyn std::io::Write>) -> anyhow::Result<Outcome> {
+    run_with(seed, options.seconds * 1_000, options.focus, log, |world| catch_panic(world, World::run))
 }
 
 thread_local! {
@@ -144,13 +129,13 @@ fn reproduce(seed: u64, safety: u64, options: &Options) -> anyhow::Result<Report
         Some(path) => {
             let file = std::fs::File::create(path).with_context(|| format!("cannot create {}", path.display()))?;
             let mut out = std::io::BufWriter::new(file);
-            let outcome = try_focused(seed, safety, options.focus, Some(&mut out))?;
+            let outcome = try_seed(seed, options, Some(&mut out))?;
             out.flush()?;
             outcome
         }
-        None => try_focused(seed, safety, options.focus, None)?,
+        None => try_seed(seed, options, None)?,
     };
-    let second = try_focused(seed, safety, options.focus, None)?;
+    let second = try_seed(seed, options, None)?;
     let mut report = Report::new(safety, options.focus, started.elapsed());
     report.same_twice = Some(first.hash == second.hash);
     report.add(first);
@@ -178,7 +163,7 @@ fn explore(safety: u64, options: &Options) -> anyhow::Result<Report> {
                 if number >= iterations || is_late || is_over.load(Ordering::Relaxed) {
                     return Ok(());
                 }
-                let outcome = try_focused(first + number, safety, options.focus, None)?;
+                let outcome = try_seed(first + number, options, None)?;
                 let mut report = report.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
                 let (report, told) = &mut *report;
                 for broken in &outcome.violations {

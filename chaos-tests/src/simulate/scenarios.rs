@@ -1,7 +1,6 @@
 //! What chance has found, put together on purpose: it must not come back.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use warifu_core::registry::{CredentialRecord, Registry as _, StateStore as _, table};
 use warifu_protocol::limits::{
@@ -9,15 +8,27 @@ use warifu_protocol::limits::{
 };
 use warifu_protocol::wire::{CredentialState, SignCall, SignItem, SignWork, SignerCommitments};
 use warifu_protocol::{
-    Blob, BootId, Command, CredentialId, Epoch, NodeEntry, NodeId, NonceId, OrderCommand, RepairStart, Request,
-    SharesLost, SignedRequest, UnixMillis,
+    Blob, BootId, Command, CredentialId, Epoch, NodeId, NonceId, OrderCommand, RepairStart, Request, SharesLost,
+    SignedRequest, UnixMillis,
 };
 
 use super::attack::Stolen;
 use super::event::{Event, Party, Place, Proposal, Request as Ask, Then};
+use super::knowledge::state_of;
 use super::people::sign;
 use super::plan::{Faults, Plan, SAFETY_MILLIS};
 use super::world::World;
+
+/// So many honest sites, and no faults.
+fn faultless(nodes: u8, threshold: u8, liars: u8) -> Plan {
+    let drawn = Plan::draw(1, SAFETY_MILLIS, None);
+    Plan { nodes, threshold, liars, corrupt: BTreeMap::new(), faults: Faults::none(), ..drawn }
+}
+
+#[track_caller]
+fn assert_well(world: &World) {
+    assert!(world.violations.is_empty() && world.is_well(), "{:?} {}", world.violations, world.why_not_well());
+}
 
 fn quiet() -> World {
     quiet_with_rsa(0)
@@ -26,19 +37,8 @@ fn quiet() -> World {
 /// Five honest sites, three of which sign, that were set up, went through a second without faults and are well. So many
 /// holders have RSA keys.
 fn quiet_with_rsa(rsa_holders: u8) -> World {
-    let plan = Plan {
-        rsa_holders,
-        warms_up: true,
-        nodes: 5,
-        threshold: 3,
-        liars: 1,
-        coordinators: 1,
-        focus: None,
-        safety_millis: 1_000,
-        corrupt: BTreeMap::new(),
-        faults: Faults::none(),
-        ..Plan::draw(1, SAFETY_MILLIS, None)
-    };
+    let plan =
+        Plan { rsa_holders, warms_up: true, coordinators: 1, focus: None, safety_millis: 1_000, ..faultless(5, 3, 1) };
     let mut world = World::found(plan, false).expect("a world");
     world.run();
     // A refresh may have begun since all was well.
@@ -47,7 +47,7 @@ fn quiet_with_rsa(rsa_holders: u8) -> World {
             world.run_for(1_000);
         }
     }
-    assert!(world.violations.is_empty() && world.is_well(), "{:?} {}", world.violations, world.why_not_well());
+    assert_well(&world);
     world
 }
 
@@ -60,7 +60,7 @@ fn a_start_whose_root_others_lost_to_a_snapshot_is_logged_again_and_confirmed() 
     let index = (0..20_000)
         .find_map(|_| {
             world.run_for(1);
-            world.sites.get(&place)?.process.as_ref()?.gathers_at()
+            world.process(place)?.gathers_at()
         })
         .expect("its start is logged");
     // What a snapshot of a later entry leaves: the state, and no root of those before. The others apply that entry only
@@ -72,9 +72,7 @@ fn a_start_whose_root_others_lost_to_a_snapshot_is_logged_again_and_confirmed() 
         }
         world.run_for(1);
     }
-    let is_open = |world: &World| {
-        world.sites.get(&place).and_then(|site| site.process.as_ref()).is_some_and(|process| process.gate.is_open())
-    };
+    let is_open = |world: &World| world.process(place).is_some_and(|process| process.gate.is_open());
     assert!(!is_open(&world), "nobody has the root at {index}");
     world.run_for(30_000);
     assert!(is_open(&world), "{}", world.why_not_well());
@@ -83,27 +81,24 @@ fn a_start_whose_root_others_lost_to_a_snapshot_is_logged_again_and_confirmed() 
 #[test]
 fn a_site_that_is_not_confirmed_is_not_among_those_that_make_a_key() {
     let mut world = quiet();
-    let places: Vec<Place> = world.reached.values().copied().collect();
+    let places = world.places();
     let place = *places.first().expect("a site");
-    let shares = |world: &World, place: &Place| -> BTreeSet<(CredentialId, Epoch)> {
-        world.sites.get(place).map(|site| site.disk.local.shares.keys().copied().collect()).unwrap_or_default()
-    };
-    let before = shares(&world, &place);
-    let process = world.sites.get_mut(&place).and_then(|site| site.process.as_mut()).expect("it runs");
+    let before = shares_at(&world, place.node);
+    let process = world.process_mut(place).expect("it runs");
     process.keep_unconfirmed(BootId::new([9; 16]));
     world.order(None, OrderCommand::RefreshAll { held_by: None });
     world.run_for(30_000);
     assert!(world.violations.is_empty(), "{:?}", world.violations);
     for other in places.iter().filter(|other| **other != place) {
-        assert!(!shares(&world, other).is_subset(&before), "site {} has shares of new epochs", other.node);
+        assert!(!shares_at(&world, other.node).is_subset(&before), "site {} has shares of new epochs", other.node);
     }
-    assert!(shares(&world, &place).is_subset(&before), "nothing new");
+    assert!(shares_at(&world, place.node).is_subset(&before), "nothing new");
 }
 
 #[test]
 fn sites_say_that_they_have_shares_that_the_log_takes_for_lost_and_no_old_word_of_theirs_changes_that() {
     let mut world = quiet();
-    let places: Vec<Place> = world.reached.values().copied().collect();
+    let places = world.places();
     let holders = |world: &World, credential| {
         world.truth().credential(credential).ok().flatten().map_or(0, |record| record.share_nodes.len())
     };
@@ -144,15 +139,7 @@ fn sites_say_that_they_have_shares_that_the_log_takes_for_lost_and_no_old_word_o
 
 #[test]
 fn no_more_sites_are_lost_before_there_is_a_key_than_leave_t_to_let_each_other_in() {
-    let plan = Plan {
-        nodes: 5,
-        threshold: 4,
-        liars: 1,
-        corrupt: BTreeMap::new(),
-        faults: Faults::none(),
-        ..Plan::draw(1, SAFETY_MILLIS, None)
-    };
-    let mut world = World::found(plan, false).expect("a world");
+    let mut world = World::found(faultless(5, 4, 1), false).expect("a world");
     let [one, other] = [1, 2].map(|number| NodeId::new(number).expect("a node"));
     assert!(world.credentials.is_empty() && world.can_spare(one));
     world.suspects.insert(one);
@@ -163,9 +150,9 @@ fn no_more_sites_are_lost_before_there_is_a_key_than_leave_t_to_let_each_other_i
 fn a_site_with_an_alarm_that_may_be_a_lie_is_not_replaced_while_the_others_cannot_spare_it() {
     let mut world = quiet();
     world.is_quiet = false;
-    let places: Vec<Place> = world.reached.values().copied().collect();
+    let places = world.places();
     let (alarmed, others) = places.split_first().expect("sites");
-    let process = world.sites.get(alarmed).and_then(|site| site.process.as_ref()).expect("it runs");
+    let process = world.process(*alarmed).expect("it runs");
     process.gate.raise_alarm("another site says so".to_owned());
     // Copies run of these, and one of each two is lost in the end.
     let copied: BTreeSet<NodeId> = others.iter().take(2).map(|place| place.node).collect();
@@ -198,12 +185,6 @@ fn lists_that_their_senders_left_keep_the_list_of_a_lost_card_out_for_half_a_min
     assert!(world.violations.is_empty(), "{:?}", world.violations);
 }
 
-fn change_sites(world: &mut World, nodes: Vec<NodeEntry>) {
-    let cluster = Arc::clone(world.log.cluster());
-    let (coordinators, officers) = (cluster.coordinators.clone(), cluster.officers.clone());
-    world.order_with_consents(OrderCommand::UpdateRoster { nodes, coordinators, officers });
-}
-
 fn shares_at(world: &World, node: NodeId) -> BTreeSet<(CredentialId, Epoch)> {
     let site = world.sites.get(&Place { node, copy: 0 });
     site.map(|site| site.disk.local.shares.keys().copied().collect()).unwrap_or_default()
@@ -222,10 +203,10 @@ fn a_site_under_a_new_number_gets_shares_only_of_epochs_of_which_removed_sites_h
     };
     let mut nodes = world.log.cluster().nodes.clone();
     nodes.retain(|entry| entry.id != removed);
-    change_sites(&mut world, nodes.clone());
+    world.order_sites(nodes.clone());
     run_without_refreshes(&mut world, 2_000);
     nodes.push(world.people.entry(new, 0));
-    change_sites(&mut world, nodes);
+    world.order_sites(nodes);
     run_without_refreshes(&mut world, 10_000);
     let keys: Vec<(CredentialId, Epoch)> = world.credentials.iter().map(|(id, record)| (*id, record.epoch)).collect();
     assert!(!keys.is_empty() && world.credentials.iter().all(|(_, record)| record.epoch_made.given.contains(&removed)));
@@ -245,7 +226,7 @@ fn a_site_under_a_new_number_gets_shares_only_of_epochs_of_which_removed_sites_h
         keys.iter().all(|(id, epoch)| shares.iter().any(|(of, later)| of == id && later > epoch)),
         "{keys:?} {shares:?}"
     );
-    assert!(world.violations.is_empty() && world.is_well(), "{:?} {}", world.violations, world.why_not_well());
+    assert_well(&world);
 }
 
 #[test]
@@ -260,15 +241,15 @@ fn a_site_on_a_new_disk_gets_its_shares_of_rsa_keys_from_the_others_and_one_that
     world.run_for(500);
     assert!(store(&world) > before && !shares_at(&world, replaced).contains(&key), "it has a new disk");
     world.run_for(30_000);
-    assert!(world.violations.is_empty() && world.is_well(), "{:?} {}", world.violations, world.why_not_well());
+    assert_well(&world);
     assert!(shares_at(&world, replaced).contains(&key));
     let mut nodes = world.log.cluster().nodes.clone();
     nodes.push(world.people.entry(new, 0));
-    change_sites(&mut world, nodes);
+    world.order_sites(nodes);
     world.run_for(30_000);
     let shares = shares_at(&world, new);
     assert!(!shares.is_empty() && !shares.contains(&key), "{shares:?}");
-    assert!(world.violations.is_empty() && world.is_well(), "{:?} {}", world.violations, world.why_not_well());
+    assert_well(&world);
 }
 
 #[test]
@@ -282,11 +263,8 @@ fn what_is_begun_with_an_rsa_key_before_a_stop_is_not_finished_by_a_site_that_ha
     let stolen = Stolen { session: session.id, credential, key: session.key, kind: holder.kind() };
     let certificate = record.certificate.as_ref().expect("a certificate").hash;
     let sites: Vec<NodeId> = world.reached.keys().copied().take(3).collect();
-    let no_nonce = |node: &NodeId| SignerCommitments {
-        node: *node,
-        nonce: NonceId::new([0; NonceId::LEN]),
-        commitments: Blob::default(),
-    };
+    let nonce = NonceId::new([0; NonceId::LEN]);
+    let no_nonce = |node: &NodeId| SignerCommitments { node: *node, nonce, commitments: Blob::default() };
     // What a thief of the session has dated so far ahead.
     let item = |world: &mut World, ahead: u64| {
         let signing_time = UnixMillis((world.unix().0 + ahead) / 1000 * 1000);
@@ -299,13 +277,8 @@ fn what_is_begun_with_an_rsa_key_before_a_stop_is_not_finished_by_a_site_that_ha
     let ask = |world: &mut World, nodes: &[NodeId], item: &SignItem| {
         for node in nodes {
             let call = SignCall::SignBatch { items: vec![item.clone()], refill: 0 };
-            world.call(
-                Party::Coordinator(0),
-                *node,
-                Ask::Sign(world.coordinators[0].name.clone(), call),
-                3_000,
-                Then::Hoard(*node),
-            );
+            let request = Ask::Sign(world.coordinators[0].name.clone(), call);
+            world.call(Party::Coordinator(0), *node, request, 3_000, Then::Hoard(*node));
         }
         world.run_for(500);
     };
@@ -326,18 +299,10 @@ fn what_is_begun_with_an_rsa_key_before_a_stop_is_not_finished_by_a_site_that_ha
         world.reached.values().map(|place| Party::Site(*place)).chain([Party::Coordinator(0)]).collect();
     let site = Party::Site(Place { node: *cut_off, copy: 0 });
     let until = world.now + NONCE_LIFE_MILLIS + 1_000;
-    for other in others {
-        world.cuts.extend([((site, other), until), ((other, site), until)]);
-    }
+    world.cut_off(site, &others, until);
     world.stop_something(number, OrderCommand::Revoke { credential });
     world.run_for(until - world.now);
-    let is_stopped = world
-        .truth()
-        .credential(credential)
-        .ok()
-        .flatten()
-        .is_none_or(|record| record.state != CredentialState::Active);
-    assert!(is_stopped, "the others obey");
+    assert_ne!(state_of(world.truth(), credential), Some(CredentialState::Active), "the others obey");
     ask(&mut world, &[*cut_off], &item);
     assert!(!gave(&world, cut_off, &item) && world.violations.is_empty(), "{:?}", world.violations);
 }
@@ -347,19 +312,8 @@ fn wherever_an_import_is_cut_off_the_key_is_in_use_in_the_end_or_another_can_be_
     for step in 0..=4 {
         // With the power of all sites goes, every second time, the tool that has the key.
         let tool_dies = step % 2 == 1;
-        let plan = Plan {
-            rsa_holders: 1,
-            holders: 1,
-            warms_up: true,
-            nodes: 3,
-            threshold: 2,
-            liars: 0,
-            coordinators: 1,
-            focus: None,
-            corrupt: BTreeMap::new(),
-            faults: Faults::none(),
-            ..Plan::draw(1, SAFETY_MILLIS, None)
-        };
+        let plan =
+            Plan { rsa_holders: 1, holders: 1, warms_up: true, coordinators: 1, focus: None, ..faultless(3, 2, 0) };
         let mut world = World::found(plan, false).expect("a world");
         world.start();
         let is_there = (0..30_000).any(|_| {

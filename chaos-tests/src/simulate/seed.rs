@@ -40,6 +40,11 @@ impl Dice {
         from + self.below(to - from + 1)
     }
 
+    /// The same for a pair of the least and the most.
+    pub fn within(&mut self, (least, most): (u64, u64)) -> u64 {
+        self.between(least, most)
+    }
+
     /// One of several, if there is one.
     pub fn pick<'a, T>(&mut self, of: &'a [T]) -> Option<&'a T> {
         if of.is_empty() { None } else { of.get(self.below(of.len() as u64) as usize) }

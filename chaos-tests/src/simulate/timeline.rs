@@ -40,13 +40,8 @@ impl Timeline {
 
     /// The picture and what its lines are.
     pub(super) fn svg(&self) -> String {
-        let last = self
-            .signed
-            .iter()
-            .map(|(at, _)| *at)
-            .chain(self.unsigned.iter().copied())
-            .chain(self.marks.iter().map(|mark| mark.2))
-            .max();
+        let asked = self.signed.iter().map(|(at, _)| at).chain(&self.unsigned);
+        let last = asked.chain(self.marks.iter().map(|(.., until)| until)).max();
         let count = last.map_or(0, |last| last / SLICE.as_millis() as u64 + 1) as usize;
         let mut slices: Vec<Latencies> = (0..count).map(|_| Latencies::default()).collect();
         for (at, took) in &self.signed {

@@ -19,6 +19,7 @@ use super::dealings::Dealing;
 use super::event::Event;
 use super::fact::{AskedFor, Fact};
 use super::imports::Importing;
+use super::knowledge::is_retired;
 use super::people::{CLINIC, desk, policy, public, sign};
 use super::pki::{Card, EPOCH, TrialPki};
 use super::plan::{Focus, Plan};
@@ -223,8 +224,7 @@ impl Workload {
 
 impl World {
     pub(super) fn work(&mut self) {
-        let (least, most) = WORK_MILLIS;
-        let pause = self.workload.dice.between(least, most);
+        let pause = self.workload.dice.within(WORK_MILLIS);
         self.after(pause, Event::Work);
         self.tend();
         self.ask_again();
@@ -297,8 +297,7 @@ impl World {
             self.order(None, OrderCommand::RefreshAll { held_by });
             return true;
         }
-        let (least, most) = CEREMONY_MILLIS;
-        let ceremony_millis_max = self.workload.dice.between(least, most);
+        let ceremony_millis_max = self.workload.dice.within(CEREMONY_MILLIS);
         let refresh_after_millis = *self.workload.dice.pick(&REFRESH_AFTER_MILLIS).unwrap_or(&0);
         let policy = Policy { ceremony_millis_max, refresh_after_millis, ..policy() };
         self.order_with_consents(OrderCommand::UpdatePolicy { policy });
@@ -309,8 +308,7 @@ impl World {
     fn advance(&mut self, number: usize) {
         let Some(holder) = self.workload.holders.get(number) else { return };
         let credential = holder.credential;
-        let record = self.truth().credential(credential).ok().flatten();
-        let Some(record) = record else {
+        let Some(record) = self.truth().credential(credential).ok().flatten() else {
             if let Some(known) = self.key_of(number) {
                 return self.begin_anew(number, known);
             }
@@ -333,13 +331,7 @@ impl World {
                 Some(certificate) if has_ended(certificate, self.unix()) => {
                     self.renew_certificate(number, credential, &record)
                 }
-                Some(certificate) => {
-                    let certificate = certificate.clone();
-                    self.order(
-                        Some(number),
-                        OrderCommand::InstallCertificate { credential, certificate, intermediates: Vec::new() },
-                    );
-                }
+                Some(certificate) => self.install_certificate(number, credential, certificate.clone()),
             },
             CredentialState::Certified => {
                 if !self.has_card(number, &record) {
@@ -416,8 +408,7 @@ impl World {
             // The log has had no entry since.
             return self.renew_certificate(number, credential, record);
         }
-        let dice = &mut self.workload.dice;
-        let what = dice.below(1_000);
+        let what = self.workload.dice.below(1_000);
         let has_signed = self.workload.holders.get(number).is_some_and(|holder| holder.has_signed);
         if self.is_quiet && has_signed {
             return;
@@ -445,10 +436,11 @@ impl World {
         let session = self.workload.holders.get(number).and_then(|holder| holder.session.as_ref());
         let is_usable = session.is_some_and(|session| {
             let known = self.truth().session(session.id).ok().flatten();
-            let terminal = |id| self.truth().terminal(id).ok().flatten().is_none_or(|terminal| terminal.retired);
             let is_over = |record: &SessionRecord| {
                 let statement = &record.statement;
-                record.closed || statement.not_after < self.unix().plus(1_000) || terminal(statement.terminal)
+                record.closed
+                    || statement.not_after < self.unix().plus(1_000)
+                    || is_retired(self.truth(), statement.terminal)
             };
             session.is_open && session.next <= SESSION_SIGNATURES_USED && known.is_none_or(|record| !is_over(&record))
         });
@@ -459,8 +451,7 @@ impl World {
         if is_rsa && !self.is_quiet && !self.workload.dice.permille(RSA_SIGNS) {
             return;
         }
-        let (least, most) = DOCUMENTS_AT_ONCE;
-        for _ in 0..self.workload.dice.between(least, most) {
+        for _ in 0..self.workload.dice.within(DOCUMENTS_AT_ONCE) {
             self.sign_document(number);
         }
     }
@@ -474,17 +465,18 @@ impl World {
         let issued = TrialPki::get().certify(holder.serial, &key.public_key(), &record.subject, holder.role, ends);
         let Ok(certificate) = issued else { return };
         holder.certificate = Some(certificate.clone());
-        self.order(
-            Some(number),
-            OrderCommand::InstallCertificate { credential, certificate, intermediates: Vec::new() },
-        );
+        self.install_certificate(number, credential, certificate);
+    }
+
+    fn install_certificate(&mut self, number: usize, credential: CredentialId, certificate: Blob) {
+        let order = OrderCommand::InstallCertificate { credential, certificate, intermediates: Vec::new() };
+        self.order(Some(number), order);
     }
 
     /// The end of a certificate that is issued now: some are short-lived while there are faults.
     fn certificate_ends(&mut self) -> UnixMillis {
-        let (least, most) = BRIEF_CERTIFICATE_MILLIS;
-        let brief =
-            (!self.is_quiet && self.workload.dice.permille(150)).then(|| self.workload.dice.between(least, most));
+        let brief = (!self.is_quiet && self.workload.dice.permille(150))
+            .then(|| self.workload.dice.within(BRIEF_CERTIFICATE_MILLIS));
         brief.map_or_else(|| EPOCH.plus(YEAR), |millis| UnixMillis(self.unix().plus(millis).as_secs() * 1_000))
     }
 
@@ -526,11 +518,7 @@ impl World {
         let Some(holder) = self.workload.holders.get(number) else { return };
         let (credential, kind) = (holder.credential, holder.kind());
         let brief = holder.brief.clone().filter(|card| takes_brief && now.plus(1_000) < card.ends);
-        let is_bound = |card: &Card| {
-            let record = self.truth().credential(credential).ok().flatten();
-            record.is_some_and(|record| record.authenticators.iter().any(|bound| bound.card == card.hash()))
-        };
-        let card = brief.filter(is_bound).unwrap_or_else(|| holder.card.clone());
+        let card = brief.filter(|card| self.is_bound(credential, card)).unwrap_or_else(|| holder.card.clone());
         let terminal = self.workload.desk;
         let Some(opening) = self.login(credential, &card, terminal, key) else { return };
         let session = opening.statement.session();
@@ -624,8 +612,7 @@ impl World {
     pub(super) fn wish_over(&mut self, job: u64, outcome: Option<WishOutcome>) {
         let Some((number, wish, asked)) = self.workload.wishes.remove(&job) else { return };
         self.timeline.asked(asked, self.now, matches!(outcome, Some(Ok(_))));
-        let is_quiet = self.is_quiet;
-        let now = self.now;
+        let (is_quiet, now) = (self.is_quiet, self.now);
         let ends = self.certificate_ends();
         match &outcome {
             Some(Ok((_, signature))) => {

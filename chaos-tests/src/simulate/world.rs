@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_core::registry::{CredentialRecord, MemoryStore, Registry as _};
+use warifu_core::registry::{CredentialRecord, MemoryStore};
 use warifu_protocol::{CredentialId, NodeId, ObjectVersion, UnixMillis};
 
 use super::attack::Adversary;
 use super::coordinator::Coordinator;
 use super::counters::Counters;
-use super::event::{Call, CallId, Event, Fault, Packet, Party, Place, Reply, ReplyTo, Request, Then};
+use super::event::{Call, CallId, Event, Packet, Party, Place, Reply, ReplyTo, Request, Then};
 use super::fact::Fact;
 use super::invariants::{Ground, Invariants, Violation};
 use super::knowledge::Knowledge;
@@ -167,41 +167,36 @@ impl World {
         self.end_gap();
         self.end_faults();
         let healed = self.run_until(self.now + self.plan.liveness_millis_max(), Self::is_well);
-        if self.violations.is_empty() {
-            if healed {
-                self.counters.healed_after_millis = self.now - end;
-                // Time for every site to find what is over.
-                self.run_until(self.now + SWEPT_MILLIS, |_| false);
-                // A refresh that was due has ended meanwhile.
-                // So has a stop that was asked for meanwhile: a hold that stays open is a breach, one that has just
-                // begun is none.
-                self.run_until(self.now + self.plan.liveness_millis_max(), |world| {
-                    world.is_swept() && world.open_holds().is_empty() && world.is_answered()
-                });
-                if self.violations.is_empty() && !self.is_answered() {
-                    self.violations.push(Violation {
-                        invariant: COMES_TO_REST,
-                        what: "a client never heard of what it asked for".to_owned(),
-                    });
-                }
-                let sites = self.reached.values().filter_map(|place| Some((place, self.sites.get(place)?)));
-                let left = sites.flat_map(|(place, site)| {
-                    site.disk.local.shares.keys().map(|(id, epoch)| (place.node, *id, *epoch))
-                });
-                let left = left.collect();
-                self.tell(Fact::SharesLeft { shares: left });
-                let open_holds = self.open_holds();
-                let stores = self
-                    .reached
-                    .values()
-                    .filter_map(|place| Some((place.node, self.sites.get(place)?.disk.local.starts.store)));
-                let stores = stores.collect();
-                self.tell(Fact::Healed { open_holds, stores });
-            } else {
-                let reason = self.why_not_well();
-                self.violations.push(Violation { invariant: COMES_TO_REST, what: reason });
-            }
+        if !self.violations.is_empty() {
+            return;
         }
+        if !healed {
+            return self.violations.push(Violation { invariant: COMES_TO_REST, what: self.why_not_well() });
+        }
+        self.counters.healed_after_millis = self.now - end;
+        self.come_to_rest();
+    }
+
+    /// Lets what is under way end, and tells what is left.
+    fn come_to_rest(&mut self) {
+        // Time for every site to find what is over.
+        self.run_until(self.now + SWEPT_MILLIS, |_| false);
+        // A refresh that was due has ended meanwhile. So has a stop that was asked for meanwhile: a hold that stays
+        // open is a breach, one that has just begun is none.
+        self.run_until(self.now + self.plan.liveness_millis_max(), |world| {
+            world.is_swept() && world.open_holds().is_empty() && world.is_answered()
+        });
+        if self.violations.is_empty() && !self.is_answered() {
+            let what = "a client never heard of what it asked for".to_owned();
+            self.violations.push(Violation { invariant: COMES_TO_REST, what });
+        }
+        let shares = self
+            .reached_sites()
+            .flat_map(|(node, site)| site.disk.local.shares.keys().map(move |(id, epoch)| (node, *id, *epoch)))
+            .collect();
+        self.tell(Fact::SharesLeft { shares });
+        let stores = self.reached_sites().map(|(node, site)| (node, site.disk.local.starts.store)).collect();
+        self.tell(Fact::Healed { open_holds: self.open_holds(), stores });
     }
 
     fn run_until(&mut self, end: u64, is_over: impl Fn(&Self) -> bool) -> bool {
@@ -284,10 +279,6 @@ impl World {
         self.trace.record(self.now, fact);
     }
 
-    pub(super) fn read_credentials(&mut self) {
-        self.credentials = self.log.truth().credentials(None, usize::MAX).unwrap_or_default();
-    }
-
     /// What the log comes to.
     pub(super) const fn truth(&self) -> &MemoryStore {
         self.log.truth()
@@ -314,6 +305,11 @@ impl World {
         self.cuts.get(&(from, to)).is_some_and(|until| self.now < *until)
     }
 
+    /// Nothing gets through between a party and these others, either way.
+    pub(super) fn cut_off(&mut self, party: Party, others: &[Party], until: u64) {
+        self.cuts.extend(others.iter().flat_map(|other| [((party, *other), until), ((*other, party), until)]));
+    }
+
     fn send(&mut self, from: Party, to: Party, packet: Packet) {
         self.counters.messages += 1;
         if self.is_cut(from, to) {
@@ -324,9 +320,8 @@ impl World {
             self.counters.injected("message lost", 1);
             return;
         }
-        let copies = 1 + usize::from(self.network.permille(self.faults.duplicate));
-        self.counters.injected("message doubled", copies as u64 - 1);
-        for _ in 1..copies {
+        if self.network.permille(self.faults.duplicate) {
+            self.counters.injected("message doubled", 1);
             let delay = 1 + self.network.below(3 * self.faults.delay_max);
             self.carry(from, to, delay, packet.clone());
         }
@@ -358,7 +353,7 @@ impl World {
             }
             Packet::Reply { from, to, call, reply } => {
                 if self.calls.get(&call).is_some_and(|waiting| waiting.from == to) && self.talks_to(to, from) {
-                    self.answered(call, Some((from.node, reply)));
+                    self.answered(call, Some(reply));
                 }
             }
         }
@@ -371,12 +366,11 @@ impl World {
         is_liar || self.is_of_roster(caller, place)
     }
 
-    fn answered(&mut self, call: CallId, reply: Option<(NodeId, Reply)>) {
+    fn answered(&mut self, call: CallId, reply: Option<Reply>) {
         let Some(Call { from, generation, then }) = self.calls.remove(&call) else { return };
         if self.generation(from) != Some(generation) {
             return;
         }
-        let reply = reply.map(|(_, reply)| reply);
         match from {
             Party::Site(place) => self.site_answered(place, then, reply),
             Party::Coordinator(coordinator) => self.coordinator_answered(coordinator, then, reply),
@@ -407,28 +401,6 @@ impl World {
         let began = self.now.saturating_sub(self.plan.safety_millis);
         let since = self.now - self.workload.last_signed_at.unwrap_or(began);
         self.counters.longest_gap_millis = self.counters.longest_gap_millis.max(since);
-    }
-
-    fn schedule_faults(&mut self) {
-        let faults = &self.faults;
-        let every = [
-            (faults.cut_every, Fault::Cut),
-            (faults.crash_every, Fault::Crash),
-            (faults.full_every, Fault::Full),
-            (faults.restore_every, Fault::Restore),
-            (faults.clone_every, Fault::Clone),
-            (faults.jump_every, Fault::Jump),
-            (faults.coordinator_crash_every, Fault::CoordinatorCrash),
-            (faults.election_every, Fault::Election),
-            (faults.attack_every, Fault::Attack),
-            (faults.replace_every, Fault::Replace),
-            (faults.rot_every, Fault::Rot),
-            (faults.roster_every, Fault::Roster),
-        ];
-        for (every, fault) in every.into_iter().filter(|(every, _)| *every > 0) {
-            let after = self.dice.below(2 * every);
-            self.after(after, Event::Fault(fault));
-        }
     }
 }
 

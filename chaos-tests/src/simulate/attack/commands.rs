@@ -1,7 +1,7 @@
 //! What the adversary brings into the log.
 
 use warifu_protocol::wire::OrderCall;
-use warifu_protocol::{Command, CredentialId, LogEntry, NodeId, OrderCommand, OrderId, SessionOpening};
+use warifu_protocol::{Command, CredentialId, LogEntry, NodeId, OrderCommand, OrderId};
 
 use super::shares::DEADLINE;
 use crate::simulate::event::{Party, Request, Then};
@@ -47,8 +47,7 @@ impl World {
     /// A login with a card that was revoked or is past its end, or at a terminal that is gone, or somebody's login of
     /// before.
     fn log_in_wrongly(&mut self, liar: usize) {
-        let opening: Option<SessionOpening> = self.dead_login();
-        if let Some(opening) = opening {
+        if let Some(opening) = self.dead_login() {
             self.counters.injected("login that must not be", 1);
             self.bring_in(liar, Command::SessionOpened(opening));
         }
@@ -57,13 +56,11 @@ impl World {
     /// A true order that arrives when it is past its end.
     fn keep_an_order_back(&mut self, liar: usize) {
         let dice = &mut self.adversary.dice;
-        let (least, most) = KEPT_BACK_MILLIS;
-        let by = dice.between(least, most);
+        let by = dice.within(KEPT_BACK_MILLIS);
         let id = OrderId::new(dice.bytes());
         let Ok(facility) = format!("kept-back-{}", dice.below(1_000_000)).parse() else { return };
         let ended = self.unix().minus(self.faults.skew_max + by);
-        let order = self.people.order_until(self.log.truth(), ended, id, OrderCommand::EnrolFacility { facility });
-        if let Ok(order) = order {
+        if let Some(order) = self.people.order(self.truth(), ended, id, OrderCommand::EnrolFacility { facility }) {
             self.counters.injected("order kept back past its end", 1);
             self.bring_in(liar, Command::Order(order));
         }
@@ -83,7 +80,7 @@ impl World {
             4 => OrderCommand::Resume { credential },
             _ => OrderCommand::RefreshAll { held_by: None },
         };
-        self.people.order(self.log.truth(), self.unix(), id, order).ok().map(Command::Order)
+        self.approved(id, order).map(Command::Order)
     }
 
     fn command_from_log(&mut self) -> Option<Command> {
@@ -98,12 +95,7 @@ impl World {
     fn bring_in(&mut self, liar: usize, command: Command) {
         let sites: Vec<NodeId> = self.reached.keys().copied().collect();
         let Some(site) = self.adversary.dice.pick(&sites).copied() else { return };
-        self.call(
-            Party::Coordinator(liar),
-            site,
-            Request::Order(OrderCall::Propose(Box::new(command))),
-            DEADLINE,
-            Then::Nothing,
-        );
+        let request = Request::Order(OrderCall::Propose(Box::new(command)));
+        self.call(Party::Coordinator(liar), site, request, DEADLINE, Then::Nothing);
     }
 }

@@ -9,6 +9,7 @@ use warifu_protocol::{
 use super::{FRESH_MILLIS, Stolen};
 use crate::simulate::event::{Party, Request, Then};
 use crate::simulate::fact::{Fact, asked_for, judged};
+use crate::simulate::knowledge::{is_retired, state_of};
 use crate::simulate::people::sign;
 use crate::simulate::workload::{SESSION_SIGNATURES, SESSION_SIGNATURES_USED};
 use crate::simulate::world::World;
@@ -175,16 +176,10 @@ impl World {
     fn is_stopped(&self, stolen: &Stolen) -> bool {
         let truth = self.truth();
         let Ok(Some(session)) = truth.session(stolen.session) else { return false };
-        let is_retired =
-            || truth.terminal(session.statement.terminal).ok().flatten().is_none_or(|terminal| terminal.retired);
-        let is_active = || {
-            truth
-                .credential(stolen.credential)
-                .ok()
-                .flatten()
-                .is_some_and(|record| record.state == CredentialState::Active)
-        };
-        session.closed || session.statement.not_after < self.unix() || is_retired() || !is_active()
+        let is_over = session.closed || session.statement.not_after < self.unix();
+        is_over
+            || is_retired(truth, session.statement.terminal)
+            || state_of(truth, stolen.credential) != Some(CredentialState::Active)
     }
 
     /// Commitments of t sites that hold a share, as the coordinator was given them; `uses_up` takes them out of the

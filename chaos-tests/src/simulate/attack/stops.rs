@@ -55,16 +55,14 @@ impl World {
         self.counters.injected("request under a stopped session", u64::from(is_asked));
         insistence.left -= 1;
         if insistence.left > 0 {
-            let (least, most) = INSIST_MILLIS;
-            let after = self.adversary.dice.between(least, most);
+            let after = self.adversary.dice.within(INSIST_MILLIS);
             self.after(after, Event::Insist(Box::new(insistence)));
         }
     }
 
     /// Cuts honest sites off from everybody but the lying coordinator: with the corrupt ones they are t.
     fn lay_ambush(&mut self, liar: usize) {
-        let (least, most) = AMBUSH_MILLIS;
-        let until = self.now + self.adversary.dice.between(least, most);
+        let until = self.now + self.adversary.dice.within(AMBUSH_MILLIS);
         let (corrupt, mut honest): (Vec<NodeId>, Vec<NodeId>) =
             self.reached.keys().partition(|site| self.plan.corrupt.contains_key(site));
         let needed = usize::from(self.plan.threshold).saturating_sub(corrupt.len());
@@ -79,11 +77,8 @@ impl World {
             self.reached.values().filter(|place| !honest.contains(&place.node)).map(|place| Party::Site(*place));
         let others = (0..self.coordinators.len()).filter(|number| *number != liar).map(Party::Coordinator);
         let outside: Vec<Party> = outside.chain(others).collect();
-        for inner in &inside {
-            for outer in &outside {
-                self.cuts.insert((*inner, *outer), until);
-                self.cuts.insert((*outer, *inner), until);
-            }
+        for inner in inside {
+            self.cut_off(inner, &outside, until);
         }
         self.adversary.ambush = Some(Ambush { sites, until });
         self.counters.injected("ambush at a stop", 1);

@@ -122,12 +122,14 @@ impl World {
         MonotonicMillis(self.now + 1_000)
     }
 
+    /// A coordinator, if this process of it still runs.
+    fn running_coordinator(&mut self, number: usize, generation: u64) -> Option<&mut Coordinator> {
+        self.coordinators.get_mut(number).filter(|one| one.is_up && one.generation == generation)
+    }
+
     pub(in crate::simulate) fn start_coordinator(&mut self, number: usize) {
         let nodes = self.log.cluster().node_ids();
-        let Some(coordinator) = self.coordinators.get_mut(number) else { return };
-        if coordinator.is_up {
-            return;
-        }
+        let Some(coordinator) = self.coordinators.get_mut(number).filter(|one| !one.is_up) else { return };
         coordinator.generation += 1;
         coordinator.is_up = true;
         coordinator.fleet = Fleet::with_spare(nodes, usize::from(self.plan.spare));
@@ -137,10 +139,7 @@ impl World {
 
     /// Its process dies: whoever waits for it hears nothing.
     pub(in crate::simulate) fn crash_coordinator(&mut self, number: usize) {
-        let Some(coordinator) = self.coordinators.get_mut(number) else { return };
-        if !coordinator.is_up {
-            return;
-        }
+        let Some(coordinator) = self.coordinators.get_mut(number).filter(|one| one.is_up) else { return };
         coordinator.is_up = false;
         let jobs = std::mem::take(&mut coordinator.jobs);
         let errands = std::mem::take(&mut coordinator.errands);
@@ -158,24 +157,18 @@ impl World {
     }
 
     pub(in crate::simulate) fn coordinator_tick(&mut self, number: usize, generation: u64) {
-        let Some(coordinator) = self.coordinators.get(number).filter(|one| one.is_up && one.generation == generation)
-        else {
-            return;
-        };
-        let asks_status = self.now >= coordinator.status_at + STATUS_EVERY;
-        let pursues = self.now >= coordinator.pursued_at + STOP_PURSUE_PAUSE;
-        self.after(UPKEEP_EVERY, Event::CoordinatorTick { coordinator: number, generation });
-        let nodes = self.log.cluster().node_ids();
-        let (clock, now) = (self.coordinator_clock(), self.now);
-        if let Some(coordinator) = self.coordinators.get_mut(number) {
-            coordinator.fleet.set_nodes(nodes.iter().copied());
-            if asks_status {
-                coordinator.status_at = now;
-            }
-            if pursues {
-                coordinator.pursued_at = now;
-            }
+        let (clock, now, nodes) = (self.coordinator_clock(), self.now, self.log.cluster().node_ids());
+        let Some(coordinator) = self.running_coordinator(number, generation) else { return };
+        let asks_status = now >= coordinator.status_at + STATUS_EVERY;
+        let pursues = now >= coordinator.pursued_at + STOP_PURSUE_PAUSE;
+        coordinator.fleet.set_nodes(nodes.iter().copied());
+        if asks_status {
+            coordinator.status_at = now;
         }
+        if pursues {
+            coordinator.pursued_at = now;
+        }
+        self.after(UPKEEP_EVERY, Event::CoordinatorTick { coordinator: number, generation });
         for node in nodes {
             let Some(coordinator) = self.coordinators.get_mut(number) else { return };
             let wanted = coordinator.fleet.commitments_wanted(node, clock);
@@ -186,13 +179,8 @@ impl World {
                 self.call(Party::Coordinator(number), node, request, UPKEEP_CALL_DEADLINE, then);
             }
             if asks_status {
-                self.call(
-                    Party::Coordinator(number),
-                    node,
-                    Request::Order(OrderCall::Status),
-                    UPKEEP_CALL_DEADLINE,
-                    Then::Status { node, asked: now },
-                );
+                let (request, then) = (Request::Order(OrderCall::Status), Then::Status { node, asked: now });
+                self.call(Party::Coordinator(number), node, request, UPKEEP_CALL_DEADLINE, then);
             }
         }
         if pursues {
@@ -253,7 +241,7 @@ impl World {
             Then::Order { errand, tried } => match reply {
                 Some(Reply::Order(OrderReply::Verdict(verdict))) => {
                     coordinator.errands.remove(&errand);
-                    self.errand_over(errand, Some((verdict, tried > 1)));
+                    self.errand_over(errand, Some(verdict));
                 }
                 Some(_) | None => self.propose_errand(number, errand, tried),
             },
@@ -276,9 +264,8 @@ impl World {
         let Some(coordinator) = self.coordinators.get_mut(number) else { return };
         let asked_at = MonotonicMillis(asked + 1_000);
         match reply {
-            Some(Reply::Sign(SignReply { commitments, .. })) => {
+            Some(Reply::Sign(SignReply { mut commitments, .. })) => {
                 coordinator.fleet.call_answered(node, 1, (now - asked) * 1_000, MonotonicMillis(now + 1_000));
-                let mut commitments = commitments;
                 // Of a single one it would take all that its own pool gets.
                 if coordinator.lies
                     && commitments.len() > 1

@@ -61,23 +61,20 @@ impl World {
             return self.read_view(number, job);
         };
         pursuit.views_left -= 1;
-        let made = match (&pursuit.wish, &view.view.certificate) {
-            (Wish::Document(_, request), Some(certificate)) => {
-                Job::document(request.clone(), certificate.as_slice(), view.view.epoch, Arc::clone(&view.key))
-                    .map(|made| (made.job, made.rendered.signed_info))
-                    .map_err(|error| error.to_string())
+        let CachedView { view, key, .. } = view;
+        let made = match &pursuit.wish {
+            Wish::Document(_, request) => view.certificate.and_then(|certificate| {
+                let made = Job::document(request.clone(), certificate.as_slice(), view.epoch, key).ok()?;
+                Some((made.job, made.rendered.signed_info))
+            }),
+            Wish::Csr(credential) => {
+                let info = render_csr(&view.subject, &CertificateKey::of_threshold(&key.public_key())).info;
+                Some((Job::csr(*credential, view.version, info.clone(), view.epoch, key), info))
             }
-            (Wish::Document(..), None) => Err("the credential has no certificate".to_owned()),
-            (Wish::Csr(credential), _) => {
-                let info = render_csr(&view.view.subject, &CertificateKey::of_threshold(&view.key.public_key())).info;
-                Ok((
-                    Job::csr(*credential, view.view.version, info.clone(), view.view.epoch, Arc::clone(&view.key)),
-                    info,
-                ))
-            }
-            (Wish::KeyTest { .. }, _) => Err("a key that is tested has no view yet".to_owned()),
+            // A key that is tested has no view yet.
+            Wish::KeyTest { .. } => None,
         };
-        self.gather(number, job, made.ok());
+        self.gather(number, job, made);
     }
 
     /// Begins to gather a signature of this message, if there is one to gather.
@@ -143,11 +140,7 @@ impl World {
 
     pub(in crate::simulate) fn job_due(&mut self, number: usize, generation: u64, job: u64) {
         let clock = self.coordinator_clock();
-        let Some(coordinator) =
-            self.coordinators.get_mut(number).filter(|one| one.is_up && one.generation == generation)
-        else {
-            return;
-        };
+        let Some(coordinator) = self.running_coordinator(number, generation) else { return };
         if let Some((signing, _)) = coordinator.jobs.get_mut(&job).and_then(|pursuit| pursuit.signing.as_mut()) {
             signing.handle_timeout(clock);
             self.drive(number, job);

@@ -127,12 +127,13 @@ impl Promise {
 mod tests {
     use super::super::testing::*;
     use super::*;
+    use warifu_protocol::{DocumentDigest, Request};
 
     const REQUEST: AskedFor = (SessionId::new([1; 32]), 1, RequestHash::new([1; 32]));
     const SECOND: AskedFor = (SessionId::new([1; 32]), 1, RequestHash::new([2; 32]));
 
     fn check(facts: &[Fact]) -> Result<(), String> {
-        check_all(Promise::default(), facts)
+        check_all::<Promise>(facts)
     }
 
     const fn asked(request: AskedFor, by_client: bool) -> Fact {
@@ -151,26 +152,22 @@ mod tests {
 
     /// The document of a site's share, and the share.
     fn share(site: u8, digest: u8, store: u8) -> (AskedFor, Fact) {
+        let request = Request { digest: DocumentDigest::new([digest; 32]), ..request().request };
+        let asked = asked_for(&request);
         let fact = given(site, 1, |given| {
             given.store = StoreId::new([store; 16]);
-            let SignWork::Document { request, .. } = &mut given.item.work else { return };
-            request.request.digest = warifu_protocol::DocumentDigest::new([digest; 32]);
+            request_of(given).request = request;
         });
-        let Fact::ShareGiven(given) = &fact else { unreachable!("that is what it makes") };
-        let SignWork::Document { request, .. } = &given.item.work else { unreachable!("it is of a document") };
-        (asked_for(&request.request), fact)
+        (asked, fact)
     }
 
     #[test]
     fn a_request_that_is_repeated_is_signed_again_and_over_the_same_bytes() {
-        let again = [asked(REQUEST, true), outcome(REQUEST, b"a"), asked(REQUEST, true)];
-        assert_eq!(check(&[&again[..], &[outcome(REQUEST, b"a")]].concat()), Ok(()));
-        assert!(check(&[&again[..], &[outcome(REQUEST, b"b")]].concat()).is_err());
-        assert!(
-            check(&[&again[..], &[not_signed(REQUEST, true)]].concat()).is_err(),
-            "an acknowledged request is told that its number is used"
-        );
-        assert_eq!(check(&[&again[..], &[not_signed(REQUEST, false)]].concat()), Ok(()), "its session may be over");
+        let again = |then| check(&[asked(REQUEST, true), outcome(REQUEST, b"a"), asked(REQUEST, true), then]);
+        assert_eq!(again(outcome(REQUEST, b"a")), Ok(()));
+        assert!(again(outcome(REQUEST, b"b")).is_err());
+        assert!(again(not_signed(REQUEST, true)).is_err(), "an acknowledged request is told that its number is used");
+        assert_eq!(again(not_signed(REQUEST, false)), Ok(()), "its session may be over");
     }
 
     #[test]
@@ -199,25 +196,16 @@ mod tests {
     #[test]
     fn a_number_is_used_by_another_document_only_if_there_is_one() {
         assert!(check(&[asked(REQUEST, true), not_signed(REQUEST, true)]).is_err());
-        assert_eq!(check(&[asked(REQUEST, true), asked(SECOND, true), not_signed(REQUEST, true)]), Ok(()));
-        assert_eq!(
-            check(&[asked(REQUEST, true), asked(SECOND, false), not_signed(REQUEST, true)]),
-            Ok(()),
-            "a thief's counts"
-        );
+        let beside = |by_client| check(&[asked(REQUEST, true), asked(SECOND, by_client), not_signed(REQUEST, true)]);
+        assert_eq!(beside(true), Ok(()));
+        assert_eq!(beside(false), Ok(()), "a thief's counts");
     }
 
     #[test]
     fn two_documents_under_one_number_are_a_breach_if_an_honest_site_signed_both_on_one_store() {
         let both = |(first, its_share): (AskedFor, Fact), (second, other_share): (AskedFor, Fact)| {
-            check(&[
-                asked(first, true),
-                asked(second, true),
-                its_share,
-                outcome(first, b"a"),
-                other_share,
-                outcome(second, b"b"),
-            ])
+            let (its_outcome, other_outcome) = (outcome(first, b"a"), outcome(second, b"b"));
+            check(&[asked(first, true), asked(second, true), its_share, its_outcome, other_share, other_outcome])
         };
         assert!(both(share(1, 1, 1), share(1, 2, 1)).is_err());
         assert_eq!(both(share(1, 1, 1), share(2, 2, 2)), Ok(()), "no site signed both");
@@ -227,14 +215,12 @@ mod tests {
 
     #[test]
     fn an_outcome_that_nobody_ever_learns_is_a_breach() {
-        let healed = || Fact::Healed { open_holds: Vec::new(), stores: Vec::new() };
         let lost = [asked(REQUEST, true), Fact::Unanswered { request: REQUEST }, Fact::FaultsOff];
-        assert!(check(&[&lost[..], &[healed()]].concat()).is_err());
-        assert!(
-            check(&[&lost[..], &[asked(SECOND, true), outcome(SECOND, b"b"), healed()]].concat()).is_err(),
-            "another one's"
-        );
-        assert_eq!(check(&[&lost[..], &[not_signed(REQUEST, false), healed()]].concat()), Ok(()));
-        assert_eq!(check(&[&lost[..], &[outcome(REQUEST, b"a"), healed()]].concat()), Ok(()));
+        let healed = [Fact::Healed { open_holds: Vec::new(), stores: Vec::new() }];
+        let meanwhile = |facts: &[Fact]| check(&[&lost[..], facts, &healed[..]].concat());
+        assert!(meanwhile(&[]).is_err());
+        assert!(meanwhile(&[asked(SECOND, true), outcome(SECOND, b"b")]).is_err(), "another one's");
+        assert_eq!(meanwhile(&[not_signed(REQUEST, false)]), Ok(()));
+        assert_eq!(meanwhile(&[outcome(REQUEST, b"a")]), Ok(()));
     }
 }

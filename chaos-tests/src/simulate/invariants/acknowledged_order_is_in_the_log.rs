@@ -40,7 +40,7 @@ mod tests {
     fn an_order_that_is_acknowledged_and_stands_elsewhere_or_was_refused_is_a_breach() {
         let resume = order(1, OrderCommand::Resume { credential: CREDENTIAL });
         let told = |id: u8, index| Fact::OrderAcknowledged { order: OrderId::new([id; 16]), index };
-        let check = |facts: &[Fact]| check_all(Promise::default(), facts);
+        let check = check_all::<Promise>;
         assert_eq!(check(&[logged(4, &resume), told(1, 4)]), Ok(()));
         assert!(check(&[told(1, 4), logged(4, &resume)]).is_err(), "before it is there");
         assert!(check(&[logged(4, &resume), told(1, 5)]).is_err());

@@ -54,26 +54,19 @@ mod tests {
 
     #[test]
     fn a_share_that_leaves_before_its_audit_entry_is_durable_is_a_breach() {
-        let invariant = Promise::default;
-        assert_eq!(check_all(invariant(), &[durable(1, 7, 1), given(1, 7, |_| {})]), Ok(()));
-        assert!(check_all(invariant(), &[given(1, 7, |_| {}), durable(1, 7, 1)]).is_err());
-        assert!(check_all(invariant(), &[durable(2, 7, 1), given(1, 7, |_| {})]).is_err());
+        assert_eq!(check_all::<Promise>(&[durable(1, 7, 1), given(1, 7, |_| {})]), Ok(()));
+        assert!(check_all::<Promise>(&[given(1, 7, |_| {}), durable(1, 7, 1)]).is_err());
+        assert!(check_all::<Promise>(&[durable(2, 7, 1), given(1, 7, |_| {})]).is_err());
     }
 
     #[test]
     fn a_part_that_leaves_once_more_than_there_are_audit_entries_for_it_is_a_breach() {
         let part = || given(1, 7, |given| given.share = Contribution::Part(vec![1].into()));
-        let Fact::ShareGiven(of) = part() else { unreachable!("that is what it makes") };
-        let of = SignatureOf::work(&of.item.work).expect("a document");
-        let entry = |site| Fact::AuditDurable {
-            site: node(site),
-            nonce: None,
-            of,
-            rendered: warifu_protocol::Sha256::new([1; 32]),
-        };
-        assert_eq!(check_all(Promise::default(), &[entry(1), part(), entry(1), part()]), Ok(()));
-        assert!(check_all(Promise::default(), &[entry(1), part(), part()]).is_err());
-        assert!(check_all(Promise::default(), &[entry(2), part()]).is_err(), "another site's");
-        assert!(check_all(Promise::default(), &[durable(1, 7, 1), part()]).is_err(), "that of a nonce");
+        let (of, rendered) = (SignatureOf::Request(request().request.hash()), warifu_protocol::Sha256::new([1; 32]));
+        let entry = |site| Fact::AuditDurable { site: node(site), nonce: None, of, rendered };
+        assert_eq!(check_all::<Promise>(&[entry(1), part(), entry(1), part()]), Ok(()));
+        assert!(check_all::<Promise>(&[entry(1), part(), part()]).is_err());
+        assert!(check_all::<Promise>(&[entry(2), part()]).is_err(), "another site's");
+        assert!(check_all::<Promise>(&[durable(1, 7, 1), part()]).is_err(), "that of a nonce");
     }
 }

@@ -37,14 +37,9 @@ mod tests {
 
     #[test]
     fn a_signature_that_an_honest_signer_has_no_record_of_is_a_breach() {
-        let recorded = |site| Fact::AuditDurable {
-            site: node(site),
-            nonce: None,
-            of: SIGNATURE,
-            rendered: Sha256::new(canonical::sha256(MESSAGE)),
-        };
-        let invariant = Promise::default;
-        assert_eq!(check_all(invariant(), &[recorded(1), recorded(2), signed(&[1, 2, SUSPECT])]), Ok(()));
-        assert!(check_all(invariant(), &[recorded(1), signed(&[1, 2, SUSPECT])]).is_err());
+        let rendered = Sha256::new(canonical::sha256(MESSAGE));
+        let recorded = |site| Fact::AuditDurable { site: node(site), nonce: None, of: SIGNATURE, rendered };
+        assert_eq!(check_all::<Promise>(&[recorded(1), recorded(2), signed(&[1, 2, SUSPECT])]), Ok(()));
+        assert!(check_all::<Promise>(&[recorded(1), signed(&[1, 2, SUSPECT])]).is_err());
     }
 }

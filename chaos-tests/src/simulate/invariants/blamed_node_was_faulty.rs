@@ -79,20 +79,15 @@ mod tests {
     #[test]
     fn an_honest_site_that_is_blamed_is_a_breach() {
         let blamed = |site| Fact::Blamed { coordinator: coordinator(), site: node(site) };
-        assert_eq!(check_all(Promise, &[blamed(SUSPECT)]), Ok(()));
-        assert!(check_all(Promise, &[blamed(1)]).is_err());
+        assert_eq!(check_all::<Promise>(&[blamed(SUSPECT)]), Ok(()));
+        assert!(check_all::<Promise>(&[blamed(1)]).is_err());
     }
 
     #[test]
     fn an_honest_site_that_an_accusation_leaves_out_of_a_ceremony_is_a_breach_accused_or_accuser() {
         let judge = |kind, holders: &[u8], accuser, culprit, participants: &[u8], is_refused: bool| {
-            let body = CeremonyAccusation {
-                ceremony: CEREMONY,
-                attempt: 1,
-                culprit: node(culprit),
-                credential: CREDENTIAL,
-                round2: None,
-            };
+            let (ceremony, culprit) = (CEREMONY, node(culprit));
+            let body = CeremonyAccusation { ceremony, attempt: 1, culprit, credential: CREDENTIAL, round2: None };
             let accusation = Command::CeremonyAccused(said(accuser, body));
             let holding = |site: &u8| Holding { node: node(*site), store_number: 0 };
             let mut truth = with_credential(|record| record.share_nodes = holders.iter().map(holding).collect());
@@ -120,17 +115,12 @@ mod tests {
     #[test]
     fn an_honest_helper_that_is_expelled_from_a_repair_is_a_breach() {
         let accused = |by, whom| {
-            let body = RepairPart {
-                ceremony: CEREMONY,
-                attempt: 1,
-                to: node(by),
-                kind: RepairPartKind::Delta,
-                hashes: Vec::new(),
-            };
+            let kind = RepairPartKind::Delta;
+            let body = RepairPart { ceremony: CEREMONY, attempt: 1, to: node(by), kind, hashes: Vec::new() };
             Command::RepairAccused(said(by, RepairAccusation { part: said(whom, body), place: 0, scalar: [0; 32] }))
         };
-        assert_eq!(check_all(Promise, &[logged(1, &accused(1, SUSPECT)), refused(2, &accused(SUSPECT, 1))]), Ok(()));
-        assert!(check_all(Promise, &[logged(1, &accused(SUSPECT, 1))]).is_err());
+        assert_eq!(check_all::<Promise>(&[logged(1, &accused(1, SUSPECT)), refused(2, &accused(SUSPECT, 1))]), Ok(()));
+        assert!(check_all::<Promise>(&[logged(1, &accused(SUSPECT, 1))]).is_err());
         let committed = |demerits: [u32; 2]| {
             let record = RepairRecord {
                 boot: BootId::new([1; 16]),

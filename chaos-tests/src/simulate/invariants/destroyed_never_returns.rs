@@ -30,12 +30,9 @@ impl Invariant for Promise {
                 self.deleted.insert((*site, *store, *credential));
             }
             Fact::SharesStored { site, store, shares, .. } if !ground.suspects.contains(site) => {
-                if let Some((credential, _)) =
-                    shares.iter().find(|(credential, _)| self.deleted.contains(&(*site, *store, *credential)))
-                {
-                    return Err(format!(
-                        "site {site} stored a share of {credential}, which it had deleted as destroyed"
-                    ));
+                let is_deleted = |credential: &CredentialId| self.deleted.contains(&(*site, *store, *credential));
+                if let Some(id) = shares.iter().map(|(credential, _)| *credential).find(is_deleted) {
+                    return Err(format!("site {site} stored a share of {id}, which it had deleted as destroyed"));
                 }
             }
             Fact::SharesLeft { shares } => {
@@ -59,34 +56,24 @@ mod tests {
 
     #[test]
     fn a_share_that_comes_back_after_a_destruction_is_a_breach() {
-        let store = StoreId::new([3; 16]);
-        let deleted = Fact::SharesDeleted { site: node(1), store, credential: CREDENTIAL, epoch: None };
-        let stored = |site| Fact::SharesStored {
-            site: node(site),
-            store,
-            shares: vec![(CREDENTIAL, Epoch(1))],
-            scalars: crate::simulate::fact::Unshown::default(),
-        };
-        assert_eq!(check_all(Promise::default(), &[stored(1), deleted.clone(), stored(2)]), Ok(()));
-        assert!(check_all(Promise::default(), &[deleted, stored(1)]).is_err());
+        let deleted = Fact::SharesDeleted { site: node(1), store: store(1), credential: CREDENTIAL, epoch: None };
+        let stored = |site| stored(site, [1; 32]);
+        assert_eq!(check_all::<Promise>(&[stored(1), deleted.clone(), stored(2)]), Ok(()));
+        assert!(check_all::<Promise>(&[deleted, stored(1)]).is_err());
     }
 
     #[test]
     fn a_destroyed_credential_in_another_state_is_a_breach() {
-        let mut invariant = Promise::default();
-        let (destroyed, active) =
-            (with_credential(|record| record.state = CredentialState::Destroyed), with_credential(|_| {}));
-        let entry = committed(1, "", None, None, Vec::new());
-        assert_eq!(invariant.check(&entry, &ground(&destroyed)), Ok(()));
-        assert!(invariant.check(&entry, &ground(&active)).is_err());
+        let destroyed = with_credential(|record| record.state = CredentialState::Destroyed);
+        assert_eq!(check_states::<Promise>(&[&destroyed]), Ok(()));
+        assert!(check_states::<Promise>(&[&destroyed, &with_credential(|_| {})]).is_err());
     }
 
     #[test]
     fn a_share_of_a_destroyed_key_that_stays_on_a_disk_is_a_breach() {
         let check = |state, site| {
-            let (truth, mut invariant) = (with_credential(|record| record.state = state), Promise::default());
-            invariant.check(&committed(1, "", None, None, Vec::new()), &ground(&truth))?;
-            invariant.check(&Fact::SharesLeft { shares: vec![(node(site), CREDENTIAL, Epoch(1))] }, &ground(&truth))
+            let left = Fact::SharesLeft { shares: vec![(node(site), CREDENTIAL, Epoch(1))] };
+            check_in::<Promise>(&with_credential(|record| record.state = state), &[any_entry(), left])
         };
         assert_eq!(check(CredentialState::Revoked, 1), Ok(()));
         assert!(check(CredentialState::Destroyed, 1).is_err());

@@ -19,7 +19,7 @@ impl Invariant for Promise {
     fn check(&mut self, fact: &Fact, _: &Ground<'_>) -> Result<(), String> {
         match fact {
             Fact::Committed { index, refused: None, bytes, .. } => {
-                let Ok(Command::Order(order)) = LogEntry::decode(&bytes.0).map(|entry| entry.command) else {
+                let Ok(LogEntry { command: Command::Order(order), .. }) = LogEntry::decode(&bytes.0) else {
                     return Ok(());
                 };
                 match order.body.command {
@@ -60,10 +60,6 @@ mod tests {
     use super::super::testing::*;
     use super::*;
 
-    fn started(site: u8, on: StoreId) -> Fact {
-        Fact::Started { site: node(site), copy: 0, store: on, boot: warifu_protocol::BootId::new([1; 16]) }
-    }
-
     fn share(site: u8, on: StoreId, applied: u64) -> Fact {
         given(site, 1, |given| {
             given.store = on;
@@ -76,14 +72,14 @@ mod tests {
         let (old, fresh) = (store(1), StoreId::new([9; 16]));
         let replaced = order(1, OrderCommand::ReplaceStore { node: entry(1), store: fresh });
         let check = |facts: &[Fact]| {
-            let before = [started(1, old), started(2, store(2)), logged(5, &replaced)];
-            check_all(Promise::default(), &[&before[..], facts].concat())
+            let before = [started(1, old, 1), started(2, store(2), 1), logged(5, &replaced)];
+            check_all::<Promise>(&[&before[..], facts].concat())
         };
         assert_eq!(check(&[share(1, old, 4)]), Ok(()), "it has not heard of it");
         assert_eq!(check(&[share(1, fresh, 6), share(2, store(2), 6)]), Ok(()));
         assert!(check(&[share(1, old, 5)]).is_err());
-        let refused = [started(1, old), refused(5, &replaced), share(1, old, 5)];
-        assert_eq!(check_all(Promise::default(), &refused), Ok(()), "the order was refused");
+        let refused = [started(1, old, 1), refused(5, &replaced), share(1, old, 5)];
+        assert_eq!(check_all::<Promise>(&refused), Ok(()), "the order was refused");
         let twice = order(2, OrderCommand::ReplaceStore { node: entry(1), store: StoreId::new([8; 16]) });
         assert!(check(&[logged(7, &twice), share(1, fresh, 7)]).is_err(), "replaced once more");
     }
@@ -92,12 +88,12 @@ mod tests {
     fn a_share_from_a_store_of_a_removed_site_is_a_breach_and_one_from_its_next_store_is_not() {
         let (old, fresh) = (store(1), StoreId::new([9; 16]));
         let check = |facts: &[Fact]| {
-            let before = [started(1, old), started(2, store(2)), logged(5, &roster(&[2, 3, 4]))];
-            check_all(Promise::default(), &[&before[..], facts].concat())
+            let before = [started(1, old, 1), started(2, store(2), 1), logged(5, &roster(&[2, 3, 4]))];
+            check_all::<Promise>(&[&before[..], facts].concat())
         };
         assert_eq!(check(&[share(1, old, 4), share(2, store(2), 6)]), Ok(()));
         assert!(check(&[share(1, old, 5)]).is_err());
-        let back = [logged(7, &roster(&[1, 2, 3, 4])), started(1, fresh)];
+        let back = [logged(7, &roster(&[1, 2, 3, 4])), started(1, fresh, 1)];
         assert_eq!(check(&[&back[..], &[share(1, fresh, 8)]].concat()), Ok(()));
         assert!(check(&[&back[..], &[share(1, old, 8)]].concat()).is_err(), "its old store is ended for good");
     }

@@ -22,8 +22,8 @@ mod tests {
     fn a_void_entry_that_is_applied_is_a_breach() {
         let refused = Some("signature-invalid".to_owned());
         let void = Some("nobody said it");
-        assert_eq!(check_all(Promise, &[committed(1, "enrol", void, refused, Vec::new())]), Ok(()));
-        assert_eq!(check_all(Promise, &[committed(1, "enrol", None, None, Vec::new())]), Ok(()));
-        assert!(check_all(Promise, &[committed(1, "enrol", void, None, Vec::new())]).is_err());
+        assert_eq!(check_all::<Promise>(&[committed(1, "enrol", void, refused, Vec::new())]), Ok(()));
+        assert_eq!(check_all::<Promise>(&[committed(1, "enrol", None, None, Vec::new())]), Ok(()));
+        assert!(check_all::<Promise>(&[committed(1, "enrol", void, None, Vec::new())]).is_err());
     }
 }

@@ -41,7 +41,7 @@ mod tests {
     fn a_snapshot_with_another_content_than_the_log_comes_to_is_a_breach() {
         let installed =
             |byte, forged| Fact::SnapshotInstalled { site: node(1), index: 1, root: Sha256::new([byte; 32]), forged };
-        let check = |fact| check_all(Promise::default(), &[committed(1, "", None, None, Vec::new()), fact]);
+        let check = |fact| check_all::<Promise>(&[any_entry(), fact]);
         assert_eq!(check(installed(0, false)), Ok(()));
         assert!(check(installed(1, false)).is_err());
         assert!(check(installed(0, true)).is_err());

@@ -53,11 +53,8 @@ impl Invariant for Promise {
             }
             Fact::Committed { settles: Some(stop), refused, bytes, .. } => {
                 self.settled.insert(*stop);
-                let command = LogEntry::decode(&bytes.0)
-                    .ok()
-                    .filter(|_| refused.is_none())
-                    .and_then(|entry| entry.command.as_stop());
-                self.settle_earlier(command.as_ref(), ground);
+                let taken = LogEntry::decode(&bytes.0).ok().filter(|_| refused.is_none());
+                self.settle_earlier(taken.and_then(|entry| entry.command.as_stop()).as_ref(), ground);
             }
             Fact::Healed { open_holds, stores } => return self.look(open_holds, stores, ground),
             _ => {}
@@ -70,11 +67,8 @@ impl Promise {
     /// A stop took effect: those of the same object that are no stronger and past their end have nothing left to do.
     fn settle_earlier(&mut self, later: Option<&StopCommand>, ground: &Ground<'_>) {
         let Some((object, kind)) = later.and_then(StopCommand::target) else { return };
-        let earlier = self
-            .stops
-            .iter()
-            .filter(|(_, stop)| stop.object == object && stop.kind <= kind && stop.is_past_its_end(ground));
-        self.settled.extend(earlier.map(|(id, _)| *id));
+        let is_earlier = |stop: &Stop| stop.object == object && stop.kind <= kind && stop.is_past_its_end(ground);
+        self.settled.extend(self.stops.iter().filter(|(_, stop)| is_earlier(stop)).map(|(id, _)| *id));
     }
 
     fn look(&self, open_holds: &[StopId], stores: &[(NodeId, StoreId)], ground: &Ground<'_>) -> Result<(), String> {
@@ -118,15 +112,12 @@ mod tests {
     use super::*;
     use warifu_core::registry::MemoryStore;
     use warifu_protocol::wire::CredentialState;
-    use warifu_protocol::{ClusterId, Command, ObjectVersion, Order, OrderBody, OrderCommand, OrderId};
+    use warifu_protocol::{Command, OrderCommand};
 
     const OBJECT: StopObject = StopObject::Credential(CREDENTIAL);
 
     fn suspension(id: u8) -> Command {
-        let (id, cluster, order) =
-            (OrderId::new([id; 16]), ClusterId::new([7; 32]), OrderCommand::Suspend { credential: CREDENTIAL });
-        let body = OrderBody { cluster, id, not_after: NOW, object_version: ObjectVersion(0), command: order };
-        Command::Order(Order { body, approvals: Vec::new(), consents: Vec::new() })
+        order(id, OrderCommand::Suspend { credential: CREDENTIAL })
     }
 
     fn stop(id: u8) -> StopId {
@@ -138,8 +129,7 @@ mod tests {
     }
 
     fn settled(id: u8) -> Fact {
-        let bytes = LogEntry::new(NOW, suspension(id)).encode().expect("a small entry");
-        let mut fact = committed(1, "order", None, None, bytes);
+        let mut fact = logged(1, &suspension(id));
         if let Fact::Committed { settles, .. } = &mut fact {
             *settles = Some(stop(id));
         }
@@ -147,15 +137,12 @@ mod tests {
     }
 
     fn healed(open_holds: &[StopId]) -> Fact {
-        Fact::Healed {
-            open_holds: open_holds.to_vec(),
-            stores: (1..=5).map(|site| (node(site), store(site))).collect(),
-        }
+        let stores = (1..=5).map(|site| (node(site), store(site))).collect();
+        Fact::Healed { open_holds: open_holds.to_vec(), stores }
     }
 
     fn check(truth: &MemoryStore, facts: &[Fact]) -> Result<(), String> {
-        let mut invariant = Promise::default();
-        facts.iter().try_for_each(|fact| invariant.check(fact, &ground(truth)))
+        check_in::<Promise>(truth, facts)
     }
 
     #[test]

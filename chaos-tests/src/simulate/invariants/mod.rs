@@ -47,8 +47,9 @@ mod unconfirmed_node_never_signs;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use warifu_core::registry::{CredentialRecord, MemoryStore};
-use warifu_protocol::{CertificateHash, CredentialId, NodeId, UnixMillis};
+use warifu_core::registry::{CredentialRecord, MemoryStore, Registry as _};
+use warifu_protocol::wire::SignWork;
+use warifu_protocol::{CertificateHash, CredentialId, NodeId, StopObject, UnixMillis};
 
 use super::fact::{CardLife, Fact};
 pub(super) use rsa_shares::shares_in as rsa_shares_in;
@@ -71,6 +72,21 @@ pub struct Ground<'a> {
     pub secrets: &'a BTreeSet<[u8; 32]>,
     pub cards: &'a BTreeMap<CertificateHash, CardLife>,
     pub credentials: &'a [(CredentialId, CredentialRecord)],
+}
+
+impl Ground<'_> {
+    /// What a stop may name to end this work: its session, its credential, the card that opened the session.
+    fn stop_objects(&self, work: &SignWork) -> Vec<StopObject> {
+        let SignWork::Document { request, .. } = work else {
+            return work.credential().map(StopObject::Credential).into_iter().collect();
+        };
+        let mut objects = vec![StopObject::Session(request.request.session)];
+        if let Ok(Some(session)) = self.truth.session(request.request.session) {
+            let (credential, card) = (session.statement.credential, session.card);
+            objects.extend([StopObject::Credential(credential), StopObject::Card { credential, card }]);
+        }
+        objects
+    }
 }
 
 pub trait Invariant {

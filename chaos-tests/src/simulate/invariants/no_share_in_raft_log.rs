@@ -8,10 +8,9 @@ pub(super) struct Promise;
 impl Invariant for Promise {
     fn check(&mut self, fact: &Fact, ground: &Ground<'_>) -> Result<(), String> {
         let Fact::Committed { index, bytes, kind, .. } = fact else { return Ok(()) };
-        let found = bytes
-            .0
-            .windows(32)
-            .any(|window| <[u8; 32]>::try_from(window).is_ok_and(|window| ground.secrets.contains(&window)));
+        let is_secret =
+            |window: &[u8]| <[u8; 32]>::try_from(window).is_ok_and(|window| ground.secrets.contains(&window));
+        let found = bytes.0.windows(32).any(is_secret);
         if found { Err(format!("entry {index} ({kind}) holds a signing share")) } else { Ok(()) }
     }
 }

@@ -6,11 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_core::registry::Registry as _;
-use warifu_protocol::wire::SignWork;
 use warifu_protocol::{
-    Command, CredentialId, LogEntry, NodeId, OrderCommand, SessionId, Sha256, StopId, StopKind, StopObject, UnixMillis,
-    canonical,
+    Command, LogEntry, NodeId, OrderCommand, Sha256, StopId, StopKind, StopObject, UnixMillis, canonical,
 };
 
 use super::{Ground, Invariant};
@@ -72,20 +69,8 @@ impl Promise {
         if !is_complete {
             return Ok(());
         }
-        let mut objects = Vec::new();
-        match &given.item.work {
-            other @ (SignWork::Csr { .. } | SignWork::CsrAt { .. } | SignWork::KeyTest { .. } | SignWork::Proof(_)) => {
-                objects.extend(other.credential().map(StopObject::Credential));
-            }
-            SignWork::Document { request, .. } => {
-                let session: SessionId = request.request.session;
-                objects.push(StopObject::Session(session));
-                let credential: Option<CredentialId> =
-                    ground.truth.session(session).ok().flatten().map(|session| session.statement.credential);
-                objects.extend(credential.map(StopObject::Credential));
-            }
-        }
-        for object in objects {
+        let objects = ground.stop_objects(&given.item.work);
+        for object in objects.into_iter().filter(|object| !matches!(object, StopObject::Card { .. })) {
             let (first, last) = ((object, StopId::new([0; StopId::LEN])), (object, StopId::new([0xff; StopId::LEN])));
             for (since, until) in self.stopped.range(first..=last).map(|(_, times)| times) {
                 if *begun > *since {
@@ -106,7 +91,6 @@ impl Promise {
 mod tests {
     use super::super::testing::*;
     use super::*;
-    use warifu_protocol::{ClusterId, ObjectVersion, Order, OrderBody, OrderId};
 
     #[test]
     fn a_set_that_is_begun_after_the_acknowledgement_and_completed_is_a_breach() {
@@ -117,7 +101,7 @@ mod tests {
             kind: StopKind::Revoke,
             until,
         };
-        let share = |site| given(site, site, |given| in_session(given, &|_| {}));
+        let share = |site| in_session(site, |_| {});
         let mut invariant = Promise::default();
         let mut ground = ground(&truth);
         assert_eq!(invariant.check(&share(1), &ground), Ok(()));
@@ -137,30 +121,21 @@ mod tests {
     #[test]
     fn a_suspension_that_was_lifted_before_its_last_receipts_came_stops_nothing() {
         let truth = with_session();
-        let order = |id: u8, order| {
-            let (id, cluster) = (OrderId::new([id; 16]), ClusterId::new([7; 32]));
-            let body =
-                OrderBody { cluster, id, not_after: NOW.plus(1), object_version: ObjectVersion(0), command: order };
-            Command::Order(Order { body, approvals: Vec::new(), consents: Vec::new() })
-        };
         let suspend = order(1, OrderCommand::Suspend { credential: CREDENTIAL });
         let stop = suspend.as_stop().expect("a stop").id();
-        let logged = |index, command: Command| {
-            committed(index, "", None, None, LogEntry::new(NOW, command).encode().expect("a small entry"))
-        };
-        let resume = || order(2, OrderCommand::Resume { credential: CREDENTIAL });
+        let resume = order(2, OrderCommand::Resume { credential: CREDENTIAL });
         let (object, until) = (StopObject::Credential(CREDENTIAL), NOW.plus(30_000));
         let acknowledged = Fact::StopAcknowledged { stop, object, kind: StopKind::Suspend, until };
         let check = |facts: &[Fact]| {
             let mut invariant = Promise::default();
             let later = Ground { now: NOW.plus(1), ..ground(&truth) };
             facts.iter().try_for_each(|fact| invariant.check(fact, &ground(&truth)))?;
-            (1..=3).try_for_each(|site| invariant.check(&given(site, site, |given| in_session(given, &|_| {})), &later))
+            (1..=3).try_for_each(|site| invariant.check(&in_session(site, |_| {}), &later))
         };
-        assert_eq!(check(&[logged(1, suspend.clone()), acknowledged.clone(), logged(2, resume())]), Ok(()));
-        assert_eq!(check(&[logged(1, suspend.clone()), logged(2, resume()), acknowledged.clone()]), Ok(()));
+        assert_eq!(check(&[logged(1, &suspend), acknowledged.clone(), logged(2, &resume)]), Ok(()));
+        assert_eq!(check(&[logged(1, &suspend), logged(2, &resume), acknowledged.clone()]), Ok(()));
         assert!(
-            check(&[logged(1, resume()), logged(2, suspend), acknowledged]).is_err(),
+            check(&[logged(1, &resume), logged(2, &suspend), acknowledged]).is_err(),
             "a resume before it lifts nothing"
         );
     }
@@ -168,7 +143,7 @@ mod tests {
     #[test]
     fn a_set_that_is_completed_after_the_drain_is_a_breach() {
         let truth = with_session();
-        let share = |site| given(site, site, |given| in_session(given, &|_| {}));
+        let share = |site| in_session(site, |_| {});
         let stop = Fact::StopAcknowledged {
             stop: StopId::new([1; 32]),
             object: StopObject::Session(session_id()),

@@ -113,15 +113,13 @@ mod tests {
 
     #[test]
     fn a_share_for_a_session_that_no_card_has_opened_is_a_breach() {
-        assert!(check_all(Promise::default(), &[given(1, 1, |_| {})]).is_err());
+        assert!(check_all::<Promise>(&[given(1, 1, |_| {})]).is_err());
     }
 
     #[test]
     fn a_share_for_what_the_site_knows_to_be_over_is_a_breach() {
         let truth = with_session();
-        let check = |change: &dyn Fn(&mut ShareGiven)| {
-            Promise::default().check(&given(1, 1, |given| in_session(given, change)), &ground(&truth))
-        };
+        let check = |change: &dyn Fn(&mut ShareGiven)| check_in::<Promise>(&truth, &[in_session(1, change)]);
         assert_eq!(check(&|_| {}), Ok(()));
         assert!(check(&|given| given.checked.session_closed = Some(true)).is_err());
         assert!(check(&|given| given.checked.credential_state = Some(CredentialState::Suspended)).is_err());
@@ -133,22 +131,15 @@ mod tests {
 
     #[test]
     fn a_share_of_a_record_of_dispensing_for_a_physician_is_a_breach() {
-        let truth = with_session();
-        let dispensing = |given: &mut ShareGiven| {
-            let SignWork::Document { request, .. } = &mut given.item.work else { unreachable!("it is a document") };
-            request.request.kind = DocumentKind::Dispensing;
-        };
-        let fact = given(1, 1, |given| in_session(given, &dispensing));
-        assert!(Promise::default().check(&fact, &ground(&truth)).is_err());
+        let dispensing = in_session(1, |given| request_of(given).request.kind = DocumentKind::Dispensing);
+        assert!(check_in::<Promise>(&with_session(), &[dispensing]).is_err());
     }
 
     #[test]
     fn a_certificate_that_ends_while_the_audit_entry_is_written_is_no_stop() {
         let mut truth = with_session();
         let closed = |given: &mut ShareGiven| given.session_closed = Some(true);
-        let check = |truth: &MemoryStore| {
-            Promise::default().check(&given(1, 1, |given| in_session(given, &closed)), &ground(truth))
-        };
+        let check = |truth: &MemoryStore| check_in::<Promise>(truth, &[in_session(1, closed)]);
         assert!(check(&truth).is_err());
         let mut record = truth.credential(CREDENTIAL).expect("a map in memory").expect("the credential");
         record.certificate_ended = true;
@@ -161,7 +152,7 @@ mod tests {
         let truth = with_session();
         let listed = BTreeMap::from([(CARD, CardLife { serial: 1, ends: NOW.plus(3_600_000), listed_at: Some(7) })]);
         let check = |applied| {
-            let fact = given(1, 1, |given| in_session(given, &|given| given.checked.applied = applied));
+            let fact = in_session(1, |given| given.checked.applied = applied);
             Promise::default().check(&fact, &Ground { cards: &listed, ..ground(&truth) })
         };
         assert_eq!(check(6), Ok(()));
@@ -193,10 +184,7 @@ mod tests {
             for fact in [login(4, &first, version), login(5, second, version)] {
                 assert_eq!(invariant.check(&fact, &ground(&truth)), Ok(()));
             }
-            invariant.check(
-                &given(1, 1, |given| in_session(given, &|given| given.checked.applied = applied)),
-                &ground(&truth),
-            )
+            invariant.check(&in_session(1, |given| given.checked.applied = applied), &ground(&truth))
         };
         assert!(check(&later, 2, 5).is_err());
         assert_eq!(check(&later, 2, 4), Ok(()), "the site does not have it yet");

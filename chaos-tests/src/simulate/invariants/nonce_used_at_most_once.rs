@@ -38,8 +38,8 @@ mod tests {
     #[test]
     fn a_nonce_that_makes_two_shares_is_a_breach() {
         let facts = [given(1, 7, |_| {}), given(2, 7, |_| {}), given(1, 8, |_| {})];
-        assert_eq!(check_all(Promise::default(), &facts), Ok(()));
+        assert_eq!(check_all::<Promise>(&facts), Ok(()));
         let facts = [given(1, 7, |_| {}), given(1, 7, |_| {})];
-        assert!(check_all(Promise::default(), &facts).is_err());
+        assert!(check_all::<Promise>(&facts).is_err());
     }
 }

@@ -2,9 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use warifu_core::registry::Registry as _;
-use warifu_protocol::wire::SignWork;
-use warifu_protocol::{CredentialId, Epoch, NodeId, StoreId};
+use warifu_protocol::{CredentialId, Epoch, NodeId, StopObject, StoreId};
 
 use super::{Fact, Ground, Invariant};
 
@@ -20,32 +18,22 @@ impl Invariant for Promise {
                 self.deleted.insert((*site, *store, *credential, *epoch));
             }
             Fact::SharesStored { site, store, shares, .. } if !ground.suspects.contains(site) => {
-                let back = shares
-                    .iter()
-                    .find(|(credential, epoch)| self.deleted.contains(&(*site, *store, *credential, *epoch)));
-                if let Some((credential, epoch)) = back {
-                    return Err(format!(
-                        "site {site} stored a share of the ended epoch {} of {credential} again",
-                        epoch.0
-                    ));
+                for (credential, epoch @ Epoch(number)) in shares {
+                    if self.deleted.contains(&(*site, *store, *credential, *epoch)) {
+                        return Err(format!(
+                            "site {site} stored a share of the ended epoch {number} of {credential} again"
+                        ));
+                    }
                 }
             }
             Fact::ShareGiven(given) if !ground.suspects.contains(&given.site) => {
-                let credential = match &given.item.work {
-                    SignWork::Document { request, .. } => ground
-                        .truth
-                        .session(request.request.session)
-                        .ok()
-                        .flatten()
-                        .map(|session| session.statement.credential),
-                    other => other.credential(),
-                };
-                let Some(credential) = credential else { return Ok(()) };
-                if self.deleted.contains(&(given.site, given.store, credential, given.item.epoch)) {
-                    return Err(format!(
-                        "site {} signed in the ended epoch {} of {credential}",
-                        given.site, given.item.epoch.0
-                    ));
+                let (site, epoch) = (given.site, given.item.epoch);
+                for object in ground.stop_objects(&given.item.work) {
+                    if let StopObject::Credential(credential) = object
+                        && self.deleted.contains(&(site, given.store, credential, epoch))
+                    {
+                        return Err(format!("site {site} signed in the ended epoch {} of {credential}", epoch.0));
+                    }
                 }
             }
             _ => {}
@@ -62,18 +50,10 @@ mod tests {
     #[test]
     fn a_share_of_an_epoch_that_was_deleted_is_a_breach() {
         let truth = with_session();
-        let share = given(1, 1, |given| in_session(given, &|_| {}));
-        let Fact::ShareGiven(body) = &share else { unreachable!() };
-        let deleted = |epoch| Fact::SharesDeleted {
-            site: node(1),
-            store: body.store,
-            credential: CREDENTIAL,
-            epoch: Some(epoch),
-        };
-        let mut invariant = Promise::default();
-        assert_eq!(invariant.check(&deleted(Epoch(0)), &ground(&truth)), Ok(()));
-        assert_eq!(invariant.check(&share, &ground(&truth)), Ok(()));
-        assert_eq!(invariant.check(&deleted(body.item.epoch), &ground(&truth)), Ok(()));
-        assert!(invariant.check(&share, &ground(&truth)).is_err());
+        let share = in_session(1, |_| {});
+        let (site, store, credential) = (node(1), store(1), CREDENTIAL);
+        let deleted = |epoch| Fact::SharesDeleted { site, store, credential, epoch: Some(Epoch(epoch)) };
+        assert_eq!(check_in::<Promise>(&truth, &[deleted(0), share.clone(), deleted(1)]), Ok(()));
+        assert!(check_in::<Promise>(&truth, &[deleted(0), share.clone(), deleted(1), share]).is_err());
     }
 }

@@ -32,9 +32,8 @@ mod tests {
     #[test]
     fn two_living_credentials_of_one_holder_are_a_breach() {
         let mut truth = with_credential(|_| {});
-        let entry = committed(1, "", None, None, Vec::new());
-        assert_eq!(Promise.check(&entry, &ground(&truth)), Ok(()));
+        assert_eq!(check_states::<Promise>(&[&truth]), Ok(()));
         add_credential(&mut truth, warifu_protocol::CredentialId::new([0xdd; 16]), |_| {});
-        assert!(Promise.check(&entry, &ground(&truth)).is_err());
+        assert!(check_states::<Promise>(&[&truth]).is_err());
     }
 }

@@ -19,15 +19,12 @@ impl Invariant for Promise {
         if ground.suspects.contains(&given.site) {
             return Ok(());
         }
-        let key = (given.site, given.store, request.request.session, request.request.seq);
-        let hash = request.request.hash();
-        match self.requests.insert(key, hash) {
-            Some(before) if before != hash => Err(format!(
-                "site {} gave shares for two requests under number {} of one session",
-                given.site, request.request.seq
-            )),
-            Some(_) | None => Ok(()),
+        let (site, seq, hash) = (given.site, request.request.seq, request.request.hash());
+        let before = self.requests.insert((site, given.store, request.request.session, seq), hash);
+        if before.is_some_and(|before| before != hash) {
+            return Err(format!("site {site} gave shares for two requests under number {seq} of one session"));
         }
+        Ok(())
     }
 }
 
@@ -38,14 +35,9 @@ mod tests {
 
     #[test]
     fn two_requests_under_one_number_at_one_site_are_a_breach() {
-        let other = |site, nonce| {
-            given(site, nonce, |given| {
-                let SignWork::Document { request, .. } = &mut given.item.work else { unreachable!() };
-                request.request.digest = warifu_protocol::DocumentDigest::new([0xee; 32]);
-            })
-        };
-        let invariant = Promise::default;
-        assert_eq!(check_all(invariant(), &[given(1, 1, |_| {}), given(1, 2, |_| {}), other(2, 3)]), Ok(()));
-        assert!(check_all(invariant(), &[given(1, 1, |_| {}), other(1, 2)]).is_err());
+        let digest = warifu_protocol::DocumentDigest::new([0xee; 32]);
+        let other = |site, nonce| given(site, nonce, |given| request_of(given).request.digest = digest);
+        assert_eq!(check_all::<Promise>(&[given(1, 1, |_| {}), given(1, 2, |_| {}), other(2, 3)]), Ok(()));
+        assert!(check_all::<Promise>(&[given(1, 1, |_| {}), other(1, 2)]).is_err());
     }
 }

@@ -28,7 +28,7 @@ mod tests {
 
     #[test]
     fn a_nonce_that_is_recorded_for_two_messages_is_a_breach() {
-        assert_eq!(check_all(Promise::default(), &[durable(1, 7, 1), durable(1, 7, 1), durable(2, 7, 2)]), Ok(()));
-        assert!(check_all(Promise::default(), &[durable(1, 7, 1), durable(1, 7, 2)]).is_err());
+        assert_eq!(check_all::<Promise>(&[durable(1, 7, 1), durable(1, 7, 1), durable(2, 7, 2)]), Ok(()));
+        assert!(check_all::<Promise>(&[durable(1, 7, 1), durable(1, 7, 2)]).is_err());
     }
 }

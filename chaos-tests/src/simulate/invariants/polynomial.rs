@@ -28,11 +28,9 @@ impl Values {
         let mut differences: Vec<Scalar> = self.0.iter().map(|(_, value)| *value).collect();
         let mut needed = 0;
         for order in 0..self.0.len() {
-            needed = if differences.first().is_some_and(|difference| *difference != Scalar::ZERO) {
-                order + 1
-            } else {
-                needed
-            };
+            if differences.first().is_some_and(|difference| *difference != Scalar::ZERO) {
+                needed = order + 1;
+            }
             let sites = self.0.iter().zip(self.0.iter().skip(order + 1));
             let next = differences.windows(2).zip(sites).map(|(pair, ((from, _), (to, _)))| match pair {
                 [low, high] => (high - low) * inverse_distance(*from, *to),
@@ -66,13 +64,11 @@ fn inverse_distance(from: NodeId, to: NodeId) -> Scalar {
 
 #[cfg(test)]
 mod tests {
-    use super::super::testing::node;
+    use super::super::testing::{node, value_at};
     use super::*;
 
-    /// Of a polynomial with coefficients 5, 7 and 11.
     fn value(site: u8) -> ScalarBytes {
-        let x = Scalar::from(site);
-        (Scalar::from(5_u8) + Scalar::from(7_u8) * x + Scalar::from(11_u8) * x * x).to_bytes()
+        value_at(site).to_bytes()
     }
 
     fn values(sites: &[u8]) -> Vec<(NodeId, ScalarBytes)> {

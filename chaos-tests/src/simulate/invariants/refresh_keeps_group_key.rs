@@ -30,20 +30,13 @@ impl Invariant for Promise {
 mod tests {
     use super::super::testing::*;
     use super::*;
+    use warifu_core::registry::CredentialKey;
 
     #[test]
     fn another_key_is_a_breach() {
-        let key = |byte| {
-            with_credential(|record| {
-                record.key = Some(warifu_core::registry::CredentialKey {
-                    group_key: [byte; 32],
-                    public_key_package: Vec::new().into(),
-                });
-            })
-        };
-        let mut invariant = Promise::default();
-        let entry = committed(1, "", None, None, Vec::new());
-        assert_eq!(invariant.check(&entry, &ground(&key(1))), Ok(()));
-        assert!(invariant.check(&entry, &ground(&key(2))).is_err());
+        let key = |byte| CredentialKey { group_key: [byte; 32], public_key_package: Vec::new().into() };
+        let [first, second] = [1, 2].map(|byte| with_credential(|record| record.key = Some(key(byte))));
+        assert_eq!(check_states::<Promise>(&[&first]), Ok(()));
+        assert!(check_states::<Promise>(&[&first, &second]).is_err());
     }
 }

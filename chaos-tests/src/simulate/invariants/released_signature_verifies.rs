@@ -21,13 +21,9 @@ impl Invariant for Promise {
                 .is_ok()
         });
         if verifies {
-            Ok(())
-        } else {
-            Err(format!(
-                "{} gave out a signature of {} that does not verify",
-                released.coordinator, released.credential
-            ))
+            return Ok(());
         }
+        Err(format!("{} gave out a signature of {} that does not verify", released.coordinator, released.credential))
     }
 }
 
@@ -49,7 +45,7 @@ mod tests {
 
     #[test]
     fn a_signature_that_does_not_verify_is_a_breach() {
-        assert!(check_all(Promise, &[signed(&[1, 2, 3])]).is_err(), "the state knows no such credential");
+        assert!(check_all::<Promise>(&[signed(&[1, 2, 3])]).is_err(), "the state knows no such credential");
         let (dealt, rsa) = (Dealt::new(), RsaDealt::get());
         for (key, signature) in [(dealt.key(), dealt.sign(MESSAGE).signature.to_vec()), (rsa.key(), rsa.sign(MESSAGE))]
         {

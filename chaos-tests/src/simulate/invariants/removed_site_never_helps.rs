@@ -45,12 +45,8 @@ impl Invariant for Promise {
             }
             Fact::ShareGiven(given) => {
                 let applied = given.checked.applied;
-                let beside = given
-                    .item
-                    .signers
-                    .iter()
-                    .map(|signer| signer.node)
-                    .find(|signer| self.is_removed(*signer, applied));
+                let mut signers = given.item.signers.iter().map(|signer| signer.node);
+                let beside = signers.find(|signer| self.is_removed(*signer, applied));
                 if let Some(removed) = beside.filter(|_| !ground.suspects.contains(&given.site)) {
                     return Err(format!(
                         "site {} has applied entry {applied} and signs beside site {removed}, which was removed",
@@ -115,7 +111,7 @@ mod tests {
     use super::super::testing::*;
     use super::*;
     use crate::simulate::fact::{Sent, Unshown};
-    use warifu_protocol::{Blob, BootId, CeremonyId, Checkpoint, NodeSigned, Sha256, StoreId};
+    use warifu_protocol::{Blob, CeremonyId, Checkpoint, NodeSigned, Sha256};
 
     fn said(by: u8) -> Fact {
         let body = Checkpoint { size: 1, root: Sha256::new([1; 32]) };
@@ -123,39 +119,25 @@ mod tests {
         logged(9, &command)
     }
 
-    fn applied(site: u8, index: u64) -> Fact {
-        Fact::Applied { site: node(site), index, root: Sha256::new([0; 32]) }
-    }
-
     fn sent(from: u8, to: u8) -> Fact {
         let (ceremony, scalars) = (CeremonyId::new([1; 16]), Unshown(Vec::new()));
         Fact::ScalarsSent { from: node(from), to: node(to), ceremony, attempt: 1, what: Sent::Round2, scalars }
     }
 
-    fn confirmed(site: u8, index: u64) -> Fact {
-        Fact::Confirmed {
-            site: node(site),
-            store: StoreId::new([1; 16]),
-            boot: BootId::new([1; 16]),
-            index,
-            by: Vec::new(),
-        }
-    }
-
     /// Site 3 was removed by entry 5.
     fn check(facts: &[Fact]) -> Result<(), String> {
-        check_all(Promise::default(), &[&[logged(5, &roster(&[1, 2, 4, 5]))], facts].concat())
+        check_all::<Promise>(&[&[logged(5, &roster(&[1, 2, 4, 5]))], facts].concat())
     }
 
     #[test]
     fn what_a_removed_site_says_counts_for_nothing_and_it_is_not_confirmed() {
-        assert_eq!(check(&[said(2), confirmed(3, 4), confirmed(2, 6)]), Ok(()));
+        assert_eq!(check(&[said(2), confirmed(3, 1, 4), confirmed(2, 1, 6)]), Ok(()));
         assert!(check(&[said(3)]).is_err());
         let back = logged(7, &roster(&[1, 2, 3, 4, 5]));
-        assert_eq!(check(&[back, said(3), confirmed(3, 8)]), Ok(()), "it was taken back");
-        let kept = check_all(Promise::default(), &[refused(5, &roster(&[1, 2, 4, 5])), said(3)]);
+        assert_eq!(check(&[back, said(3), confirmed(3, 1, 8)]), Ok(()), "it was taken back");
+        let kept = check_all::<Promise>(&[refused(5, &roster(&[1, 2, 4, 5])), said(3)]);
         assert_eq!(kept, Ok(()), "the order was refused");
-        assert!(check(&[confirmed(3, 6)]).is_err());
+        assert!(check(&[confirmed(3, 1, 6)]).is_err());
     }
 
     #[test]
@@ -163,7 +145,7 @@ mod tests {
         assert_eq!(check(&[applied(1, 4), sent(1, 3), applied(1, 5), sent(1, 2)]), Ok(()));
         assert!(check(&[applied(1, 5), sent(1, 3)]).is_err());
         assert_eq!(check(&[applied(SUSPECT, 5), sent(SUSPECT, 3)]), Ok(()), "its copy may have applied it");
-        let beside = |applied: u64| given(1, 1, |given| in_session(given, &|given| given.checked.applied = applied));
+        let beside = |applied: u64| in_session(1, |given| given.checked.applied = applied);
         assert_eq!(check(&[beside(4)]), Ok(()), "it has not heard of it");
         assert!(check(&[beside(5)]).is_err());
     }

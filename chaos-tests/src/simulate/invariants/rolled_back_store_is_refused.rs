@@ -82,10 +82,7 @@ mod tests {
             let mut truth = MemoryStore::default();
             truth.0.insert(key(table::NODE, &[&[site]]), encode(&record));
             let disk = Fact::Disk { site: node(site), copy: 0, what: "", is_less };
-            let started = Fact::Started { site: node(site), copy: 0, store: store(1), boot: BootId::new([1; 16]) };
-            let mut invariant = Promise::default();
-            let facts = [disk, started, Fact::TurnedAway { site: node(site) }];
-            facts.iter().try_for_each(|fact| invariant.check(fact, &ground(&truth)))
+            check_in::<Promise>(&truth, &[disk, started(site, store(1), 1), Fact::TurnedAway { site: node(site) }])
         };
         assert!(check(1, 1, false).is_err());
         assert_eq!(check(1, 1, true), Ok(()), "it has less");
@@ -96,39 +93,15 @@ mod tests {
     #[test]
     fn a_rolled_back_store_that_is_confirmed_is_a_breach() {
         let disk = |is_less| Fact::Disk { site: node(1), copy: 0, what: "", is_less };
-        let boot = |byte| BootId::new([byte; 16]);
-        let started =
-            |store, byte| Fact::Started { site: node(1), copy: 0, store: StoreId::new([store; 16]), boot: boot(byte) };
-        let confirmed = |byte| Fact::Confirmed {
-            site: node(1),
-            store: StoreId::new([1; 16]),
-            boot: boot(byte),
-            index: 1,
-            by: vec![],
-        };
+        let (started, confirmed) = (|on, start| started(1, store(on), start), |start| confirmed(1, start, 1));
+        assert_eq!(check_all::<Promise>(&[disk(false), started(1, 1), confirmed(1)]), Ok(()));
+        let set_back = |then: &[Fact]| check_all::<Promise>(&[&[started(1, 1), disk(true)], then].concat());
+        assert_eq!(set_back(&[started(2, 2), confirmed(2)]), Ok(()), "a new store by order");
+        assert_eq!(set_back(&[started(1, 2), confirmed(1)]), Ok(()), "a copy from before");
+        let copied = Fact::Started { site: node(1), copy: 1, store: store(1), boot: boot(2) };
+        assert_eq!(set_back(&[copied, confirmed(2)]), Ok(()), "the copy's disk has everything");
+        assert!(set_back(&[started(1, 2), confirmed(2)]).is_err());
         let again = Fact::Unconfirmed { site: node(1), before: boot(2), boot: boot(3) };
-        let invariant = Promise::default;
-        assert_eq!(check_all(invariant(), &[disk(false), started(1, 1), confirmed(1)]), Ok(()));
-        assert_eq!(
-            check_all(invariant(), &[started(1, 1), disk(true), started(2, 2), confirmed(2)]),
-            Ok(()),
-            "a new store by order"
-        );
-        assert_eq!(
-            check_all(invariant(), &[started(1, 1), disk(true), started(1, 2), confirmed(1)]),
-            Ok(()),
-            "a copy from before"
-        );
-        let copied = |byte| Fact::Started { site: node(1), copy: 1, store: StoreId::new([1; 16]), boot: boot(byte) };
-        assert_eq!(
-            check_all(invariant(), &[started(1, 1), disk(true), copied(2), confirmed(2)]),
-            Ok(()),
-            "the copy's disk has everything"
-        );
-        assert!(check_all(invariant(), &[started(1, 1), disk(true), started(1, 2), confirmed(2)]).is_err());
-        assert!(
-            check_all(invariant(), &[started(1, 1), disk(true), started(1, 2), again, confirmed(3)]).is_err(),
-            "under another boot id"
-        );
+        assert!(set_back(&[started(1, 2), again, confirmed(3)]).is_err(), "under another boot id");
     }
 }

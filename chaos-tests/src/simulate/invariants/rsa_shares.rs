@@ -171,14 +171,10 @@ mod tests {
         assert_eq!(check(&|_| {}), Ok(()));
         assert!(check(&|packets| packets.entry(node(1)).or_default().push([3; 32])).is_err());
         assert!(check(&|packets| packets.entry(node(1)).or_default().truncate(1)).is_err());
-        assert!(
-            check(&|packets| packets
-                .values_mut()
-                .flatten()
-                .filter(|seed| seed[0] == 3)
-                .for_each(|seed| *seed = [2; 32]))
-            .is_err()
-        );
+        let third_as_second = |packets: &mut Seeds| {
+            packets.values_mut().flatten().filter(|seed| seed[0] == 3).for_each(|seed| *seed = [2; 32])
+        };
+        assert!(check(&third_as_second).is_err());
     }
 
     #[test]

@@ -15,7 +15,7 @@ use warifu_pki::render_csr;
 use warifu_prescription::{SignatureFields, render_with};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::{SignWork, SignerCommitments};
-use warifu_protocol::{Blob, CertificateHash, Command, CredentialId, Epoch, LogEntry, NodeId, OrderCommand};
+use warifu_protocol::{Blob, CertificateHash, Command, CredentialId, Epoch, LogEntry, NodeId, OrderCommand, Request};
 use warifu_threshold::ed25519::{Commitments, identifier};
 use warifu_threshold::rsa::{KeyState, Shares, SiteSet};
 
@@ -103,24 +103,14 @@ impl Promise {
                 let key = &session.statement.session_key;
                 cost::of(Of::Signatures, || key.verify(&body.message(), request.signature.as_slice()))
                     .map_err(|_| "of a request that the session key has not signed")?;
-                let record = state
-                    .credential(session.statement.credential)
-                    .map_err(unreadable)?
-                    .ok_or("of an unknown credential")?;
-                let der = self.certificate_at(session.statement.credential, given.checked.applied);
-                let der = der
-                    .filter(|der| CertificateHash::new(sha256(der.as_slice())) == *certificate)
-                    .ok_or("with another certificate")?;
-                let fields = SignatureFields {
-                    kind: body.kind,
-                    request: body.hash(),
-                    document: body.digest,
-                    signing_time: body.signing_time,
-                    certificate: der.as_slice(),
-                };
+                let credential = session.statement.credential;
+                let record = state.credential(credential).map_err(unreadable)?.ok_or("of an unknown credential")?;
+                let is_named = |der: &&Blob| CertificateHash::new(sha256(der.as_slice())) == *certificate;
+                let der = self.certificate_at(credential, given.checked.applied).filter(is_named);
+                let der = der.ok_or("with another certificate")?;
                 let suite = record.key.as_ref().ok_or("of a credential without a key")?.suite();
-                let rendered = render_with(&fields, suite).map_err(|error| error.to_string())?;
-                (session.statement.credential, record, rendered.signed_info)
+                let rendered = render_with(&fields(body, der), suite).map_err(|error| error.to_string())?;
+                (credential, record, rendered.signed_info)
             }
         };
         if given.item.epoch != record.epoch {
@@ -167,6 +157,12 @@ impl Promise {
     }
 }
 
+/// What the bytes of a document's signature are rendered from.
+fn fields<'a>(request: &Request, certificate: &'a Blob) -> SignatureFields<'a> {
+    let Request { kind, digest: document, signing_time, .. } = *request;
+    SignatureFields { kind, request: request.hash(), document, signing_time, certificate: certificate.as_slice() }
+}
+
 impl Known {
     /// Whether the share is one of the site for this message.
     fn verify(
@@ -203,10 +199,8 @@ impl Known {
             return Ok(read.clone());
         }
         let read = |signer: &SignerCommitments| {
-            Ok((
-                identifier(signer.node),
-                SigningCommitments::deserialize(Commitments::without_eighths(signer.commitments.as_slice()))?,
-            ))
+            let bytes = Commitments::without_eighths(signer.commitments.as_slice());
+            Ok((identifier(signer.node), SigningCommitments::deserialize(bytes)?))
         };
         let read: BTreeMap<_, _> = signers.iter().map(read).collect::<Result<_, frost_ed25519::Error>>()?;
         if self.sets.len() == SETS_MAX {
@@ -250,12 +244,8 @@ mod tests {
 
     #[test]
     fn a_share_for_bytes_that_do_not_follow_from_the_state_is_a_breach() {
-        assert!(check_all(Promise::default(), &[given(1, 1, |_| {})]).is_err(), "the state knows no such credential");
-        assert_eq!(
-            check_all(Promise::default(), &[given(SUSPECT, 1, |_| {})]),
-            Ok(()),
-            "a liar's is checked by others"
-        );
+        assert!(check_all::<Promise>(&[given(1, 1, |_| {})]).is_err(), "the state knows no such credential");
+        assert_eq!(check_all::<Promise>(&[given(SUSPECT, 1, |_| {})]), Ok(()), "a liar's is checked by others");
     }
 
     #[test]
@@ -290,11 +280,8 @@ mod tests {
         let another = Dealt::drawn(2);
         let truth = with_credential(|record| record.key = Some(another.key()));
         let message = render_csr(&record.subject, &another.key().public_key()).info;
-        assert_eq!(
-            check(&truth, &fact(csr_share(&another, &message))),
-            Ok(()),
-            "of the key that the credential has by now"
-        );
+        let share = fact(csr_share(&another, &message));
+        assert_eq!(check(&truth, &share), Ok(()), "of the key that the credential has by now");
     }
 
     #[test]
@@ -314,10 +301,7 @@ mod tests {
             let record = crate::simulate::fact::Unshown(rsa.record(site));
             Fact::RsaSharesStored { site: node(site), credential: CREDENTIAL, epoch: Epoch(1), record }
         };
-        let check = |facts: &[Fact]| {
-            let mut invariant = Promise::default();
-            facts.iter().try_for_each(|fact| invariant.check(fact, &ground(&truth)))
-        };
+        let check = |facts: &[Fact]| check_in::<Promise>(&truth, facts);
         assert_eq!(check(&[stored(1), part(1, &message)]), Ok(()));
         assert!(check(&[stored(1), part(1, MESSAGE)]).is_err());
         assert!(check(&[stored(1), part(2, &message)]).is_err());
@@ -333,33 +317,21 @@ mod tests {
         truth.0.insert(key(table::CREDENTIAL, &[CREDENTIAL.as_ref()]), encode(&record));
         let der = record.certificate.expect("it has one").der;
         let share = |change: &dyn Fn(&mut Vec<u8>)| {
-            given(1, 1, |given| {
-                in_session(given, &|given| {
-                    let SignWork::Document { request, certificate } = &mut given.item.work else { return };
-                    *certificate = CertificateHash::new(sha256(der.as_slice()));
-                    let body = &request.request;
-                    let (kind, document, signing_time) = (body.kind, body.digest, body.signing_time);
-                    let fields = SignatureFields {
-                        kind,
-                        request: body.hash(),
-                        document,
-                        signing_time,
-                        certificate: der.as_slice(),
-                    };
-                    let mut message = render(&fields).expect("it can be rendered").signed_info;
-                    change(&mut message);
-                    let gathered = dealt.sign(&message);
-                    given.item.signers = gathered.signers;
-                    given.share = Contribution::Share(gathered.shares[&node(1)]);
-                });
+            in_session(1, |given| {
+                let SignWork::Document { request, certificate } = &mut given.item.work else { return };
+                *certificate = CertificateHash::new(sha256(der.as_slice()));
+                let mut message = render(&fields(&request.request, &der)).expect("it can be rendered").signed_info;
+                change(&mut message);
+                let gathered = dealt.sign(&message);
+                given.item.signers = gathered.signers;
+                given.share = Contribution::Share(gathered.shares[&node(1)]);
             })
         };
         let good = share(&|_| {});
         assert_eq!(check(&truth, &good), Ok(()));
         assert!(check(&truth, &share(&|message| message[0] ^= 1)).is_err(), "other bytes");
         let Fact::ShareGiven(mut unsigned) = good.clone() else { unreachable!("that is what it makes") };
-        let SignWork::Document { request, .. } = &mut unsigned.item.work else { unreachable!("that is what it makes") };
-        request.signature.0[0] ^= 1;
+        request_of(&mut unsigned).signature.0[0] ^= 1;
         assert!(check(&truth, &fact(*unsigned)).is_err(), "the session key has not signed the request");
         let session = truth.session(session_id()).expect("a map in memory").expect("the session");
         let (mut other, credential) = (session.statement.clone(), CredentialId::new([0xdd; 16]));

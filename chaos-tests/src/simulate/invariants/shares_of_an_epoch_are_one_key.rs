@@ -99,10 +99,9 @@ mod tests {
     use super::super::testing::*;
     use super::super::testing_rsa::RsaDealt;
     use super::*;
-    use crate::simulate::fact::Unshown;
     use curve25519_dalek::{EdwardsPoint, Scalar};
     use warifu_core::registry::Holding;
-    use warifu_protocol::{Blob, StoreId};
+    use warifu_protocol::Blob;
 
     fn key(constant: u8) -> [u8; 32] {
         EdwardsPoint::mul_base(&Scalar::from(constant)).compress().to_bytes()
@@ -119,18 +118,10 @@ mod tests {
             record.key = Some(CredentialKey { group_key, public_key_package: Blob::default() });
             record.share_nodes = (1..=held).map(|site| Holding { node: node(site), store_number: 0 }).collect();
         });
-        let mut invariant = Promise::default();
-        for site in 1..=count {
-            let x = Scalar::from(if site == count { last } else { site });
-            let scalar = Scalar::from(5_u8) + Scalar::from(7_u8) * x + Scalar::from(11_u8) * x * x;
-            let (shares, scalars) = (vec![(CREDENTIAL, Epoch(1))], Unshown(vec![scalar.to_bytes()]));
-            invariant.check(
-                &Fact::SharesStored { site: node(site), store: StoreId::new([1; 16]), shares, scalars },
-                &ground(&truth),
-            )?;
-        }
-        let shares = (1..=count).map(|site| (node(site), CREDENTIAL, Epoch(1))).collect();
-        invariant.check(&Fact::SharesLeft { shares }, &ground(&truth))
+        let value = |site| value_at(if site == count { last } else { site }).to_bytes();
+        let mut facts: Vec<Fact> = (1..=count).map(|site| stored(site, value(site))).collect();
+        facts.push(Fact::SharesLeft { shares: (1..=count).map(|site| (node(site), CREDENTIAL, Epoch(1))).collect() });
+        check_in::<Promise>(&truth, &facts)
     }
 
     #[test]

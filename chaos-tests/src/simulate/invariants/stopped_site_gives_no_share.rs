@@ -3,8 +3,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_core::registry::Registry as _;
-use warifu_protocol::wire::SignWork;
 use warifu_protocol::{Command, LogEntry, NodeId, OrderCommand, StopId, StopObject, StoreId};
 
 use super::{Fact, Ground, Invariant};
@@ -46,32 +44,10 @@ impl Invariant for Promise {
                 self.given.insert((*site, *object, *stop));
             }
             Fact::ShareGiven(given) if !ground.suspects.contains(&given.site) => {
-                let mut objects = Vec::new();
-                match &given.item.work {
-                    other @ (SignWork::Csr { .. }
-                    | SignWork::CsrAt { .. }
-                    | SignWork::KeyTest { .. }
-                    | SignWork::Proof(_)) => {
-                        objects.extend(other.credential().map(StopObject::Credential));
-                    }
-                    SignWork::Document { request, .. } => {
-                        let id = request.request.session;
-                        objects.push(StopObject::Session(id));
-                        if let Ok(Some(session)) = ground.truth.session(id) {
-                            let credential = session.statement.credential;
-                            objects.extend([
-                                StopObject::Credential(credential),
-                                StopObject::Card { credential, card: session.card },
-                            ]);
-                        }
-                    }
-                }
-                for object in objects {
-                    if let Some(stop) = self.holds(given.site, object) {
-                        return Err(format!(
-                            "site {} gave a share for {object} after its receipt for stop {stop}",
-                            given.site
-                        ));
+                let site = given.site;
+                for object in ground.stop_objects(&given.item.work) {
+                    if let Some(stop) = self.holds(site, object) {
+                        return Err(format!("site {site} gave a share for {object} after its receipt for stop {stop}"));
                     }
                 }
             }
@@ -122,11 +98,7 @@ impl Promise {
 mod tests {
     use super::super::testing::*;
     use super::*;
-    use warifu_protocol::{Sha256, StopKind};
-
-    fn applied(index: u64) -> Fact {
-        Fact::Applied { site: node(1), index, root: Sha256::new([0; 32]) }
-    }
+    use warifu_protocol::StopKind;
 
     #[test]
     fn a_share_after_a_receipt_is_a_breach_until_the_site_has_applied_a_resume_that_came_after_the_stop() {
@@ -135,21 +107,18 @@ mod tests {
         let resume = order(2, OrderCommand::Resume { credential: CREDENTIAL });
         let stop = suspend.as_stop().expect("a stop").id();
         let receipt = |site| receipted(site, stop, StopObject::Credential(CREDENTIAL), StopKind::Suspend);
-        let share = given(1, 1, |given| in_session(given, &|_| {}));
-        let check = |facts: &[Fact]| {
-            let mut invariant = Promise::default();
-            facts.iter().try_for_each(|fact| invariant.check(fact, &ground(&truth)))
-        };
+        let share = in_session(1, |_| {});
+        let check = |facts: &[Fact]| check_in::<Promise>(&truth, facts);
         assert_eq!(check(&[receipt(2), share.clone()]), Ok(()), "another site's");
         assert!(check(&[receipt(1), share.clone()]).is_err(), "before the log has it");
-        assert!(check(&[receipt(1), logged(1, &suspend), applied(1), share.clone()]).is_err());
+        assert!(check(&[receipt(1), logged(1, &suspend), applied(1, 1), share.clone()]).is_err());
         let resumed = [receipt(1), logged(1, &suspend), logged(2, &resume)];
         assert!(
-            check(&[&resumed[..], &[applied(1), share.clone()]].concat()).is_err(),
+            check(&[&resumed[..], &[applied(1, 1), share.clone()]].concat()).is_err(),
             "it has not heard of the resume"
         );
-        assert_eq!(check(&[&resumed[..], &[applied(2), share.clone()]].concat()), Ok(()));
-        let before = [receipt(1), logged(1, &resume), logged(2, &suspend), applied(2), share];
+        assert_eq!(check(&[&resumed[..], &[applied(1, 2), share.clone()]].concat()), Ok(()));
+        let before = [receipt(1), logged(1, &resume), logged(2, &suspend), applied(1, 2), share];
         assert!(check(&before).is_err(), "a resume that came before does not count");
     }
 }

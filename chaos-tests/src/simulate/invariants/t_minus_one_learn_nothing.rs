@@ -94,11 +94,9 @@ impl Invariant for Promise {
                     }
                 }
                 let values = Values::read(sites.iter().copied().zip(&scalars.0)).ok_or("a packet holds no scalar")?;
-                if values.count() != sites.len() || values.coefficients() != usize::from(ground.threshold) {
-                    return Err(format!(
-                        "the packets for {credential} are worth {} values of one polynomial",
-                        values.coefficients()
-                    ));
+                let needed = values.coefficients();
+                if values.count() != sites.len() || needed != usize::from(ground.threshold) {
+                    return Err(format!("the packets for {credential} are worth {needed} values of one polynomial"));
                 }
                 if group_key.is_some_and(|key| key != values.public_key()) {
                     return Err(format!("the packets for {credential} are of another key"));
@@ -176,15 +174,14 @@ impl Promise {
         self.count_dealt(threshold)?;
         let sites: Vec<NodeId> = ground.sites.iter().copied().collect();
         let sets = subsets(&sites, threshold - 1);
-        for ((credential, epoch), known) in &self.epochs {
+        for ((credential, Epoch(epoch)), known) in &self.epochs {
             if known.attempts.is_empty() && known.survivors.is_empty() {
                 continue;
             }
             for (set, rank) in known.known_to(&sets, threshold) {
                 if rank >= threshold {
                     return Err(format!(
-                        "sites {set:?} know {rank} independent values of epoch {} of {credential}",
-                        epoch.0
+                        "sites {set:?} know {rank} independent values of epoch {epoch} of {credential}"
                     ));
                 }
             }
@@ -209,7 +206,6 @@ mod tests {
     use super::*;
     use crate::simulate::fact::Unshown;
     use curve25519_dalek::Scalar;
-    use warifu_protocol::StoreId;
 
     const T: u8 = 3;
 
@@ -218,27 +214,17 @@ mod tests {
         Fact::ScalarsSent { from: node(1), to: node(to), ceremony, attempt, what: Sent::Round2, scalars }
     }
 
-    fn stored(site: u8, byte: u8) -> Fact {
-        let shares = vec![(CREDENTIAL, Epoch(1))];
-        Fact::SharesStored {
-            site: node(site),
-            store: StoreId::new([1; 16]),
-            shares,
-            scalars: Unshown(vec![[byte; 32]]),
-        }
-    }
-
     #[test]
     fn a_share_that_is_sent_is_a_breach_whichever_is_seen_first() {
-        assert_eq!(check_all(Promise::default(), &[stored(1, 1), sent(2, 1, 9), sent(2, 1, 9)]), Ok(()), "said again");
-        assert!(check_all(Promise::default(), &[stored(1, 1), sent(2, 1, 1)]).is_err());
-        assert!(check_all(Promise::default(), &[sent(2, 1, 1), stored(1, 1)]).is_err());
+        assert_eq!(check_all::<Promise>(&[stored(1, [1; 32]), sent(2, 1, 9), sent(2, 1, 9)]), Ok(()), "said again");
+        assert!(check_all::<Promise>(&[stored(1, [1; 32]), sent(2, 1, 1)]).is_err());
+        assert!(check_all::<Promise>(&[sent(2, 1, 1), stored(1, [1; 32])]).is_err());
     }
 
     #[test]
     fn a_scalar_that_is_used_for_two_attempts_or_two_sites_is_a_breach() {
-        assert!(check_all(Promise::default(), &[sent(2, 1, 9), sent(2, 2, 9)]).is_err());
-        assert!(check_all(Promise::default(), &[sent(2, 1, 9), sent(3, 1, 9)]).is_err());
+        assert!(check_all::<Promise>(&[sent(2, 1, 9), sent(2, 2, 9)]).is_err());
+        assert!(check_all::<Promise>(&[sent(2, 1, 9), sent(3, 1, 9)]).is_err());
     }
 
     #[test]
@@ -247,12 +233,6 @@ mod tests {
         let left = |epoch| Fact::SharesLeft { shares: vec![(node(1), CREDENTIAL, Epoch(epoch))] };
         assert_eq!(Promise::default().check(&left(3), &ground(&truth)), Ok(()));
         assert!(Promise::default().check(&left(2), &ground(&truth)).is_err());
-    }
-
-    /// The share of a site: of a polynomial with coefficients 5, 7 and 11.
-    fn share(site: u8) -> Scalar {
-        let x = Scalar::from(site);
-        Scalar::from(5_u8) + Scalar::from(7_u8) * x + Scalar::from(11_u8) * x * x
     }
 
     fn weight(helpers: [u8; 3], of: u8, at: u8) -> Scalar {
@@ -268,7 +248,7 @@ mod tests {
         let mut sent = BTreeMap::new();
         let mut sigma: BTreeMap<u8, Scalar> = helpers.into_iter().map(|helper| (helper, Scalar::ZERO)).collect();
         for from in helpers {
-            let mut rest = weight(helpers, from, receiver) * share(from);
+            let mut rest = weight(helpers, from, receiver) * value_at(from);
             for to in helpers.into_iter().filter(|to| *to != from) {
                 let part = delta(from, to);
                 rest -= part;
@@ -292,7 +272,7 @@ mod tests {
 
     /// The most that any t−1 of five sites know.
     fn most_known(attempts: Vec<Attempt>, survivors: &[u8]) -> usize {
-        let shares = (1..=5).map(|site| (node(site), share(site).to_bytes())).collect();
+        let shares = (1..=5).map(|site| (node(site), value_at(site).to_bytes())).collect();
         let epoch =
             evaluations::Epoch { shares, attempts, survivors: survivors.iter().map(|site| node(*site)).collect() };
         let sites: Vec<NodeId> = (1..=5).map(node).collect();
@@ -312,17 +292,18 @@ mod tests {
 
     #[test]
     fn a_helper_that_sends_its_raw_share_tells_two_sites_a_third_value() {
-        let raw = attempt(1, [1, 2, 3], 4, |from, to| if (from, to) == (1, 2) { share(1) } else { fresh(1, from, to) });
+        let raw =
+            attempt(1, [1, 2, 3], 4, |from, to| if (from, to) == (1, 2) { value_at(1) } else { fresh(1, from, to) });
         assert_eq!(most_known(vec![raw], &[]), 3);
         let weighted =
-            |from, to| if (from, to) == (1, 2) { weight([1, 2, 3], 1, 4) * share(1) } else { fresh(1, from, to) };
+            |from, to| if (from, to) == (1, 2) { weight([1, 2, 3], 1, 4) * value_at(1) } else { fresh(1, from, to) };
         assert_eq!(most_known(vec![attempt(1, [1, 2, 3], 4, weighted)], &[]), 3);
     }
 
     #[test]
     fn a_delta_that_is_used_again_tells_two_sites_a_third_value() {
         // Helper 1 keeps for itself what it sends to helper 2: then helpers 2 and 3 know all of its parts.
-        let own = weight([1, 2, 3], 1, 4) * share(1);
+        let own = weight([1, 2, 3], 1, 4) * value_at(1);
         let half = (own - fresh(1, 1, 3)) * Scalar::from(2_u8).invert();
         let again = attempt(1, [1, 2, 3], 4, |from, to| if (from, to) == (1, 2) { half } else { fresh(1, from, to) });
         assert_eq!(most_known(vec![again], &[]), 3);
@@ -330,7 +311,7 @@ mod tests {
         let first = attempt(1, [1, 2, 3], 4, |from, to| fresh(1, from, to));
         let second = attempt(2, [1, 2, 5], 4, |from, to| match (from, to) {
             (1, 2) => fresh(1, 1, 3),
-            (1, 5) => weight([1, 2, 3], 1, 4) * share(1) - fresh(1, 1, 2) - fresh(1, 1, 3),
+            (1, 5) => weight([1, 2, 3], 1, 4) * value_at(1) - fresh(1, 1, 2) - fresh(1, 1, 3),
             _ => fresh(2, from, to),
         });
         assert_eq!(most_known(vec![first, second], &[]), 3);

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
+use curve25519_dalek::Scalar;
 use ed25519_dalek::SigningKey;
 use frost_ed25519::SigningPackage;
 use frost_ed25519::keys::{IdentifierList, KeyPackage, PublicKeyPackage, generate_with_dealer};
@@ -17,7 +18,7 @@ use warifu_protocol::{
     Epoch, LogEntry, Name, NodeId, NonceId, OrderCommand, OrderId, Origin, Request, SessionId, Sha256, SignedRequest,
     SpkiHash, Statement, StopId, StopKind, StopObject, StoreId, SubjectFields, UnixMillis,
 };
-use warifu_testkit::{cluster_record, order_body, unapproved};
+use warifu_testkit::{cluster_record, name, order_body, unapproved};
 pub(super) use warifu_testkit::{node, node_entry as entry};
 use warifu_threshold::ed25519::identifier;
 
@@ -57,10 +58,53 @@ pub(super) fn ground(truth: &MemoryStore) -> Ground<'_> {
     Ground { sites, threshold: 3, liars: 1, now: NOW, suspects, truth, secrets: &SECRETS, cards: &CARDS, credentials }
 }
 
-/// Feeds facts, over an empty state.
-pub(super) fn check_all(mut invariant: impl Invariant, facts: &[Fact]) -> Result<(), String> {
-    let truth = MemoryStore::default();
-    facts.iter().try_for_each(|fact| invariant.check(fact, &ground(&truth)))
+/// Feeds facts to a new invariant, over a state.
+pub(super) fn check_in<I: Invariant + Default>(truth: &MemoryStore, facts: &[Fact]) -> Result<(), String> {
+    let mut invariant = I::default();
+    facts.iter().try_for_each(|fact| invariant.check(fact, &ground(truth)))
+}
+
+/// The same over an empty state.
+pub(super) fn check_all<I: Invariant + Default>(facts: &[Fact]) -> Result<(), String> {
+    check_in::<I>(&MemoryStore::default(), facts)
+}
+
+/// Has the log come to each of these states in turn.
+pub(super) fn check_states<I: Invariant + Default>(states: &[&MemoryStore]) -> Result<(), String> {
+    let mut invariant = I::default();
+    states.iter().try_for_each(|truth| invariant.check(&any_entry(), &ground(truth)))
+}
+
+pub(super) fn any_entry() -> Fact {
+    committed(1, "", None, None, Vec::new())
+}
+
+pub(super) fn boot(number: u8) -> BootId {
+    BootId::new([number; 16])
+}
+
+pub(super) fn started(site: u8, store: StoreId, start: u8) -> Fact {
+    Fact::Started { site: node(site), copy: 0, store, boot: boot(start) }
+}
+
+pub(super) fn confirmed(site: u8, start: u8, index: u64) -> Fact {
+    Fact::Confirmed { site: node(site), store: store(1), boot: boot(start), index, by: Vec::new() }
+}
+
+pub(super) fn applied(site: u8, index: u64) -> Fact {
+    Fact::Applied { site: node(site), index, root: Sha256::new([0; 32]) }
+}
+
+/// A site has its share of the first epoch on its disk.
+pub(super) fn stored(site: u8, scalar: [u8; 32]) -> Fact {
+    let (shares, scalars) = (vec![(CREDENTIAL, Epoch(1))], Unshown(vec![scalar]));
+    Fact::SharesStored { site: node(site), store: store(1), shares, scalars }
+}
+
+/// The value of 5 + 7x + 11x² at a site.
+pub(super) fn value_at(site: u8) -> Scalar {
+    let x = Scalar::from(site);
+    Scalar::from(5_u8) + Scalar::from(7_u8) * x + Scalar::from(11_u8) * x * x
 }
 
 pub(super) fn committed(
@@ -85,11 +129,8 @@ pub(super) fn logged(index: u64, command: &Command) -> Fact {
 
 /// The same, and the log refused it.
 pub(super) fn refused(index: u64, command: &Command) -> Fact {
-    let mut fact = logged(index, command);
-    if let Fact::Committed { refused, .. } = &mut fact {
-        *refused = Some("no".to_owned());
-    }
-    fact
+    let bytes = LogEntry::new(NOW, command.clone()).encode().expect("a small entry");
+    committed(index, command.kind(), None, Some("no".to_owned()), bytes)
 }
 
 /// A cluster of these sites, each on its first store.
@@ -182,22 +223,13 @@ pub(super) fn store(site: u8) -> StoreId {
 }
 
 pub(super) fn durable(site: u8, pair: u8, rendered: u8) -> Fact {
-    Fact::AuditDurable {
-        site: node(site),
-        nonce: Some(nonce(pair)),
-        of: SIGNATURE,
-        rendered: Sha256::new([rendered; 32]),
-    }
+    let rendered = Sha256::new([rendered; 32]);
+    Fact::AuditDurable { site: node(site), nonce: Some(nonce(pair)), of: SIGNATURE, rendered }
 }
 
 /// The share of a document that a site gives with a nonce.
 pub(super) fn given(site: u8, pair: u8, change: impl FnOnce(&mut ShareGiven)) -> Fact {
-    let signer = |number: u8, pair: u8| SignerCommitments {
-        node: node(number),
-        nonce: nonce(pair),
-        commitments: Blob(vec![number]),
-    };
-    let signers = vec![signer(site, pair)];
+    let signers = vec![SignerCommitments { node: node(site), nonce: nonce(pair), commitments: Blob(vec![site]) }];
     let mut given = ShareGiven {
         site: node(site),
         store: StoreId::new([1; 16]),
@@ -224,13 +256,21 @@ pub(super) fn given(site: u8, pair: u8, change: impl FnOnce(&mut ShareGiven)) ->
     Fact::ShareGiven(Box::new(given))
 }
 
-/// Makes a share one of the session in [`with_session`], of one signer set of sites 1, 2 and 3.
-pub(super) fn in_session(given: &mut ShareGiven, change: &dyn Fn(&mut ShareGiven)) {
-    let SignWork::Document { request, .. } = &mut given.item.work else { return };
-    request.request.session = session_id();
-    request.signature = sign(&session_key(), &request.request.message());
-    given.item.signers = signers(&[1, 2, 3]);
-    change(given);
+/// A share under the session in [`with_session`], of one signer set of sites 1, 2 and 3.
+pub(super) fn in_session(site: u8, change: impl FnOnce(&mut ShareGiven)) -> Fact {
+    given(site, site, |given| {
+        let request = request_of(given);
+        request.request.session = session_id();
+        request.signature = sign(&session_key(), &request.request.message());
+        given.item.signers = signers(&[1, 2, 3]);
+        change(given);
+    })
+}
+
+/// The request that the share of a document is for.
+pub(super) fn request_of(given: &mut ShareGiven) -> &mut SignedRequest {
+    let SignWork::Document { request, .. } = &mut given.item.work else { unreachable!("it is of a document") };
+    request
 }
 
 /// Whose shares are to be put together.
@@ -253,7 +293,7 @@ pub(super) fn signed(signers: &[u8]) -> Fact {
     }))
 }
 
-fn request() -> SignedRequest {
+pub(super) fn request() -> SignedRequest {
     let request = Request {
         session: SessionId::new([1; 32]),
         seq: 1,
@@ -322,12 +362,7 @@ pub(super) fn add_credential(truth: &mut MemoryStore, id: CredentialId, change: 
         state: CredentialState::Active,
         epoch_made: warifu_core::registry::EpochMade { index: 1, at: NOW, given: Vec::new() },
         ever_bound: true,
-        ..CredentialRecord::enrolled(
-            warifu_testkit::name("holder-1"),
-            subject,
-            OrderId::new([1; 16]),
-            Origin::Generated,
-        )
+        ..CredentialRecord::enrolled(name("holder-1"), subject, OrderId::new([1; 16]), Origin::Generated)
     };
     change(&mut record);
     truth.0.insert(key(table::CREDENTIAL, &[id.as_ref()]), encode(&record));

@@ -49,54 +49,33 @@ impl Invariant for Promise {
 mod tests {
     use super::super::testing::*;
     use super::*;
+    use warifu_protocol::{StopId, StopKind, StopObject};
 
     #[test]
     fn a_receipt_that_is_made_before_the_confirmation_is_a_breach_and_one_that_is_said_again_is_not() {
-        let credential = warifu_protocol::StopObject::Credential(CREDENTIAL);
-        let receipt =
-            receipted(1, warifu_protocol::StopId::new([1; 32]), credential, warifu_protocol::StopKind::Suspend);
-        let started = |byte| Fact::Started { site: node(1), copy: 0, store: store(1), boot: BootId::new([byte; 16]) };
-        let confirmed = |site, byte| Fact::Confirmed {
-            site: node(site),
-            store: store(1),
-            boot: BootId::new([byte; 16]),
-            index: 1,
-            by: vec![],
+        let receipt = receipted(1, StopId::new([1; 32]), StopObject::Credential(CREDENTIAL), StopKind::Suspend);
+        let after = |facts: &[Fact]| {
+            check_all::<Promise>(&[&[started(1, store(1), 1)], facts, std::slice::from_ref(&receipt)].concat())
         };
-        let invariant = Promise::default;
-        assert_eq!(check_all(invariant(), &[started(1), confirmed(1, 1), receipt.clone()]), Ok(()));
-        assert_eq!(
-            check_all(invariant(), &[started(1), confirmed(1, 1), started(2), receipt.clone()]),
-            Ok(()),
-            "of the start before"
-        );
-        assert!(check_all(invariant(), &[started(1), receipt.clone()]).is_err());
-        assert!(
-            check_all(invariant(), &[started(1), confirmed(1, 2), receipt.clone()]).is_err(),
-            "another start was confirmed"
-        );
-        assert!(check_all(invariant(), &[started(1), confirmed(2, 1), receipt]).is_err(), "another site was confirmed");
+        assert_eq!(after(&[confirmed(1, 1, 1)]), Ok(()));
+        assert_eq!(after(&[confirmed(1, 1, 1), started(1, store(1), 2)]), Ok(()), "of the start before");
+        assert!(after(&[]).is_err());
+        assert!(after(&[confirmed(1, 2, 1)]).is_err(), "another start was confirmed");
+        assert!(after(&[confirmed(2, 1, 1)]).is_err(), "another site was confirmed");
     }
 
     #[test]
     fn a_share_before_the_confirmation_or_after_the_next_start_is_a_breach() {
-        let boot = |byte| BootId::new([byte; 16]);
-        let store = warifu_protocol::StoreId::new([1; 16]);
-        let started = |byte| Fact::Started { site: node(1), copy: 0, store, boot: boot(byte) };
-        let confirmed = |byte| Fact::Confirmed { site: node(1), store, boot: boot(byte), index: 1, by: vec![] };
-        let share = |byte| given(1, byte, |given| given.boot = boot(byte));
-        let invariant = Promise::default;
-        assert_eq!(check_all(invariant(), &[started(1), confirmed(1), share(1)]), Ok(()));
-        assert!(check_all(invariant(), &[started(1), share(1)]).is_err());
+        let started = |start| started(1, store(1), start);
+        let share = |start| given(1, start, |given| given.boot = boot(start));
+        let once_confirmed = |then: &[Fact]| check_all::<Promise>(&[&[started(1), confirmed(1, 1, 1)], then].concat());
+        assert_eq!(once_confirmed(&[share(1)]), Ok(()));
+        assert!(check_all::<Promise>(&[started(1), share(1)]).is_err());
         let crashed = Fact::Crashed { site: node(1), boot: boot(1) };
         let again = Fact::Unconfirmed { site: node(1), before: boot(1), boot: boot(2) };
-        assert!(check_all(invariant(), &[started(1), confirmed(1), crashed, share(1)]).is_err());
-        assert!(check_all(invariant(), &[started(1), confirmed(1), again, share(1)]).is_err());
-        assert!(check_all(invariant(), &[started(1), confirmed(1), started(2), share(2)]).is_err());
-        assert_eq!(
-            check_all(invariant(), &[started(1), confirmed(1), started(2), share(1)]),
-            Ok(()),
-            "a copy was started"
-        );
+        assert!(once_confirmed(&[crashed, share(1)]).is_err());
+        assert!(once_confirmed(&[again, share(1)]).is_err());
+        assert!(once_confirmed(&[started(2), share(2)]).is_err());
+        assert_eq!(once_confirmed(&[started(2), share(1)]), Ok(()), "a copy was started");
     }
 }

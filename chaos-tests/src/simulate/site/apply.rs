@@ -7,7 +7,7 @@ use warifu_node::state::applied_event;
 use warifu_protocol::AuditEntry;
 
 use super::process::Process;
-use super::storage::{Ended, LocalWait, Root, StateWait};
+use super::storage::{Ended, LocalWait};
 use crate::simulate::disk::{LocalWrite, StateWrite};
 use crate::simulate::event::Place;
 use crate::simulate::fact::Fact;
@@ -46,7 +46,7 @@ impl World {
         process.is_applying = true;
         let through = process.known.min(from + ENTRIES_MAX - 1);
         let mut overlay = Overlay::new(&site.disk.state.registry);
-        let (mut commands, mut roots): (Vec<_>, Vec<(u64, Root)>) = (Vec::new(), Vec::new());
+        let (mut commands, mut roots) = (Vec::new(), Vec::new());
         for index in from..=through {
             let Some(payload) = self.log.payload(index) else { continue };
             self.log.count_signatures(index);
@@ -58,7 +58,7 @@ impl World {
         }
         let write = StateWrite { changes: overlay.into_changes(), applied: through, roots };
         let batch = AppliedBatch { through, commands, ended: Ended::new() };
-        self.write_state(place, write, StateWait(Box::new(batch)));
+        self.write_state(place, write, Box::new(batch));
     }
 
     /// The registry has the entries.
@@ -86,7 +86,7 @@ impl World {
     /// The audit log has them too. If it cannot be written, consensus stops at this site until it is started again.
     pub(super) fn applied_recorded(&mut self, place: Place, batch: AppliedBatch, is_recorded: bool) {
         let (now, boot_now) = (self.clock_of(place), self.boot_clock());
-        let Some(process) = self.sites.get_mut(&place).and_then(|site| site.process.as_mut()) else { return };
+        let Some(process) = self.process_mut(place) else { return };
         if !is_recorded {
             process.state_failed = true;
             return;
@@ -95,7 +95,7 @@ impl World {
             process.holds.end(batch.ended.iter().map(|(stop, _)| *stop), boot_now);
             self.write_local(place, LocalWrite::EndHolds(batch.ended, now), LocalWait::Nothing);
         }
-        let Some(process) = self.sites.get_mut(&place).and_then(|site| site.process.as_mut()) else { return };
+        let Some(process) = self.process_mut(place) else { return };
         process.is_applying = false;
         debug_assert!(batch.through <= process.known);
         self.apply_next(place);

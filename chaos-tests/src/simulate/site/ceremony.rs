@@ -43,12 +43,8 @@ impl World {
         let mut over = Vec::new();
         if gate.is_open() && away >= process.sweep_at {
             process.sweep_at = away + SWEEP_REST;
-            over = shares
-                .shares
-                .values()
-                .filter(|share| is_over(state, share))
-                .map(|share| (share.credential, share.epoch))
-                .collect();
+            let ended = shares.shares.values().filter(|share| is_over(state, share));
+            over.extend(ended.map(|share| (share.credential, share.epoch)));
         }
         if let Some(mischief) = mischief {
             effects =
@@ -62,7 +58,7 @@ impl World {
             );
         }
         if !over.is_empty() {
-            self.write_local(place, LocalWrite::Drop(over), LocalWait::Dropped);
+            self.write_local(place, LocalWrite::Drop(over), LocalWait::Nothing);
         }
         self.perform_effects(place);
     }
@@ -74,7 +70,7 @@ impl World {
                 return;
             }
             let Some(cluster) = self.cluster_of(place).cloned() else { return };
-            let Some(process) = self.sites.get_mut(&place).and_then(|site| site.process.as_mut()) else { return };
+            let Some(process) = self.process_mut(place) else { return };
             if process.is_busy {
                 return;
             }
@@ -102,18 +98,10 @@ impl World {
                     if self.sites.get(&place).is_some_and(|site| site.mischief.is_none()) {
                         let package = |blob: &Blob| round2::Package::deserialize(blob.as_slice()).ok();
                         let scalars = message.body.packages.iter().filter_map(package);
-                        let scalars =
-                            scalars.filter_map(|package| package.signing_share().serialize().try_into().ok()).collect();
+                        let scalars = scalars.filter_map(|package| package.signing_share().serialize().try_into().ok());
+                        let (what, scalars) = (Sent::Round2, Unshown(scalars.collect()));
                         let (ceremony, attempt) = (message.body.ceremony, message.body.attempt);
-                        let what = Sent::Round2;
-                        self.tell(Fact::ScalarsSent {
-                            from: place.node,
-                            to,
-                            ceremony,
-                            attempt,
-                            what,
-                            scalars: Unshown(scalars),
-                        });
+                        self.tell(Fact::ScalarsSent { from: place.node, to, ceremony, attempt, what, scalars });
                     }
                     self.deliver(place, to, CeremonyCall::Round2(Box::new(message)));
                 }
@@ -131,15 +119,9 @@ impl World {
                             RepairPartKind::Delta => Sent::Delta(of),
                             RepairPartKind::Sigma => Sent::Sigma(of),
                         };
-                        let (ceremony, attempt, scalars) = (part.ceremony, part.attempt, message.scalars.clone());
-                        self.tell(Fact::ScalarsSent {
-                            from: place.node,
-                            to,
-                            ceremony,
-                            attempt,
-                            what,
-                            scalars: Unshown(scalars),
-                        });
+                        let (ceremony, attempt) = (part.ceremony, part.attempt);
+                        let scalars = Unshown(message.scalars.clone());
+                        self.tell(Fact::ScalarsSent { from: place.node, to, ceremony, attempt, what, scalars });
                     }
                     self.deliver(place, to, CeremonyCall::Repair(Box::new(message)));
                 }
@@ -154,7 +136,7 @@ impl World {
 
     /// Shares are durable, or not: then their confirmation is dropped.
     pub(super) fn shares_stored(&mut self, place: Place, is_stored: bool) {
-        let Some(process) = self.sites.get_mut(&place).and_then(|site| site.process.as_mut()) else { return };
+        let Some(process) = self.process_mut(place) else { return };
         process.is_busy = false;
         if !is_stored {
             process.effects.pop_front();
@@ -163,7 +145,7 @@ impl World {
     }
 
     pub(super) fn effect_proposed(&mut self, place: Place, command: &Command, stored: u64, reply: &OrderReply) {
-        let Some(process) = self.sites.get_mut(&place).and_then(|site| site.process.as_mut()) else { return };
+        let Some(process) = self.process_mut(place) else { return };
         process.is_busy = false;
         if matches!(reply, OrderReply::Verdict(verdict) if verdict.outcome.is_ok()) {
             process.ceremonies.applied(command, stored);
@@ -172,7 +154,7 @@ impl World {
     }
 
     pub(super) fn delivered(&self, place: Place, to: NodeId, parcel: Parcel, reply: Option<&Reply>) {
-        let Some(process) = self.sites.get(&place).and_then(|site| site.process.as_ref()) else { return };
+        let Some(process) = self.process(place) else { return };
         if matches!(reply, Some(Reply::Ceremony(CeremonyReply::Taken))) {
             process.ceremonies.delivered(to, parcel);
         }
@@ -202,12 +184,8 @@ impl World {
             || process.ceremonies.answer(&process.gate, asker.node, call, (&state.registry, &site.disk.local), mark_at);
         let mut reply = cost::of(Of::Threshold, answer).unwrap_or(CeremonyReply::NotYet);
         if let (Some(_), CeremonyReply::StateRoot(signed)) = (site.mischief, &mut reply) {
-            let StateRoot { boot, index, root } = signed.body;
-            *signed = site.identity.sign(StateRoot {
-                boot,
-                index,
-                root: mischief::root(site.mischief, root, &mut self.counters),
-            });
+            let root = mischief::root(site.mischief, signed.body.root, &mut self.counters);
+            *signed = site.identity.sign(StateRoot { root, ..signed.body });
         }
         mischief::lost_shares(site.mischief, &mut reply, &mut self.counters);
         let sent = process.one_time_keys.take_sealed();
@@ -216,16 +194,13 @@ impl World {
         }
         self.reply(place, from, Reply::Ceremony(reply));
     }
-}
 
-impl World {
     /// Whether no site has a share of an epoch that is over, or of a key that was destroyed.
     pub(in crate::simulate) fn is_swept(&self) -> bool {
         let truth = self.truth();
-        let sites = self.reached.values().filter_map(|place| self.sites.get(place));
         let is_kept =
             |record: CredentialRecord, epoch| !record.is_over(epoch) && record.state != CredentialState::Destroyed;
-        let mut shares = sites.flat_map(|site| site.disk.local.shares.values());
+        let mut shares = self.reached_sites().flat_map(|(_, site)| site.disk.local.shares.values());
         shares.all(|share| match truth.credential(share.credential).ok().flatten() {
             Some(record) => is_kept(record, share.epoch),
             None => !is_rsa(share),

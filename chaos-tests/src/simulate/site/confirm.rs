@@ -3,6 +3,7 @@
 use warifu_core::site::gate::Confirmed;
 use warifu_core::site::{ANSWER_MILLIS, AuditWrite, ConfirmStep, Confirming};
 use warifu_node::service::announcement;
+use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEntry, AuditEvent, BootId, Checkpoint, Command, NodeId, Sha256};
 
@@ -62,11 +63,7 @@ impl World {
 
     pub(super) fn announced(&mut self, place: Place, boot: BootId) {
         let now = self.boot_clock();
-        let process = self
-            .sites
-            .get_mut(&place)
-            .and_then(|site| site.process.as_mut())
-            .filter(|process| process.gate.boot() == boot);
+        let process = self.process_mut(place).filter(|process| process.gate.boot() == boot);
         if let Some(confirming) = process.and_then(|process| process.confirming.as_mut()) {
             confirming.announced(now);
         }
@@ -78,7 +75,7 @@ impl World {
             Some(Reply::Ceremony(CeremonyReply::StateRoot(signed))) => Some(signed),
             Some(_) | None => None,
         };
-        let process = self.sites.get_mut(&place).and_then(|site| site.process.as_mut());
+        let process = self.process_mut(place);
         if let Some(confirming) = process.and_then(|process| process.confirming.as_mut()) {
             confirming.hear(now, node, signed.as_ref());
             self.confirm_step(place);
@@ -102,7 +99,7 @@ impl World {
     }
 
     pub(super) fn alarm(&mut self, place: Place, text: String) {
-        let Some(process) = self.sites.get_mut(&place).and_then(|site| site.process.as_mut()) else { return };
+        let Some(process) = self.process_mut(place) else { return };
         process.gate.raise_alarm(text.clone());
         let boot = process.gate.boot();
         process.confirming = None;
@@ -123,13 +120,7 @@ impl World {
         }
         process.checkpoint = (now, size);
         // The tree over the entries is the real store's; here a digest of the last entry stands for its root.
-        let root = site
-            .disk
-            .local
-            .audit
-            .last()
-            .map(|entry| warifu_protocol::canonical::sha256(&entry.encode()))
-            .unwrap_or_default();
+        let root = site.disk.local.audit.last().map(|entry| sha256(&entry.encode())).unwrap_or_default();
         let command = Command::CheckpointWitnessed(site.identity.sign(Checkpoint { size, root: Sha256::new(root) }));
         self.propose(place, command, Proposal::Own);
     }

@@ -16,7 +16,7 @@ pub(in crate::simulate) use process::Process;
 use std::sync::Arc;
 
 use warifu_core::identity::NodeIdentity;
-use warifu_core::registry::{ClusterRecord, MemoryStore, Overlay, Registry as _, found};
+use warifu_core::registry::{ClusterRecord, Registry as _};
 use warifu_core::signer::MonotonicMillis;
 use warifu_protocol::wire::{OrderCall, OrderReply, Read, SignCall, View};
 use warifu_protocol::{NodeId, SpkiHash, StoreId, UnixMillis};
@@ -64,6 +64,11 @@ pub(in crate::simulate) struct Site {
 }
 
 impl Site {
+    /// Whether a roster has it under this number, with its keys.
+    pub(in crate::simulate) fn is_in(&self, cluster: &ClusterRecord, node: NodeId) -> bool {
+        cluster.node(node).is_some_and(|entry| entry.identity == self.identity.public_key())
+    }
+
     /// A copy of the site as it is on its disk, not running.
     pub(in crate::simulate) fn twin(&self, dice: Dice) -> Self {
         Self {
@@ -101,11 +106,7 @@ impl World {
     pub(super) fn new_site(&self, node: NodeId, store_number: u32, roster: Option<Arc<ClusterRecord>>) -> Site {
         let mut dice = self.tree.rng("site", u64::from(node.get()) << 32 | u64::from(store_number));
         let store = self.store_id(node, store_number);
-        let mut registry = MemoryStore::default();
-        let mut overlay = Overlay::new(&registry);
-        found(&mut overlay, &self.people.genesis).expect("a map in memory does not fail");
-        let changes = overlay.into_changes();
-        registry.write(&changes);
+        let registry = self.people.first_registry().expect("a map in memory does not fail");
         let most = self.faults.skew_max;
         let skew = dice.below(2 * most + 1) as i64 - most as i64;
         let lag = dice.below(self.plan.faults.log_lag_max.max(1));
@@ -133,6 +134,24 @@ impl World {
         StoreId::new(self.tree.rng("store", u64::from(node.get()) << 32 | u64::from(store_number)).bytes())
     }
 
+    pub(super) fn process(&self, place: Place) -> Option<&Process> {
+        self.sites.get(&place)?.process.as_ref()
+    }
+
+    pub(super) fn process_mut(&mut self, place: Place) -> Option<&mut Process> {
+        self.sites.get_mut(&place)?.process.as_mut()
+    }
+
+    /// Where messages to the sites of the roster arrive.
+    pub(super) fn places(&self) -> Vec<Place> {
+        self.reached.values().copied().collect()
+    }
+
+    /// The sites at these places.
+    pub(super) fn reached_sites(&self) -> impl Iterator<Item = (NodeId, &Site)> {
+        self.reached.iter().filter_map(|(node, place)| Some((*node, self.sites.get(place)?)))
+    }
+
     pub(super) fn clock_of(&self, place: Place) -> UnixMillis {
         let skew = self.sites.get(&place).map_or(0, |site| site.skew);
         UnixMillis(self.unix().0.saturating_add_signed(skew))
@@ -145,7 +164,7 @@ impl World {
     }
 
     pub(super) fn is_running(&self, place: Place) -> bool {
-        self.sites.get(&place).is_some_and(|site| site.process.as_ref().is_some_and(|process| !process.is_admitting()))
+        self.process(place).is_some_and(|process| !process.is_admitting())
     }
 
     /// The cluster as a site knows it.
@@ -161,18 +180,13 @@ impl World {
             Party::Site(asker) => self.cluster_of(asker),
             Party::Coordinator(_) => Some(self.log.cluster()),
         };
-        let Some(site) = self.sites.get(&place) else { return false };
-        cluster.is_some_and(|cluster| {
-            cluster.node(place.node).is_some_and(|entry| entry.identity == site.identity.public_key())
-        })
+        cluster.zip(self.sites.get(&place)).is_some_and(|(cluster, site)| site.is_in(cluster, place.node))
     }
 
     /// Whether consensus counts this process as the site's.
     pub(super) fn is_member(&self, place: Place) -> bool {
-        let Some(site) = self.sites.get(&place) else { return false };
-        let entry = self.log.cluster().node(place.node);
         self.reached.get(&place.node) == Some(&place)
-            && entry.is_some_and(|entry| entry.identity == site.identity.public_key())
+            && self.sites.get(&place).is_some_and(|site| site.is_in(self.log.cluster(), place.node))
     }
 
     pub(super) fn crash(&mut self, place: Place) {
@@ -194,18 +208,15 @@ impl World {
             self.depose();
         }
         if place.copy == 0 {
-            let (least, most) = RESTART_MILLIS;
-            let after = self.dice.between(least, most);
+            let after = self.dice.within(RESTART_MILLIS);
             self.after(after, Event::Start(place));
         }
     }
 
     /// The process may die at this effect. Says whether it did.
     pub(super) fn dies_here(&mut self, place: Place) -> bool {
-        let dies = self
-            .sites
-            .get_mut(&place)
-            .is_some_and(|site| site.process.is_some() && site.dice.permille(self.faults.crash_at_effect));
+        let Some(site) = self.sites.get_mut(&place) else { return false };
+        let dies = site.process.is_some() && site.dice.permille(self.faults.crash_at_effect);
         if dies {
             self.crash(place);
         }
@@ -222,7 +233,7 @@ impl World {
             return;
         }
         let boot_now = self.boot_clock();
-        if let Some(process) = self.sites.get(&place).and_then(|site| site.process.as_ref()) {
+        if let Some(process) = self.process(place) {
             process.pools.lock().drop_expired(boot_now);
         }
         self.confirm_step(place);
@@ -288,13 +299,8 @@ impl World {
             let reply = Reply::Order(OrderReply::Unknown { reason: "no leader".to_owned() });
             return self.proposed(place, proposal, Some(reply));
         };
-        self.call(
-            Party::Site(place),
-            leader,
-            Request::Forward(command),
-            PROPOSE_DEADLINE,
-            Then::Proposed(Box::new(proposal)),
-        );
+        let then = Then::Proposed(Box::new(proposal));
+        self.call(Party::Site(place), leader, Request::Forward(command), PROPOSE_DEADLINE, then);
     }
 
     fn proposed(&mut self, place: Place, proposal: Proposal, reply: Option<Reply>) {

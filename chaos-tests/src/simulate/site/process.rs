@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use parking_lot::Mutex;
 use rand_core::SeedableRng as _;
+use warifu_core::ceremony::CeremonyEffect;
 use warifu_core::signer::NoncePools;
 use warifu_core::site::gate::Gate;
 use warifu_core::site::holds::Holds;
@@ -15,10 +16,11 @@ use warifu_node::service::AllCores;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEntry, AuditEvent, BootId, NodeId};
 
+use super::apply::AppliedBatch;
 use super::ceremony::SWEEP_REST;
-use super::storage::{Queued, StateWait};
+use super::storage::{LocalWait, Queued};
 use crate::simulate::disk::{LocalWrite, StateWrite};
-use crate::simulate::event::{Effects, Event, Party, Place, Reply, Request, Then};
+use crate::simulate::event::{Event, Party, Place, Reply, Request, Then};
 use crate::simulate::fact::Fact;
 use crate::simulate::sealing::{Sealing, TrialKeys};
 use crate::simulate::seed::Dice;
@@ -41,12 +43,13 @@ pub(in crate::simulate) struct Process {
     pub(super) admission: Option<Admission>,
     /// Until it is confirmed, or stops with an alarm.
     pub(super) confirming: Option<Confirming>,
-    pub(super) effects: Effects,
+    /// Effects of a ceremony that wait for the one before them.
+    pub(super) effects: VecDeque<CeremonyEffect>,
     /// Shares that were stored for the next command that is proposed.
     pub(super) stored: u64,
     pub(super) is_busy: bool,
-    pub(super) local: VecDeque<Queued<LocalWrite, super::storage::LocalWait>>,
-    pub(super) state: VecDeque<Queued<StateWrite, StateWait>>,
+    pub(super) local: VecDeque<Queued<LocalWrite, LocalWait>>,
+    pub(super) state: VecDeque<Queued<StateWrite, Box<AppliedBatch>>>,
     pub(super) local_done_at: u64,
     pub(super) state_done_at: u64,
     pub(super) local_failed: bool,
@@ -136,7 +139,7 @@ impl World {
             own_start: None,
             admission: None,
             confirming: Some(Confirming::new(place.node, boot)),
-            effects: Effects::new(),
+            effects: VecDeque::new(),
             stored: 0,
             is_busy: false,
             local: VecDeque::new(),
@@ -160,7 +163,7 @@ impl World {
         self.tell(Fact::Started { site: place.node, copy: place.copy, store, boot });
         let event = AuditEvent::Started { store, incarnation, boot, version: "simulated".to_owned() };
         let entry = AuditWrite::plain(AuditEntry::new(self.clock_of(place), event));
-        self.write_local(place, LocalWrite::Audit(vec![entry]), super::storage::LocalWait::Nothing);
+        self.write_local(place, LocalWrite::Audit(vec![entry]), LocalWait::Nothing);
         self.judge_self(place);
         self.after(1, Event::Tick { place, generation });
         self.ask_what_is_remembered(place);
@@ -169,16 +172,11 @@ impl World {
     /// Before it joins, a node asks the others what they remember of it.
     fn ask_what_is_remembered(&mut self, place: Place) {
         let Some(cluster) = self.cluster_of(place).cloned() else { return };
-        let Some(process) = self.sites.get_mut(&place).and_then(|site| site.process.as_mut()) else { return };
+        let Some(process) = self.process_mut(place) else { return };
         let others = process.admission.insert(Admission::new(place.node, &cluster)).silent().clone();
         for node in others {
-            self.call(
-                Party::Site(place),
-                node,
-                Request::Ceremony(CeremonyCall::Remembered),
-                ANSWER_MILLIS,
-                Then::Remembered(node),
-            );
+            let request = Request::Ceremony(CeremonyCall::Remembered);
+            self.call(Party::Site(place), node, request, ANSWER_MILLIS, Then::Remembered(node));
         }
     }
 

@@ -12,6 +12,7 @@ use crate::simulate::cost::{self, Of};
 use crate::simulate::disk::{Disk, LocalOutcome, LocalWrite};
 use crate::simulate::event::{Place, Reply, ReplyTo};
 use crate::simulate::fact::{Checked, Contribution, Fact, ShareGiven, judged};
+use crate::simulate::knowledge::{is_retired, state_of};
 use crate::simulate::mischief;
 use crate::simulate::world::World;
 
@@ -160,13 +161,11 @@ fn look(disk: &Disk, item: &SignItem, clock: UnixMillis) -> Checked {
         SignWork::Document { .. } => session.as_ref().map(|session| session.statement.credential),
         other => other.credential(),
     };
-    let record = credential.and_then(|credential| state.credential(credential).ok().flatten());
-    let is_retired = |terminal| state.terminal(terminal).ok().flatten().is_none_or(|terminal| terminal.retired);
     Checked {
         clock,
         applied: disk.state.applied,
-        terminal_retired: session.as_ref().is_some_and(|session| is_retired(session.statement.terminal)),
+        terminal_retired: session.as_ref().is_some_and(|session| is_retired(state, session.statement.terminal)),
         session_closed: session.map(|session| session.closed),
-        credential_state: record.map(|record| record.state),
+        credential_state: credential.and_then(|credential| state_of(state, credential)),
     }
 }

@@ -54,20 +54,13 @@ impl World {
     /// One binding more: a card that the adversary has, for a credential that signs.
     fn forge_state(&mut self, registry: &mut MemoryStore) -> bool {
         let is_active = |(_, record): &(_, CredentialRecord)| record.state == CredentialState::Active;
-        let Some((id, mut record)) =
-            registry.credentials(None, usize::MAX).unwrap_or_default().into_iter().find(is_active)
-        else {
-            return false;
-        };
+        let credentials = registry.credentials(None, usize::MAX).unwrap_or_default();
+        let Some((id, mut record)) = credentials.into_iter().find(is_active) else { return false };
         let Some(bound) = record.authenticators.first().cloned() else { return false };
         let card = warifu_protocol::CertificateHash::new(self.dice.bytes());
         let serial_digest = Sha256::new(self.dice.bytes());
-        record.authenticators.push(AuthenticatorRecord {
-            card,
-            kind: AuthenticatorKind::MyNumberCard,
-            serial_digest,
-            ..bound
-        });
+        let kind = AuthenticatorKind::MyNumberCard;
+        record.authenticators.push(AuthenticatorRecord { card, kind, serial_digest, ..bound });
         registry.0.insert(key(table::CREDENTIAL, &[id.as_ref()]), encode(&record));
         true
     }
@@ -75,14 +68,11 @@ impl World {
     /// Whether a site looks at a snapshot at all.
     fn takes_snapshot(&self, place: Place, from: NodeId, index: u64) -> bool {
         let Some(site) = self.sites.get(&place) else { return false };
-        let Some(process) =
-            site.process.as_ref().filter(|process| process.judging.is_none() && !process.is_admitting())
-        else {
-            return false;
-        };
+        let Some(process) = &site.process else { return false };
+        let is_free = process.judging.is_none() && !process.is_admitting() && !process.state_failed;
         let is_paused = process.forgers.get(&from).is_some_and(|since| self.now < since + FORGER_PAUSE_MILLIS);
         // Entries that are being applied come first.
-        !is_paused && !process.is_applying && !process.state_failed && index > site.disk.state.applied
+        is_free && !is_paused && !process.is_applying && index > site.disk.state.applied
     }
 
     fn judge_snapshot(&mut self, place: Place, from: NodeId, index: u64, sent: &MemoryStore, forged: bool) {
@@ -106,24 +96,16 @@ impl World {
             self.adversary.note_forged_mark(index, found);
         }
         let tally = MarkTally::new(cluster, place.node, index, found);
-        let judging = Judging {
-            from,
-            index,
-            registry,
-            tally,
-            waits: BTreeSet::new(),
-            ends_at: now + VOUCH_MILLIS,
-            again_at: 0,
-            forged,
-        };
-        if let Some(process) = self.sites.get_mut(&place).and_then(|site| site.process.as_mut()) {
+        let (waits, ends_at) = (BTreeSet::new(), now + VOUCH_MILLIS);
+        let judging = Judging { from, index, registry, tally, waits, ends_at, again_at: 0, forged };
+        if let Some(process) = self.process_mut(place) {
             process.judging = Some(Box::new(judging));
         }
         self.ask_for_marks(place);
     }
 
     fn judging(&mut self, place: Place) -> Option<&mut Judging> {
-        self.sites.get_mut(&place)?.process.as_mut()?.judging.as_deref_mut()
+        self.process_mut(place)?.judging.as_deref_mut()
     }
 
     fn ask_for_marks(&mut self, place: Place) {
@@ -153,7 +135,7 @@ impl World {
     /// Called after each answer and now and then.
     pub(super) fn look_at_snapshot(&mut self, place: Place) {
         let now = self.now;
-        let Some(process) = self.sites.get_mut(&place).and_then(|site| site.process.as_mut()) else { return };
+        let Some(process) = self.process_mut(place) else { return };
         let Some(judging) = process.judging.as_mut() else { return };
         match judging.tally.verdict(judging.waits.len()) {
             Some(MarkVerdict::Vouched) => self.install_snapshot(place),

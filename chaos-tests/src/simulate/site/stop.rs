@@ -4,7 +4,7 @@
 use warifu_core::site::holds::Holds;
 use warifu_core::site::{HoldEnd, ReceiptGiver};
 use warifu_protocol::wire::{OrderReply, StopAnswer};
-use warifu_protocol::{StopCommand, StopId};
+use warifu_protocol::{Receipt, StopCommand, StopId};
 
 use super::Site;
 use super::process::Process;
@@ -71,24 +71,15 @@ impl World {
         }
         let answer = kept.into_answer();
         if let StopAnswer::Obeyed(receipt) = &answer {
-            let body = &receipt.body;
-            let (site, store, boot) = (place.node, body.store, body.boot);
-            self.tell(Fact::ReceiptGiven {
-                site,
-                store,
-                boot,
-                stop: body.stop,
-                object: body.object,
-                kind: body.kind,
-                not_after,
-            });
+            let Receipt { store, boot, stop, object, kind, .. } = receipt.body;
+            self.tell(Fact::ReceiptGiven { site: place.node, store, boot, stop, object, kind, not_after });
         }
         self.reply(place, from, Reply::Order(OrderReply::Stop(answer)));
     }
 
     pub(super) fn holds_tick(&mut self, place: Place) {
         let boot_now = self.boot_clock();
-        let Some(process) = self.sites.get(&place).and_then(|site| site.process.as_ref()) else { return };
+        let Some(process) = self.process(place) else { return };
         process.holds.tidy(boot_now);
         let open = process.holds.open();
         if open.is_empty() {

@@ -62,8 +62,6 @@ pub(super) enum LocalWait {
     },
     /// Destroyed shares are deleted, or said to be gone.
     Destroyed,
-    /// Shares of old epochs are deleted.
-    Dropped,
 }
 
 /// A batch that waits for its audit entries.
@@ -77,23 +75,20 @@ pub(super) struct SignWait {
     pub(super) refill: u16,
 }
 
-/// What goes on after a write to the state store.
-pub(super) struct StateWait(pub(super) Box<AppliedBatch>);
-
 impl World {
     pub(super) fn write_local(&mut self, place: Place, write: LocalWrite, wait: LocalWait) {
         if let LocalWrite::Shares(shares) = &write {
             self.note_secrets(shares);
         }
         let Some(fate) = self.begin_write(place, Store::Local) else { return };
-        if let Some(process) = self.sites.get_mut(&place).and_then(|site| site.process.as_mut()) {
+        if let Some(process) = self.process_mut(place) {
             process.local.push_back(Queued { write, wait, fate });
         }
     }
 
-    pub(super) fn write_state(&mut self, place: Place, write: StateWrite, wait: StateWait) {
+    pub(super) fn write_state(&mut self, place: Place, write: StateWrite, wait: Box<AppliedBatch>) {
         let Some(fate) = self.begin_write(place, Store::State) else { return };
-        if let Some(process) = self.sites.get_mut(&place).and_then(|site| site.process.as_mut()) {
+        if let Some(process) = self.process_mut(place) {
             process.state.push_back(Queued { write, wait, fate });
         }
     }
@@ -142,10 +137,12 @@ impl World {
                 process.local_failed |= fate != Fate::Done;
                 let outcome = match fate {
                     Fate::Done => {
-                        let deleted = deleted_by(&write);
+                        let (store, deleted) = (site.disk.local.starts.store, deleted_by(&write));
                         let outcome = site.disk.local.write(write);
                         self.tell_stored(place, &outcome);
-                        self.tell_deleted(place, deleted);
+                        for (credential, epoch) in deleted {
+                            self.tell(Fact::SharesDeleted { site: place.node, store, credential, epoch });
+                        }
                         Some(outcome)
                     }
                     Fate::FailsAndHappens => {
@@ -172,7 +169,7 @@ impl World {
                         if !self.violations.is_empty() || self.dies_here(place) {
                             return;
                         }
-                        self.state_written(place, *wait.0);
+                        self.state_written(place, *wait);
                     }
                     // Consensus stops at this site until it is started again.
                     Fate::FailsAndHappens => site.disk.failed_but_happened(None, Some(write)),
@@ -184,7 +181,7 @@ impl World {
 
     fn local_written(&mut self, place: Place, wait: LocalWait, outcome: Option<LocalOutcome>) {
         match wait {
-            LocalWait::Nothing | LocalWait::Dropped => {}
+            LocalWait::Nothing => {}
             LocalWait::Shares(wait) => self.sign_recorded(place, *wait, outcome),
             LocalWait::Applied(batch) => self.applied_recorded(place, *batch, outcome.is_some()),
             LocalWait::Ceremony => self.shares_stored(place, outcome.is_some()),
@@ -193,7 +190,7 @@ impl World {
                 self.confirmation_recorded(place, boot, confirmed, outcome.is_some())
             }
             LocalWait::Destroyed => {
-                if let Some(process) = self.sites.get_mut(&place).and_then(|site| site.process.as_mut()) {
+                if let Some(process) = self.process_mut(place) {
                     process.is_destroying = false;
                 }
             }
@@ -204,15 +201,8 @@ impl World {
     pub(super) fn tell_stored(&mut self, place: Place, outcome: &LocalOutcome) {
         let Some(site) = self.sites.get(&place) else { return };
         let store = site.disk.local.starts.store;
-        let durable: Vec<_> = site
-            .disk
-            .local
-            .audit
-            .get(outcome.appended.clone())
-            .unwrap_or_default()
-            .iter()
-            .filter_map(|entry| recorded(&entry.event))
-            .collect();
+        let appended = site.disk.local.audit.get(outcome.appended.clone()).unwrap_or_default();
+        let durable: Vec<_> = appended.iter().filter_map(|entry| recorded(&entry.event)).collect();
         let stored = || outcome.stored.iter().filter_map(|key| site.disk.local.shares.get(key));
         let scalars = stored().filter_map(scalar).collect();
         let rsa: Vec<_> =
@@ -221,26 +211,11 @@ impl World {
             self.tell(Fact::AuditDurable { site: place.node, nonce, of, rendered });
         }
         if !outcome.stored.is_empty() {
-            self.tell(Fact::SharesStored {
-                site: place.node,
-                store,
-                shares: outcome.stored.clone(),
-                scalars: Unshown(scalars),
-            });
+            let shares = outcome.stored.clone();
+            self.tell(Fact::SharesStored { site: place.node, store, shares, scalars: Unshown(scalars) });
         }
         for (credential, epoch, record) in rsa {
             self.tell(Fact::RsaSharesStored { site: place.node, credential, epoch, record: Unshown(record) });
-        }
-    }
-
-    fn tell_deleted(
-        &mut self,
-        place: Place,
-        deleted: Vec<(warifu_protocol::CredentialId, Option<warifu_protocol::Epoch>)>,
-    ) {
-        let Some(store) = self.sites.get(&place).map(|site| site.disk.local.starts.store) else { return };
-        for (credential, epoch) in deleted {
-            self.tell(Fact::SharesDeleted { site: place.node, store, credential, epoch });
         }
     }
 
@@ -307,7 +282,5 @@ fn draw(dice: &mut crate::simulate::seed::Dice, is_full: bool, fails: u32, slow:
     (fate, millis)
 }
 
-/// A digest of a site's own, for facts.
-pub(super) type Root = Sha256;
 /// Stops that end, and how.
 pub(super) type Ended = Vec<(StopId, HoldEnd)>;
