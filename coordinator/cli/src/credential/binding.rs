@@ -233,7 +233,6 @@ mod tests {
             warifu_protocol::OfficerRole::Operator,
             &passphrase,
         )
-        .and_then(|file| file.open(&passphrase))
         .expect("an officer");
         order.approve(&officer, now()).expect("approves");
         assert!(matches!(agree(&mut order, old, &pin), Err(CredentialError::Order(OrderError::Approved))));

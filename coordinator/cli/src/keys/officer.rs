@@ -60,11 +60,17 @@ enum Kdf {
 }
 
 impl OfficerKeyFile {
-    /// Makes a new Ed25519 key and its file (mode 0600). An existing file is never overwritten.
+    /// Makes a new Ed25519 key and its file (mode 0600), and returns the key open. An existing file is never
+    /// overwritten.
     ///
     /// # Errors
     /// See [`OfficerKeyError`].
-    pub fn create(path: &Path, id: Name, role: OfficerRole, passphrase: &Passphrase) -> Result<Self, OfficerKeyError> {
+    pub fn create(
+        path: &Path,
+        id: Name,
+        role: OfficerRole,
+        passphrase: &Passphrase,
+    ) -> Result<OfficerKey, OfficerKeyError> {
         let key = LocalKey::generate(KeyKind::Ed25519)?;
         let failed = |doing| OfficerKeyError::Key(LocalKeyError::Crypto { doing });
         let mut salt = vec![0; SALT_BYTES];
@@ -87,7 +93,7 @@ impl OfficerKeyFile {
         file.nonce = Blob(nonce.as_ref().to_vec());
         file.sealed_key = Blob(buffer.to_vec());
         files::write_new(path, &files::json_bytes(&file), MODE_SECRET)?;
-        Ok(file)
+        Ok(OfficerKey { officer: file.officer, key })
     }
 
     /// Reads the file.
@@ -205,7 +211,8 @@ mod tests {
         assert!(Passphrase::from_file(b"correct horse\nwrong horse\n").is_err(), "which of them?");
         let (path, spaced) = (directory.path().join("o3.key"), must_passphrase("\u{feff}correct horse "));
         let id: Name = "o3".parse().expect("a name");
-        let earlier = OfficerKeyFile::create(&path, id, OfficerRole::Operator, &spaced).expect("makes a key");
+        OfficerKeyFile::create(&path, id, OfficerRole::Operator, &spaced).expect("makes a key");
+        let earlier = OfficerKeyFile::read(&path).expect("reads");
         let same_file = Passphrase::from_file("\u{feff}correct horse \n".as_bytes()).expect("a line");
         assert!(earlier.open(&same_file).is_ok());
 

@@ -34,7 +34,7 @@ impl Officers {
         for (id, role) in OFFICERS {
             let path = directory.join(format!("{id}.key"));
             let id: Name = id.parse().expect("the officers' names are names");
-            keys.push(OfficerKeyFile::create(&path, id, role, &passphrase)?.open(&passphrase)?);
+            keys.push(OfficerKeyFile::create(&path, id, role, &passphrase)?);
             paths.push(path);
         }
         Ok(Self { keys, files: paths, passphrase_file })

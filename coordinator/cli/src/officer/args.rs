@@ -169,8 +169,7 @@ pub async fn run(command: OfficerCommand, console: Console) -> Result<(), OrderE
     match command {
         OfficerCommand::NewKey { id, role, out, passphrase } => {
             let passphrase = passphrase.new_one(&format!("the new key of officer {id}"))?;
-            let file = OfficerKeyFile::create(&out, id, role.into(), &passphrase)?;
-            print_entry(console, &file.officer);
+            print_entry(console, OfficerKeyFile::create(&out, id, role.into(), &passphrase)?.officer());
         }
         OfficerCommand::Show { key } => print_entry(console, &OfficerKeyFile::read(&key)?.officer),
         OfficerCommand::Approve { order: paths, key, genesis, roster, yes, passphrase, lookup } => {

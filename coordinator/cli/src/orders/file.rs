@@ -247,9 +247,7 @@ mod tests {
             OfficerRole::Operator,
             &passphrase,
         )
-        .expect("makes a key")
-        .open(&passphrase)
-        .expect("opens");
+        .expect("makes a key");
         let command = OrderCommand::EnrolFacility { facility: "1310000001".parse().expect("a name") };
         let now = UnixMillis(1_000_000);
         let mut order = OrderFile::draft(ClusterId::new([1; 32]), command, ObjectVersion(0), now, 1000);
