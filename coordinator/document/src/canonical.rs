@@ -2,8 +2,8 @@
 
 use bergshamra_c14n::{C14nMode, canonicalize_doc};
 use bergshamra_xml::NodeSet;
-use sha2::{Digest, Sha256};
 use uppsala::NodeId;
+use warifu_protocol::canonical::sha256;
 use warifu_protocol::{DocumentDigest, DocumentKind};
 
 use super::error::DocumentError;
@@ -93,5 +93,5 @@ pub fn canonical_digest(xml: &[u8], kind: DocumentKind) -> Result<DocumentDigest
 pub(super) fn digest_of(document: &XmlDocument<'_>, kind: DocumentKind) -> Result<DocumentDigest, DocumentError> {
     let element = SignaturePlace::of(kind).signed_element(document)?;
     let canonical = document.canonicalize(element, Canonicalization::Inclusive)?;
-    Ok(DocumentDigest::new(Sha256::digest(canonical).into()))
+    Ok(DocumentDigest::new(sha256(canonical.as_ref())))
 }

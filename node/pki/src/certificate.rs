@@ -6,8 +6,8 @@ use const_oid::ObjectIdentifier;
 use der::asn1::BitStringRef;
 use der::referenced::OwnedToRef;
 use der::{Decode, Encode, Reader, SliceReader};
-use sha2::{Digest, Sha256};
 use spki::AlgorithmIdentifierRef;
+use warifu_protocol::canonical::sha256;
 use warifu_protocol::{CertificateHash, SpkiHash, UnixMillis, limits};
 use x509_cert::TbsCertificate;
 use x509_cert::certificate::Version;
@@ -126,8 +126,8 @@ impl Certificate {
         let spki = tbs.subject_public_key_info.to_der().map_err(malformed)?;
         Ok(Self {
             signature: signed.signature,
-            hash: CertificateHash::new(Sha256::digest(der).into()),
-            spki_hash: SpkiHash::new(Sha256::digest(&spki).into()),
+            hash: CertificateHash::new(sha256(der)),
+            spki_hash: SpkiHash::new(sha256(&spki)),
             serial: serial::from_integer(tbs.serial_number.as_bytes())
                 .map_err(|source| CertificateError::Serial { source })?,
             issuer: DistinguishedName::from_name(&tbs.issuer, profile).map_err(malformed)?,

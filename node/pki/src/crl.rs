@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use sha2::{Digest, Sha256 as Sha256Hasher};
+use warifu_protocol::canonical::sha256;
 use warifu_protocol::{Sha256, UnixMillis, limits};
 
 use super::certificate::{Certificate, Signed, instant};
@@ -201,7 +201,7 @@ impl Crl {
         let issuer = DistinguishedName::from_name(&body.issuer, profile).map_err(malformed)?;
         Ok(Self {
             series: list.scope.series(&issuer, &list.authority_key_id),
-            hash: Sha256::new(Sha256Hasher::digest(der).into()),
+            hash: Sha256::new(sha256(der)),
             issuer,
             authority_key_id: list.authority_key_id,
             number: list.number,

@@ -2,7 +2,7 @@
 
 use der::Decode;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256 as Sha256Hasher};
+use warifu_protocol::canonical::{Hasher, sha256};
 use warifu_protocol::{Blob, Sha256};
 use x509_cert::ext::pkix::crl::IssuingDistributionPoint;
 use x509_cert::ext::pkix::name::GeneralName;
@@ -91,14 +91,14 @@ impl CrlScope {
 
     /// Names the series of lists with this scope, of one issuer name and key.
     pub(super) fn series(&self, issuer: &DistinguishedName, authority_key_id: &[u8]) -> Sha256 {
-        let mut hasher = Sha256Hasher::new();
+        let mut hasher = Hasher::default();
         let parts = [issuer.der(), authority_key_id].into_iter().chain(self.names.iter().map(Blob::as_slice));
         for part in parts {
             hasher.update((part.len() as u64).to_be_bytes());
             hasher.update(part);
         }
         hasher.update([u8::from(self.only_user), u8::from(self.only_ca)]);
-        Sha256::new(hasher.finalize().into())
+        Sha256::new(hasher.finish())
     }
 }
 
@@ -136,7 +136,7 @@ impl ListedAt {
 }
 
 fn place(name: &[u8]) -> Sha256 {
-    Sha256::new(Sha256Hasher::digest(name).into())
+    Sha256::new(sha256(name))
 }
 
 /// A distribution point's name as people know it: its address, or its place in a directory.

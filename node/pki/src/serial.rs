@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 use std::fmt;
 
-use sha2::{Digest, Sha256 as Hasher};
+use warifu_protocol::canonical::sha256;
 use warifu_protocol::{Sha256, SpkiHash};
 
 /// A certificate's serial number: 1 to 20 bytes, big-endian, without leading zeros, in numeric order.
@@ -55,10 +55,7 @@ impl CertificateSerial {
 /// Names a certificate by the key of its issuer and its serial, without saying that in plain.
 #[must_use]
 pub fn serial_digest(issuer: SpkiHash, serial: &CertificateSerial) -> Sha256 {
-    let mut hasher = Hasher::new();
-    hasher.update(issuer.as_bytes());
-    hasher.update(serial.as_bytes());
-    Sha256::new(hasher.finalize().into())
+    Sha256::new(sha256(&[issuer.as_ref(), serial.as_bytes()].concat()))
 }
 
 impl Ord for CertificateSerial {

@@ -1,6 +1,6 @@
 //! `Id` attributes of one signature.
 
-use sha2::{Digest, Sha256};
+use warifu_protocol::canonical::sha256;
 use warifu_protocol::{DocumentKind, RequestHash};
 
 /// The `Id` of every part of one signature, each derived from the kind of document and the hash of the request.
@@ -71,13 +71,8 @@ impl PartIds {
 }
 
 fn derive_id(kind: DocumentKind, request: RequestHash, suffix: &str) -> String {
-    let mut hash = Sha256::new();
-    hash.update(ID_TAG);
-    hash.update(kind.signature_id());
-    hash.update([0]);
-    hash.update(request.as_bytes());
-    hash.update(suffix);
-    let digest: [u8; 32] = hash.finalize().into();
+    let digest =
+        sha256(&[ID_TAG, kind.signature_id().as_bytes(), &[0], request.as_bytes(), suffix.as_bytes()].concat());
     let mut digits = [0; 2 * ID_HASH_BYTES];
     hex::encode_to_slice(&digest[..ID_HASH_BYTES], &mut digits).expect("two digits for each byte");
     ["id", str::from_utf8(&digits).expect("digits are text"), "-", suffix].concat()

@@ -4,8 +4,8 @@ use std::fmt::{self, Display, Write as _};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use sha2::{Digest, Sha256};
 use warifu_protocol::DocumentKind;
+use warifu_protocol::canonical::sha256;
 use warifu_threshold::Suite;
 
 use crate::fields::{RenderError, SignatureFields};
@@ -213,5 +213,5 @@ fn written(room: usize, part: impl Display) -> String {
 }
 
 fn sha256_base64(bytes: &[u8]) -> String {
-    BASE64.encode(Sha256::digest(bytes))
+    BASE64.encode(sha256(bytes))
 }

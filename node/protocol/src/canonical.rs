@@ -4,8 +4,8 @@
 //! in the order of the struct's fields; objects that only nodes make are encoded with postcard. A tag is never used
 //! with two encodings or two types.
 
+use aws_lc_rs::digest;
 use serde::Serialize;
-use sha2::{Digest, Sha256};
 
 /// The genesis body; its hash is the cluster id.
 pub const TAG_GENESIS: &str = "warifu-genesis-v1";
@@ -122,10 +122,35 @@ pub fn postcard_message<T: Serialize>(tag: &str, value: &T) -> Vec<u8> {
     postcard::to_extend(value, prefix(tag)).expect("protocol types serialize to postcard")
 }
 
-/// SHA-256.
+/// SHA-256, by aws-lc: on processors without instructions for it, the crate `sha2` takes twice as long.
 #[must_use]
 pub fn sha256(bytes: &[u8]) -> [u8; 32] {
-    Sha256::digest(bytes).into()
+    array(&digest::digest(&digest::SHA256, bytes))
+}
+
+/// [`sha256`] of bytes that come in pieces.
+#[derive(Clone)]
+pub struct Hasher(digest::Context);
+
+impl Default for Hasher {
+    fn default() -> Self {
+        Self(digest::Context::new(&digest::SHA256))
+    }
+}
+
+impl Hasher {
+    pub fn update(&mut self, bytes: impl AsRef<[u8]>) {
+        self.0.update(bytes.as_ref());
+    }
+
+    #[must_use]
+    pub fn finish(self) -> [u8; 32] {
+        array(&self.0.finish())
+    }
+}
+
+fn array(digest: &digest::Digest) -> [u8; 32] {
+    digest.as_ref().try_into().expect("SHA-256 has 32 bytes")
 }
 
 fn prefix(tag: &str) -> Vec<u8> {

@@ -3,7 +3,7 @@
 mod snapshot;
 mod store;
 
-pub use snapshot::{Examined, FrozenState, SnapshotError};
+pub use snapshot::{Examined, FrozenState, PairWriter, SnapshotError};
 pub use store::StateView;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -4,11 +4,11 @@
 use std::io::{BufReader, BufWriter, Read, Write};
 use std::path::Path;
 
-use sha2::{Digest, Sha256};
 use warifu_core::registry::{
     self, ClusterRecord, MembershipPlans, Overlay, Pairs, Registry as _, StateStore as _, state_root, table,
 };
 use warifu_protocol::Order;
+use warifu_protocol::canonical::Hasher;
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
 
 use super::store::{REGISTRY, StateView, WriteView};
@@ -17,6 +17,8 @@ use crate::store::StoreError;
 
 /// First bytes of a snapshot, with its version.
 const MAGIC: &[u8; 16] = b"warifu-snapsh-1\n";
+/// Bytes that go to a snapshot's file, or come from it, by one system call.
+const BUFFER_BYTES: usize = 256 * 1024;
 /// Pairs read, sent and installed at once: bounds memory.
 const PAGE: usize = 2048;
 /// Bytes after which no further pair is installed at once: as many as a page of usual pairs has. Whoever sends a
@@ -88,23 +90,15 @@ impl FrozenState {
     /// # Errors
     /// When reading or writing fails.
     pub fn write_to(&self, file: impl Write) -> Result<(), SnapshotError> {
-        let mut out = Hashing { inner: BufWriter::new(file), hasher: Sha256::new() };
-        out.write_all(MAGIC)?;
+        let mut out = PairWriter::new(file)?;
         let mut from = vec![table::HASHED_FROM];
         loop {
             let page = self.view.scan(&from, &[u8::MAX], PAGE).map_err(corrupt)?;
             let Some((last, _)) = page.last() else { break };
             from = [last.as_slice(), &[0]].concat();
-            for (key, value) in &page {
-                write_field(&mut out, key)?;
-                write_field(&mut out, value)?;
-            }
+            page.iter().try_for_each(|(key, value)| out.pair(key, value))?;
         }
-        write_field(&mut out, &[])?;
-        let digest = out.hasher.finalize();
-        out.inner.write_all(&digest)?;
-        out.inner.flush()?;
-        Ok(())
+        Ok(out.finish()?)
     }
 }
 
@@ -244,38 +238,54 @@ fn finish(view: &WriteView<'_>, loader: state_root::Loader) -> Result<(), Snapsh
     Ok(view.write(&overlay.into_changes())?)
 }
 
-struct Hashing<W> {
-    inner: W,
-    hasher: Sha256,
+/// Writes the content of a snapshot. Every step fails when the file does.
+pub struct PairWriter<W: Write> {
+    inner: BufWriter<W>,
+    hasher: Hasher,
 }
 
-impl<W: Write> Write for Hashing<W> {
-    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-        let written = self.inner.write(bytes)?;
-        self.hasher.update(bytes.get(..written).unwrap_or_default());
-        Ok(written)
+impl<W: Write> PairWriter<W> {
+    pub fn new(file: W) -> std::io::Result<Self> {
+        let mut writer = Self { inner: BufWriter::with_capacity(BUFFER_BYTES, file), hasher: Hasher::default() };
+        writer.write(MAGIC)?;
+        Ok(writer)
     }
 
-    fn flush(&mut self) -> std::io::Result<()> {
+    /// Adds the pair with the next higher key.
+    pub fn pair(&mut self, key: &[u8], value: &[u8]) -> std::io::Result<()> {
+        self.field(key)?;
+        self.field(value)
+    }
+
+    /// Ends it with an empty key and the hash of all before.
+    pub fn finish(mut self) -> std::io::Result<()> {
+        self.field(&[])?;
+        self.inner.write_all(&self.hasher.finish())?;
         self.inner.flush()
     }
-}
 
-fn write_field(out: &mut impl Write, field: &[u8]) -> std::io::Result<()> {
-    out.write_all(&(field.len() as u32).to_be_bytes())?;
-    out.write_all(field)
+    fn field(&mut self, field: &[u8]) -> std::io::Result<()> {
+        self.write(&(field.len() as u32).to_be_bytes())?;
+        self.write(field)
+    }
+
+    fn write(&mut self, bytes: &[u8]) -> std::io::Result<()> {
+        self.hasher.update(bytes);
+        self.inner.write_all(bytes)
+    }
 }
 
 struct PairReader<R> {
     inner: BufReader<R>,
-    hasher: Sha256,
+    hasher: Hasher,
     ended: bool,
     last: Vec<u8>,
 }
 
 impl<R: Read> PairReader<R> {
     fn new(file: R) -> Result<Self, SnapshotError> {
-        let mut reader = Self { inner: BufReader::new(file), hasher: Sha256::new(), ended: false, last: Vec::new() };
+        let inner = BufReader::with_capacity(BUFFER_BYTES, file);
+        let mut reader = Self { inner, hasher: Hasher::default(), ended: false, last: Vec::new() };
         let mut magic = [0; MAGIC.len()];
         reader.read(&mut magic)?;
         if magic == *MAGIC {
@@ -321,7 +331,7 @@ impl<R: Read> PairReader<R> {
         self.ended = true;
         let mut digest = [0; 32];
         self.inner.read_exact(&mut digest)?;
-        if digest != <[u8; 32]>::from(self.hasher.clone().finalize()) {
+        if digest != self.hasher.clone().finish() {
             return Err(SnapshotError::Malformed { reason: "its hash is not that of its content" });
         }
         if self.inner.read(&mut [0])? == 0 {
@@ -343,12 +353,9 @@ mod tests {
     use super::*;
 
     fn reader(pairs: &[(Vec<u8>, Vec<u8>)]) -> PairReader<std::io::Cursor<Vec<u8>>> {
-        let mut content = MAGIC.to_vec();
-        for field in pairs.iter().flat_map(|(key, value)| [key, value]) {
-            write_field(&mut content, field).expect("memory");
-        }
-        write_field(&mut content, &[]).expect("memory");
-        content.extend(Sha256::digest(&content));
+        let mut content = Vec::new();
+        let mut out = PairWriter::new(&mut content).expect("memory");
+        pairs.iter().try_for_each(|(key, value)| out.pair(key, value)).and_then(|()| out.finish()).expect("memory");
         PairReader::new(std::io::Cursor::new(content)).expect("it begins as it must")
     }
 

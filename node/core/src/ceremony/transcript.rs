@@ -1,7 +1,6 @@
 //! What binds the messages of a ceremony together.
 
-use sha2::{Digest as _, Sha256 as Hasher};
-use warifu_protocol::canonical::{postcard_message, sha256};
+use warifu_protocol::canonical::{Hasher, postcard_message, sha256};
 use warifu_protocol::{Blob, NodeId, NodeSigned, Round1, Round2Hashes, Sha256};
 
 /// Domain tag of the transcript.
@@ -17,13 +16,13 @@ const TAG_TRANSCRIPT: &str = "warifu-transcript-v1";
 #[must_use]
 pub fn round2_hash(packages: &[Blob]) -> Sha256 {
     let length = |length: usize| u32::try_from(length).expect("packages are bounded far below 4 GiB").to_be_bytes();
-    let mut hasher = Hasher::new();
+    let mut hasher = Hasher::default();
     hasher.update(length(packages.len()));
     for package in packages {
         hasher.update(length(package.len()));
         hasher.update(package.as_slice());
     }
-    Sha256::new(hasher.finalize().into())
+    Sha256::new(hasher.finish())
 }
 
 /// The hash of everything that an attempt has in the log before its confirmations: all round-1 messages, then all

@@ -6,7 +6,7 @@
 //!
 //! *A coordinator dies half way:* the lists that came are active, and the same pieces go on where the log is.
 
-use sha2::{Digest, Sha256 as Hasher};
+use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::{
     CRL_BYTES_MAX, CRL_SET_BYTES_MAX, CRL_SET_ISSUERS_MAX, CRL_SET_PIECE_BYTES, CRL_SET_PIECES_MAX, CRL_SETS_MAX,
     CRL_UPLOAD_IDLE_MILLIS, CRL_UPLOAD_MILLIS_MAX, CRLS_MAX,
@@ -108,7 +108,7 @@ pub(super) fn piece<S: StateStore>(
     let Some(named) = named.filter(|_| index == upload.next) else {
         return Err(Refusal::CrlChunkUnexpected { index, next: Some(upload.next) }.into());
     };
-    if *named != Sha256::new(Hasher::digest(bytes).into()) {
+    if *named != Sha256::new(sha256(bytes)) {
         return Err(refused("this piece is not the one that the order names").into());
     }
     // What its own order says cannot be mended: the set makes room for others.
@@ -186,7 +186,7 @@ fn judge_all<S: StateStore>(
                 taken.active += 1;
             }
             Ok(false) => taken.unchanged += 1,
-            Err(ApplyAbort::Refused(refusal)) => taken.refused.push((Sha256::new(Hasher::digest(der).into()), refusal)),
+            Err(ApplyAbort::Refused(refusal)) => taken.refused.push((Sha256::new(sha256(der)), refusal)),
             Err(other) => return Err(other),
         }
     }

@@ -9,7 +9,7 @@
 //! forgotten. One of which nothing came for 30 seconds makes room for another, so that lists which their senders
 //! have left keep no revocation out.
 
-use sha2::{Digest, Sha256 as Hasher};
+use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::{
     CRL_BYTES_MAX, CRL_CHUNK_BYTES, CRL_UPLOAD_IDLE_MILLIS, CRL_UPLOAD_MILLIS_MAX, CRL_UPLOADS_MAX,
 };
@@ -120,7 +120,7 @@ pub(super) fn chunk<S: StateStore>(
         return Err(unexpected.into());
     }
     let named = usize::try_from(index).ok().and_then(|index| upload.pieces.get(index));
-    if named != Some(&Sha256::new(Hasher::digest(bytes).into())) {
+    if named != Some(&Sha256::new(sha256(bytes))) {
         return Err(refused("this piece is not the one that the order names").into());
     }
     upload.heard = context.now;
@@ -156,7 +156,7 @@ fn activate<S: StateStore>(
     upload: &CrlUpload,
 ) -> Result<Applied, ApplyAbort> {
     let der = gather(state, order)?;
-    if Sha256::new(Hasher::digest(&der).into()) != upload.hash {
+    if Sha256::new(sha256(&der)) != upload.hash {
         return Err(refused("its bytes do not have the hash that the order names").into());
     }
     let crl = read_list(context, &der)?;

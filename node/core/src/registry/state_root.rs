@@ -6,9 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sha2::{Digest, Sha256 as Hasher};
 use warifu_protocol::Sha256;
-use warifu_protocol::canonical::{TAG_STATE_TREE, sha256};
+use warifu_protocol::canonical::{Hasher, TAG_STATE_TREE, sha256};
 
 use super::reader::{key, prefix_end, table};
 use super::store::{Changes, Overlay, Pairs, StateStore, StateStoreError};
@@ -95,7 +94,7 @@ impl Loader {
     /// # Errors
     /// When the store fails.
     pub fn finish<S: StateStore>(self, state: &mut Overlay<'_, S>) -> Result<Sha256, StateStoreError> {
-        let hashes = self.buckets.into_iter().map(|(bucket, hasher)| (u32::from(bucket), hasher.finalize().into()));
+        let hashes = self.buckets.into_iter().map(|(bucket, hasher)| (u32::from(bucket), hasher.finish()));
         rehash(state, hashes.collect())
     }
 }
@@ -155,7 +154,7 @@ fn hash_bucket<S: StateStore>(state: &S, bucket: u16) -> Result<[u8; 32], StateS
         match entries.last() {
             Some((last, _)) if entries.len() == BUCKET_PAGE => from = [last.as_slice(), &[0]].concat(),
             None if from == prefix => return Ok(EMPTY),
-            _ => return Ok(hasher.finalize().into()),
+            _ => return Ok(hasher.finish()),
         }
     }
 }
@@ -172,11 +171,11 @@ fn hash_node(level: u8, node: &[u8]) -> [u8; 32] {
     }
     let mut hasher = tagged(level);
     hasher.update(node);
-    hasher.finalize().into()
+    hasher.finish()
 }
 
 fn tagged(level: u8) -> Hasher {
-    let mut hasher = Hasher::new();
+    let mut hasher = Hasher::default();
     hasher.update(TAG_STATE_TREE.as_bytes());
     hasher.update([b'\n', level]);
     hasher
@@ -247,7 +246,7 @@ mod tests {
                 hasher.update([(hashed.len() as u64).to_be_bytes(), hashed].concat());
                 hasher.update(value_hash);
             }
-            assert_eq!(hash_bucket(&store, 7), Ok(hasher.finalize().into()), "{keys}");
+            assert_eq!(hash_bucket(&store, 7), Ok(hasher.finish()), "{keys}");
         }
     }
 
