@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use warifu_protocol::transport::Role;
+
 /// Time for a node to answer a batch. Longer than a hedge takes, shorter than a document's deadline, so that a dead
 /// connection is found out.
 pub const SIGN_CALL_DEADLINE: Duration = Duration::from_millis(3_000);
@@ -43,6 +45,9 @@ pub const PROPOSE_CALL_DEADLINE: Duration = Duration::from_millis(4_000);
 /// A command that one node has had for this long is given to another one too: longer than an election, and than a
 /// healthy log takes.
 pub const PROPOSE_HEDGE: Duration = Duration::from_millis(1_500);
+/// Logins on their way into the log, which appends them together. Further ones wait for up to [`PROPOSE_DEADLINE`], so
+/// that in a rush stops and reads still find a stream to the leader.
+pub const LOGINS_MAX: usize = Role::Order.streams_max() as usize - 8;
 /// Nodes that have the same command at once.
 pub const PROPOSE_CALLS_MAX: usize = 2;
 /// Time for f + 1 nodes to have applied an order that one node says was applied.

@@ -12,7 +12,7 @@ use warifu_protocol::{Fault, Name};
 
 use super::clients::Clients;
 use crate::config::Limits;
-use crate::limits::{BODIES_MAX, PARTS_PER_BODY};
+use crate::limits::{BODIES_MAX, LOGINS_MAX, PARTS_PER_BODY};
 use crate::nodes::{Nodes, Outlook, Stops};
 use crate::signing::Views;
 
@@ -23,6 +23,8 @@ pub(crate) struct App {
     pub(crate) clients: Arc<Clients>,
     /// One permit for each document that is being signed.
     pub(crate) documents: Arc<Semaphore>,
+    /// One permit for each login on its way into the log.
+    pub(crate) logins: Semaphore,
     /// One permit for each body in memory.
     pub(crate) bodies: Arc<Semaphore>,
     rates: DefaultKeyedRateLimiter<Name>,
@@ -42,6 +44,7 @@ impl App {
             documents: Arc::new(Semaphore::new(
                 usize::try_from(limits.documents_in_flight).unwrap_or(Semaphore::MAX_PERMITS),
             )),
+            logins: Semaphore::new(LOGINS_MAX),
             bodies: Arc::new(Semaphore::new(BODIES_MAX * PARTS_PER_BODY)),
             rates: DefaultKeyedRateLimiter::keyed(quota),
             is_stopping: AtomicBool::new(false),

@@ -6,7 +6,7 @@ use axum::Json;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query, State};
 use http::StatusCode;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use warifu_api::{OpenSessionsAnswer, OpenSessionsQuery, OrderAnswer, Problem, SessionAnswer, SessionOpened};
 use warifu_pki::enquiry;
 use warifu_protocol::wire::{Read, View};
@@ -23,7 +23,7 @@ use super::orders::parse_id;
 use super::stops;
 use crate::clock::wall_now;
 use crate::config::ClientRole;
-use crate::limits::{PROPOSE_CALL_DEADLINE, PROPOSE_PAUSE};
+use crate::limits::{PROPOSE_CALL_DEADLINE, PROPOSE_DEADLINE, PROPOSE_PAUSE};
 
 /// Opens a session at one of the caller's facilities. Sent again while it is open, the same opening gets the same
 /// session.
@@ -44,7 +44,12 @@ pub(super) async fn open_session(
         return Err(Problem::new(403, "facility-not-yours", Fault::Request, detail).into());
     }
     let session = statement.session();
+    let Ok(turn) = timeout(PROPOSE_DEADLINE, app.logins.acquire()).await else {
+        let detail = "more logins wait than the sites take now; this one was not made: send the same again";
+        return Err(Problem::new(503, "busy", Fault::Cluster, detail).retry_after(1).into());
+    };
     let proposed = app.nodes.log(Command::SessionOpened(opening)).await?;
+    drop(turn);
     let index = match proposed.outcome {
         Ok(_) => Some(proposed.index),
         // Sent again by us or by the caller, for whom the answer was lost.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use warifu_api::SignBody;
-use warifu_coordinator::limits::READ_GRACE;
+use warifu_coordinator::limits::{LOGINS_MAX, READ_GRACE};
 use warifu_protocol::{CardClosing, CredentialId, SessionEnquiry, SignedEnquiry, Statement, UnixMillis};
 
 use super::support::{
@@ -112,4 +112,24 @@ async fn a_login_that_was_logged_twice_is_not_refused_because_sites_are_behind()
     };
     let (again, ()) = tokio::join!(fixture.open(), catch_up);
     assert_eq!(again.unwrap().session, fixture.statement.session());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn in_a_rush_logins_wait_their_turn_and_one_that_gets_none_is_not_made() {
+    let fixture = must_signing_fixture("").await;
+    let client = fixture.client("clinic");
+    fixture.sites.faults(1..=5, Some(Fault::SwallowsVerdicts));
+    // Those that have the first turns keep them to their deadline, and so would the next.
+    let logins = (0..=2 * LOGINS_MAX as u64).map(async |number| {
+        let statement = Statement { not_after: UnixMillis(9_000_000_000_000 + number), ..fixture.statement.clone() };
+        let error = client.open_session(&fixture.opening(&statement)).await.err()?;
+        (code(&error) == ("busy", 503)).then(|| {
+            fixture.sites.faults(1..=5, None);
+            statement
+        })
+    });
+    let turned_away = Vec::from_iter(futures::future::join_all(logins).await.into_iter().flatten());
+    assert!((1..=LOGINS_MAX + 1).contains(&turned_away.len()), "{}", turned_away.len());
+    let again = client.open_session(&fixture.opening(&turned_away[0])).await.unwrap();
+    assert!(again.index.is_some(), "it is logged only now");
 }

@@ -69,7 +69,7 @@ impl Role {
     pub const fn streams_max(self) -> u32 {
         match self {
             Self::Raft | Self::Ceremony => 16,
-            Self::Order => 32,
+            Self::Order => 64,
             Self::Sign => 256,
         }
     }
