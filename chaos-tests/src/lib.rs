@@ -7,6 +7,7 @@ pub mod custody;
 pub mod disk_faults;
 pub mod measure;
 pub mod mutants;
+mod numbers;
 pub mod open_loop;
 mod plot;
 pub mod preload;

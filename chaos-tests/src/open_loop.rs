@@ -17,13 +17,14 @@ use warifu_document::sample;
 use warifu_protocol::{DocumentKind, SessionId};
 
 use crate::measure::{Latencies, Spread};
+use crate::numbers::Numbers;
 use crate::scene::document_id;
 
 /// An open loop: each document comes at its instant, whether or not those before it are signed.
 #[derive(Debug)]
 pub struct Load {
     stop: watch::Sender<bool>,
-    running: JoinHandle<anyhow::Result<Vec<Attempt>>>,
+    running: JoinHandle<Vec<Attempt>>,
 }
 
 #[derive(Debug, Clone)]
@@ -92,16 +93,16 @@ pub struct Attempts(Vec<Attempt>);
 impl Load {
     /// Begins: `rate` prescriptions a second, under the numbers of one session after the other, until [`Load::stop`] or
     /// until all are spent.
-    pub fn start(sessions: Vec<OpenSession>, rate: u32) -> Self {
-        Self::start_with(sessions, (rate, 1), |session, seq| async move {
+    pub fn start(sessions: Vec<OpenSession>, rate: u32) -> anyhow::Result<Self> {
+        Ok(Self::start_with(Numbers::of(sessions)?, (rate, 1), |session, seq| async move {
             sign(&session, seq).await.map_err(|error| NotSigned::from(&error))
-        })
+        }))
     }
 
     /// As [`Self::start`], with another way to have `batch` documents signed, from a number on: the sets of sites
     /// that were asked, or why they are not signed. Each such call counts as one document.
     pub(crate) fn start_with<F>(
-        sessions: Vec<OpenSession>,
+        numbers: Numbers,
         (rate, batch): (u32, u32),
         sign: impl Fn(Arc<OpenSession>, u32) -> F + Send + 'static,
     ) -> Self
@@ -109,7 +110,7 @@ impl Load {
         F: Future<Output = Result<u32, NotSigned>> + Send + 'static,
     {
         let (stop, stopped) = watch::channel(false);
-        Self { stop, running: tokio::spawn(run(sessions, (rate, batch), stopped, sign)) }
+        Self { stop, running: tokio::spawn(run(numbers, (rate, batch), stopped, sign)) }
     }
 
     /// Whether its sessions' numbers are spent, so that nothing comes any more.
@@ -120,7 +121,7 @@ impl Load {
     /// Sends no more and waits for what is on its way.
     pub async fn stop(self) -> anyhow::Result<Attempts> {
         let _ = self.stop.send(true);
-        Ok(Attempts(self.running.await.context("the load's task panicked")??))
+        Ok(Attempts(self.running.await.context("the load's task panicked")?))
     }
 }
 
@@ -129,6 +130,11 @@ impl Attempts {
     pub(crate) fn and(mut self, other: Self) -> Self {
         self.0.extend(other.0);
         self
+    }
+
+    /// Those that came at this instant or later.
+    pub(crate) fn since(&self, from: Instant) -> Self {
+        Self(self.0.iter().filter(|attempt| attempt.scheduled >= from).cloned().collect())
     }
 
     /// The documents that came from `from` until before `until`.
@@ -214,11 +220,11 @@ impl Attempts {
 }
 
 async fn run<F>(
-    sessions: Vec<OpenSession>,
+    numbers: Numbers,
     (rate, batch): (u32, u32),
     stopped: watch::Receiver<bool>,
     sign: impl Fn(Arc<OpenSession>, u32) -> F,
-) -> anyhow::Result<Vec<Attempt>>
+) -> Vec<Attempt>
 where
     F: Future<Output = Result<u32, NotSigned>> + Send + 'static,
 {
@@ -226,23 +232,18 @@ where
     // A late tick is made up for: the rate is a promise.
     ticks.set_missed_tick_behavior(MissedTickBehavior::Burst);
     let mut attempts = JoinSet::new();
-    'sessions: for mut session in sessions {
-        let numbers = session.file.secret.statement.max_signatures;
-        let first = session.file.take_seqs(numbers, now())?;
-        let session = Arc::new(session);
-        for seq in (0..numbers / batch).map(|call| first + call * batch) {
-            let scheduled = ticks.tick().await;
-            if *stopped.borrow() {
-                break 'sessions;
-            }
-            let (request, signing) = ((session.session(), seq), sign(Arc::clone(&session), seq));
-            attempts.spawn(async move {
-                let outcome = signing.await;
-                Attempt { request, scheduled, ended: Instant::now(), outcome }
-            });
+    while let Some((session, seq)) = numbers.take(0, batch) {
+        let scheduled = ticks.tick().await;
+        if *stopped.borrow() {
+            break;
         }
+        let (request, signing) = ((session.session(), seq), sign(session, seq));
+        attempts.spawn(async move {
+            let outcome = signing.await;
+            Attempt { request, scheduled, ended: Instant::now(), outcome }
+        });
     }
-    Ok(attempts.join_all().await)
+    attempts.join_all().await
 }
 
 /// Has one document signed under this number; returns how many sets of sites the coordinator asked.

@@ -54,7 +54,7 @@ impl Story {
         let sessions = scene.log_in_often(SESSIONS).await?;
         let commands = Commands::of(&scene.cluster, &program);
         let mut story = Self { scene, commands, program, progress, steps: Vec::new() };
-        let load = Load::start(sessions, rate);
+        let load = Load::start(sessions, rate)?;
         let started = Instant::now();
         sleep(QUIET).await;
         let told = steps(&mut story).await;

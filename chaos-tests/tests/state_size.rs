@@ -8,20 +8,20 @@ use warifu_chaos::state_size::Report;
 #[test]
 fn a_small_load_is_applied_read_reopened_and_installed_with_one_root_and_daemons_sign_on_it() {
     let output = Command::new(env!("CARGO_BIN_EXE_state-size"))
-        .args(["--credentials", "260", "--bound-every", "100", "--reads", "40", "--json"])
+        .args(["--credentials", "516", "--applied", "1", "--bound-every", "100", "--reads", "40", "--json"])
         .args(["--compare-with", "0", "--rate", "5", "--seconds", "1"])
         .output()
         .expect("the program starts");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let report: Report = serde_json::from_slice(&output.stdout).expect("a report");
     assert!(report.passes());
-    assert_eq!((report.credentials, report.bound), (260, 3));
+    assert_eq!((report.credentials, report.applied, report.bound), (516, 4, 7));
     assert_eq!(report.load.reads.expect("it reads").credential.count, 40);
-    // Two ceremonies of an order and three messages of five nodes; certificates; cards.
-    assert_eq!(report.load.entries, 2 * 16 + 260 + 3);
+    // A ceremony of an order and three messages of five nodes; certificates; a card.
+    assert_eq!(report.load.entries, 16 + 4 + 1);
     assert!(report.daemons.beside_snapshot.attempted > 0, "{report}");
-    let grown = Report { credentials: 2_600, compared: Some(Box::new(report.clone())), ..report.clone() };
-    assert!(grown.to_string().contains("260.0    2600.0   10.0 times"), "{grown}");
+    let grown = Report { credentials: 5_160, compared: Some(Box::new(report.clone())), ..report.clone() };
+    assert!(grown.to_string().contains("516.0    5160.0   10.0 times"), "{grown}");
     let mut refused = report.clone();
     refused.daemons.beside_snapshot.failed = 1;
     assert!(!refused.passes(), "a document that was not signed fails");

@@ -47,7 +47,7 @@ pub(super) async fn logins(scene: &mut Scene, each: u32) -> anyhow::Result<Login
         let own: Vec<_> = (0..each).map(|_| physician.opening(cluster)).collect();
         openings.push((cluster.client(LocalCluster::CLIENT_CLINIC, DEADLINE)?, own));
     }
-    let load = Load::start(scene.log_in_often(1).await?, DOCUMENTS);
+    let load = Load::start(scene.log_in_often(1).await?, DOCUMENTS)?;
     let start = Instant::now();
     let physicians = openings.into_iter().map(async |(client, openings)| {
         let mut times = Latencies::default();

@@ -19,6 +19,9 @@ pub struct Options {
     /// Seconds of each measurement of throughput.
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u64).range(1..=60))]
     pub seconds: u64,
+    /// Turns of saturation and of 80 % of it, some three seconds each.
+    #[arg(long, default_value_t = 16, value_parser = clap::value_parser!(u64).range(1..=100))]
+    pub turns: u64,
     /// Logins of each of 128 physicians.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     pub logins: u32,

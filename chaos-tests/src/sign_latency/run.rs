@@ -83,9 +83,9 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     // with.
     let floor = f64::midpoint(before_throughput, allowed().await??);
     PROGRESS.tell(&format!("arithmetic allows {floor:.0} a second; documents at their own pace"))?;
-    let steady_batches = steady(&mut scene, THROUGHPUT[2], time).await?;
+    let steady_batches = steady(&mut scene, THROUGHPUT[2], options.turns).await?;
     PROGRESS.tell(&format!("  {steady_batches}"))?;
-    let steady = steady(&mut scene, THROUGHPUT[0], time).await?;
+    let steady = steady(&mut scene, THROUGHPUT[0], options.turns).await?;
     PROGRESS.tell(&format!("  {steady}"))?;
     PROGRESS.tell("logins")?;
     let logins = logins(&mut scene, options.logins).await?;

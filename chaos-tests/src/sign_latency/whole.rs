@@ -1,7 +1,5 @@
 //! The whole path: documents over HTTPS to the coordinator and back with their signatures.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail, ensure};
@@ -17,6 +15,7 @@ use warifu_prescription::{SignatureFields, render};
 use warifu_protocol::{DocumentKind, Request, SignedRequest, UnixMillis};
 
 use crate::measure::{Latencies, PerDocument, Spread};
+use crate::numbers::Numbers;
 use crate::scene::{Scene, document_id};
 
 /// Documents signed before those that are measured: connections are open, and the coordinator has commitments of every
@@ -104,30 +103,31 @@ pub(super) async fn sequential(session: &mut OpenSession, count: u32) -> anyhow:
 pub(crate) async fn throughput(
     scene: &Scene,
     sessions: Vec<OpenSession>,
-    (clients, batch): (u32, u32),
+    callers: (u32, u32),
     time: Duration,
 ) -> anyhow::Result<Throughput> {
-    let share = |mut session: OpenSession| {
-        let numbers = session.file.secret.statement.max_signatures;
-        let first = session.file.take_seqs(numbers, now())?;
-        anyhow::Ok((Arc::new(session), Arc::new(AtomicU32::new(first)), first, numbers))
-    };
-    let sessions = sessions.into_iter().map(share).collect::<anyhow::Result<Vec<_>>>()?;
-    let from = Instant::now() + WARM_UP_TIME;
+    saturate(scene, &Numbers::of(sessions)?, callers, (WARM_UP_TIME, time)).await
+}
+
+/// As [`throughput`], under numbers that others use too.
+pub(super) async fn saturate(
+    scene: &Scene,
+    numbers: &Numbers,
+    (clients, batch): (u32, u32),
+    (warm_up, time): (Duration, Duration),
+) -> anyhow::Result<Throughput> {
+    let from = Instant::now() + warm_up;
     let until = from + time;
     let mut callers = JoinSet::new();
-    for (_, (session, next, first, numbers)) in (0..clients).zip(sessions.iter().cycle()) {
-        let (session, next, first, numbers) = (Arc::clone(session), Arc::clone(next), *first, *numbers);
+    for caller in 0..clients as usize {
+        let numbers = numbers.clone();
         callers.spawn(async move {
             let (mut latencies, mut retried, mut documents, mut took) =
                 (Latencies::default(), 0, 0_u64, Duration::ZERO);
             let mut paid_for = 0.0;
             while Instant::now() < until || documents == 0 {
                 let began = Instant::now();
-                let seq = next.fetch_add(batch, Ordering::Relaxed);
-                if seq - first + batch > numbers {
-                    break;
-                }
+                let Some((session, seq)) = numbers.take(caller, batch) else { break };
                 let called = call(&session, seq, batch).await?;
                 let ended = Instant::now();
                 ensure!(

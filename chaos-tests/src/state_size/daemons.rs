@@ -60,7 +60,7 @@ pub(super) async fn measure(scene: &mut Scene, options: &Options) -> anyhow::Res
     PROGRESS.tell(&format!("a site that was killed is ready after {ready_seconds:.1} s; signing"))?;
 
     let sessions = scene.log_in_often(2).await?;
-    let (load, cluster) = (Load::start(sessions, options.rate), &mut scene.cluster);
+    let (load, cluster) = (Load::start(sessions, options.rate)?, &mut scene.cluster);
     let begun = Instant::now();
     sleep(Duration::from_secs(options.seconds)).await;
     let asked = Instant::now();

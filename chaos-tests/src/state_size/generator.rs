@@ -20,6 +20,8 @@ use super::dealt::DealtKeys;
 use super::founding::Founding;
 use crate::scene::{NODES, THRESHOLD};
 
+/// Credentials in one ceremony.
+pub(super) const CEREMONY: u64 = CEREMONY_CREDENTIALS_MAX as u64;
 const HOUR_MILLIS: u64 = 60 * 60 * 1000;
 const DAY_MILLIS: u64 = 24 * HOUR_MILLIS;
 /// Life of a holder's certificate and of a card's, as the real ones have.
@@ -44,7 +46,6 @@ pub(super) struct Generator<'a> {
     founding: &'a Founding,
     keys: &'a DealtKeys,
     now: UnixMillis,
-    /// A card is bound to each credential whose number is divisible by this; 0 for none.
     bound_every: u64,
     /// Round-1 packages that each node sends in every ceremony: real ones, of keys that are not the dealt ones, since
     /// nobody finishes them here.
@@ -77,7 +78,7 @@ impl<'a> Generator<'a> {
         fed.push(self.confirmations(ceremony, start, end)?);
         let installations = (start..end).map(|number| self.installation(number)).collect::<anyhow::Result<_>>()?;
         fed.push(self.entries(installations)?);
-        let bound: Vec<u64> = (start..end).filter(|number| self.is_bound(*number)).collect();
+        let bound: Vec<u64> = (start..end).filter(|number| is_bound(*number, self.bound_every)).collect();
         if !bound.is_empty() {
             let bindings = bound.into_iter().map(|number| self.binding(number)).collect::<anyhow::Result<_>>()?;
             fed.push(self.entries(bindings)?);
@@ -142,11 +143,6 @@ impl<'a> Generator<'a> {
         Ok(Command::Order(self.founding.approve(self.body(CERTIFIED, command))?))
     }
 
-    /// Whether a card is bound to the credential with this number.
-    const fn is_bound(&self, number: u64) -> bool {
-        self.bound_every != 0 && number.is_multiple_of(self.bound_every)
-    }
-
     fn body(&self, object_version: ObjectVersion, order: OrderCommand) -> OrderBody {
         let id = OrderId::new(rand::random());
         OrderBody {
@@ -173,6 +169,11 @@ impl<'a> Generator<'a> {
     const fn validity(&self) -> Validity {
         Validity { not_before: self.now.minus(DAY_MILLIS), not_after: self.now.plus(CERTIFICATE_MILLIS) }
     }
+}
+
+/// Whether the credential with this number has a card: the same places in every ceremony, so that copies fit.
+pub(super) const fn is_bound(number: u64, every: u64) -> bool {
+    every != 0 && (number % CEREMONY).is_multiple_of(every)
 }
 
 /// The id of the credential with this number, as scattered as ids that are drawn at random.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufReader, Write};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,7 +15,7 @@ use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;
 use tokio::runtime::Runtime;
 use tokio::task::block_in_place;
-use warifu_core::registry::Registry as _;
+use warifu_core::registry::{Registry as _, StateStore as _, table};
 use warifu_core::signer::ShareRecord;
 use warifu_core::site::AuditWrite;
 use warifu_node::clock;
@@ -34,8 +35,9 @@ use warifu_protocol::{AuditEntry, AuditEvent, Blob, Epoch, Genesis, NodeId};
 use warifu_testkit::node;
 use warifu_threshold::ed25519::identifier;
 
+use super::copies;
 use super::dealt::DealtKeys;
-use super::generator::{Feed, credential_id};
+use super::generator::{CEREMONY, Feed, credential_id};
 use super::report::{HolderReport, Reads, Service, StoreSizes};
 use crate::measure::{Latencies, Memory, Spread};
 
@@ -46,7 +48,7 @@ const READS_PER_WRITE: u64 = 10;
 /// Seed of the ids that are read: any, but the same each time.
 const READ_SEED: u64 = 7;
 
-/// Shares that another site than the measured one is given in one transaction.
+/// Shares that a site is given in one transaction.
 const SHARES_PER_WRITE: usize = 16_384;
 
 /// Below the directory of a site.
@@ -69,6 +71,21 @@ struct Holder {
     entries: u64,
 }
 
+/// Applies the first ceremony, and copies its credentials until there are `end`.
+pub(super) fn fill(directory: &Path, ceremony: Vec<Feed>, end: u64) -> anyhow::Result<()> {
+    let mut holder = Holder::open(directory, STATE)?;
+    let pairs =
+        |holder: &Holder| anyhow::Ok(holder.database.view()?.scan(&[table::HASHED_FROM], &[u8::MAX], usize::MAX)?);
+    let before = pairs(&holder)?;
+    ceremony.into_iter().try_for_each(|feed| holder.take(feed))?;
+    let file = holder.directory.join(SNAPSHOT);
+    copies::write_snapshot([&before, &pairs(&holder)?], end, File::create(&file)?)?;
+    let applied = holder.node.applied()?;
+    let index = applied.position.context("the site has never run")?.index;
+    holder.database.install_snapshot(move || File::open(&file), index, holder.database.position()?)?;
+    holder.runtime.block_on(deal(&holder.local, &holder.keys, CEREMONY..end))
+}
+
 /// Applies what is fed, reads, and writes a snapshot.
 pub(super) fn load(
     directory: &Path,
@@ -81,12 +98,7 @@ pub(super) fn load(
     let mut applying = Duration::ZERO;
     for feed in feeds {
         let since = Instant::now();
-        match feed {
-            Feed::Entries(entries) => holder.apply(entries)?,
-            Feed::Shares { start, end } => {
-                holder.runtime.block_on(holder.local.store_shares(&shares(&holder.keys, start..end)))?
-            }
-        }
+        holder.take(feed)?;
         applying += since.elapsed();
     }
     let (loading, loaded) = (start.elapsed(), Memory::own()?);
@@ -156,16 +168,17 @@ pub(super) fn copy_registry(directory: &Path, to: NodeId) -> anyhow::Result<()> 
 /// Gives another site its shares.
 pub(super) async fn deal_to(directory: &Path, node: NodeId, credentials: u64) -> anyhow::Result<()> {
     let (local, keys) = (block_in_place(|| open_local(directory, node))?, DealtKeys::deal(identifier(node))?);
-    let mut numbers = Vec::from_iter(0..credentials);
-    numbers.sort_by_cached_key(|number| credential_id(*number));
-    for some in numbers.chunks(SHARES_PER_WRITE) {
-        local.store_shares(&shares(&keys, some.iter().copied())).await?;
-    }
-    Ok(())
+    deal(&local, &keys, 0..credentials).await
 }
 
-fn shares(keys: &DealtKeys, numbers: impl Iterator<Item = u64>) -> Vec<ShareRecord> {
-    numbers.map(|number| ShareRecord::new(credential_id(number), Epoch(1), &keys.of(number).share)).collect()
+async fn deal(local: &LocalStore, keys: &DealtKeys, numbers: Range<u64>) -> anyhow::Result<()> {
+    let mut numbers = Vec::from_iter(numbers);
+    numbers.sort_by_cached_key(|number| credential_id(*number));
+    for some in numbers.chunks(SHARES_PER_WRITE) {
+        let share = |number: &u64| ShareRecord::new(credential_id(*number), Epoch(1), &keys.of(*number).share);
+        local.store_shares(&Vec::from_iter(some.iter().map(share))).await?;
+    }
+    Ok(())
 }
 
 fn open_local(directory: &Path, node: NodeId) -> anyhow::Result<LocalStore> {
@@ -197,6 +210,13 @@ impl Holder {
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
         let keys = DealtKeys::deal(identifier(node))?;
         Ok(Self { directory, database, local, node: applied, keys, runtime, entries: 0 })
+    }
+
+    fn take(&mut self, feed: Feed) -> anyhow::Result<()> {
+        match feed {
+            Feed::Entries(entries) => self.apply(entries),
+            Feed::Shares { start, end } => self.runtime.block_on(deal(&self.local, &self.keys, start..end)),
+        }
     }
 
     fn apply(&mut self, entries: Vec<Blob>) -> anyhow::Result<()> {

@@ -1,9 +1,11 @@
 //! What many credentials cost a site.
 //!
-//! A cluster is founded and stopped. A process of its own then makes the log of any number of credentials, and applies
-//! it to the first site's stores as a node does. Its memory is measured, with the few megabytes of what makes the log.
-//! Two further processes open the same stores again and install a snapshot of them. At last real daemons run on them.
+//! A cluster is founded and stopped, and the first site's stores are filled with copies of one ceremony's credentials.
+//! A process of its own then makes the log of the last ones, and applies it as a node does. Its memory is measured, with
+//! the few megabytes of what makes the log. Two further processes open the same stores again and install a snapshot of
+//! them. At last real daemons run on them.
 
+mod copies;
 mod daemons;
 mod dealt;
 mod founding;

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 
+use super::generator::CEREMONY;
 use crate::command::ClusterOptions;
 
 /// Loads a registry and its shares as one node holds them, and measures memory, disk, starts and snapshots.
@@ -13,6 +14,9 @@ pub struct Options {
     /// Credentials to load.
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     pub credentials: u64,
+    /// The log of at least so many is applied, after the others were copied into the stores. Each takes milliseconds.
+    #[arg(long, default_value_t = 5_000, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
+    pub applied: u64,
     /// Measures so many credentials first, and says how costs grew; 0 for no comparison. Default: a tenth.
     #[arg(long, value_name = "CREDENTIALS", value_parser = clap::value_parser!(u64).range(..=10_000_000))]
     pub compare_with: Option<u64>,
@@ -33,6 +37,13 @@ pub struct Options {
     /// What this process is; set by the program itself.
     #[command(subcommand)]
     pub phase: Option<Phase>,
+}
+
+impl Options {
+    /// The credentials that are in the stores before the log is applied: whole ceremonies.
+    pub(super) const fn copied(&self) -> u64 {
+        self.credentials.saturating_sub(self.applied) / CEREMONY * CEREMONY
+    }
 }
 
 /// What a measured process does. Each is a process of its own, so that its memory is its own.

@@ -9,7 +9,7 @@ use super::daemons::Daemons;
 use crate::command::Outcome;
 use crate::measure::{LoadAverage, Memory, Spread, write_load_averages};
 
-/// The bound: 512 MB of resident memory for the registry and the shares of one node with 100,000 credentials.
+/// The bound: 512 MB of resident memory for the registry and the shares of one node, with any number of credentials.
 pub const MEMORY_MAX_BYTES: u64 = 512_000_000;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -64,6 +64,8 @@ pub struct StoreSizes {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Report {
     pub credentials: u64,
+    /// The last ones, whose log was applied.
+    pub applied: u64,
     /// Those with a card.
     pub bound: u64,
     /// Configured caches in bytes: registry, and shares with audit log.
@@ -89,7 +91,7 @@ impl Report {
         let p99 = |of: fn(Service) -> Spread| load.service.map_or(f64::NAN, |service| of(service).p99_us / 1e3);
         [
             ("credentials", self.credentials as f64),
-            ("applying the log, s", load.busy_seconds),
+            ("applying one more, ms", 1e3 * load.busy_seconds / self.applied as f64),
             ("checking and opening the stores, s", self.reopen.seconds),
             ("peak of memory, MB", self.peak_bytes() as f64 / 1e6),
             ("snapshot, MB", load.sizes.snapshot_bytes as f64 / 1e6),
@@ -148,8 +150,8 @@ impl fmt::Display for Report {
             "  load                 {} entries in {:.1} s: {:.0} credentials/s ({:.0}/s of the stores' own time)",
             load.entries,
             load.seconds,
-            self.credentials as f64 / load.seconds,
-            self.credentials as f64 / load.busy_seconds
+            self.applied as f64 / load.seconds,
+            self.applied as f64 / load.busy_seconds
         )?;
         if let Some(seconds) = load.snapshot_seconds {
             writeln!(

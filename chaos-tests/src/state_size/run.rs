@@ -7,15 +7,15 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use tokio::process::Command;
+use tokio::task::block_in_place;
 use warifu_node::config::StoreSection;
-use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
-use warifu_protocol::{Command as LogCommand, LogEntry, NodeId, OrderCommand};
-use warifu_testkit::eventually;
+use warifu_protocol::{Command as LogCommand, LogEntry, OrderCommand};
+use warifu_testkit::{eventually, node};
 use warifu_threshold::ed25519::identifier;
 
 use super::dealt::DealtKeys;
 use super::founding::Founding;
-use super::generator::{Feed, Generator};
+use super::generator::{CEREMONY, Feed, Generator, is_bound};
 use super::options::{Options, Phase};
 use super::report::{HolderReport, Report};
 use super::{daemons, holder};
@@ -51,6 +51,11 @@ async fn measure(options: &Options) -> anyhow::Result<Report> {
     let directory = options.cluster.common.working_directory(PROGRESS)?;
     let mut scene = Scene::set(directory.path(), &options.cluster.program()?).await?;
     stop_in_step(&mut scene).await?;
+    if options.copied() > 0 {
+        PROGRESS.tell(&format!("copying {} credentials into the stores", options.copied()))?;
+        // The stores have a runtime of their own.
+        block_in_place(|| fill(options, directory.path()))?;
+    }
     let load = in_own_process(options, "load", directory.path()).await?;
     let reopen = in_own_process(options, "reopen", directory.path()).await?;
     let install = in_own_process(options, "install", directory.path()).await?;
@@ -58,7 +63,8 @@ async fn measure(options: &Options) -> anyhow::Result<Report> {
     let caches = StoreSection::default();
     Ok(Report {
         credentials: options.credentials,
-        bound: if options.bound_every == 0 { 0 } else { options.credentials.div_ceil(options.bound_every) },
+        applied: options.credentials - options.copied(),
+        bound: (0..options.credentials).filter(|number| is_bound(*number, options.bound_every)).count() as u64,
         caches_bytes: [caches.state_cache_bytes as u64, caches.local_cache_bytes as u64],
         certificate_bytes: load.certificate_bytes,
         simplified: simplified(options, load.certificate_bytes),
@@ -94,16 +100,23 @@ fn simplified(options: &Options, certificate_bytes: u64) -> Vec<String> {
         ),
     };
     vec![
-        format!("shares and group keys are dealer-made: {CEREMONY_CREDENTIALS_MAX} keys, the same in every ceremony"),
+        format!("shares and group keys are dealer-made: {CEREMONY} keys, the same in every ceremony"),
         "round-1 packages are real but of other keys, round-2 hashes and transcripts are made up: the registry does not read them"
             .to_owned(),
         format!(
             "certificates of {certificate_bytes} bytes are issued by a trial HPKI CA (RSA-2048), without the Japanese alternative name of real ones"
         ),
         bound,
+        format!("{} credentials are copies of one ceremony's, with their records' values unchanged", options.copied()),
         "the load is handed to one node's own apply, without raft and network; its holders have no sessions"
             .to_owned(),
     ]
+}
+
+fn fill(options: &Options, directory: &Path) -> anyhow::Result<()> {
+    let (founding, keys) = (Founding::read(directory)?, DealtKeys::deal(identifier(node(1)))?);
+    let ceremony = Generator::new(&founding, &keys, options.bound_every)?.ceremony(0, CEREMONY)?;
+    holder::fill(directory, ceremony, options.copied())
 }
 
 /// Makes the log of a cluster, and applies it meanwhile.
@@ -121,13 +134,13 @@ fn load(options: &Options, directory: &Path) -> anyhow::Result<HolderReport> {
 
 /// Makes all frames. Returns the size of a certificate.
 fn make(options: &Options, founding: &Founding, frames: SyncSender<Feed>) -> anyhow::Result<u64> {
-    let keys = DealtKeys::deal(identifier(NodeId::new(1).context("a node id")?))?;
+    let keys = DealtKeys::deal(identifier(node(1)))?;
     let mut generator = Generator::new(founding, &keys, options.bound_every)?;
     let send = |frame| frames.send(frame).ok().context("the holder is gone");
     let (start, mut told, mut certificate_bytes) = (Instant::now(), Instant::now(), 0);
-    let mut number = 0;
+    let mut number = options.copied();
     while number < options.credentials {
-        let end = options.credentials.min(number + CEREMONY_CREDENTIALS_MAX as u64);
+        let end = options.credentials.min(number + CEREMONY);
         for frame in generator.ceremony(number, end)? {
             certificate_bytes = certificate_size(&frame).unwrap_or(certificate_bytes);
             send(frame)?;
@@ -135,7 +148,7 @@ fn make(options: &Options, founding: &Founding, frames: SyncSender<Feed>) -> any
         number = end;
         if told.elapsed() >= PROGRESS_INTERVAL || number == options.credentials {
             told = Instant::now();
-            let rate = number as f64 / start.elapsed().as_secs_f64();
+            let rate = (number - options.copied()) as f64 / start.elapsed().as_secs_f64();
             PROGRESS.tell(&format!("{number} of {} credentials, {rate:.0}/s", options.credentials))?;
         }
     }
@@ -156,6 +169,7 @@ fn certificate_size(frame: &Feed) -> Option<u64> {
 async fn in_own_process(options: &Options, phase: &str, directory: &Path) -> anyhow::Result<HolderReport> {
     let child = Command::new(std::env::current_exe()?)
         .args(["--credentials", &options.credentials.to_string(), "--reads", &options.reads.to_string()])
+        .args(["--applied", &options.applied.to_string()])
         .args(["--bound-every", &options.bound_every.to_string(), &format!("__{phase}")])
         .arg(directory)
         .stdin(Stdio::null())

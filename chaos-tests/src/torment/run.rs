@@ -29,6 +29,7 @@ use super::writers::Writers;
 use crate::command::{Again, ClusterOptions, Progress};
 use crate::commands::Commands;
 use crate::measure::{Latencies, Spread, load_average};
+use crate::numbers::Numbers;
 use crate::open_loop::{Attempts, Load};
 use crate::preload::{Disk, Shim};
 use crate::proxy::{Faults, Injected};
@@ -147,14 +148,14 @@ impl Course<'_> {
         let with_rsa = vec![scene.log_in().await?];
         sessions.iter().chain(&with_rsa).for_each(|session| oracle.opened(session.session()));
         let commands = Commands::of(&scene.cluster, &program);
-        let sign = |sessions, rate| {
+        let sign = |numbers, rate| {
             let desk = desk.clone();
-            Load::start_with(sessions, (rate, 1), move |session, seq| {
+            Load::start_with(numbers, (rate, 1), move |session, seq| {
                 let desk = desk.clone();
                 async move { desk.sign(&session, seq).await }
             })
         };
-        let (signing, signing_rsa) = (sign(sessions, rate), sign(with_rsa, RSA_RATE));
+        let (signing, signing_rsa) = (sign(Numbers::of(sessions)?, rate), sign(Numbers::of(with_rsa)?, RSA_RATE));
         let writing = Sessions::start(&scene.cluster, churner, desk.clone(), oracle.clone())?;
         let mut stage = Stage {
             scene,
