@@ -1,6 +1,7 @@
 //! What the CA's desk is told before it approves: whose key an order ends, and who of a list has one already.
 
 use anyhow::{Context as _, ensure};
+use warifu_protocol::Policy;
 
 use crate::commands::Desk;
 
@@ -40,7 +41,8 @@ async fn whoever_ends_a_key_reads_whose_it_is() -> anyhow::Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_list_longer_than_an_order_is_enrolled_and_who_has_a_key_is_named() -> anyhow::Result<()> {
-    let run = crate::running().await?;
+    // Keys are generated at the lowest priority: on a full machine 256 take longer than the usual attempts last.
+    let run = crate::running_under(Policy { ceremony_millis_max: 60 * 60 * 1000, ..Policy::default() }).await?;
     let desk = Desk { run: &run };
     let list =
         |count: usize| (1..=count).map(|number| format!("h-{number},Holder {number},{number}\n")).collect::<String>();
