@@ -16,8 +16,8 @@ use std::sync::Arc;
 
 use redb::{ReadableTable as _, ReadableTableMetadata as _, WriteTransaction};
 use serde::{Deserialize, Serialize};
-use sha2::{Digest as _, Sha256 as Hasher};
 use warifu_core::signer::ShareRecord;
+use warifu_protocol::canonical::Hasher;
 use warifu_protocol::{AuditEntry, AuditEvent, ClusterId, CredentialId, NodeId, Sha256, StoreId, UnixMillis};
 
 use super::destroyed::is_destroyed;
@@ -166,7 +166,7 @@ impl LocalStore {
             record_keys,
             shares: shares.len().map_err(|error| engine(error.into()))?,
         };
-        let mut out = Hashing { inner: BufWriter::new(out), hasher: Hasher::new() };
+        let mut out = Hashing { inner: BufWriter::new(out), hasher: Hasher::default() };
         let bytes = postcard::to_stdvec(&header).expect("a header serializes");
         out.write_all(MAGIC).map_err(failed)?;
         out.write_all(&u32::try_from(bytes.len()).unwrap_or(u32::MAX).to_be_bytes()).map_err(failed)?;
@@ -180,7 +180,7 @@ impl LocalStore {
             out.write_all(&length.to_be_bytes()).map_err(failed)?;
             out.write_all(sealed.value()).map_err(failed)?;
         }
-        let digest = Sha256::new(out.hasher.clone().finalize().into());
+        let digest = Sha256::new(out.hasher.clone().finish());
         let entry = AuditEntry::new(clock::now(), AuditEvent::BackedUp { shares: header.shares, digest });
         self.database.write_blocking(move |transaction| audit::append_plain(transaction, &entry))?;
         out.inner.write_all(digest.as_bytes()).map_err(failed)?;
@@ -297,7 +297,7 @@ fn read_backup(
     let short = |error: io::Error| {
         damaged(if error.kind() == io::ErrorKind::UnexpectedEof { "it is cut off" } else { "it cannot be read" })
     };
-    let mut input = Hashing { inner: BufReader::new(file), hasher: Hasher::new() };
+    let mut input = Hashing { inner: BufReader::new(file), hasher: Hasher::default() };
     let mut magic = [0; MAGIC.len()];
     input.read_exact(&mut magic).map_err(short)?;
     if magic != *MAGIC {
@@ -320,7 +320,7 @@ fn read_backup(
         input.read_exact(&mut sealed).map_err(short)?;
         each(&key, &sealed)?;
     }
-    let digest: [u8; 32] = input.hasher.clone().finalize().into();
+    let digest = input.hasher.clone().finish();
     let mut stated = [0; 32];
     input.inner.read_exact(&mut stated).map_err(short)?;
     if stated != digest {

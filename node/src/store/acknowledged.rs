@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use redb::{ReadTransaction, TableDefinition, WriteTransaction};
-use sha2::{Digest as _, Sha256};
+use warifu_protocol::canonical::sha256;
 
 use super::error::StoreError;
 
@@ -101,6 +101,6 @@ fn beside(store: &Path) -> PathBuf {
 }
 
 fn check_of(commit: u64) -> [u8; PLACE_BYTES / 2] {
-    let hash = Sha256::digest(commit.to_le_bytes());
+    let hash = sha256(&commit.to_le_bytes());
     hash.first_chunk().copied().expect("a hash is longer")
 }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::support::{CALL, TestCluster, node_id};
-use sha2::{Digest, Sha256};
 use warifu_node::keys::NodeKeys;
 use warifu_protocol::transport::{CallError, PeerClient, PeerEntry, PeerId, PeerRoster, Role, TlsIdentity};
 use warifu_protocol::wire::OrderCall;
@@ -46,7 +45,7 @@ pub(crate) fn changed(snapshot: &[u8], change: impl FnOnce(&mut BTreeMap<Vec<u8>
         }
     }
     forged.extend(0_u32.to_be_bytes());
-    let digest = Sha256::digest(&forged);
+    let digest = warifu_protocol::canonical::sha256(&forged);
     forged.extend(digest);
     forged
 }

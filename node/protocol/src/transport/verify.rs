@@ -8,11 +8,11 @@ use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, verify_tls13_sig
 use rustls::pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, PeerIncompatible, SignatureScheme};
-use sha2::Digest;
 use x509_cert::der::{Decode, Encode};
 
 use super::limits::CERTIFICATE_BYTES_MAX;
 use crate::SpkiHash;
+use crate::canonical::sha256;
 
 /// Which keys a server lets in.
 pub trait KnownKeys: Send + Sync {
@@ -73,7 +73,7 @@ pub fn spki_der(certificate: &CertificateDer<'_>) -> Result<Vec<u8>, Error> {
 ///
 /// The certificate is larger than [`CERTIFICATE_BYTES_MAX`], or no X.509 certificate in DER.
 pub fn spki_hash(certificate: &CertificateDer<'_>) -> Result<SpkiHash, Error> {
-    spki_der(certificate).map(|der| SpkiHash::new(sha2::Sha256::digest(der).into()))
+    spki_der(certificate).map(|der| SpkiHash::new(sha256(&der)))
 }
 
 fn pinned_spki_hash(
