@@ -1,6 +1,7 @@
 //! Bounds of the coordinator's shell. Those of the HTTP interface are in `warifu_api::limits`, those of a node's frame
 //! in the protocol.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use warifu_protocol::transport::Role;
@@ -24,6 +25,16 @@ pub const NODE_CALLS_MAX: usize = 4;
 /// While a call is out, further items wait this long for company, since a frame with many items costs the node one disk
 /// write.
 pub const BATCH_WINDOW: Duration = Duration::from_millis(1);
+
+/// RSA signatures that are gathered at once, for each core here; further ones wait in line. One costs twenty times what
+/// an Ed25519 signature does: a few hundred at the sites would all be late, be given to further sets, and be lost.
+pub const RSA_TURNS_PER_CORE: usize = 8;
+/// Whatever the cores: enough to fill a round trip to far sites, and not more than small ones do in a moment.
+pub const RSA_TURNS: RangeInclusive<usize> = 16..=64;
+/// A signature that takes longer waits for a silent site, and lets the next one begin.
+pub const RSA_TURN_MAX: Duration = Duration::from_secs(1);
+/// Time in the line. With a signature's own deadline it is less than the 15 s that an agent waits.
+pub const RSA_LINE_DEADLINE: Duration = Duration::from_secs(8);
 
 /// A document up to this size is looked at on the thread that has it, which takes about 0.1 ms: less than the way to
 /// another one and back. So the documents of one call are ready together, and travel together.

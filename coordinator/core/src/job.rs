@@ -77,6 +77,12 @@ impl Job {
         Ok(DocumentJob { job, rendered })
     }
 
+    /// Whether its signers do all their arithmetic once they are asked, as with RSA: they have no nonces made ahead.
+    #[must_use]
+    pub fn is_costly(&self) -> bool {
+        !self.key.suite().has_nonces()
+    }
+
     /// The first signature of a dealt key: over the line that it tests itself with.
     #[must_use]
     pub const fn key_test(credential: CredentialId, line: Vec<u8>, epoch: Epoch, key: Arc<GroupKey>) -> Self {

@@ -209,7 +209,7 @@ impl Signing {
     /// Whether [`Signing::work_ahead`] has something to do.
     #[must_use]
     pub fn can_work_ahead(&self) -> bool {
-        self.begun.is_none() && !self.attempts.is_empty() && !self.job.key.suite().has_nonces()
+        self.begun.is_none() && !self.attempts.is_empty() && self.job.is_costly()
     }
 
     /// Computes what needs no answer. Call it while the signers work; else it is done when all have answered.
@@ -470,7 +470,8 @@ impl Signing {
     }
 
     /// Whether a set is left that can bring the signature.
-    fn is_hopeful(&self) -> bool {
+    #[must_use]
+    pub fn is_hopeful(&self) -> bool {
         self.attempts.values().any(|attempt| !attempt.is_void)
     }
 

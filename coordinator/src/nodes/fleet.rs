@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 use serde::de::DeserializeOwned;
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use warifu_coordinator_core::{Fleet, Rules, StopRules};
@@ -23,7 +23,7 @@ use super::outlook::{Outlook, Told};
 use super::roster::keep_roster;
 use super::rsa_keys::keep_rsa_keys;
 use crate::clock::{Clock, wall_now};
-use crate::limits::NODE_QUEUE_MAX;
+use crate::limits::{NODE_QUEUE_MAX, RSA_TURNS, RSA_TURNS_PER_CORE};
 use crate::metrics::Metrics;
 
 /// What of the genesis never changes.
@@ -70,6 +70,8 @@ pub(crate) struct Nodes {
     pub(crate) metrics: Arc<Metrics>,
     /// Tells upkeep that pools may have become short.
     pub(crate) pools_used: Notify,
+    /// RSA signatures that may be gathered now.
+    pub(crate) rsa_turns: Semaphore,
     /// The active CRLs, once enough nodes have agreed on them.
     pub(super) crls: Mutex<Option<Vec<CrlView>>>,
     /// RSA keys by the number of sites that have their shares, once enough nodes have agreed on them.
@@ -100,6 +102,7 @@ impl Nodes {
         stop: &CancellationToken,
         tasks: &TaskTracker,
     ) -> Arc<Self> {
+        let turns = RSA_TURNS_PER_CORE * std::thread::available_parallelism().map_or(1, usize::from);
         let nodes = Arc::new(Self {
             facts: ClusterFacts::new(&cluster, coordinator),
             clock: Clock::start(),
@@ -107,6 +110,7 @@ impl Nodes {
             probes: Mutex::default(),
             metrics,
             pools_used: Notify::new(),
+            rsa_turns: Semaphore::new(turns.clamp(*RSA_TURNS.start(), *RSA_TURNS.end())),
             crls: Mutex::default(),
             rsa_keys: Mutex::default(),
             crls_brought: Notify::new(),

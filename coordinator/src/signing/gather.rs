@@ -2,20 +2,20 @@
 
 use std::sync::Arc;
 
-use rand::rngs::OsRng;
-use tokio::sync::mpsc;
+use tokio::sync::{SemaphorePermit, mpsc};
 use tokio::task::spawn_blocking;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout};
 use warifu_coordinator_core::{Effect, Job, NodeNote, SignFailure, Signed, Signing, limits::ATTEMPTS_MAX};
 use warifu_protocol::NodeId;
 
+use crate::limits::{RSA_LINE_DEADLINE, RSA_TURN_MAX};
 use crate::nodes::{Answered, Nodes, Queued};
 
 /// Answers to one job that wait for their reader, who takes each in milliseconds; one that does not fit is lost, as if
 /// the node had been silent.
 const ANSWERS_MAX: usize = ATTEMPTS_MAX as usize * NodeId::MAX as usize;
 
-/// Gathers one signature within the core's deadline.
+/// Gathers one signature within the core's deadline, which for RSA begins when it has its turn.
 pub(crate) async fn gather(nodes: &Arc<Nodes>, job: Job) -> Result<Signed, SignFailure> {
     let started = Instant::now();
     let outcome = run(nodes, job).await;
@@ -23,14 +23,26 @@ pub(crate) async fn gather(nodes: &Arc<Nodes>, job: Job) -> Result<Signed, SignF
     outcome
 }
 
+async fn rsa_turn(nodes: &Nodes) -> Result<SemaphorePermit<'_>, SignFailure> {
+    let turn = timeout(RSA_LINE_DEADLINE, nodes.rsa_turns.acquire()).await.ok().and_then(Result::ok);
+    turn.ok_or_else(|| SignFailure::Unavailable {
+        threshold: nodes.facts.threshold.0,
+        attempts: 0,
+        millis: RSA_LINE_DEADLINE.as_millis() as u64,
+        refusals: vec!["more RSA documents wait at this coordinator than the sites sign in that time".to_owned()],
+    })
+}
+
 async fn run(nodes: &Arc<Nodes>, job: Job) -> Result<Signed, SignFailure> {
+    let mut turn = if job.is_costly() { Some(rsa_turn(nodes).await?) } else { None };
+    let turn_ends = Instant::now() + RSA_TURN_MAX;
     let (sender, mut answers) = mpsc::channel(ANSWERS_MAX);
     let mut signing = Signing::new(job, nodes.rules(), nodes.clock.now());
     loop {
         let now = nodes.clock.now();
         if signing.wants_signers(now) {
             let mut fleet = nodes.fleet.lock();
-            signing.launch(&mut fleet, now, &mut OsRng);
+            signing.launch(&mut fleet, now, &mut rand::thread_rng());
             if fleet.has_low_pool(now) {
                 nodes.pools_used.notify_waiters();
             }
@@ -62,6 +74,8 @@ async fn run(nodes: &Arc<Nodes>, job: Job) -> Result<Signed, SignFailure> {
         if signing.wants_signers(now) {
             continue;
         }
+        // Documents of a key whose sites are away are not to keep those of other keys waiting.
+        turn.take_if(|_| !signing.is_hopeful() || Instant::now() >= turn_ends);
         if signing.can_work_ahead() {
             // Milliseconds, in which answers wait.
             let work = move || {
@@ -70,13 +84,81 @@ async fn run(nodes: &Arc<Nodes>, job: Job) -> Result<Signed, SignFailure> {
             };
             signing = spawn_blocking(work).await.expect("the core does not panic");
         }
-        let timeout = signing.poll_timeout().map_or_else(Instant::now, |at| nodes.clock.instant(at));
+        let due = signing.poll_timeout().map_or_else(Instant::now, |at| nodes.clock.instant(at));
+        let due = if turn.is_some() { due.min(turn_ends) } else { due };
         tokio::select! {
             Some(Answered { attempt, node, answer }) = answers.recv() => match answer {
                 Some(answer) => signing.handle_answer(attempt, node, answer, nodes.clock.now()),
                 None => signing.handle_failure(attempt, node, nodes.clock.now()),
             },
-            () = sleep_until(timeout) => signing.handle_timeout(nodes.clock.now()),
+            () = sleep_until(due) => signing.handle_timeout(nodes.clock.now()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use futures::FutureExt as _;
+    use futures::future::{BoxFuture, join_all, pending};
+    use rand::SeedableRng as _;
+    use rand::rngs::StdRng;
+    use tokio_util::sync::CancellationToken;
+    use tokio_util::task::TaskTracker;
+    use warifu_coordinator_core::GroupKey;
+    use warifu_coordinator_core::limits::SIGNING_DEADLINE_MILLIS;
+    use warifu_protocol::transport::Role;
+    use warifu_protocol::{ClusterId, ClusterRecord, CredentialId, Epoch, Threshold};
+    use warifu_testkit::{cluster_record, name, node_entry};
+    use warifu_threshold::rsa::{KeySize, Members, SecretKey, SiteSet};
+
+    use super::*;
+    use crate::metrics::Metrics;
+    use crate::nodes::{CallFailure, CallNode};
+
+    struct Silent;
+
+    impl CallNode for Silent {
+        fn call_node(
+            &self,
+            _: NodeId,
+            _: Role,
+            _: Vec<u8>,
+            _: Duration,
+        ) -> BoxFuture<'static, Result<Vec<u8>, CallFailure>> {
+            pending().boxed()
+        }
+
+        fn follow(&self, _: &ClusterRecord) {}
+    }
+
+    fn silent_sites() -> Arc<Nodes> {
+        let usual = cluster_record(ClusterId::new([1; 32]));
+        let cluster =
+            ClusterRecord { nodes: (1..=3).map(node_entry).collect(), threshold: Threshold(2), liars: 0, ..usual };
+        let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
+        Nodes::start(cluster, name("coordinator-1"), Arc::new(Silent), Arc::new(Metrics::new()), &stop, &tasks)
+    }
+
+    #[tokio::test]
+    async fn rsa_signatures_wait_their_turn_but_not_for_silent_sites_and_not_for_ever() {
+        let mut rng = StdRng::seed_from_u64(1);
+        let members = Members::new(2, SiteSet::new(&[1, 2, 3]).expect("sites")).expect("members");
+        let state = SecretKey::generate(KeySize::Rsa2048, &mut rng).deal(members, &mut rng).order.check(1);
+        let key = GroupKey::parse(&state.expect("a dealing").encode(), Threshold(2)).expect("a key");
+        let job = Job::key_test(CredentialId::new([1; 16]), b"a line".to_vec(), Epoch(1), Arc::new(key));
+        // With so many turns free: how many signatures were asked of no site, and when the last was given up.
+        let with_turns = async |free: usize| {
+            let (nodes, started) = (silent_sites(), Instant::now());
+            nodes.rsa_turns.forget_permits(nodes.rsa_turns.available_permits() - free);
+            let outcomes = join_all((0..3).map(|_| gather(&nodes, job.clone()))).await;
+            let unasked =
+                outcomes.iter().filter(|end| matches!(end, Err(SignFailure::Unavailable { attempts: 0, .. })));
+            (unasked.count(), started.elapsed())
+        };
+        let (one, none) = tokio::join!(with_turns(1), with_turns(0));
+        assert_eq!((one.0, none.0), (0, 3));
+        assert!(one.1 > Duration::from_millis(SIGNING_DEADLINE_MILLIS) + RSA_TURN_MAX, "{one:?}");
     }
 }
