@@ -133,8 +133,9 @@ impl Attempts {
     }
 
     /// Those that came at this instant or later.
-    pub(crate) fn since(&self, from: Instant) -> Self {
-        Self(self.0.iter().filter(|attempt| attempt.scheduled >= from).cloned().collect())
+    pub(crate) fn since(mut self, from: Instant) -> Self {
+        self.0.retain(|attempt| attempt.scheduled >= from);
+        self
     }
 
     /// The documents that came from `from` until before `until`.

@@ -31,7 +31,7 @@ impl Plot<'_> {
         let height = |part: f64| HEIGHT - MARGIN - part * (HEIGHT - 2.0 * MARGIN);
         let y = |millis: f64| height(millis.max(1.0).log10() / top);
         let middle = |place: usize| x((place as f64 + 0.5) * slice);
-        let mut svg = format!("<svg width='{WIDTH}' height='{HEIGHT}'>");
+        let mut svg = format!("<svg viewBox='0 0 {WIDTH} {HEIGHT}' style='max-width:{WIDTH}px'>");
         for (place, (what, from, until)) in self.marks.iter().enumerate() {
             let (left, right) = (x(from.as_secs_f64()), x(until.as_secs_f64()));
             let _ = write!(
@@ -84,7 +84,7 @@ impl Plot<'_> {
 
 pub(crate) fn page(title: &str, body: &str) -> String {
     format!(
-        "<!doctype html><meta charset='utf-8'><title>{title}</title><style>text{{font:12px sans-serif}}body{{font:14px sans-serif}}\
+        "<!doctype html><meta charset='utf-8'><title>{title}</title><style>text{{font:12px sans-serif}}body{{font:14px sans-serif}}pre{{overflow-x:auto}}\
          td,th{{padding:2px 8px;text-align:left;vertical-align:top}}</style>\n{body}\n"
     )
 }

@@ -78,9 +78,23 @@ fn nanos(time: Duration) -> u64 {
     u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
 }
 
+/// The middle one, or the mean of the two in the middle; no number of none.
+pub(crate) fn median(values: &[f64]) -> f64 {
+    let mut sorted = values.to_vec();
+    sorted.sort_by(f64::total_cmp);
+    let middle = sorted.len() / 2;
+    sorted.get(middle).map_or(f64::NAN, |upper| upper.midpoint(sorted[sorted.len() - 1 - middle]))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_median_is_not_moved_by_one_turn_that_went_wrong() {
+        assert_eq!([median(&[900.0, 1.0, 2.0]), median(&[4.0, 1.0, 900.0, 2.0])], [2.0, 3.0]);
+        assert!(median(&[]).is_nan());
+    }
 
     #[test]
     fn quantiles_are_those_of_the_times_recorded() {

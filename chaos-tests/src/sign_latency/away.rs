@@ -12,6 +12,9 @@ use crate::scene::{NODES, Scene, THRESHOLD};
 /// Until the sites are back: elections and confirmations on a busy machine.
 const READY_DEADLINE: Duration = Duration::from_secs(60);
 
+/// The middle one counts: the machine may change its speed within one.
+const TURNS: usize = 3;
+
 /// Throughput of the sites that are left.
 #[derive(Debug, Clone, Serialize)]
 pub struct Away {
@@ -20,14 +23,23 @@ pub struct Away {
     pub ratio: f64,
 }
 
-/// Kills n - t sites, measures, and starts them again. All sites are measured just before and after.
 pub(super) async fn away(scene: &mut Scene, callers: (u32, u32), time: Duration) -> anyhow::Result<Away> {
+    let mut turns = Vec::with_capacity(TURNS);
+    for _ in 0..TURNS {
+        turns.push(turn(scene, callers, time / 2).await?);
+    }
+    turns.sort_by(|one, other| one.ratio.total_cmp(&other.ratio));
+    Ok(turns.swap_remove(TURNS / 2))
+}
+
+/// Kills n - t sites, measures, and starts them again. All sites are measured just before and after.
+async fn turn(scene: &mut Scene, callers: (u32, u32), time: Duration) -> anyhow::Result<Away> {
     let with_all = async |scene: &mut Scene| {
-        let sessions = scene.log_in_often(SESSIONS).await?;
+        let sessions = scene.log_in_often(SESSIONS / 2).await?;
         anyhow::Ok(throughput(scene, sessions, callers, time / 2).await?.documents_per_second)
     };
     let before = with_all(scene).await?;
-    let sessions = scene.log_in_often(SESSIONS).await?;
+    let sessions = scene.log_in_often(SESSIONS / 2).await?;
     let gone: Vec<NodeId> = (THRESHOLD + 1..=NODES).filter_map(NodeId::new).collect();
     gone.iter().for_each(|node| scene.cluster.kill_node(*node));
     let throughput = throughput(scene, sessions, callers, time).await?;

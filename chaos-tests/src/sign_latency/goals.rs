@@ -39,8 +39,8 @@ impl Goal {
         vec![
             Self::new("saturated, % of the floor", 100.0 * report.of_floor, AtLeast(75.0)),
             Self::new("idle, p50 over (arithmetic + a durable write)", report.idle_ratio, AtMost(3.0)),
-            Self::new("80 % load of single documents, p99 in ms", report.steady.p99(), AtMost(100.0)),
-            Self::new("80 % load of calls of 32, p99 in ms", report.steady_batches.p99(), AtMost(100.0)),
+            Self::new("80 % load of single documents, p99 in ms", singles.call.p99_us / 1e3, AtMost(100.0)),
+            Self::new("80 % load of calls of 32, p99 in ms", batches.call.p99_us / 1e3, AtMost(100.0)),
             Self::new("80 % load, calls that were refused", (singles.failed + batches.failed) as f64, AtMost(0.0)),
             Self::new(
                 "80 % load, % of calls with a second signer set",

@@ -7,7 +7,7 @@ use warifu::local_cluster::OpenSession;
 
 use super::bare::bare;
 use super::whole::sequential;
-use crate::measure::durable_writes;
+use crate::measure::{durable_writes, median};
 use crate::scene::{NODES, THRESHOLD};
 
 /// Both sides are measured in turn, since a shared machine changes its speed by half within seconds.
@@ -23,6 +23,5 @@ pub(super) async fn idle_ratio(session: &mut OpenSession, message: &[u8], direct
         let arithmetic = block_in_place(|| bare(message, NODES, THRESHOLD, SAMPLES_PER_TURN))?.total;
         ratios.push(call.p50_us / (arithmetic.p50_us + write.p50_us));
     }
-    ratios.sort_by(f64::total_cmp);
-    Ok(ratios[TURNS / 2])
+    Ok(median(&ratios))
 }

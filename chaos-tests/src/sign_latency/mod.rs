@@ -15,6 +15,7 @@ mod options;
 mod report;
 mod rsa;
 mod run;
+mod saturated;
 mod steady;
 mod whole;
 

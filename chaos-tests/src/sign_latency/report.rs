@@ -39,7 +39,7 @@ pub struct Report {
     pub throughput: Vec<Throughput>,
     /// Signatures a second that the arithmetic would allow on all processors, with nothing else to do.
     pub floor: f64,
-    /// The best throughput over that.
+    /// The best throughput over that, measured in turn.
     pub of_floor: f64,
     /// Documents that come at their own pace.
     pub steady: Steady,
@@ -106,7 +106,7 @@ impl fmt::Display for Report {
         }
         writeln!(
             f,
-            "    the arithmetic allows {:.0} a second: {:.0} % are reached",
+            "    the arithmetic allows {:.0} a second; in turn with it, the best of these reach {:.0} %",
             self.floor,
             100.0 * self.of_floor
         )?;

@@ -7,13 +7,13 @@ use anyhow::Context as _;
 use super::agent::by_agent;
 use super::away::away;
 use super::bare::bare;
-use super::floor::floor;
 use super::goals::{Goal, bars};
 use super::idle::idle_ratio;
 use super::logins::logins;
 use super::options::Options;
 use super::report::{Daemons, Report};
 use super::rsa::{self, Rsa};
+use super::saturated::saturated;
 use super::steady::steady;
 use super::whole::{SESSIONS, sequential, signed_bytes, throughput};
 use crate::command::Progress;
@@ -25,9 +25,6 @@ const PROGRESS: Progress = Progress("sign-latency");
 /// Callers and documents in a call, for throughput: 16 workplaces, one nightly job, several of these, and the same with
 /// the largest calls.
 const THROUGHPUT: [(u32, u32); 4] = [(16, 1), (1, 32), (4, 32), (4, 128)];
-
-/// How long all processors do arithmetic alone.
-const FLOOR_TIME: Duration = Duration::from_secs(2);
 
 /// How much rarer the bare arithmetic of RSA is measured than that of Ed25519.
 const RSA_COSTS: u32 = 10;
@@ -65,12 +62,6 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         Some(by_agent)
     };
     let time = Duration::from_secs(options.seconds);
-    let allowed = || {
-        let message = floor_message.clone();
-        tokio::task::spawn_blocking(move || floor(&message, (NODES, THRESHOLD), processors(), FLOOR_TIME))
-    };
-    PROGRESS.tell("what the arithmetic allows, before and after what is compared with it")?;
-    let before_throughput = allowed().await??;
     let mut measured = Vec::new();
     for (clients, batch) in THROUGHPUT {
         PROGRESS.tell(&format!("{clients} callers with {batch} documents a call"))?;
@@ -79,10 +70,12 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         PROGRESS.tell(&format!("  {:.0} a second", reached.documents_per_second))?;
         measured.push(reached);
     }
-    // A shared machine changes its speed within minutes, so that this is measured on both sides of what it is compared
-    // with.
-    let floor = f64::midpoint(before_throughput, allowed().await??);
-    PROGRESS.tell(&format!("arithmetic allows {floor:.0} a second; documents at their own pace"))?;
+    PROGRESS.tell("the best of these, in turn with the arithmetic alone")?;
+    let best = measured.iter().max_by(|one, other| one.documents_per_second.total_cmp(&other.documents_per_second));
+    let best = best.map_or(THROUGHPUT[3], |best| (best.clients, best.batch));
+    let (floor, of_floor) = saturated(&mut scene, &floor_message, best).await?;
+    PROGRESS.tell(&format!("  {:.0} % of {floor:.0} a second", 100.0 * of_floor))?;
+    PROGRESS.tell("documents at their own pace")?;
     let steady_batches = steady(&mut scene, THROUGHPUT[2], options.turns).await?;
     PROGRESS.tell(&format!("  {steady_batches}"))?;
     let steady = steady(&mut scene, THROUGHPUT[0], options.turns).await?;
@@ -124,7 +117,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         single,
         by_agent,
         floor,
-        of_floor: measured.iter().map(|one| one.documents_per_second).fold(0.0, f64::max) / floor,
+        of_floor,
         throughput: measured,
         steady,
         steady_batches,

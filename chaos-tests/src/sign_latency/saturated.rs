@@ -1,0 +1,28 @@
+//! The best throughput, against what the arithmetic allows.
+
+use std::time::Duration;
+
+use tokio::task::block_in_place;
+
+use super::floor::floor;
+use super::whole::{SESSIONS, throughput};
+use crate::measure::{median, processors};
+use crate::scene::{NODES, Scene, THRESHOLD};
+
+/// Both sides are measured in turn, as those of the idle ratio are.
+const TURNS: usize = 7;
+const FLOOR_TIME: Duration = Duration::from_secs(1);
+const THROUGHPUT_TIME: Duration = Duration::from_secs(2);
+
+/// Signatures a second that the arithmetic allows, and the part of it that these callers reach: the medians of turns.
+pub(super) async fn saturated(scene: &mut Scene, message: &[u8], callers: (u32, u32)) -> anyhow::Result<(f64, f64)> {
+    let allowed = || block_in_place(|| floor(message, (NODES, THRESHOLD), processors(), FLOOR_TIME));
+    let (mut floors, mut parts) = (vec![allowed()?], Vec::new());
+    for turn in 0..TURNS {
+        let sessions = scene.log_in_often(SESSIONS / 2).await?;
+        let reached = throughput(scene, sessions, callers, THROUGHPUT_TIME).await?.documents_per_second;
+        floors.push(allowed()?);
+        parts.push(reached / f64::midpoint(floors[turn], floors[turn + 1]));
+    }
+    Ok((median(&floors), median(&parts)))
+}
