@@ -7,7 +7,6 @@ mod dealings;
 mod destruction;
 mod failing_disk;
 mod flooding;
-mod generation;
 mod imports;
 mod kek;
 mod lost_shares;
@@ -24,4 +23,5 @@ mod support;
 #[path = "../support/thief.rs"]
 #[expect(dead_code, reason = "known bytes are looked for elsewhere")]
 mod thief;
+mod vm_clone;
 mod wrong_starts;

@@ -26,6 +26,8 @@ use warifu_pki::render_csr;
 pub const RETRY_BEHIND_MILLIS: u32 = 100;
 /// After how many milliseconds a coordinator asks again when the nonce is gone: at once, with commitments of the reply.
 pub const RETRY_NONCE_MILLIS: u32 = 0;
+/// After how many milliseconds a coordinator asks again when this node cannot read its state: that passes slowly.
+const RETRY_STORE_MILLIS: u32 = 1_000;
 
 /// What is the same for all items of a batch: read once, from the view of the state that the items are checked against.
 #[derive(Debug)]
@@ -162,7 +164,7 @@ impl From<CheckError> for SignAnswer {
         match error {
             CheckError::NotYet { reason, retry_after_millis } => Self::NotYet { reason, retry_after_millis },
             CheckError::Refused(refusal) => Self::Refused(refusal),
-            CheckError::Store(_) => Self::NotYet { reason: NotYet::Busy, retry_after_millis: RETRY_BEHIND_MILLIS },
+            CheckError::Store(_) => Self::NotYet { reason: NotYet::Busy, retry_after_millis: RETRY_STORE_MILLIS },
         }
     }
 }

@@ -13,7 +13,7 @@ use super::audit_write::{AuditWrite, SpendOutcome};
 use super::gate::Gate;
 use super::holds::{HoldMark, Holds};
 use super::rate_bound::RateBound;
-use crate::registry::StateStore;
+use crate::registry::{StateStore, StateStoreError};
 use crate::signer::{
     self, CheckContext, CheckError, CheckedWork, KeyShare, MonotonicMillis, NoncePools, Prepared, RETRY_NONCE_MILLIS,
 };
@@ -75,17 +75,16 @@ impl<M: MapItems> ShareGiver<'_, M> {
         boot_now: MonotonicMillis,
     ) -> (ShareBatch, Vec<AuditWrite>) {
         let since = self.holds.mark();
-        let view = open();
-        let context = view
-            .as_ref()
-            .map_err(Clone::clone)
-            .and_then(|view| CheckContext::read(view, self.node, now).map_err(|error| error.to_string()));
+        let view = open().map_err(|reason| StateStoreError { reason });
+        let state = view.and_then(|view| Ok((CheckContext::read(&view, self.node, now)?, view)));
         let is_open = self.gate.is_open();
         let checked = self.mapper.map_items(items, |item: SignItem| {
-            let outcome = match (&view, &context) {
+            let outcome = match &state {
                 _ if !is_open => Err(unconfirmed()),
-                (Ok(view), Ok(context)) => check(view, context, &item).and_then(|work| self.unheld(work, since)),
-                _ => Err(SignAnswer::NotYet { reason: NotYet::Busy, retry_after_millis: RETRY_UNCONFIRMED_MILLIS }),
+                Ok((context, view)) => {
+                    signer::check(view, context, &item).map_err(answer_to).and_then(|work| self.unheld(work, since))
+                }
+                Err(error) => Err(CheckError::from(error.clone()).into()),
             };
             (item, outcome)
         });
@@ -239,15 +238,11 @@ pub const fn unconfirmed() -> SignAnswer {
     SignAnswer::NotYet { reason: NotYet::Unconfirmed, retry_after_millis: RETRY_UNCONFIRMED_MILLIS }
 }
 
-fn check<S: StateStore>(view: &S, context: &CheckContext, item: &SignItem) -> Result<CheckedWork, SignAnswer> {
-    signer::check(view, context, item).map_err(|error| match error {
-        CheckError::NotYet { reason, retry_after_millis } => SignAnswer::NotYet { reason, retry_after_millis },
-        CheckError::Refused(refusal) => SignAnswer::Refused(refusal),
-        CheckError::Store(error) => {
-            tracing::error!(error = &error as &dyn std::error::Error, "the state cannot be read");
-            SignAnswer::NotYet { reason: NotYet::Busy, retry_after_millis: RETRY_UNCONFIRMED_MILLIS }
-        }
-    })
+fn answer_to(error: CheckError) -> SignAnswer {
+    if let CheckError::Store(error) = &error {
+        tracing::error!(error = error as &dyn std::error::Error, "the state cannot be read");
+    }
+    error.into()
 }
 
 #[cfg(test)]
