@@ -200,7 +200,7 @@ impl Course<'_> {
             stuck.get_or_insert_with(|| format!("{error:#}"));
             Vec::new()
         });
-        let (leaders, all_know) = writers.finish(self.heal).await?;
+        let all_know = writers.finish(self.heal).await?;
         if !all_know {
             stuck.get_or_insert_with(|| {
                 format!("a client was not told what became of its write within {:?} without faults", self.heal)
@@ -219,8 +219,7 @@ impl Course<'_> {
         let failures =
             failures.map(|(at, reason)| Failure { at: seconds(at, started), reason: reason.to_owned() }).collect();
         let rounds = struck.iter().map(|one| one.round(&attempts, &writes, started)).collect();
-        let mut checked = check(stage).await?;
-        checked.push(leaders);
+        let checked = check(stage).await?;
         let kept = if self.keep { Some(directory.keep().display().to_string()) } else { None };
         let report = Report {
             program: progress.0,

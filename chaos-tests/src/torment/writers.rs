@@ -1,7 +1,6 @@
 //! Clients that write into the log: each has an order of its own logged, at one node after the other until one says
 //! what became of it. What they know at the end is held against the disks.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,13 +10,12 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 use warifu::clock::now;
 use warifu::keys::{OfficerKey, OfficerKeyFile, Passphrase};
-use warifu::local_cluster::{LocalCluster, status_at};
+use warifu::local_cluster::LocalCluster;
 use warifu::orders::OrderFile;
 use warifu_protocol::transport::{PeerClient, PeerEntry, PeerId, PeerRoster, Role, TlsIdentity};
 use warifu_protocol::wire::{OrderCall, OrderReply};
 use warifu_protocol::{Command, Genesis, Name, NodeEntry, NodeId, ObjectVersion, OrderCommand, OrderId, Refusal};
 
-use super::checker::Checked;
 use super::oracle::Oracle;
 use super::stage::COORDINATORS;
 use crate::proxy::{Mesh, Party};
@@ -25,7 +23,7 @@ use crate::simulate::{Dice, SeedTree};
 
 /// Time for one call: a client that waited for a lost leader would find no other.
 const CALL_DEADLINE: Duration = Duration::from_secs(3);
-/// Pause before the next try, and between two looks at who leads.
+/// Pause before the next try.
 const RETRY: Duration = Duration::from_millis(50);
 /// Longer than any run: an order that ended would be refused for that alone.
 const ORDER_LIFE_MILLIS: u64 = 24 * 3_600_000;
@@ -38,11 +36,10 @@ pub(super) struct Write {
     pub(super) is_acknowledged: bool,
 }
 
-/// The running clients, and who looks at the leaders meanwhile.
+/// The running clients.
 pub(super) struct Writers {
     stop: watch::Sender<bool>,
     running: JoinSet<anyhow::Result<()>>,
-    leaders: JoinSet<Checked>,
 }
 
 struct Writer {
@@ -64,7 +61,7 @@ impl Writers {
         oracle: &Oracle,
     ) -> anyhow::Result<Self> {
         let (stop, stopped) = watch::channel(false);
-        let (mut running, mut leaders) = (JoinSet::new(), JoinSet::new());
+        let mut running = JoinSet::new();
         let entries = &cluster.genesis().body().nodes;
         let passphrase = Passphrase::new(std::fs::read_to_string(&cluster.officers.passphrase_file)?)?;
         let keys = cluster.officers.files.iter().map(|file| anyhow::Ok(OfficerKeyFile::read(file)?.open(&passphrase)?));
@@ -90,14 +87,11 @@ impl Writers {
             };
             running.spawn(writer.run(stopped.clone()));
         }
-        let sockets = entries.iter().map(|entry| cluster.admin_socket(entry.id)).collect();
-        leaders.spawn(one_leader_in_a_term(sockets, stopped));
-        Ok(Self { stop, running, leaders })
+        Ok(Self { stop, running })
     }
 
-    /// Begins no more writes, and waits so long until each client knows what became of its last. What was seen of
-    /// leaders, and whether all knew.
-    pub(super) async fn finish(mut self, deadline: Duration) -> anyhow::Result<(Checked, bool)> {
+    /// Begins no more writes, and waits so long until each client knows what became of its last. Whether all knew.
+    pub(super) async fn finish(mut self, deadline: Duration) -> anyhow::Result<bool> {
         let _ = self.stop.send(true);
         let all = async {
             while let Some(ended) = self.running.join_next().await {
@@ -105,8 +99,7 @@ impl Writers {
             }
             anyhow::Ok(())
         };
-        let all_know = tokio::time::timeout(deadline, all).await.map_or(Ok(false), |ended| ended.map(|()| true))?;
-        Ok((self.leaders.join_next().await.context("it watches")??, all_know))
+        tokio::time::timeout(deadline, all).await.map_or(Ok(false), |ended| ended.map(|()| true))
     }
 }
 
@@ -151,43 +144,6 @@ impl Writer {
             }
             is_first = false;
             sleep(RETRY).await;
-        }
-    }
-}
-
-/// Looks at every node again and again: a term has one leader (raft: election safety).
-async fn one_leader_in_a_term(sockets: Vec<std::path::PathBuf>, stopped: watch::Receiver<bool>) -> Checked {
-    let mut checked = Checked::new("one_leader_in_a_term");
-    let mut leaders = BTreeMap::new();
-    while !*stopped.borrow() {
-        for socket in &sockets {
-            if let Some(status) = status_at(socket).await
-                && let Some(leader) = status.leader
-            {
-                see(&mut checked, &mut leaders, status.term, leader);
-            }
-        }
-        sleep(RETRY).await;
-    }
-    checked
-}
-
-fn see(checked: &mut Checked, leaders: &mut BTreeMap<u64, NodeId>, term: u64, leader: NodeId) {
-    let first = *leaders.entry(term).or_insert(leader);
-    checked.look(first == leader, || format!("nodes {first} and {leader} led in term {term}"));
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn two_leaders_in_one_term_are_seen() {
-        let mut checked = Checked::new("one_leader_in_a_term");
-        let mut leaders = BTreeMap::new();
-        for (term, leader, violations) in [(1, 1, 0), (2, 2, 0), (1, 1, 0), (3, 1, 0), (2, 3, 1)] {
-            see(&mut checked, &mut leaders, term, NodeId::new(leader).expect("a node id"));
-            assert_eq!(checked.violations.len(), violations);
         }
     }
 }

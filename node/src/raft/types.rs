@@ -15,6 +15,9 @@ openraft::declare_raft_types!(
 );
 
 pub(super) type Entry = openraft::alias::EntryOf<TypeConfig>;
+/// Term and node, ordered in that way. Unlike in raft's paper, a node that has voted gives a second vote in the same
+/// term to a candidate with a higher number, so two may be elected in one term. The second is elected only if the first
+/// has committed nothing, and the first commits nothing afterwards. It is part of every stored entry.
 pub(super) type LeaderId = openraft::alias::LeaderIdOf<TypeConfig>;
 pub(super) type LogId = openraft::alias::LogIdOf<TypeConfig>;
 pub(super) type Vote = openraft::alias::VoteOf<TypeConfig>;

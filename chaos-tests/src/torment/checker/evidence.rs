@@ -196,6 +196,15 @@ impl Evidence {
         self.logs.iter().flat_map(|log| log.entries.iter().map(move |entry| (log, &entry.event)))
     }
 
+    /// The entries of each raft log, as far as its node applied them.
+    pub(super) fn applied_entries(&self) -> impl Iterator<Item = (NodeId, (LogPosition, Sha256))> {
+        self.raft.iter().flat_map(|(node, entries)| {
+            let state = self.states.iter().find(|state| state.node == *node);
+            let end = state.and_then(|state| state.marks.keys().next_back().copied()).unwrap_or_default();
+            entries.range(..=end).map(|(_, entry)| (*node, *entry))
+        })
+    }
+
     /// Of each entry of the log that some site applied, whether it was carried out.
     pub(super) fn outcomes(&self) -> BTreeMap<u64, bool> {
         let applied = self.events().filter_map(|(_, event)| match event {

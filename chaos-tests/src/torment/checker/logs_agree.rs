@@ -9,15 +9,11 @@ use warifu_protocol::{NodeId, Sha256};
 use super::{Checked, Evidence};
 
 pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
-    let applied: BTreeMap<NodeId, u64> =
-        evidence.states.iter().filter_map(|state| Some((state.node, *state.marks.keys().next_back()?))).collect();
     let mut first: BTreeMap<u64, (NodeId, (LogPosition, Sha256))> = BTreeMap::new();
-    for (node, entries) in &evidence.raft {
-        let end = applied.get(node).copied().unwrap_or_default();
-        for (index, entry) in entries.range(..=end) {
-            let (other, known) = *first.entry(*index).or_insert((*node, *entry));
-            checked.look(known == *entry, || format!("nodes {other} and {node} have different entries at {index}"));
-        }
+    for (node, entry) in evidence.applied_entries() {
+        let index = entry.0.index;
+        let (other, known) = *first.entry(index).or_insert((node, entry));
+        checked.look(known == entry, || format!("nodes {other} and {node} have different entries at {index}"));
     }
 }
 

@@ -11,6 +11,7 @@ mod logs_agree;
 mod nonce_used_at_most_once;
 mod old_disk_gave_no_share;
 mod one_document_per_session_seq;
+mod one_leader_in_a_term;
 mod receipts_are_on_disk;
 mod released_signature_verifies;
 mod signature_was_begun_before_the_stop;
@@ -77,6 +78,7 @@ pub(super) fn check_all(evidence: &Evidence) -> Vec<Checked> {
         ("receipts_are_on_disk", receipts_are_on_disk::check),
         ("unconfirmed_node_never_signs", unconfirmed_node_never_signs::check),
         ("logs_agree", logs_agree::check),
+        ("one_leader_in_a_term", one_leader_in_a_term::check),
         ("applied_states_agree", applied_states_agree::check),
         ("applied_once", applied_once::check),
         ("acknowledged_is_there", acknowledged_is_there::check),
