@@ -4,6 +4,8 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use warifu_coordinator_core::limits::SIGNING_DEADLINE_MILLIS;
+use warifu_protocol::limits::RSA_REQUEST_AGE_MILLIS_MAX;
 use warifu_protocol::transport::Role;
 
 /// Time for a node to answer a batch. Longer than a hedge takes, shorter than a document's deadline, so that a dead
@@ -35,6 +37,9 @@ pub const RSA_TURNS: RangeInclusive<usize> = 16..=64;
 pub const RSA_TURN_MAX: Duration = Duration::from_secs(1);
 /// Time in the line. With a signature's own deadline it is less than the 15 s that an agent waits.
 pub const RSA_LINE_DEADLINE: Duration = Duration::from_secs(8);
+// Sites still take a document's date when its last set is asked, with room for a terminal's clock.
+const _: () =
+    assert!(RSA_LINE_DEADLINE.as_millis() as u64 + SIGNING_DEADLINE_MILLIS + 5_000 <= RSA_REQUEST_AGE_MILLIS_MAX);
 
 /// A document up to this size is looked at on the thread that has it, which takes about 0.1 ms: less than the way to
 /// another one and back. So the documents of one call are ready together, and travel together.

@@ -169,13 +169,8 @@ impl Signing {
             self.avoid.iter().filter(|(_, until)| now < **until).map(|(node, _)| *node).collect();
         // A hedge is to do without the ones that are waited for.
         avoid.extend(self.attempts.values().filter(|attempt| !attempt.is_void).flat_map(Attempt::unanswered));
-        match fleet.choose(
-            self.rules.threshold,
-            (self.job.key.share_nodes(), self.job.key.suite().has_nonces()),
-            &avoid,
-            now,
-            rng,
-        ) {
+        match fleet.choose(self.rules.threshold, (self.job.key.share_nodes(), !self.job.is_costly()), &avoid, now, rng)
+        {
             Ok(chosen) => {
                 let id = AttemptId(self.next);
                 self.next += 1;

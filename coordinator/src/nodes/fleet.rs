@@ -240,46 +240,14 @@ pub(super) fn encode<T: serde::Serialize>(call: &T) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
-    use futures::FutureExt as _;
-    use futures::future::{BoxFuture, ready};
-
-    use warifu_testkit::{cluster_record, node_entry};
-
     use super::*;
-
-    struct Nobody;
-
-    impl CallNode for Nobody {
-        fn call_node(
-            &self,
-            _: NodeId,
-            _: Role,
-            _: Vec<u8>,
-            _: Duration,
-        ) -> BoxFuture<'static, Result<Vec<u8>, CallFailure>> {
-            ready(Err(CallFailure { reason: "nobody is there".to_owned() })).boxed()
-        }
-
-        fn follow(&self, _: &ClusterRecord) {}
-    }
-
-    fn cluster(nodes: &[NodeId]) -> ClusterRecord {
-        let nodes = nodes.iter().map(|id| node_entry(id.get())).collect();
-        ClusterRecord { nodes, threshold: Threshold(2), liars: 0, ..cluster_record(ClusterId::new([1; 32])) }
-    }
+    use crate::nodes::testing::{Away, cluster};
 
     #[tokio::test]
     async fn a_node_that_left_is_in_no_metric() {
         let ids = [1, 2, 3, 4].map(|number| NodeId::new(number).expect("in range"));
-        let (metrics, name) = (Arc::new(Metrics::new()), "coordinator-1".parse().expect("a name"));
-        let nodes = Nodes::start(
-            cluster(&ids),
-            name,
-            Arc::new(Nobody),
-            Arc::clone(&metrics),
-            &CancellationToken::new(),
-            &TaskTracker::new(),
-        );
+        let nodes = Away::Unreachable.sites(4);
+        let metrics = &nodes.metrics;
         for id in ids {
             nodes.fleet.lock().call_answered(id, 0, 1_000, nodes.clock.now());
             let view = nodes.fleet.lock().view(id, nodes.clock.now()).expect("a member");
@@ -289,7 +257,7 @@ mod tests {
         }
         let named = |id: NodeId| metrics.expose(&Outlook::default()).matches(&format!("node=\"{id}\"")).count();
         assert_eq!(ids.map(named), [7; 4]);
-        nodes.follow(cluster(&ids[..3]));
+        nodes.follow(cluster(3));
         assert_eq!(ids.map(named), [7, 7, 7, 0]);
     }
 }

@@ -13,6 +13,8 @@ mod reads;
 mod roster;
 mod rsa_keys;
 mod stops;
+#[cfg(test)]
+pub(crate) mod testing;
 
 pub(crate) use batches::{Answered, Queued};
 pub(crate) use call::QuicNodes;

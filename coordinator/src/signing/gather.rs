@@ -15,6 +15,8 @@ use crate::nodes::{Answered, Nodes, Queued};
 /// the node had been silent.
 const ANSWERS_MAX: usize = ATTEMPTS_MAX as usize * NodeId::MAX as usize;
 
+const NO_TURN: &str = "more RSA documents wait at this coordinator than the sites sign in that time";
+
 /// Gathers one signature within the core's deadline, which for RSA begins when it has its turn.
 pub(crate) async fn gather(nodes: &Arc<Nodes>, job: Job) -> Result<Signed, SignFailure> {
     let started = Instant::now();
@@ -29,7 +31,7 @@ async fn rsa_turn(nodes: &Nodes) -> Result<SemaphorePermit<'_>, SignFailure> {
         threshold: nodes.facts.threshold.0,
         attempts: 0,
         millis: RSA_LINE_DEADLINE.as_millis() as u64,
-        refusals: vec!["more RSA documents wait at this coordinator than the sites sign in that time".to_owned()],
+        refusals: vec![NO_TURN.to_owned()],
     })
 }
 
@@ -100,46 +102,16 @@ async fn run(nodes: &Arc<Nodes>, job: Job) -> Result<Signed, SignFailure> {
 mod tests {
     use std::time::Duration;
 
-    use futures::FutureExt as _;
-    use futures::future::{BoxFuture, join_all, pending};
+    use futures::future::join_all;
     use rand::SeedableRng as _;
     use rand::rngs::StdRng;
-    use tokio_util::sync::CancellationToken;
-    use tokio_util::task::TaskTracker;
     use warifu_coordinator_core::GroupKey;
     use warifu_coordinator_core::limits::SIGNING_DEADLINE_MILLIS;
-    use warifu_protocol::transport::Role;
-    use warifu_protocol::{ClusterId, ClusterRecord, CredentialId, Epoch, Threshold};
-    use warifu_testkit::{cluster_record, name, node_entry};
+    use warifu_protocol::{CredentialId, Epoch, Threshold};
     use warifu_threshold::rsa::{KeySize, Members, SecretKey, SiteSet};
 
     use super::*;
-    use crate::metrics::Metrics;
-    use crate::nodes::{CallFailure, CallNode};
-
-    struct Silent;
-
-    impl CallNode for Silent {
-        fn call_node(
-            &self,
-            _: NodeId,
-            _: Role,
-            _: Vec<u8>,
-            _: Duration,
-        ) -> BoxFuture<'static, Result<Vec<u8>, CallFailure>> {
-            pending().boxed()
-        }
-
-        fn follow(&self, _: &ClusterRecord) {}
-    }
-
-    fn silent_sites() -> Arc<Nodes> {
-        let usual = cluster_record(ClusterId::new([1; 32]));
-        let cluster =
-            ClusterRecord { nodes: (1..=3).map(node_entry).collect(), threshold: Threshold(2), liars: 0, ..usual };
-        let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
-        Nodes::start(cluster, name("coordinator-1"), Arc::new(Silent), Arc::new(Metrics::new()), &stop, &tasks)
-    }
+    use crate::nodes::testing::Away;
 
     #[tokio::test]
     async fn rsa_signatures_wait_their_turn_but_not_for_silent_sites_and_not_for_ever() {
@@ -148,17 +120,23 @@ mod tests {
         let state = SecretKey::generate(KeySize::Rsa2048, &mut rng).deal(members, &mut rng).order.check(1);
         let key = GroupKey::parse(&state.expect("a dealing").encode(), Threshold(2)).expect("a key");
         let job = Job::key_test(CredentialId::new([1; 16]), b"a line".to_vec(), Epoch(1), Arc::new(key));
-        // With so many turns free: how many signatures were asked of no site, and when the last was given up.
-        let with_turns = async |free: usize| {
-            let (nodes, started) = (silent_sites(), Instant::now());
+        // With so many turns free: how many signatures never had one, and when the last was given up.
+        let with_turns = async |away: Away, free: usize, jobs: u64| {
+            let (nodes, started) = (away.sites(3), Instant::now());
             nodes.rsa_turns.forget_permits(nodes.rsa_turns.available_permits() - free);
-            let outcomes = join_all((0..3).map(|_| gather(&nodes, job.clone()))).await;
-            let unasked =
-                outcomes.iter().filter(|end| matches!(end, Err(SignFailure::Unavailable { attempts: 0, .. })));
-            (unasked.count(), started.elapsed())
+            let outcomes = join_all((0..jobs).map(|_| gather(&nodes, job.clone()))).await;
+            let in_line = outcomes
+                .iter()
+                .filter(|end| matches!(end, Err(SignFailure::Unavailable { refusals, .. }) if refusals == &[NO_TURN]));
+            (in_line.count(), started.elapsed())
         };
-        let (one, none) = tokio::join!(with_turns(1), with_turns(0));
-        assert_eq!((one.0, none.0), (0, 3));
+        let more_than_whole_turns = RSA_LINE_DEADLINE.as_secs() / RSA_TURN_MAX.as_secs() + 2;
+        let (one, none, hopeless) = tokio::join!(
+            with_turns(Away::Silent, 1, 3),
+            with_turns(Away::Silent, 0, 3),
+            with_turns(Away::Unreachable, 1, more_than_whole_turns)
+        );
+        assert_eq!((one.0, none.0, hopeless.0), (0, 3, 0));
         assert!(one.1 > Duration::from_millis(SIGNING_DEADLINE_MILLIS) + RSA_TURN_MAX, "{one:?}");
     }
 }
