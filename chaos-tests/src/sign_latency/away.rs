@@ -23,10 +23,11 @@ pub struct Away {
     pub ratio: f64,
 }
 
+/// The median of several turns, each of which measures for `time` with sites gone and for as long with all.
 pub(super) async fn away(scene: &mut Scene, callers: (u32, u32), time: Duration) -> anyhow::Result<Away> {
     let mut turns = Vec::with_capacity(TURNS);
     for _ in 0..TURNS {
-        turns.push(turn(scene, callers, time / 2).await?);
+        turns.push(turn(scene, callers, time).await?);
     }
     turns.sort_by(|one, other| one.ratio.total_cmp(&other.ratio));
     Ok(turns.swap_remove(TURNS / 2))

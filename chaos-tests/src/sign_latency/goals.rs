@@ -63,7 +63,7 @@ impl fmt::Display for Goal {
     }
 }
 
-/// Each throughput as a bar beside the floor's, in HTML.
+/// Each throughput as a bar beside the floor's, in HTML. They were measured minutes apart, so no ratio is written.
 pub(super) fn bars(report: &Report) -> String {
     let rows = report
         .throughput
@@ -73,7 +73,7 @@ pub(super) fn bars(report: &Report) -> String {
     for (what, rate) in rows.chain([("arithmetic alone".to_owned(), report.floor)]) {
         let part = 100.0 * rate / report.floor;
         let bar = format!("<div style='background:#36c;height:1em;width:{:.0}px'></div>", 6.0 * part);
-        let _ = write!(table, "<tr><td>{what}<td>{rate:.0}/s<td>{part:.0} %<td>{bar}");
+        let _ = write!(table, "<tr><td>{what}<td>{rate:.0}/s<td>{bar}");
     }
     table + "</table>"
 }

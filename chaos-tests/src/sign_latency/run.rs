@@ -72,7 +72,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     }
     PROGRESS.tell("the best of these, in turn with the arithmetic alone")?;
     let best = measured.iter().max_by(|one, other| one.documents_per_second.total_cmp(&other.documents_per_second));
-    let best = best.map_or(THROUGHPUT[3], |best| (best.clients, best.batch));
+    let best = best.map(|best| (best.clients, best.batch)).context("nothing was measured")?;
     let (floor, of_floor) = saturated(&mut scene, &floor_message, best).await?;
     PROGRESS.tell(&format!("  {:.0} % of {floor:.0} a second", 100.0 * of_floor))?;
     PROGRESS.tell("documents at their own pace")?;
@@ -84,7 +84,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     let logins = logins(&mut scene, options.logins).await?;
     PROGRESS.tell(&format!("  {:.0} a second", logins.per_second))?;
     PROGRESS.tell("two sites are killed")?;
-    let away = away(&mut scene, THROUGHPUT[2], time).await?;
+    let away = away(&mut scene, THROUGHPUT[2], time / 2).await?;
     PROGRESS.tell(&format!("  {:.0} % of the healthy figure", 100.0 * away.ratio))?;
     let rsa = if options.basic {
         None
