@@ -120,7 +120,8 @@ mod tests {
         let state = SecretKey::generate(KeySize::Rsa2048, &mut rng).deal(members, &mut rng).order.check(1);
         let key = GroupKey::parse(&state.expect("a dealing").encode(), Threshold(2)).expect("a key");
         let job = Job::key_test(CredentialId::new([1; 16]), b"a line".to_vec(), Epoch(1), Arc::new(key));
-        // With so many turns free: how many signatures never had one, and when the last was given up.
+        // With so many turns free: how many signatures never had one, when the last was given up, and how many were
+        // asked of no site.
         let with_turns = async |away: Away, free: usize, jobs: u64| {
             let (nodes, started) = (away.sites(3), Instant::now());
             nodes.rsa_turns.forget_permits(nodes.rsa_turns.available_permits() - free);
@@ -128,7 +129,9 @@ mod tests {
             let in_line = outcomes
                 .iter()
                 .filter(|end| matches!(end, Err(SignFailure::Unavailable { refusals, .. }) if refusals == &[NO_TURN]));
-            (in_line.count(), started.elapsed())
+            let unasked =
+                outcomes.iter().filter(|end| matches!(end, Err(SignFailure::Unavailable { attempts: 0, .. })));
+            (in_line.count(), started.elapsed(), unasked.count())
         };
         let more_than_whole_turns = RSA_LINE_DEADLINE.as_secs() / RSA_TURN_MAX.as_secs() + 2;
         let (one, none, hopeless) = tokio::join!(
@@ -137,6 +140,7 @@ mod tests {
             with_turns(Away::Unreachable, 1, more_than_whole_turns)
         );
         assert_eq!((one.0, none.0, hopeless.0), (0, 3, 0));
+        assert_eq!((one.2, none.2), (0, 3));
         assert!(one.1 > Duration::from_millis(SIGNING_DEADLINE_MILLIS) + RSA_TURN_MAX, "{one:?}");
     }
 }
