@@ -37,9 +37,13 @@ pub const RSA_TURNS: RangeInclusive<usize> = 16..=64;
 pub const RSA_TURN_MAX: Duration = Duration::from_secs(1);
 /// Time in the line. With a signature's own deadline it is less than the 15 s that an agent waits.
 pub const RSA_LINE_DEADLINE: Duration = Duration::from_secs(8);
-// Sites still take a document's date when its last set is asked, with room for a terminal's clock.
-const _: () =
-    assert!(RSA_LINE_DEADLINE.as_millis() as u64 + SIGNING_DEADLINE_MILLIS + 5_000 <= RSA_REQUEST_AGE_MILLIS_MAX);
+/// What is left of a request's age for its way here and for a terminal's clock.
+const REQUEST_AGE_SPARE_MILLIS: u64 = 5_000;
+// Sites still take a document's date when its last set is asked.
+const _: () = assert!(
+    RSA_LINE_DEADLINE.as_millis() as u64 + SIGNING_DEADLINE_MILLIS + REQUEST_AGE_SPARE_MILLIS
+        <= RSA_REQUEST_AGE_MILLIS_MAX
+);
 
 /// A document up to this size is looked at on the thread that has it, which takes about 0.1 ms: less than the way to
 /// another one and back. So the documents of one call are ready together, and travel together.
@@ -51,6 +55,9 @@ pub const READ_CALL_DEADLINE: Duration = Duration::from_millis(1_000);
 pub const READ_SETTLE: Duration = Duration::from_millis(500);
 /// Pause between two readings while they disagree.
 pub const READ_SETTLE_PAUSE: Duration = Duration::from_millis(30);
+/// Pause before a document that is short of signers looks whether its credential has more holders now. Pools that are
+/// only empty are full again sooner.
+pub const HOLDERS_LOOK_PAUSE: Duration = Duration::from_millis(100);
 /// Once enough nodes agree and most have answered, the others are waited for this long: they may know something newer.
 pub const READ_GRACE: Duration = Duration::from_millis(50);
 

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use rand_core::RngCore;
 use warifu_protocol::{NodeId, Threshold};
 
-use crate::MonotonicMillis;
 use crate::commitments::{Commitments, Pool};
 use crate::health::Health;
 use crate::limits::{HEDGE_MILLIS_MAX, HEDGE_MILLIS_MIN, SPARE_COMMITMENTS};
+use crate::{GroupKey, MonotonicMillis};
 
 /// What the coordinator knows of its nodes.
 ///
@@ -251,15 +251,14 @@ impl Fleet {
     /// chance in it so that equals share the load.
     pub(crate) fn choose(
         &mut self,
-        threshold: Threshold,
-        (share_nodes, with_commitments): (&BTreeSet<NodeId>, bool),
+        key: &GroupKey,
         avoid: &BTreeSet<NodeId>,
         now: MonotonicMillis,
         rng: &mut impl RngCore,
     ) -> Result<Chosen, TooFewSigners> {
-        let needed = usize::from(threshold.0);
-        let mut candidates = Vec::with_capacity(share_nodes.len());
-        for node in share_nodes.difference(avoid) {
+        let (needed, with_commitments) = (usize::from(key.threshold().0), key.suite().has_nonces());
+        let mut candidates = Vec::with_capacity(key.share_nodes().len());
+        for node in key.share_nodes().difference(avoid) {
             let Some(member) = self.nodes.get(node) else { continue };
             if member.health.may_sign(now) && (!with_commitments || member.pool.has_any(now)) {
                 let expected = member.health.expected_micros();

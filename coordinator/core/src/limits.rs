@@ -55,6 +55,8 @@ pub const UNPROVED_MILLIS: u64 = 10_000;
 /// A credential of which nodes lack their shares is read anew after this: a node whose shares were repaired is asked
 /// for signature shares again, so that others may be away.
 pub const LACKING_VIEW_LIFE_MILLIS: u64 = 3_000;
+/// The same while a document finds too few signers by it: that document waits for no less.
+pub const LACKING_VIEW_LIFE_MILLIS_MIN: u64 = 250;
 /// What one item in a node's queue adds to the time that is expected of it, in microseconds: checks, rendering and
 /// arithmetic on a slow machine.
 pub const ITEM_MICROS: u64 = 3_000;

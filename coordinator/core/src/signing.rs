@@ -107,6 +107,8 @@ pub struct Signing {
     launch_at: Option<MonotonicMillis>,
     /// A set came to nothing and has not been replaced.
     lacks_set: bool,
+    /// The last look for signers found too few.
+    is_short: bool,
     /// Nodes that are of no use for this document until then.
     avoid: BTreeMap<NodeId, MonotonicMillis>,
     nonces_unknown: BTreeSet<NodeId>,
@@ -133,6 +135,7 @@ impl Signing {
             begun: None,
             launch_at: Some(now),
             lacks_set: false,
+            is_short: false,
             avoid: BTreeMap::new(),
             nonces_unknown: BTreeSet::new(),
             not_ready: BTreeMap::new(),
@@ -169,8 +172,9 @@ impl Signing {
             self.avoid.iter().filter(|(_, until)| now < **until).map(|(node, _)| *node).collect();
         // A hedge is to do without the ones that are waited for.
         avoid.extend(self.attempts.values().filter(|attempt| !attempt.is_void).flat_map(Attempt::unanswered));
-        match fleet.choose(self.rules.threshold, (self.job.key.share_nodes(), !self.job.is_costly()), &avoid, now, rng)
-        {
+        let chosen = fleet.choose(&self.job.key, &avoid, now, rng);
+        self.is_short = chosen.is_err();
+        match chosen {
             Ok(chosen) => {
                 let id = AttemptId(self.next);
                 self.next += 1;
@@ -462,6 +466,13 @@ impl Signing {
         if (self.attempts.is_empty() || (self.lacks_set && !waits)) && self.launch_at.is_none() {
             self.launch_at = Some(now);
         }
+    }
+
+    /// Whether too few of the view's holders can be asked for a further set. No node says so if others have been given
+    /// their shares since: the shell has to look, and start again if there are more.
+    #[must_use]
+    pub const fn is_short_of_signers(&self) -> bool {
+        self.is_short
     }
 
     /// Whether a set is left that can bring the signature.

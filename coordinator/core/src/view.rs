@@ -4,16 +4,18 @@ use std::collections::BTreeSet;
 
 use warifu_protocol::NodeId;
 
-use crate::limits::LACKING_VIEW_LIFE_MILLIS;
+use crate::limits::{LACKING_VIEW_LIFE_MILLIS, LACKING_VIEW_LIFE_MILLIS_MIN};
 
 /// Whether a view for which the nodes were last asked this long ago is to be read anew although nobody says that it is
 /// old: when nodes of the cluster are none of its holders. They will be given their shares without that any other node
 /// has another view, and once they have them there may be nobody left to ask by the old one.
 ///
-/// Age counts from the last try, also one that failed: what is kept serves until the next.
+/// Age counts from the last try, also one that failed: what is kept serves until the next. That comes sooner for a
+/// document that [is short of signers](crate::Signing::is_short_of_signers).
 #[must_use]
-pub fn is_view_due(age_millis: u64, share_nodes: &BTreeSet<NodeId>, nodes: &[NodeId]) -> bool {
-    age_millis >= LACKING_VIEW_LIFE_MILLIS && nodes.iter().any(|node| !share_nodes.contains(node))
+pub fn is_view_due(age_millis: u64, is_short: bool, share_nodes: &BTreeSet<NodeId>, nodes: &[NodeId]) -> bool {
+    let life = if is_short { LACKING_VIEW_LIFE_MILLIS_MIN } else { LACKING_VIEW_LIFE_MILLIS };
+    age_millis >= life && nodes.iter().any(|node| !share_nodes.contains(node))
 }
 
 #[cfg(test)]
@@ -24,10 +26,12 @@ mod tests {
     fn a_view_is_read_anew_after_a_while_when_a_node_has_come_that_is_none_of_its_holders() {
         let node = |number| NodeId::new(number).expect("a node id");
         let share_nodes: BTreeSet<NodeId> = [1, 2, 3].map(node).into();
-        let late = LACKING_VIEW_LIFE_MILLIS;
-        assert!(!is_view_due(late, &share_nodes, &[1, 2, 3].map(node)), "whoever is there is a holder");
-        assert!(!is_view_due(late, &share_nodes, &[2, 3].map(node)), "one has left");
-        assert!(is_view_due(late, &share_nodes, &[2, 3, 4].map(node)));
-        assert!(!is_view_due(late - 1, &share_nodes, &[2, 3, 4].map(node)), "not at every document");
+        for (late, is_short) in [(LACKING_VIEW_LIFE_MILLIS, false), (LACKING_VIEW_LIFE_MILLIS_MIN, true)] {
+            let is_due = |age, nodes: &[NodeId]| is_view_due(age, is_short, &share_nodes, nodes);
+            assert!(!is_due(late, &[1, 2, 3].map(node)), "whoever is there is a holder");
+            assert!(!is_due(late, &[2, 3].map(node)), "one has left");
+            assert!(is_due(late, &[2, 3, 4].map(node)));
+            assert!(!is_due(late - 1, &[2, 3, 4].map(node)), "not at every document");
+        }
     }
 }

@@ -1,5 +1,6 @@
 //! One document's way: look at its session, look at it and at what its signature needs, gather, put the signature in.
 
+use std::future::pending;
 use std::sync::Arc;
 
 use warifu_api::{CsrAnswer, DocumentToSign, Problem, SignResult};
@@ -90,8 +91,11 @@ async fn gather_with_view<T>(
     let mut views_left = VIEWS_MAX;
     loop {
         views_left -= 1;
-        let (job, rest) = make(views.signing_view(credential).await?.as_ref())?;
-        match gather(nodes, job).await {
+        let view = views.signing_view(credential).await?;
+        let (job, rest) = make(&view)?;
+        let outdated =
+            async { if views_left > 0 { views.until_more_holders(credential, &view).await } else { pending().await } };
+        match gather(nodes, job, outdated).await {
             Ok(signed) => return Ok((rest, signed)),
             Err(failure) => {
                 if failure == SignFailure::ViewStale {

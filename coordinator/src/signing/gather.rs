@@ -1,5 +1,6 @@
 //! Drives one [`Signing`] to its end.
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use tokio::sync::{SemaphorePermit, mpsc};
@@ -17,10 +18,15 @@ const ANSWERS_MAX: usize = ATTEMPTS_MAX as usize * NodeId::MAX as usize;
 
 const NO_TURN: &str = "more RSA documents wait at this coordinator than the sites sign in that time";
 
-/// Gathers one signature within the core's deadline, which for RSA begins when it has its turn.
-pub(crate) async fn gather(nodes: &Arc<Nodes>, job: Job) -> Result<Signed, SignFailure> {
+/// Gathers one signature within the core's deadline, which for RSA begins when it has its turn. `outdated` is worked
+/// on only while there are too few signers; when it ends, the job's view is stale.
+pub(crate) async fn gather(
+    nodes: &Arc<Nodes>,
+    job: Job,
+    outdated: impl Future<Output = ()>,
+) -> Result<Signed, SignFailure> {
     let started = Instant::now();
-    let outcome = run(nodes, job).await;
+    let outcome = run(nodes, job, outdated).await;
     nodes.metrics.observe_signing(outcome.as_ref(), started.elapsed().as_secs_f64());
     outcome
 }
@@ -35,7 +41,8 @@ async fn rsa_turn(nodes: &Nodes) -> Result<SemaphorePermit<'_>, SignFailure> {
     })
 }
 
-async fn run(nodes: &Arc<Nodes>, job: Job) -> Result<Signed, SignFailure> {
+async fn run(nodes: &Arc<Nodes>, job: Job, outdated: impl Future<Output = ()>) -> Result<Signed, SignFailure> {
+    let mut outdated = pin!(outdated);
     let mut turn = if job.is_costly() { Some(rsa_turn(nodes).await?) } else { None };
     let turn_ends = Instant::now() + RSA_TURN_MAX;
     let (sender, mut answers) = mpsc::channel(ANSWERS_MAX);
@@ -93,6 +100,7 @@ async fn run(nodes: &Arc<Nodes>, job: Job) -> Result<Signed, SignFailure> {
                 Some(answer) => signing.handle_answer(attempt, node, answer, nodes.clock.now()),
                 None => signing.handle_failure(attempt, node, nodes.clock.now()),
             },
+            () = &mut outdated, if signing.is_short_of_signers() => return Err(SignFailure::ViewStale),
             () = sleep_until(due) => signing.handle_timeout(nodes.clock.now()),
         }
     }
@@ -102,7 +110,7 @@ async fn run(nodes: &Arc<Nodes>, job: Job) -> Result<Signed, SignFailure> {
 mod tests {
     use std::time::Duration;
 
-    use futures::future::join_all;
+    use futures::future::{join_all, pending};
     use rand::SeedableRng as _;
     use rand::rngs::StdRng;
     use warifu_coordinator_core::GroupKey;
@@ -125,7 +133,7 @@ mod tests {
         let with_turns = async |away: Away, free: usize, jobs: u64| {
             let (nodes, started) = (away.sites(3), Instant::now());
             nodes.rsa_turns.forget_permits(nodes.rsa_turns.available_permits() - free);
-            let outcomes = join_all((0..jobs).map(|_| gather(&nodes, job.clone()))).await;
+            let outcomes = join_all((0..jobs).map(|_| gather(&nodes, job.clone(), pending()))).await;
             let in_line = outcomes
                 .iter()
                 .filter(|end| matches!(end, Err(SignFailure::Unavailable { refusals, .. }) if refusals == &[NO_TURN]));

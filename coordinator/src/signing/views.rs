@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use moka::sync::Cache;
 use parking_lot::Mutex;
+use tokio::time::sleep;
 use warifu_api::Problem;
 use warifu_coordinator_core::{GroupKey, MonotonicMillis, is_view_due};
 use warifu_protocol::wire::{CredentialView, Read, SessionView, View};
@@ -14,7 +15,7 @@ use warifu_protocol::{
 };
 
 use super::problems::read_problem;
-use crate::limits::{CACHE_LIFE, CREDENTIAL_CACHE_ENTRIES, SESSION_CACHE_ENTRIES};
+use crate::limits::{CACHE_LIFE, CREDENTIAL_CACHE_ENTRIES, HOLDERS_LOOK_PAUSE, SESSION_CACHE_ENTRIES};
 use crate::nodes::Nodes;
 
 /// What is needed to gather for a credential.
@@ -30,8 +31,14 @@ pub(crate) struct SigningView {
 }
 
 impl SigningView {
-    fn is_due(&self, now: MonotonicMillis, nodes: &[NodeId]) -> bool {
-        is_view_due(now.since(*self.asked_at.lock()), self.key.share_nodes(), nodes)
+    /// Whether the caller is to read it anew. Others go on with this one meanwhile.
+    fn take_due(&self, now: MonotonicMillis, is_short: bool, nodes: &[NodeId]) -> bool {
+        let mut asked_at = self.asked_at.lock();
+        let is_due = is_view_due(now.since(*asked_at), is_short, self.key.share_nodes(), nodes);
+        if is_due {
+            *asked_at = now;
+        }
+        is_due
     }
 }
 
@@ -108,19 +115,34 @@ impl Views {
 
     /// The parts of a credential that are needed to gather, read anew unless they are kept.
     pub(crate) async fn signing_view(&self, credential: CredentialId) -> Result<Arc<SigningView>, Problem> {
+        self.kept_or_read(credential, false).await
+    }
+
+    /// Ends when a node holds a share that did not by this view; for a document that is short of signers.
+    pub(crate) async fn until_more_holders(&self, credential: CredentialId, used: &SigningView) {
+        let holders = used.key.share_nodes();
+        loop {
+            sleep(HOLDERS_LOOK_PAUSE).await;
+            if self.nodes.cluster().node_ids().iter().any(|node| !holders.contains(node))
+                && let Ok(view) = self.kept_or_read(credential, true).await
+                && !view.key.share_nodes().is_subset(holders)
+            {
+                return;
+            }
+        }
+    }
+
+    async fn kept_or_read(&self, credential: CredentialId, is_short: bool) -> Result<Arc<SigningView>, Problem> {
         let kept = self.credentials.get(&credential);
         if let Some(view) = &kept
-            && !view.is_due(self.nodes.clock.now(), &self.nodes.cluster().node_ids())
+            && !view.take_due(self.nodes.clock.now(), is_short, &self.nodes.cluster().node_ids())
         {
             return Ok(Arc::clone(view));
         }
         let view = match (self.credential(credential).await, kept) {
             (Ok(view), _) => view,
-            // What can still be asked may well be enough to sign. The next documents do not wait for another try.
-            (Err(_), Some(kept)) => {
-                *kept.asked_at.lock() = self.nodes.clock.now();
-                return Ok(kept);
-            }
+            // What can still be asked may well be enough to sign.
+            (Err(_), Some(kept)) => return Ok(kept),
             (Err(problem), None) => return Err(problem),
         };
         let Some(package) = &view.public_key_package else {

@@ -2,8 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use warifu_api::SignResult;
-use warifu_coordinator_core::limits::LACKING_VIEW_LIFE_MILLIS;
+use warifu_coordinator_core::limits::{LACKING_VIEW_LIFE_MILLIS, LACKING_VIEW_LIFE_MILLIS_MIN};
 use warifu_testkit::until;
 
 use super::support::{
@@ -75,24 +74,34 @@ async fn a_certificate_that_was_replaced_is_noticed_while_signing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_site_whose_shares_were_repaired_is_soon_asked_so_that_others_may_be_away() {
+async fn sites_that_are_lost_just_after_a_repair_cost_no_document() {
+    for fault in [Fault::Down, Fault::Hang] {
+        let fixture = must_fixture_with_session().await;
+        fixture.sites.set_holders(&[1, 2, 4, 5]);
+        must_sign(&fixture, &fixture.document(1)).await;
+        assert_eq!(fixture.sites.shares(3), 0);
+        fixture.sites.set_holders(&[1, 2, 3, 4, 5]);
+        fixture.sites.faults([1, 2], Some(fault));
+        let documents: Vec<_> = (2..=5).map(|number| fixture.document(number)).collect();
+        for (document, result) in documents.iter().zip(sign(&fixture, documents.clone()).await) {
+            must_be_signed(&fixture, document, &result);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn documents_that_are_short_of_signers_look_for_further_holders_together() {
     let fixture = must_fixture_with_session().await;
     fixture.sites.set_holders(&[1, 2, 4, 5]);
     must_sign(&fixture, &fixture.document(1)).await;
-    assert_eq!(fixture.sites.shares(3), 0);
-    fixture.sites.set_holders(&[1, 2, 3, 4, 5]);
     fixture.sites.faults([1, 2], Some(Fault::Down));
-    let started = Instant::now();
-    for number in 2.. {
-        let document = fixture.document(number);
-        let results = sign(&fixture, vec![document.clone()]).await;
-        if matches!(results[0], SignResult::Signed { .. }) {
-            must_be_signed(&fixture, &document, &results[0]);
-            break;
-        }
-        assert!(started.elapsed() < Duration::from_secs(30), "site 3 is not asked: {results:?}");
+    let (before, started) = (fixture.sites.credential_reads(4), Instant::now());
+    for result in sign(&fixture, (2..=20).map(|number| fixture.document(number)).collect()).await {
+        assert_eq!(failed(&result), ("signers-unavailable", 503));
     }
-    assert!(fixture.sites.shares(3) > 0);
+    let reads = fixture.sites.credential_reads(4) - before;
+    let lives = u64::try_from(started.elapsed().as_millis()).unwrap() / LACKING_VIEW_LIFE_MILLIS_MIN;
+    assert!((1..=lives + 2).contains(&reads), "{reads} reads in {lives} lives of a view");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -54,7 +54,7 @@ impl World {
             return self.gather(number, job, made);
         }
         let is_due = |cached: &CachedView| {
-            is_view_due(now.saturating_sub(cached.asked_at), cached.key.share_nodes(), &cluster.node_ids())
+            is_view_due(now.saturating_sub(cached.asked_at), false, cached.key.share_nodes(), &cluster.node_ids())
         };
         let Some(view) = coordinator.views.get(&pursuit.wish.credential()).filter(|cached| !is_due(cached)).cloned()
         else {
