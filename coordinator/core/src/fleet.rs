@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rand_core::RngCore;
 use warifu_protocol::{NodeId, Threshold};
 
+use crate::burst::Burst;
 use crate::commitments::{Commitments, Pool};
 use crate::health::Health;
 use crate::limits::{HEDGE_MILLIS_MAX, HEDGE_MILLIS_MIN, SPARE_COMMITMENTS};
@@ -15,12 +16,13 @@ use crate::{GroupKey, MonotonicMillis};
 /// - From the network: [`Fleet::add_commitments`], [`Fleet::call_started`], [`Fleet::call_answered`],
 ///   [`Fleet::call_failed`], [`Fleet::status_answered`].
 /// - From [`Effect::Note`](crate::Effect::Note): [`Fleet::note`].
-/// - To do: [`Fleet::commitments_wanted`].
+/// - To do: [`Fleet::commitments_wanted`], [`Fleet::more_items_until`].
 /// - To look at: [`Fleet::view`].
 #[derive(Debug)]
 pub struct Fleet {
     nodes: BTreeMap<NodeId, Member>,
     spare: usize,
+    burst: Burst,
 }
 
 #[derive(Debug, Default)]
@@ -91,7 +93,8 @@ impl Fleet {
     /// [`POOL_MAX`](crate::limits::POOL_MAX). With few of them the first requests after an idle time wait for more.
     #[must_use]
     pub fn with_spare(nodes: impl IntoIterator<Item = NodeId>, spare: usize) -> Self {
-        Self { nodes: nodes.into_iter().map(|node| (node, Member::default())).collect(), spare }
+        let nodes = nodes.into_iter().map(|node| (node, Member::default())).collect();
+        Self { nodes, spare, burst: Burst::default() }
     }
 
     /// Takes over a changed roster: what is known of those that stay is kept, and those that left are never chosen
@@ -137,16 +140,23 @@ impl Fleet {
     }
 
     /// So many signatures of t nodes each are about to be asked for: the pools are filled for them before they find
-    /// them empty.
+    /// them empty, and they share their signers.
     pub fn announce(&mut self, signatures: usize, threshold: Threshold, now: MonotonicMillis) {
         let of_each = (signatures * usize::from(threshold.0)).div_ceil(self.nodes.len().max(1));
         for member in self.nodes.values_mut() {
             member.pool.announce(of_each, now);
         }
+        self.burst.announce(signatures, now);
+    }
+
+    /// Until when further items for this node are about to come, so that its frame should wait for them.
+    #[must_use]
+    pub fn more_items_until(&self, node: NodeId, now: MonotonicMillis) -> Option<MonotonicMillis> {
+        self.burst.shared(now).filter(|(nodes, _)| nodes.contains(&node)).map(|(_, until)| until)
     }
 
     /// A call for commitments is on its way that costs the node as much as so many items. Items themselves count from
-    /// the moment that their signers are chosen, so that a burst of documents spreads over all nodes; each must be
+    /// the moment that their signers are chosen, so that the next set is one that has less to do; each must be
     /// reported as answered, failed or dropped.
     pub fn call_started(&mut self, node: NodeId, items: u64) {
         if let Some(member) = self.nodes.get_mut(&node) {
@@ -248,7 +258,8 @@ impl Fleet {
     }
 
     /// Takes commitments of t holders out of their pools: those who are expected to answer soonest, with a little
-    /// chance in it so that equals share the load.
+    /// chance in it so that equals share the load. The first set of a document with commitments is that of the others
+    /// of its [`Burst`] while all of these are well; RSA has too much arithmetic to gain by a shared write.
     pub(crate) fn choose(
         &mut self,
         key: &GroupKey,
@@ -257,6 +268,8 @@ impl Fleet {
         rng: &mut impl RngCore,
     ) -> Result<Chosen, TooFewSigners> {
         let (needed, with_commitments) = (usize::from(key.threshold().0), key.suite().has_nonces());
+        let may_share = with_commitments && avoid.is_empty();
+        let shared = self.burst.shared(now).filter(|_| may_share).map(|(nodes, _)| nodes).unwrap_or_default();
         let mut candidates = Vec::with_capacity(key.share_nodes().len());
         for node in key.share_nodes().difference(avoid) {
             let Some(member) = self.nodes.get(node) else { continue };
@@ -264,7 +277,8 @@ impl Fleet {
                 let expected = member.health.expected_micros();
                 // Up to a quarter, and half a millisecond so that idle nodes alternate too.
                 let chance = u64::from(rng.next_u32()) % (expected / 4 + 500);
-                candidates.push((member.health.is_suspected(now), expected.saturating_add(chance), *node));
+                let rank = (member.health.is_suspected(now), !shared.contains(node), expected.saturating_add(chance));
+                candidates.push((rank, *node));
             }
         }
         candidates.sort_unstable();
@@ -273,7 +287,7 @@ impl Fleet {
             return Err(TooFewSigners { available: candidates.len(), needed });
         }
         let mut chosen = Chosen { signers: BTreeMap::new(), overdue_millis: HEDGE_MILLIS_MIN };
-        for (_, _, node) in candidates {
+        for (_, node) in candidates {
             let member = self.nodes.get_mut(&node).expect("candidates are members");
             let overdue = (member.health.overdue_micros() / 1_000).clamp(HEDGE_MILLIS_MIN, HEDGE_MILLIS_MAX);
             chosen.overdue_millis = chosen.overdue_millis.max(overdue);
@@ -281,6 +295,15 @@ impl Fleet {
             let commitments =
                 with_commitments.then(|| member.pool.take(now).expect("a candidate's pool has one that is alive"));
             chosen.signers.insert(node, commitments);
+        }
+        if may_share {
+            // The last commitments of a node are used evenly with the others', or soon no t nodes have any.
+            let has_room =
+                |node| self.nodes.get(node).is_some_and(|member| member.pool.available(now) > SPARE_COMMITMENTS);
+            self.burst.join(chosen.signers.keys().copied().collect(), chosen.signers.keys().all(has_room), now);
+        }
+        if avoid.is_empty() {
+            self.burst.came(now);
         }
         Ok(chosen)
     }

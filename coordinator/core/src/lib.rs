@@ -8,6 +8,7 @@
 #![warn(clippy::wildcard_enum_match_arm, clippy::indexing_slicing)]
 
 mod attempt;
+mod burst;
 mod commitments;
 mod fleet;
 mod health;

@@ -26,6 +26,14 @@ pub const PROOF_MILLIS: u64 = 1_000;
 /// Pause before signers are looked for again when there were too few.
 pub const SIGNERS_RETRY_MILLIS: u64 = 20;
 
+/// Documents of a call that share one signer set: their arithmetic takes ten times as long as the write that they
+/// share. Larger calls spread over all nodes.
+pub const SHARED_SET_DOCUMENTS_MAX: usize = 32;
+/// How long the first of them waits for the others, which a busy coordinator has ready in half of that.
+pub const SHARED_SET_MILLIS: u64 = 10;
+/// How long the documents of a call are expected to ask for signers.
+pub const ANNOUNCED_MILLIS: u64 = 100;
+
 /// Part of a nonce's life that is not used, for the way to the node and its queue.
 pub const COMMITMENT_MARGIN_MILLIS: u64 = 3_000;
 /// Commitments kept of a node without any demand: the first requests after an idle time find them.

@@ -11,12 +11,13 @@ use proptest::prelude::*;
 use rand_core::SeedableRng as _;
 use support::{Behaviour, World, node};
 use warifu_coordinator_core::limits::{
-    BUSY_LOOK_MILLIS, BUSY_MILLIS_MAX, EXCLUSION_MILLIS, HEDGE_MILLIS_MAX, HEDGE_MILLIS_MIN, SIGNING_DEADLINE_MILLIS,
+    ANNOUNCED_MILLIS, BUSY_LOOK_MILLIS, BUSY_MILLIS_MAX, EXCLUSION_MILLIS, HEDGE_MILLIS_MAX, HEDGE_MILLIS_MIN,
+    SHARED_SET_DOCUMENTS_MAX, SHARED_SET_MILLIS, SIGNING_DEADLINE_MILLIS, SPARE_COMMITMENTS,
 };
-use warifu_coordinator_core::{Effect, GroupKey, MonotonicMillis, NodeNote, SignFailure, Signing};
+use warifu_coordinator_core::{Effect, Fleet, GroupKey, MonotonicMillis, NodeNote, SignFailure, Signing};
 use warifu_protocol::limits::LOG_AHEAD_MILLIS_MAX;
 use warifu_protocol::wire::NotYet;
-use warifu_protocol::{Refusal, SessionId, StopObject, Threshold};
+use warifu_protocol::{NodeId, Refusal, SessionId, StopObject, Threshold};
 
 #[test]
 fn t_of_n_honest_nodes_sign_in_one_attempt() {
@@ -40,7 +41,7 @@ fn equal_nodes_share_the_load() {
 }
 
 #[test]
-fn a_burst_of_documents_spreads_over_all_nodes_though_one_is_slower() {
+fn a_burst_of_single_documents_spreads_over_all_nodes_though_one_is_slower() {
     let mut world = World::new(5, 3, 1, 2);
     for number in 1..=5 {
         world.fleet.call_answered(node(number), 0, 1_000 * u64::from(number), MonotonicMillis(0));
@@ -49,6 +50,76 @@ fn a_burst_of_documents_spreads_over_all_nodes_though_one_is_slower() {
     for number in 1..=5 {
         let times = asked.iter().filter(|node| node.get() == number).count();
         assert!((3..=9).contains(&times), "node {number} was asked {times} times of 30");
+    }
+}
+
+/// Five nodes of which three sign, to which a call of so many documents was announced.
+fn announced(documents: usize) -> World {
+    let mut world = World::new(5, 3, 1, 2);
+    world.fleet = Fleet::with_spare((1..=5).map(node), 256);
+    world.refill();
+    world.fleet.announce(documents, Threshold(3), world.now);
+    world
+}
+
+fn distinct(asked: &[NodeId]) -> BTreeSet<NodeId> {
+    asked.iter().copied().collect()
+}
+
+/// The nodes whose frames wait for further items.
+fn held_back(world: &World) -> BTreeSet<NodeId> {
+    (1..=5).map(node).filter(|node| world.fleet.more_items_until(*node, world.now).is_some()).collect()
+}
+
+#[test]
+fn the_documents_of_a_call_share_one_set_whose_frames_wait_for_the_last_of_them() {
+    let mut world = announced(10);
+    let set = distinct(&world.must_launch(9));
+    assert_eq!((set.len(), held_back(&world)), (3, set.clone()));
+    assert_eq!((distinct(&world.must_launch(1)), held_back(&world).len()), (set, 0));
+    world.must_launch(1);
+    assert_eq!(held_back(&world).len(), 0, "a single document waits for nobody");
+}
+
+#[test]
+fn a_large_call_spreads_over_all_nodes_set_by_set() {
+    let mut world = announced(5 * SHARED_SET_DOCUMENTS_MAX);
+    let sets = [(); 5].map(|()| distinct(&world.must_launch(SHARED_SET_DOCUMENTS_MAX)));
+    assert!(sets.iter().all(|set| set.len() == 3), "{sets:?}");
+    for number in 1..=5 {
+        assert!((2..=4).contains(&sets.iter().filter(|set| set.contains(&node(number))).count()), "{sets:?}");
+    }
+}
+
+#[test]
+fn a_call_after_an_idle_time_spreads_so_that_all_spare_commitments_serve() {
+    let (mut world, documents) = (World::new(5, 3, 1, 2), 5 * SPARE_COMMITMENTS / 3);
+    world.fleet.announce(documents + 1, Threshold(3), world.now);
+    assert_eq!((world.must_launch(documents).len(), held_back(&world).len()), (3 * documents, 0));
+}
+
+#[test]
+fn documents_that_never_come_hold_frames_back_for_a_moment_only() {
+    let mut world = announced(10);
+    world.must_launch(1);
+    world.now = world.now.plus(SHARED_SET_MILLIS - 1);
+    world.must_launch(1);
+    assert_eq!(held_back(&world).len(), 3);
+    world.now = world.now.plus(1);
+    assert_eq!(held_back(&world).len(), 0);
+    world.now = world.now.plus(ANNOUNCED_MILLIS - SHARED_SET_MILLIS);
+    world.must_launch(1);
+    assert_eq!(held_back(&world).len(), 0, "this one is of no call");
+}
+
+#[test]
+fn a_shared_set_does_without_a_node_that_is_no_longer_well() {
+    for note in [NodeNote::Slow, NodeNote::Culprit, NodeNote::CommitmentsGone, NodeNote::Unready { millis: 100 }] {
+        let mut world = announced(10);
+        let unwell = world.must_launch(2)[0];
+        world.fleet.note(unwell, world.now, note);
+        let set = distinct(&world.must_launch(8));
+        assert!(set.len() == 3 && !set.contains(&unwell), "{note:?}: {set:?}");
     }
 }
 

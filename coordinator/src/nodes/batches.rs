@@ -34,7 +34,8 @@ pub(super) async fn serve(nodes: Arc<Nodes>, node: NodeId, mut queue: mpsc::Rece
     let calls = Arc::new(Semaphore::new(NODE_CALLS_MAX));
     while let Some(first) = queue.recv().await {
         let mut batch = vec![first];
-        // Documents of one call become ready in one turn of the scheduler.
+        wait_for_rest_of_call(&nodes, node, &mut queue, &mut batch).await;
+        // What has its signers is in the queue within one turn of the scheduler.
         tokio::task::yield_now().await;
         let is_idle = calls.available_permits() == NODE_CALLS_MAX;
         let until = Instant::now() + BATCH_WINDOW;
@@ -65,6 +66,24 @@ pub(super) async fn serve(nodes: Arc<Nodes>, node: NodeId, mut queue: mpsc::Rece
             send(&nodes, node, batch).await;
             drop(permit);
         });
+    }
+}
+
+/// Takes items for as long as documents of the same call are about to join them.
+async fn wait_for_rest_of_call(
+    nodes: &Nodes,
+    node: NodeId,
+    queue: &mut mpsc::Receiver<Queued>,
+    batch: &mut Vec<Queued>,
+) {
+    let more_until = || nodes.fleet.lock().more_items_until(node, nodes.clock.now());
+    // The first end counts: sets that follow each other are not to hold one frame back.
+    let Some(until) = more_until() else { return };
+    while batch.len() < SIGN_BATCH_MAX && more_until() == Some(until) {
+        let room = SIGN_BATCH_MAX - batch.len();
+        if !timeout_at(nodes.clock.instant(until), queue.recv_many(batch, room)).await.is_ok_and(|taken| taken > 0) {
+            return;
+        }
     }
 }
 
@@ -138,4 +157,60 @@ pub(super) fn keep_commitments(
 
 pub(super) fn refill(wanted: usize) -> u16 {
     u16::try_from(wanted).unwrap_or(u16::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use frost_ed25519::keys::{IdentifierList, generate_with_dealer};
+    use rand::rngs::OsRng;
+    use warifu_coordinator_core::limits::SHARED_SET_MILLIS;
+    use warifu_coordinator_core::{Effect, GroupKey, Job, Signing};
+    use warifu_protocol::{CredentialId, Epoch, NonceId};
+    use warifu_threshold::ed25519::NonceHedge;
+
+    use super::*;
+    use crate::nodes::testing::Away;
+
+    /// Of a call of three documents at this instant, so many get signers; how many travel in the first one's frame.
+    async fn frame_of(nodes: &Nodes, documents: usize, now: MonotonicMillis) -> usize {
+        let (_, package) = generate_with_dealer(3, 2, IdentifierList::Default, OsRng).expect("valid sizes");
+        let key = GroupKey::parse(&package.serialize().expect("serializes"), nodes.facts.threshold).expect("a key");
+        let job = Job::key_test(CredentialId::new([1; 16]), b"a line".to_vec(), Epoch(1), Arc::new(key));
+        let fresh = |number| FreshCommitments {
+            nonce: NonceId::new([number; 16]),
+            commitments: NonceHedge::new(&mut OsRng).draw(&mut OsRng).encoded_commitments().into(),
+        };
+        for node in nodes.cluster().node_ids() {
+            keep_commitments(nodes, node, now, 32, (0..32).map(fresh).collect());
+        }
+        nodes.fleet.lock().announce(3, nodes.facts.threshold, now);
+        let launch = || {
+            let mut signing = Signing::new(job.clone(), nodes.rules(), now);
+            signing.launch(&mut nodes.fleet.lock(), now, &mut OsRng);
+            let Some(Effect::Send { attempt, node, item }) = signing.poll_effect() else { panic!("nobody is asked") };
+            (node, Queued { attempt, item, answers: mpsc::channel(1).0 })
+        };
+        let ((node, first), (sender, mut queue)) = (launch(), mpsc::channel(3));
+        let mut batch = vec![first];
+        let others = async {
+            for _ in 1..documents {
+                tokio::time::sleep(BATCH_WINDOW).await;
+                assert!(sender.send(launch().1).await.is_ok());
+            }
+        };
+        tokio::join!(wait_for_rest_of_call(nodes, node, &mut queue, &mut batch), others);
+        batch.len()
+    }
+
+    #[tokio::test]
+    async fn a_frame_leaves_with_the_last_document_of_its_call_or_when_its_time_is_over() {
+        // So far ahead that a busy machine does not get there.
+        let (nodes, ahead) = (Away::Silent.sites(3), MonotonicMillis(60_000));
+        assert_eq!(frame_of(&nodes, 3, ahead).await, 3);
+        assert!(nodes.clock.now() < ahead);
+        let nodes = Away::Silent.sites(3);
+        let now = nodes.clock.now();
+        assert_eq!(frame_of(&nodes, 1, now).await, 1);
+        assert!(nodes.clock.now().since(now) >= SHARED_SET_MILLIS);
+    }
 }
