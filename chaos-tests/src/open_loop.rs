@@ -87,7 +87,7 @@ impl fmt::Display for Phase {
     }
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 pub struct Attempts(Vec<Attempt>);
 
 impl Load {

@@ -1,7 +1,9 @@
 //! How busy the machine was.
 
 use std::fmt;
+use std::time::Duration;
 
+use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 
 /// Runnable threads, averaged over the last 1, 5 and 15 minutes. Figures taken while other work runs are not figures of
@@ -38,6 +40,12 @@ pub(crate) fn write_load_averages(f: &mut fmt::Formatter<'_>, averages: &[Option
 fn parse(text: &str) -> Option<LoadAverage> {
     let mut numbers = text.split_whitespace().map(|number| number.parse().ok());
     Some(LoadAverage([numbers.next()??, numbers.next()??, numbers.next()??]))
+}
+
+/// This thread's time on a processor.
+pub(crate) fn thread_time() -> Duration {
+    let now = clock_gettime(ClockId::ThreadCPUTime);
+    Duration::new(now.tv_sec.try_into().unwrap_or_default(), now.tv_nsec.try_into().unwrap_or_default())
 }
 
 #[cfg(test)]

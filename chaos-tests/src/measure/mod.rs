@@ -11,6 +11,6 @@ pub(crate) use cost::Spent;
 pub use disk::durable_writes;
 pub use latencies::{Latencies, Spread};
 pub(crate) use latencies::{median, optional_seconds};
-pub(crate) use machine::write_load_averages;
 pub use machine::{LoadAverage, load_average, processors};
+pub(crate) use machine::{thread_time, write_load_averages};
 pub use memory::{Memory, MemoryError};

@@ -15,7 +15,7 @@ use warifu_threshold::ed25519::NonceHedge;
 use warifu_threshold::{Combination, Combined, Contribution, Given, GroupKey, KeyShare};
 
 /// Keys and a request of which signatures are made.
-struct Trial {
+pub(super) struct Trial {
     threshold: u8,
     material: Vec<u8>,
     group_key: [u8; 32],
@@ -58,7 +58,7 @@ pub(super) fn floor(
 }
 
 impl Trial {
-    fn new(message: &[u8], nodes: u8, threshold: u8) -> anyhow::Result<Self> {
+    pub(super) fn new(message: &[u8], nodes: u8, threshold: u8) -> anyhow::Result<Self> {
         let (shares, public) = generate_with_dealer(nodes.into(), threshold.into(), IdentifierList::Default, OsRng)?;
         let signers = (1..=threshold).zip(shares.into_values());
         let shares = signers.map(|(site, share)| {
@@ -78,7 +78,7 @@ impl Trial {
         })
     }
 
-    fn sign(&self, message: &[u8]) -> anyhow::Result<()> {
+    pub(super) fn sign(&self, message: &[u8]) -> anyhow::Result<()> {
         let nonces: Vec<_> = self.shares.iter().map(|(site, ..)| (*site, self.hedge.draw(&mut OsRng))).collect();
         let told: Vec<_> = nonces.iter().map(|(site, nonces)| (*site, nonces.encoded_commitments())).collect();
         let signers = told.iter().map(|(site, commitments)| (*site, Some(commitments.clone())));

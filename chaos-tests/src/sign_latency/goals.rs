@@ -5,6 +5,7 @@ use std::fmt::{self, Write as _};
 use serde::Serialize;
 
 use super::report::Report;
+use super::steady::Steady;
 use crate::open_loop::Phase;
 
 /// One row of the table of ratios. It does not decide the exit code: a shared machine misses goals by chance.
@@ -36,11 +37,18 @@ impl Goal {
         use Bound::{AtLeast, AtMost};
         let (singles, batches) = (&report.steady.phase, &report.steady_batches.phase);
         let retried = |phase: &Phase| 100.0 * phase.retried as f64 / phase.attempted.max(1) as f64;
+        let kept_speed = |steady: &Steady| steady.at_kept_speed.map_or(f64::NAN, |call| call.p99_us / 1e3);
         vec![
             Self::new("saturated, % of the floor", 100.0 * report.of_floor, AtLeast(75.0)),
             Self::new("idle, p50 over (arithmetic + a durable write)", report.idle_ratio, AtMost(3.0)),
             Self::new("80 % load of single documents, p99 in ms", singles.call.p99_us / 1e3, AtMost(100.0)),
+            Self::new("single documents, where the machine kept its speed", kept_speed(&report.steady), AtMost(100.0)),
             Self::new("80 % load of calls of 32, p99 in ms", batches.call.p99_us / 1e3, AtMost(100.0)),
+            Self::new(
+                "calls of 32, where the machine kept its speed",
+                kept_speed(&report.steady_batches),
+                AtMost(100.0),
+            ),
             Self::new("80 % load, calls that were refused", (singles.failed + batches.failed) as f64, AtMost(0.0)),
             Self::new(
                 "80 % load, % of calls with a second signer set",
@@ -59,7 +67,7 @@ impl fmt::Display for Goal {
             Bound::AtLeast(least) => format!("at least {least}"),
             Bound::AtMost(most) => format!("at most {most}"),
         };
-        write!(f, "{:<48}{:>7.1}  {bound:<14}{}", self.what, self.measured, if self.met { "met" } else { "MISSED" })
+        write!(f, "{:<52}{:>7.1}  {bound:<14}{}", self.what, self.measured, if self.met { "met" } else { "MISSED" })
     }
 }
 

@@ -76,9 +76,9 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     let (floor, of_floor) = saturated(&mut scene, &floor_message, best).await?;
     PROGRESS.tell(&format!("  {:.0} % of {floor:.0} a second", 100.0 * of_floor))?;
     PROGRESS.tell("documents at their own pace")?;
-    let steady_batches = steady(&mut scene, THROUGHPUT[2], options.turns).await?;
+    let steady_batches = steady(&mut scene, &floor_message, THROUGHPUT[2], options.turns).await?;
     PROGRESS.tell(&format!("  {steady_batches}"))?;
-    let steady = steady(&mut scene, THROUGHPUT[0], options.turns).await?;
+    let steady = steady(&mut scene, &floor_message, THROUGHPUT[0], options.turns).await?;
     PROGRESS.tell(&format!("  {steady}"))?;
     PROGRESS.tell("logins")?;
     let logins = logins(&mut scene, options.logins).await?;

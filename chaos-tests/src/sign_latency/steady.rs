@@ -3,6 +3,7 @@
 //!
 //! A shared machine changes its speed by half within seconds, and 80 % of what it did a moment ago may be more than it
 //! can do now. So saturation and open loop take short turns, each at 80 % of the median of the last three saturations.
+//! The machine may slow down within a turn all the same; the [gauge](super::gauge) says what load that made of it.
 
 use std::fmt;
 use std::time::Duration;
@@ -10,8 +11,9 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
+use super::gauge::gauged;
 use super::whole::{SESSIONS, saturate, sign};
-use crate::measure::median;
+use crate::measure::{Spread, median};
 use crate::numbers::Numbers;
 use crate::open_loop::{Attempts, Load, NotSigned, Phase};
 use crate::plot::Plot;
@@ -19,6 +21,8 @@ use crate::scene::Scene;
 
 /// The part of the throughput at which they come.
 const PART: f64 = 0.8;
+/// Up to this load the machine has kept its speed: it is a tenth slower at most.
+const KEPT_SPEED_LOAD_MAX: f64 = 1.1 * PART;
 /// Of each side of a turn: what is not measured, and what is.
 const WARM_UP_TIME: Duration = Duration::from_millis(250);
 const TURN_TIME: Duration = Duration::from_secs(1);
@@ -35,39 +39,72 @@ pub struct Steady {
     pub phase: Phase,
     /// Documents a second at saturation: two to begin with, and one before each turn.
     pub saturations: Vec<u32>,
+    pub turns: Vec<Turn>,
+    /// The calls of the turns in which the machine kept its speed, if that is most of them.
+    pub at_kept_speed: Option<Spread>,
     #[serde(skip)]
     plot: String,
 }
 
+#[derive(Debug, Clone, Serialize)]
+pub struct Turn {
+    /// Its documents as a part of saturation at the speed that the machine had meanwhile.
+    pub load: f64,
+    pub call: Spread,
+}
+
+impl Turn {
+    fn has_kept_speed(&self) -> bool {
+        self.load <= KEPT_SPEED_LOAD_MAX
+    }
+}
+
 /// Has documents come at 80 % of what these callers reach just before, in calls of the same size, each at its own
-/// instant. Ends before `turns` when the sessions' numbers run out.
-pub(super) async fn steady(scene: &mut Scene, callers: (u32, u32), turns: u64) -> anyhow::Result<Steady> {
+/// instant. Ends before `count` turns when the sessions' numbers run out.
+pub(super) async fn steady(
+    scene: &mut Scene,
+    message: &[u8],
+    callers: (u32, u32),
+    count: u64,
+) -> anyhow::Result<Steady> {
     let (numbers, batch) = (Numbers::of(scene.log_in_often(2 * SESSIONS).await?)?, callers.1);
-    let saturation =
-        async || anyhow::Ok(saturate(scene, &numbers, callers, (WARM_UP_TIME, TURN_TIME)).await?.documents_per_second);
+    // Documents a second, and the same for each unit of the machine's speed.
+    let saturation = async || {
+        let (reached, speed) = gauged(message, saturate(scene, &numbers, callers, (WARM_UP_TIME, TURN_TIME))).await?;
+        reached.map(|reached| (reached.documents_per_second, reached.documents_per_second / speed))
+    };
     // The first fills the pools of commitments.
     saturation().await?;
     let mut saturations = vec![saturation().await?, saturation().await?];
     let (mut all, mut slices, mut rates, start) = (Attempts::default(), Vec::new(), Vec::new(), Instant::now());
-    while (rates.len() as u64) < turns && rates.last().is_none_or(|rate| numbers.left() as f64 > 6.0 * rate) {
+    let (mut turns, mut at_kept_speed) = (Vec::new(), Attempts::default());
+    while (rates.len() as u64) < count && rates.last().is_none_or(|rate| numbers.left() as f64 > 6.0 * rate) {
         saturations.push(saturation().await?);
-        let rate = (PART * median(&saturations[rates.len()..])).max(1.0);
+        let (reached, by_speed): (Vec<f64>, Vec<f64>) = saturations[rates.len()..].iter().copied().unzip();
+        let rate = (PART * median(&reached)).max(1.0);
         // Clinics check what they get on machines of their own, as in the other measurements.
         let load = Load::start_with(numbers.clone(), (rate as u32, batch), move |session, seq| async move {
             sign(&session, seq, batch).await.map(|called| called.sets).map_err(|error| NotSigned::from(&error))
         });
         let from = Instant::now() + WARM_UP_TIME;
-        sleep(WARM_UP_TIME + TURN_TIME).await;
-        let turn = load.stop().await?.since(from);
-        slices.extend(turn.over_time(from, SLICE).into_iter().take(TURN_TIME.div_duration_f64(SLICE) as usize));
-        all = all.and(turn);
+        let ((), speed) = gauged(message, sleep(WARM_UP_TIME + TURN_TIME)).await?;
+        let calls = load.stop().await?.since(from);
+        let turn = Turn { load: rate / (speed * median(&by_speed)), call: calls.between(from, Instant::now()).call };
+        if turn.has_kept_speed() {
+            at_kept_speed = at_kept_speed.and(calls.clone());
+        }
+        slices.extend(calls.over_time(from, SLICE).into_iter().take(TURN_TIME.div_duration_f64(SLICE) as usize));
+        all = all.and(calls);
+        turns.push(turn);
         rates.push(rate);
     }
     slices.iter_mut().for_each(|slice| slice.count *= u64::from(batch));
     let plot = Plot { slice: SLICE, slices: &slices, marks: &[], failures: &[] };
     let (rate, phase) = (median(&rates) as u32, all.between(start, Instant::now()));
-    let saturations = saturations.into_iter().map(|saturation| saturation as u32).collect();
-    Ok(Steady { rate, batch, phase, saturations, plot: plot.svg() + &plot.legend() })
+    let saturations = saturations.into_iter().map(|(reached, _)| reached as u32).collect();
+    let is_most = 2 * turns.iter().filter(|turn| turn.has_kept_speed()).count() > turns.len();
+    let at_kept_speed = is_most.then(|| at_kept_speed.between(start, Instant::now()).call);
+    Ok(Steady { rate, batch, phase, saturations, turns, at_kept_speed, plot: plot.svg() + &plot.legend() })
 }
 
 impl Steady {
@@ -78,8 +115,11 @@ impl Steady {
 
 impl fmt::Display for Steady {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { rate, batch, saturations, phase, .. } = self;
+        let Self { rate, batch, saturations, phase, turns, .. } = self;
         writeln!(f, "{rate} a second, {batch} a call; saturation between the turns: {saturations:?}")?;
+        let told = |turn: &Turn| format!("{:.0} % {:.0} ms", 100.0 * turn.load, turn.call.max_us / 1e3);
+        let turns: Vec<String> = turns.iter().map(told).collect();
+        writeln!(f, "      load at the machine's speed of the moment, and the slowest call: {}", turns.join(", "))?;
         write!(f, "      {}", phase.to_string().replacen("documents", "calls", 1))
     }
 }

@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use curve25519_dalek::edwards::CompressedEdwardsY;
 use ed25519_dalek::{Signer as _, SigningKey};
-use rustix::time::{ClockId, clock_gettime};
 use serde::Serialize;
 use warifu_core::site::CeremoniesStep;
 use warifu_pki::{Certificate, verify_card_signature};
@@ -18,6 +17,7 @@ use warifu_protocol::{Command, OrderCommand, UnixMillis};
 
 use super::people::public;
 use super::pki::TrialPki;
+use crate::measure::thread_time;
 
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub struct Cost {
@@ -54,20 +54,14 @@ thread_local! {
 /// Begins a run. Gives the time now, for [`end`].
 pub(super) fn begin() -> Duration {
     SPENT.set(Spent::default());
-    now()
-}
-
-/// This thread's time on a processor.
-fn now() -> Duration {
-    let now = clock_gettime(ClockId::ThreadCPUTime);
-    Duration::new(now.tv_sec.try_into().unwrap_or_default(), now.tv_nsec.try_into().unwrap_or_default())
+    thread_time()
 }
 
 /// Times a piece of work. Pieces are not inside of each other.
 pub(super) fn of<T>(what: Of, work: impl FnOnce() -> T) -> T {
-    let began = now();
+    let began = thread_time();
     let done = work();
-    let took = now().saturating_sub(began);
+    let took = thread_time().saturating_sub(began);
     SPENT.with_borrow_mut(|spent| match what {
         Of::Threshold => spent.threshold += took,
         Of::Signatures => spent.signatures += took,
@@ -117,7 +111,7 @@ pub(super) fn signatures_in(command: &Command) -> (u64, u64) {
 }
 
 pub(super) fn end(began: Duration) -> Cost {
-    let total = now().saturating_sub(began);
+    let total = thread_time().saturating_sub(began);
     let spent = SPENT.take();
     let Units { ed25519, rsa, point } = *unit_costs();
     let counted = ed25519.mul_f64(spent.ed25519 as f64) + rsa.mul_f64(spent.rsa as f64);
@@ -161,9 +155,9 @@ fn unit_costs() -> &'static Units {
         let card_signature = TrialPki::get().card_sign(&message);
         let least = |verify: &dyn Fn() -> bool| {
             let time = |_| {
-                let began = now();
+                let began = thread_time();
                 std::hint::black_box(verify());
-                now().saturating_sub(began)
+                thread_time().saturating_sub(began)
             };
             (0..60).map(time).min().unwrap_or_default()
         };
@@ -186,10 +180,10 @@ mod tests {
 
     #[test]
     fn what_is_timed_and_what_is_counted_add_up() {
-        let busy = |until: Duration| while now() < until {};
+        let busy = |until: Duration| while thread_time() < until {};
         let began = begin();
-        of(Of::Threshold, || busy(now() + Duration::from_millis(5)));
-        busy(now() + Duration::from_millis(5));
+        of(Of::Threshold, || busy(thread_time() + Duration::from_millis(5)));
+        busy(thread_time() + Duration::from_millis(5));
         count(20, 0);
         let cost = end(began);
         assert!(cost.threshold >= 0.005 && cost.signatures > 0.0, "{cost:?}");
