@@ -258,8 +258,8 @@ impl Fleet {
     }
 
     /// Takes commitments of t holders out of their pools: those who are expected to answer soonest, with a little
-    /// chance in it so that equals share the load. The first set of a document with commitments is that of the others
-    /// of its [`Burst`] while all of these are well; RSA has too much arithmetic to gain by a shared write.
+    /// chance in it so that equals share the load. For its first set a document takes the signers of its [`Burst`]
+    /// before others, unless they are suspected. RSA has too much arithmetic to gain by a shared write.
     pub(crate) fn choose(
         &mut self,
         key: &GroupKey,

@@ -29,7 +29,7 @@ pub const SIGNERS_RETRY_MILLIS: u64 = 20;
 /// Documents of a call that share one signer set: their arithmetic takes ten times as long as the write that they
 /// share. Larger calls spread over all nodes.
 pub const SHARED_SET_DOCUMENTS_MAX: usize = 32;
-/// How long the first of them waits for the others, which a busy coordinator has ready in half of that.
+/// How long the first of them waits for the others at most: well below [`HEDGE_MILLIS_MIN`], which it counts towards.
 pub const SHARED_SET_MILLIS: u64 = 10;
 /// How long the documents of a call are expected to ask for signers.
 pub const ANNOUNCED_MILLIS: u64 = 100;
@@ -63,7 +63,7 @@ pub const UNPROVED_MILLIS: u64 = 10_000;
 /// A credential of which nodes lack their shares is read anew after this: a node whose shares were repaired is asked
 /// for signature shares again, so that others may be away.
 pub const LACKING_VIEW_LIFE_MILLIS: u64 = 3_000;
-/// The same while a document finds too few signers by it: that document waits for no less.
+/// The same while a document waits because it finds too few signers by that view.
 pub const LACKING_VIEW_LIFE_MILLIS_MIN: u64 = 250;
 /// What one item in a node's queue adds to the time that is expected of it, in microseconds: checks, rendering and
 /// arithmetic on a slow machine.
@@ -75,4 +75,5 @@ const _: () = assert!(COMMITMENT_RENEW_MILLIS + COMMITMENT_MARGIN_MILLIS < NONCE
 const _: () = assert!(SPARE_COMMITMENTS < POOL_MAX && POOL_MAX <= NONCE_POOL_MAX);
 const _: () = assert!(SPARE_COMMITMENTS <= COMMITMENTS_PER_REPLY_MAX);
 const _: () = assert!(HEDGE_MILLIS_MIN < HEDGE_MILLIS_MAX && HEDGE_MILLIS_MAX < SIGNING_DEADLINE_MILLIS);
+const _: () = assert!(2 * SHARED_SET_MILLIS < HEDGE_MILLIS_MIN);
 const _: () = assert!(BACKOFF_MILLIS_MAX < SIGNING_DEADLINE_MILLIS);
