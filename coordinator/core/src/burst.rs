@@ -40,7 +40,8 @@ impl Burst {
     /// A document has got these signers, in the order of their numbers. Others may join it if these have `room`.
     pub(crate) fn join(&mut self, nodes: Vec<NodeId>, room: bool, now: MonotonicMillis) {
         let joined = self.shared.take().filter(|shared| now < shared.until && shared.nodes == nodes);
-        let mut shared = joined.unwrap_or(SharedSet { nodes, documents: 0, until: now.plus(SHARED_SET_MILLIS) });
+        let mut shared =
+            joined.unwrap_or_else(|| SharedSet { nodes, documents: 0, until: now.plus(SHARED_SET_MILLIS) });
         shared.documents += 1;
         self.shared = (room && shared.documents < SHARED_SET_DOCUMENTS_MAX).then_some(shared);
     }
