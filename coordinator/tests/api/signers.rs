@@ -86,6 +86,7 @@ async fn sites_that_are_lost_just_after_a_repair_cost_no_document() {
         for (document, result) in documents.iter().zip(sign(&fixture, documents.clone()).await) {
             must_be_signed(&fixture, document, &result);
         }
+        assert!(fixture.sites.shares(3) > 0);
     }
 }
 
