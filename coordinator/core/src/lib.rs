@@ -28,4 +28,4 @@ pub use key::{GroupKey, GroupKeyError};
 pub use signing::{AttemptId, Effect, Rules, SignFailure, Signed, Signing};
 pub use stop::{StopProgress, StopRules, StopState};
 pub use time::MonotonicMillis;
-pub use view::is_view_due;
+pub use view::{is_view_due, lacks_holders};

@@ -15,7 +15,13 @@ use crate::limits::{LACKING_VIEW_LIFE_MILLIS, LACKING_VIEW_LIFE_MILLIS_MIN};
 #[must_use]
 pub fn is_view_due(age_millis: u64, is_short: bool, share_nodes: &BTreeSet<NodeId>, nodes: &[NodeId]) -> bool {
     let life = if is_short { LACKING_VIEW_LIFE_MILLIS_MIN } else { LACKING_VIEW_LIFE_MILLIS };
-    age_millis >= life && nodes.iter().any(|node| !share_nodes.contains(node))
+    age_millis >= life && lacks_holders(share_nodes, nodes)
+}
+
+/// Whether any of the cluster's `nodes` is none of a view's holders.
+#[must_use]
+pub fn lacks_holders(share_nodes: &BTreeSet<NodeId>, nodes: &[NodeId]) -> bool {
+    nodes.iter().any(|node| !share_nodes.contains(node))
 }
 
 #[cfg(test)]
