@@ -53,10 +53,17 @@ pub struct Turn {
     pub call: Spread,
 }
 
-impl Turn {
-    fn has_kept_speed(&self) -> bool {
-        self.load <= KEPT_SPEED_LOAD_MAX
-    }
+/// Documents a second as a part of saturation at this speed. `by_speed` are saturations, each for one unit of speed.
+fn load_at(rate: f64, speed: f64, by_speed: &[f64]) -> f64 {
+    rate / (speed * median(by_speed))
+}
+
+fn has_kept_speed(load: f64) -> bool {
+    load <= KEPT_SPEED_LOAD_MAX
+}
+
+fn have_most_kept_speed(loads: impl ExactSizeIterator<Item = f64>) -> bool {
+    loads.len() < 2 * loads.filter(|load| has_kept_speed(*load)).count()
 }
 
 /// Has documents come at 80 % of what these callers reach just before, in calls of the same size, each at its own
@@ -89,8 +96,8 @@ pub(super) async fn steady(
         let from = Instant::now() + WARM_UP_TIME;
         let ((), speed) = gauged(message, sleep(WARM_UP_TIME + TURN_TIME)).await?;
         let calls = load.stop().await?.since(from);
-        let turn = Turn { load: rate / (speed * median(&by_speed)), call: calls.between(from, Instant::now()).call };
-        if turn.has_kept_speed() {
+        let turn = Turn { load: load_at(rate, speed, &by_speed), call: calls.between(from, Instant::now()).call };
+        if has_kept_speed(turn.load) {
             at_kept_speed = at_kept_speed.and(calls.clone());
         }
         slices.extend(calls.over_time(from, SLICE).into_iter().take(TURN_TIME.div_duration_f64(SLICE) as usize));
@@ -102,7 +109,7 @@ pub(super) async fn steady(
     let plot = Plot { slice: SLICE, slices: &slices, marks: &[], failures: &[] };
     let (rate, phase) = (median(&rates) as u32, all.between(start, Instant::now()));
     let saturations = saturations.into_iter().map(|(reached, _)| reached as u32).collect();
-    let is_most = 2 * turns.iter().filter(|turn| turn.has_kept_speed()).count() > turns.len();
+    let is_most = have_most_kept_speed(turns.iter().map(|turn| turn.load));
     let at_kept_speed = is_most.then(|| at_kept_speed.between(start, Instant::now()).call);
     Ok(Steady { rate, batch, phase, saturations, turns, at_kept_speed, plot: plot.svg() + &plot.legend() })
 }
@@ -121,5 +128,24 @@ impl fmt::Display for Steady {
         let turns: Vec<String> = turns.iter().map(told).collect();
         writeln!(f, "      load at the machine's speed of the moment, and the slowest call: {}", turns.join(", "))?;
         write!(f, "      {}", phase.to_string().replacen("documents", "calls", 1))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_turn_is_left_out_only_when_the_machine_was_more_than_a_tenth_slower() {
+        // Saturation was 1,000 documents a second at a speed of 500.
+        let load = |speed| load_at(800.0, speed, &[1.5, 2.0, 9.0]);
+        assert_eq!([1_000.0, 500.0, 400.0].map(|speed| (100.0 * load(speed)).round() as u32), [40, 80, 100]);
+        assert_eq!([1_000.0, 500.0, 460.0, 450.0].map(|speed| has_kept_speed(load(speed))), [true, true, true, false]);
+    }
+
+    #[test]
+    fn a_figure_for_kept_speed_needs_more_than_half_of_the_turns() {
+        let loads: [&[f64]; 3] = [&[0.8, 0.8, 1.0], &[0.8, 1.0], &[]];
+        assert_eq!(loads.map(|loads| have_most_kept_speed(loads.iter().copied())), [true, false, false]);
     }
 }
