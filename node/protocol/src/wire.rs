@@ -601,6 +601,13 @@ pub enum CeremonyCall {
         /// A key made for this call, which the shares are sealed for.
         sealing: Blob,
     },
+    /// As [`Self::Remembered`], and refused if a copy of the asker's store has just asked so.
+    Starting {
+        /// The asker's boot id.
+        boot: BootId,
+        /// As in [`crate::NodeStarted`].
+        earlier: Vec<BootId>,
+    },
 }
 
 /// What a node's state remembers of another's latest start.

@@ -5,9 +5,9 @@ use std::time::Duration;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use warifu_core::site::{ANSWER_MILLIS, Admission, AdmissionError};
 use warifu_protocol::transport::{CallError, PeerClient, Role};
-use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
-use warifu_protocol::{ClusterRecord, NodeId};
+use warifu_protocol::{BootId, NodeId};
 
+use super::current::CurrentCluster;
 use crate::local::StartRecord;
 
 /// Asks all others, and returns those that do not let this node call them, if they are so many. If all are down, the
@@ -17,12 +17,14 @@ use crate::local::StartRecord;
 /// See [`AdmissionError`].
 pub async fn check(
     node: NodeId,
-    cluster: &ClusterRecord,
+    boot: BootId,
+    current: &CurrentCluster,
     starts: &StartRecord,
     peers: &PeerClient,
 ) -> Result<Vec<NodeId>, AdmissionError> {
-    let request = postcard::to_stdvec(&CeremonyCall::Remembered).expect("a call without fields serializes");
-    let mut admission = Admission::new(node, cluster);
+    let call = Admission::call(current.log_version(), boot, starts.earlier());
+    let request = postcard::to_stdvec(&call).expect("a call of boot ids serializes");
+    let mut admission = Admission::new(node, &current.cluster());
     let ask = |other: &NodeId| {
         let (request, other) = (&request, *other);
         async move { (other, peers.call(other, Role::Ceremony, request, Duration::from_millis(ANSWER_MILLIS)).await) }
@@ -34,9 +36,8 @@ pub async fn check(
             Err(error @ CallError::OtherCluster { .. }) => tracing::warn!("{error}"),
             _ => {}
         }
-        if let Ok(Ok(CeremonyReply::Remembered(remembered))) = answer.map(|reply| postcard::from_bytes(&reply)) {
-            admission.hear(from, remembered.as_ref(), starts.store, &starts.boots);
-        }
+        let reply = answer.ok().and_then(|reply| postcard::from_bytes(&reply).ok());
+        admission.hear(from, reply.as_ref(), starts.store, &starts.boots);
     }
     admission.verdict()
 }

@@ -93,11 +93,11 @@ impl CeremonyService {
         let (what, is_bulk, started) = (Call::from(&call).what, is_bulk(&call), Instant::now());
         let mark_at = |index| self.context.state.mark_at(index).ok().flatten();
         let NodeContext { gate, local, .. } = &self.context;
-        let reply =
-            self.ceremonies.answer(gate, from, call, (&view, local.as_ref()), mark_at).unwrap_or_else(|error| {
-                tracing::error!(error = &error as &dyn std::error::Error, "{what} cannot be taken");
-                CeremonyReply::NotYet
-            });
+        let reply = self.ceremonies.answer(gate, from, call, (&view, local.as_ref()), mark_at, clock::boot_millis());
+        let reply = reply.unwrap_or_else(|error| {
+            tracing::error!(error = &error as &dyn std::error::Error, "{what} cannot be taken");
+            CeremonyReply::NotYet
+        });
         if is_bulk {
             self.bulk.pace.worked(clock::now(), started.elapsed());
         }

@@ -114,6 +114,7 @@ impl From<&CeremonyCall> for Call {
             CeremonyCall::Repair(message) => ("parts of a repair", Some(message.part.body.ceremony)),
             CeremonyCall::StateRoot { .. } => ("state root", None),
             CeremonyCall::Remembered => ("what is remembered", None),
+            CeremonyCall::Starting { .. } => ("start", None),
             CeremonyCall::StateMark { .. } => ("state mark", None),
             CeremonyCall::Shares { .. } => ("lost shares", None),
         };
@@ -122,6 +123,7 @@ impl From<&CeremonyCall> for Call {
             CeremonyCall::Repair(message) => Some(message.part.node),
             CeremonyCall::StateRoot { .. }
             | CeremonyCall::Remembered
+            | CeremonyCall::Starting { .. }
             | CeremonyCall::StateMark { .. }
             | CeremonyCall::Shares { .. } => None,
         };

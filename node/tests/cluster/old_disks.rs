@@ -3,15 +3,19 @@
 use std::path::Path;
 use std::time::Duration;
 
+use anyhow::Context as _;
 use warifu_node::admin::{self, AdminReply, AdminRequest};
+use warifu_node::keys::NodeKeys;
 use warifu_node::{daemon, offline_store};
-use warifu_protocol::Policy;
-use warifu_protocol::wire::SignAnswer;
+use warifu_protocol::transport::Role;
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply, SignAnswer};
+use warifu_protocol::{BootId, NodeId, Policy};
 
+use crate::corrupt_members::client;
 use crate::membership::copy_directory;
 use crate::roster::replace;
 use crate::signing::{answer, csr, csr_item, enrol, enrolled, until_credential, until_generated_at};
-use crate::support::{TestCluster, node_id};
+use crate::support::{CALL, TestCluster, node_id};
 
 /// Changes bytes in the middle of what the file holds, so that pages that are in use are among them.
 fn must_damage(path: &Path) {
@@ -122,8 +126,8 @@ async fn a_backup_brings_signing_back_when_fewer_than_t_sites_are_left() -> anyh
 }
 
 /// The same node once more, on a copy of its disk and another port.
-fn twin(cluster: &TestCluster, data: &Path) -> anyhow::Result<warifu_node::config::NodeConfig> {
-    let mut config = cluster.config(node_id(3)).clone();
+fn twin(cluster: &TestCluster, of: NodeId, data: &Path) -> anyhow::Result<warifu_node::config::NodeConfig> {
+    let mut config = cluster.config(of).clone();
     config.node.data = data.to_owned();
     config.listen.quic = "127.0.0.1:0".parse()?;
     Ok(config)
@@ -142,7 +146,8 @@ async fn a_clone_beside_a_running_node_is_turned_away_and_the_node_goes_on() -> 
 
     let (_stop, stopped) = tokio::sync::watch::channel(false);
     let outcome =
-        tokio::time::timeout(Duration::from_secs(20), daemon::run(twin(&cluster, &copy)?, false, stopped)).await?;
+        tokio::time::timeout(Duration::from_secs(20), daemon::run(twin(&cluster, original, &copy)?, false, stopped))
+            .await?;
     let error = format!("{:#}", outcome.expect_err("refuses to join"));
     assert!(error.contains("older than the cluster remembers"), "{error}");
     let item = csr_item(&cluster, &both).await?;
@@ -153,12 +158,15 @@ async fn a_clone_beside_a_running_node_is_turned_away_and_the_node_goes_on() -> 
 #[tokio::test(flavor = "multi_thread")]
 async fn of_two_clones_that_start_at_once_never_both_may_sign() -> anyhow::Result<()> {
     let (mut cluster, _) = enrolled(3, 2).await?;
-    let original = node_id(3);
-    until_generated_at(&cluster, &[original]).await?;
+    until_generated_at(&cluster, &[1, 2, 3].map(node_id)).await?;
+    // The worst case: the leader's place is free, and both stand for election at the same moments, before the others.
+    let original = cluster.until(node_id(1), "led", |status| status.leader.is_some()).await?.leader.context("led")?;
+    let raft = &mut cluster.config_mut(original).raft;
+    [raft.heartbeat, raft.election_min, raft.election_max] = [50, 200, 201].map(Duration::from_millis);
     cluster.stop_node(original).await?;
     let copy = cluster.directory.path().join("clone");
     copy_directory(&cluster.config(original).node.data, &copy)?;
-    let config = twin(&cluster, &copy)?;
+    let config = twin(&cluster, original, &copy)?;
     let sockets = [cluster.config(original).admin_socket(), config.admin_socket()];
     let (stop, stopped) = tokio::sync::watch::channel(false);
     let clone = tokio::spawn(daemon::run(config, false, stopped));
@@ -166,10 +174,13 @@ async fn of_two_clones_that_start_at_once_never_both_may_sign() -> anyhow::Resul
     let mut ever = [false; 2];
     for _ in 0..60 {
         tokio::time::sleep(Duration::from_millis(100)).await;
-        let mut open = [false; 2];
-        for (open, socket) in open.iter_mut().zip(&sockets) {
-            *open = matches!(admin::ask(socket, &AdminRequest::Status).await, Ok(AdminReply::Status(status)) if status.confirmed);
+        let (mut open, mut leads) = ([false; 2], [false; 2]);
+        for (which, socket) in sockets.iter().enumerate() {
+            if let Ok(AdminReply::Status(status)) = admin::ask(socket, &AdminRequest::Status).await {
+                (open[which], leads[which]) = (status.confirmed, status.leader == Some(original));
+            }
         }
+        assert_ne!(leads, [true, true], "two of one node lead");
         assert_ne!(open, [true, true], "two of one node may sign");
         ever = [ever[0] | open[0], ever[1] | open[1]];
     }
@@ -178,4 +189,24 @@ async fn of_two_clones_that_start_at_once_never_both_may_sign() -> anyhow::Resul
     let _ = stop.send(true);
     let _ = clone.await;
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_does_not_join_while_the_start_of_its_clone_is_on_its_way_into_the_log() -> anyhow::Result<()> {
+    let mut cluster = TestCluster::start(3, 2).await?;
+    let (original, other) = (node_id(3), node_id(1));
+    // Both are to have applied all three starts, after which every site is known to take the call.
+    let index = cluster.write(original, 1).await?;
+    cluster.until(other, "past the starts", |status| status.applied >= index).await?;
+    let logged = cluster.status(original).await?.boot;
+    cluster.stop_node(original).await?;
+
+    let clone = client(&cluster, &NodeKeys::load(&cluster.config(original).node.keys)?.tls)?;
+    let call = CeremonyCall::Starting { boot: BootId::new([9; 16]), earlier: vec![logged] };
+    let reply = clone.call(other, Role::Ceremony, &postcard::to_stdvec(&call)?, CALL).await?;
+    assert!(matches!(postcard::from_bytes(&reply)?, CeremonyReply::Remembered(Some(_))));
+    cluster.start_node(original, false);
+    let error = format!("{:#}", cluster.ended_node(original).await.expect_err("refuses to join"));
+    assert!(error.contains("a copy of it is starting elsewhere") && error.contains("30 s"), "{error}");
+    cluster.write(other, 2).await.map(drop)
 }

@@ -180,8 +180,8 @@ impl World {
             let lie = self.adversary.forged_mark(index).filter(|_| site.mischief.is_some() && self.plan.within_liars());
             lie.or_else(|| state.marks.get(&index).map(|root| mark(&index.to_be_bytes(), *root)))
         };
-        let answer =
-            || process.ceremonies.answer(&process.gate, asker.node, call, (&state.registry, &site.disk.local), mark_at);
+        let (stores, now) = ((&state.registry, &site.disk.local), self.boot_clock());
+        let answer = || process.ceremonies.answer(&process.gate, asker.node, call, stores, mark_at, now);
         let mut reply = cost::of(Of::Threshold, answer).unwrap_or(CeremonyReply::NotYet);
         if let (Some(_), CeremonyReply::StateRoot(signed)) = (site.mischief, &mut reply) {
             let root = mischief::root(site.mischief, signed.body.root, &mut self.counters);

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use parking_lot::Mutex;
 use rand_core::SeedableRng as _;
 use warifu_core::ceremony::CeremonyEffect;
+use warifu_core::registry::log_version;
 use warifu_core::signer::NoncePools;
 use warifu_core::site::gate::Gate;
 use warifu_core::site::holds::Holds;
@@ -13,7 +14,6 @@ use warifu_core::site::{
     RateBound, ShareGiver,
 };
 use warifu_node::service::AllCores;
-use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEntry, AuditEvent, BootId, NodeId};
 
 use super::apply::AppliedBatch;
@@ -172,23 +172,26 @@ impl World {
     /// Before it joins, a node asks the others what they remember of it.
     fn ask_what_is_remembered(&mut self, place: Place) {
         let Some(cluster) = self.cluster_of(place).cloned() else { return };
-        let Some(process) = self.process_mut(place) else { return };
+        let Some(site) = self.sites.get_mut(&place) else { return };
+        let Some(process) = site.process.as_mut() else { return };
+        let version = log_version(&site.disk.state.registry).expect("a map in memory does not fail");
+        let call = Admission::call(version, process.gate.boot(), site.disk.local.starts.earlier());
         let others = process.admission.insert(Admission::new(place.node, &cluster)).silent().clone();
         for node in others {
-            let request = Request::Ceremony(CeremonyCall::Remembered);
+            let request = Request::Ceremony(call.clone());
             self.call(Party::Site(place), node, request, ANSWER_MILLIS, Then::Remembered(node));
         }
     }
 
     pub(super) fn remembered_answered(&mut self, place: Place, node: NodeId, reply: Option<Reply>) {
-        let remembered = match reply {
-            Some(Reply::Ceremony(CeremonyReply::Remembered(remembered))) => remembered,
+        let reply = match reply {
+            Some(Reply::Ceremony(reply)) => Some(reply),
             Some(_) | None => None,
         };
         let Some(site) = self.sites.get_mut(&place) else { return };
         let Some(admission) = site.process.as_mut().and_then(|process| process.admission.as_mut()) else { return };
         let starts = &site.disk.local.starts;
-        admission.hear(node, remembered.as_ref(), starts.store, &starts.boots);
+        admission.hear(node, reply.as_ref(), starts.store, &starts.boots);
         if !admission.silent().is_empty() {
             return;
         }

@@ -1,10 +1,13 @@
 //! Before a node joins consensus it asks the others what they remember of it: a wiped, foreign or outdated store must
-//! not even vote.
+//! not even vote, nor must the second of two copies that start at once.
 
 use std::collections::BTreeSet;
 
-use warifu_protocol::wire::Remembered;
-use warifu_protocol::{BootId, ClusterRecord, NodeId, StoreId};
+use warifu_protocol::since::STARTING_SINCE;
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
+use warifu_protocol::{BootId, ClusterRecord, NodeId, Refusal, StoreId};
+
+use super::pending_starts::PENDING_START_MILLIS;
 
 /// What is remembered as the latest start of a store that an order admitted and that has not started yet.
 const NEVER_STARTED: BootId = BootId::new([0; BootId::LEN]);
@@ -28,6 +31,15 @@ pub enum AdmissionError {
         /// Who says so.
         said: Vec<NodeId>,
     },
+    /// A copy of this store asked first.
+    #[error(
+        "nodes {said:?} have just heard of another start of this store: a copy of it is starting elsewhere. Find the copy and stop it; the site's own store can be started {} s after that",
+        PENDING_START_MILLIS / 1_000
+    )]
+    StartedTwice {
+        /// Who says so.
+        said: Vec<NodeId>,
+    },
 }
 
 /// What the others say of a store. f+1 of them must agree before it is turned away, since f may lie.
@@ -37,6 +49,7 @@ pub struct Admission {
     silent: BTreeSet<NodeId>,
     other_store: Vec<NodeId>,
     outdated: Vec<NodeId>,
+    started_twice: Vec<NodeId>,
     shut_out_by: Vec<NodeId>,
 }
 
@@ -46,8 +59,15 @@ impl Admission {
     pub fn new(node: NodeId, cluster: &ClusterRecord) -> Self {
         let mut silent: BTreeSet<_> = cluster.node_ids().into_iter().collect();
         silent.remove(&node);
-        let (other_store, outdated, shut_out_by) = (Vec::new(), Vec::new(), Vec::new());
-        Self { needed: usize::from(cluster.liars) + 1, silent, other_store, outdated, shut_out_by }
+        let [other_store, outdated, started_twice, shut_out_by] = Default::default();
+        Self { needed: usize::from(cluster.liars) + 1, silent, other_store, outdated, started_twice, shut_out_by }
+    }
+
+    /// What the others are asked by a store that starts as `boot` after the starts `earlier`, and whose state uses this
+    /// version of log entries.
+    #[must_use]
+    pub fn call(log_version: u16, boot: BootId, earlier: Vec<BootId>) -> CeremonyCall {
+        if log_version >= STARTING_SINCE { CeremonyCall::Starting { boot, earlier } } else { CeremonyCall::Remembered }
     }
 
     /// Who is to be asked, or has not answered yet.
@@ -56,15 +76,20 @@ impl Admission {
         &self.silent
     }
 
-    /// Takes what a node that was asked remembers; nothing if it does not, or has not answered in time. `store` and
-    /// `boots` are what the disk knows of its starts.
-    pub fn hear(&mut self, from: NodeId, remembered: Option<&Remembered>, store: StoreId, boots: &[BootId]) {
-        let is_first = self.silent.remove(&from);
-        let Some(remembered) = remembered.filter(|_| is_first) else { return };
-        if remembered.store != store {
-            self.other_store.push(from);
-        } else if remembered.boot != NEVER_STARTED && !boots.contains(&remembered.boot) {
-            self.outdated.push(from);
+    /// Takes the reply of a node that was asked; nothing if it has not answered in time. `store` and `boots` are what
+    /// the disk knows of its starts.
+    pub fn hear(&mut self, from: NodeId, reply: Option<&CeremonyReply>, store: StoreId, boots: &[BootId]) {
+        if !self.silent.remove(&from) {
+            return;
+        }
+        if let Some(CeremonyReply::Remembered(Some(remembered))) = reply {
+            if remembered.store != store {
+                self.other_store.push(from);
+            } else if remembered.boot != NEVER_STARTED && !boots.contains(&remembered.boot) {
+                self.outdated.push(from);
+            }
+        } else if let Some(CeremonyReply::Refused(Refusal::NodeRolledBack { .. })) = reply {
+            self.started_twice.push(from);
         }
     }
 
@@ -85,7 +110,51 @@ impl Admission {
         if self.outdated.len() >= self.needed {
             return Err(AdmissionError::Outdated { said: self.outdated });
         }
+        // Some have applied the other start already, and some have only heard of it.
+        self.started_twice.append(&mut self.outdated);
+        if self.started_twice.len() >= self.needed {
+            return Err(AdmissionError::StartedTwice { said: self.started_twice });
+        }
         self.shut_out_by.sort_unstable();
         Ok(if self.shut_out_by.len() >= self.needed { self.shut_out_by } else { Vec::new() })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::confirmation::tests::{BOOT, cluster};
+    use warifu_protocol::wire::Remembered;
+    use warifu_testkit::node;
+
+    const STORE: StoreId = StoreId::new([5; 16]);
+
+    /// Of node 1 of five, of which one may lie.
+    fn verdict(replies: &[(u8, &CeremonyReply)]) -> Result<Vec<NodeId>, AdmissionError> {
+        let mut admission = Admission::new(node(1), &cluster());
+        replies.iter().for_each(|(from, reply)| admission.hear(node(*from), Some(reply), STORE, &[BOOT]));
+        admission.verdict()
+    }
+
+    #[test]
+    fn a_store_is_turned_away_when_more_nodes_than_may_lie_know_of_another_start_logged_or_not() {
+        let remembered = |boot| CeremonyReply::Remembered(Some(Remembered { store: STORE, boot }));
+        let (own, logged) = (&remembered(BOOT), &remembered(BootId::new([8; 16])));
+        let heard = &CeremonyReply::Refused(Refusal::NodeRolledBack { node: node(1) });
+        assert!(verdict(&[(2, heard), (2, heard), (3, own), (4, own)]).is_ok(), "one may lie, also twice");
+        for second in [heard, logged] {
+            let found = verdict(&[(2, heard), (3, second), (4, own), (5, own)]);
+            assert!(
+                matches!(&found, Err(AdmissionError::StartedTwice { said }) if *said == [2, 3].map(node)),
+                "{found:?}"
+            );
+        }
+        assert!(matches!(verdict(&[(2, logged), (3, logged), (4, heard)]), Err(AdmissionError::Outdated { .. })));
+    }
+
+    #[test]
+    fn sites_that_may_run_the_first_release_are_asked_what_it_knows() {
+        assert_eq!(Admission::call(1, BOOT, Vec::new()), CeremonyCall::Remembered);
+        assert_eq!(Admission::call(2, BOOT, Vec::new()), CeremonyCall::Starting { boot: BOOT, earlier: Vec::new() });
     }
 }

@@ -15,6 +15,7 @@ use warifu_protocol::{
 
 use super::gate::Gate;
 use super::own_shares::{OwnShares, ShareCheck};
+use super::pending_starts::PendingStarts;
 use crate::ceremony::repair::Repairs;
 use crate::ceremony::{
     Backlog, CeremonyEffect, CeremonyError, Dealings, Dkg, DueRefreshes, Imports, OneTimeKeys, OpenShare, RsaRepairs,
@@ -23,6 +24,7 @@ use crate::ceremony::{
 use crate::identity::NodeIdentity;
 use crate::import::OpenPacket;
 use crate::registry::{Registry as _, StateStore};
+use crate::signer::MonotonicMillis;
 
 /// Time for a peer to take round-2 packages or parts of a repair.
 pub const DELIVERY_MILLIS: u64 = 5_000;
@@ -44,6 +46,7 @@ pub struct Ceremonies<K = SealingKey, M: OneTimeKeys = SystemKeys> {
     backlog: Mutex<Backlog>,
     due: Mutex<DueRefreshes>,
     own_shares: Mutex<ShareCheck>,
+    pending_starts: Mutex<PendingStarts>,
 }
 
 /// What the shell lets one step do.
@@ -94,6 +97,7 @@ impl Parcel {
             }
             CeremonyCall::StateRoot { .. }
             | CeremonyCall::Remembered
+            | CeremonyCall::Starting { .. }
             | CeremonyCall::StateMark { .. }
             | CeremonyCall::Shares { .. } => None,
         }
@@ -114,6 +118,7 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
             backlog: Mutex::new(Backlog::new(identity.node())),
             due: Mutex::new(DueRefreshes::new(identity.clone())),
             own_shares: Mutex::new(ShareCheck::new(rest_millis)),
+            pending_starts: Mutex::default(),
             identity,
         }
     }
@@ -188,7 +193,11 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         call: CeremonyCall,
         (state, local): (&S, &impl OpenShare),
         mark_at: impl FnOnce(u64) -> Option<Sha256>,
+        now: MonotonicMillis,
     ) -> Result<CeremonyReply, CeremonyError> {
+        let remembered = || {
+            state.node(from).map(|record| record.map(|record| Remembered { store: record.store, boot: record.boot }))
+        };
         match call {
             CeremonyCall::Round2(message) => self.dkg.lock().handle_round2(from, *message, state),
             CeremonyCall::Repair(message) if gate.is_open() => self.repairs.lock().handle(from, *message, state),
@@ -197,10 +206,13 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
                 self.rsa_repairs.lock().give(from, (&keys, &sealing), state, local)
             }
             CeremonyCall::Repair(_) | CeremonyCall::Shares { .. } => Ok(CeremonyReply::NotYet),
-            CeremonyCall::Remembered => {
-                let remembered = state.node(from)?.map(|record| Remembered { store: record.store, boot: record.boot });
-                Ok(CeremonyReply::Remembered(remembered))
-            }
+            CeremonyCall::Remembered => Ok(CeremonyReply::Remembered(remembered()?)),
+            CeremonyCall::Starting { boot, earlier } => Ok(match remembered()? {
+                Some(logged) if !self.pending_starts.lock().note(from, logged.boot, (boot, &earlier), now) => {
+                    CeremonyReply::Refused(Refusal::NodeRolledBack { node: from })
+                }
+                remembered => CeremonyReply::Remembered(remembered),
+            }),
             CeremonyCall::StateMark { index } => Ok(mark_at(index).map_or(CeremonyReply::NotYet, |mark| {
                 CeremonyReply::StateMark(self.identity.sign(StateMark { index, mark }))
             })),

@@ -13,6 +13,7 @@ mod hold_record;
 mod hold_schedule;
 pub mod holds;
 mod own_shares;
+mod pending_starts;
 mod rate_bound;
 mod receipt_giver;
 mod share_batch;
