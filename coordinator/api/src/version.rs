@@ -41,7 +41,7 @@ use http::HeaderValue;
 pub const API_VERSION_HEADER: &str = "warifu-api-version";
 
 /// The newest version, which [`ApiClient`](crate::ApiClient) asks for.
-pub const API_VERSION: ApiVersion = ApiVersion::V2;
+pub const API_VERSION: ApiVersion = ApiVersion::V3;
 
 /// A version of the interface. Later ones are greater.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -50,6 +50,8 @@ pub enum ApiVersion {
     V1,
     /// Answers may have more fields and values than in the first release.
     V2,
+    /// Answers may have more fields and values than in the second release.
+    V3,
 }
 
 impl ApiVersion {
@@ -60,17 +62,19 @@ impl ApiVersion {
         match digits.trim_start_matches('0') {
             "" => None,
             "1" => Some(Self::V1),
-            _ => Some(Self::V2),
+            "2" => Some(Self::V2),
+            _ => Some(Self::V3),
         }
     }
 
-    /// The version of frames between the programs that has the same kinds of things: what came with version 2 is new to
+    /// The version of frames between the programs that has the same kinds of things: what came with a version is new to
     /// both.
     #[must_use]
     pub const fn in_frames(self) -> u8 {
         match self {
             Self::V1 => 1,
             Self::V2 => 2,
+            Self::V3 => 3,
         }
     }
 
@@ -80,6 +84,7 @@ impl ApiVersion {
         match self {
             Self::V1 => 1,
             Self::V2 => 2,
+            Self::V3 => 3,
         }
     }
 }
@@ -94,8 +99,9 @@ mod tests {
             ("1", Some(ApiVersion::V1)),
             ("2", Some(ApiVersion::V2)),
             ("02", Some(ApiVersion::V2)),
-            ("3", Some(ApiVersion::V2)),
-            ("99999999999999999999999", Some(ApiVersion::V2)),
+            ("3", Some(ApiVersion::V3)),
+            ("4", Some(ApiVersion::V3)),
+            ("99999999999999999999999", Some(ApiVersion::V3)),
             ("0", None),
             ("", None),
             ("-1", None),
@@ -112,7 +118,7 @@ mod tests {
                 "{value:?}"
             );
         }
-        for version in [ApiVersion::V1, ApiVersion::V2] {
+        for version in [ApiVersion::V1, ApiVersion::V2, ApiVersion::V3] {
             assert_eq!(ApiVersion::asked_for(&HeaderValue::from(version.number())), Some(version));
         }
         assert_eq!(ApiVersion::asked_for(&HeaderValue::from(API_VERSION.number() + 1)), Some(API_VERSION));

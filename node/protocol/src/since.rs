@@ -258,5 +258,9 @@ impl OrderReply {
 
 /// The version of frames that carries what is new in log entries of a version.
 const fn in_frames(entries: u16) -> u8 {
-    if entries < 2 { 1 } else { 2 }
+    match entries {
+        0 | 1 => 1,
+        2 => 2,
+        _ => 3,
+    }
 }
