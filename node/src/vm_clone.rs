@@ -233,26 +233,17 @@ mod tests {
     }
 
     #[tokio::test]
+    #[ignore = "needs root"]
     async fn a_uevent_that_is_sent_as_the_kernel_sends_it_is_heard() {
         let mut watch = VmCloneWatch::start(None).expect("a watch");
-        if watch.uevents.is_none() {
-            return skip("uevents cannot be heard here");
-        }
+        assert!(watch.uevents.is_some(), "uevents cannot be heard here");
         let sender = socket_with(AddressFamily::NETLINK, SocketType::RAW, SocketFlags::CLOEXEC, Some(KOBJECT_UEVENT))
             .expect("a socket");
         let send = |uevent| sendto(&sender, uevent, SendFlags::empty(), &SocketAddrNetlink::new(0, KERNEL_GROUP));
-        match send(b"change@/devices/x\0ACTION=change\0SUBSYSTEM=x\0") {
-            Err(Errno::PERM) => return skip("only root may send a uevent"),
-            sent => assert!(sent.is_ok(), "{sent:?}"),
-        }
+        send(b"change@/devices/x\0ACTION=change\0SUBSYSTEM=x\0").expect("root may send a uevent");
         let quiet = tokio::time::timeout(FILE_INTERVAL, watch.changed()).await;
         assert!(quiet.is_err(), "{quiet:?}");
         send(TOLD).expect("it is sent");
         assert_eq!(tokio::time::timeout(PATIENCE, watch.changed()).await, Ok(Sign::Uevent));
-    }
-
-    #[expect(clippy::print_stderr, reason = "a test that proves nothing must say so")]
-    fn skip(why: &str) {
-        eprintln!("SKIPPED: {why}");
     }
 }

@@ -129,6 +129,7 @@ fn nothing_opens_a_destroyed_share_in_raw_stores_and_backups_with_a_kek_in_files
 }
 
 #[test]
+#[ignore = "needs SoftHSM2"]
 fn nothing_opens_a_destroyed_share_in_raw_stores_and_backups_with_a_kek_in_a_token() {
     with_softhsm("nothing_opens_a_destroyed_share_in_raw_stores_and_backups_with_a_kek_in_a_token", |hsm| {
         let site = tempfile::tempdir().unwrap();

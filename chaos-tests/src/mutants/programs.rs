@@ -81,7 +81,10 @@ impl Programs {
     pub(super) fn run(&self, test: &Test, weakening: Option<&str>) -> anyhow::Result<TestOutcome> {
         let (executable, directory) = self.tests.get(&test.program).context("every program that is named was built")?;
         let mut command = Command::new(executable);
-        command.args([&test.name, "--exact"]).current_dir(directory).env("CARGO_MANIFEST_DIR", directory);
+        command
+            .args([&test.name, "--exact", "--include-ignored"])
+            .current_dir(directory)
+            .env("CARGO_MANIFEST_DIR", directory);
         command.env_remove(VARIABLE).envs(weakening.map(|weakening| (VARIABLE, weakening)));
         let mut running = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
         let mut out = running.stdout.take().context("a test has an output")?;

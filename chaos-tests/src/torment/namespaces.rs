@@ -127,20 +127,13 @@ fn ip(arguments: &[&str]) -> anyhow::Result<String> {
 
 #[cfg(test)]
 mod tests {
-    use std::io::Write as _;
-
     use super::*;
 
     #[test]
+    #[ignore = "needs root, and ip"]
     fn nothing_is_left_of_namespaces_that_are_given_up() {
         let nodes: Vec<NodeId> = (1..=2).filter_map(NodeId::new).collect();
-        let made = match Namespaces::make(&nodes) {
-            Ok(made) => made,
-            Err(error) => {
-                writeln!(std::io::stderr(), "skipped: {error}").expect("somebody reads it");
-                return;
-            }
-        };
+        let made = Namespaces::make(&nodes).expect("namespaces can be made");
         let (names, bridge) = (made.names(), made.bridge());
         let there = |names: &[String]| {
             let list = ip(&["netns", "list"]).expect("a list");

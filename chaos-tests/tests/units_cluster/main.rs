@@ -38,10 +38,8 @@ const INSIDE: &str = "WARIFU_UNITS_INSIDE";
 const PATIENCE: Duration = Duration::from_secs(120);
 
 #[test]
+#[ignore = "needs root, ip, setpriv, systemd-analyze and SoftHSM2"]
 fn daemons_do_all_their_work_under_what_their_units_let_them() {
-    if let Some(missing) = missing() {
-        return say(&format!("skipped: {missing}"));
-    }
     if std::env::var_os(INSIDE).is_some() {
         let runtime = tokio::runtime::Runtime::new().expect("a runtime");
         return runtime.block_on(story()).expect("everything works");
@@ -52,36 +50,18 @@ fn daemons_do_all_their_work_under_what_their_units_let_them() {
         .args(["--net", "sh", "-c", "ip link set lo up && exec \"$0\" \"$@\""])
         .arg(std::env::current_exe().expect("this program"));
     inside
-        .args(["--exact", "daemons_do_all_their_work_under_what_their_units_let_them", "--nocapture"])
+        .args([
+            "--exact",
+            "daemons_do_all_their_work_under_what_their_units_let_them",
+            "--include-ignored",
+            "--nocapture",
+        ])
         .env(INSIDE, "1");
     assert!(inside.status().expect("it runs").success());
 }
 
-/// What this machine lacks.
-fn missing() -> Option<&'static str> {
-    let works = |program: &str, arguments: &[&str]| {
-        Command::new(program).args(arguments).output().is_ok_and(|output| output.status.success())
-    };
-    if !rustix::process::geteuid().is_root() {
-        return Some("only root may put a daemon where its unit does");
-    }
-    if !works("unshare", &["--mount", "--uts", "--net", "ip", "link"]) {
-        return Some("no namespaces can be made here");
-    }
-    if !works("setpriv", &["--version"]) || !works("cc", &["--version"]) {
-        return Some("there is no setpriv or no C compiler");
-    }
-    (!works("systemd-analyze", &["syscall-filter", "@default"]))
-        .then_some("there is no systemd-analyze, which knows the groups of system calls")
-}
-
-#[expect(clippy::print_stdout, reason = "a skipped test must say so")]
-fn say(what: &str) {
-    println!("{what}");
-}
-
 /// Three sites of which two sign: the first is no more than company, the second has its KEK in files, the third in a
-/// token if SoftHSM is here.
+/// token.
 async fn story() -> anyhow::Result<()> {
     let directory = tempfile::tempdir()?;
     let program = Path::new(env!("CARGO_BIN_EXE_torment"));
@@ -89,7 +69,7 @@ async fn story() -> anyhow::Result<()> {
     let confined = [in_files, in_token];
     let mut cluster = found(directory.path(), program)?;
     for node in confined {
-        put_in_place(&mut cluster, node, program, node == in_token && has_softhsm())?;
+        put_in_place(&mut cluster, node, program, node == in_token)?;
     }
     cluster.start()?;
     cluster.wait_ready(PATIENCE).await?;
@@ -140,10 +120,7 @@ async fn story() -> anyhow::Result<()> {
     }
     sign("33333333-3333-4333-8333-333333333333").await?;
 
-    for (node, place) in [
-        (in_files, "/etc/warifu/node/keys/kek"),
-        (in_token, if has_softhsm() { "the token `warifu`" } else { "/etc/warifu" }),
-    ] {
+    for (node, place) in [(in_files, "/etc/warifu/node/keys/kek"), (in_token, "the token `warifu`")] {
         cluster.stop_node(node);
         let settings = cluster.node_directory(node).join("place").join("settings");
         let without: String = std::fs::read_to_string(&settings)?
@@ -161,14 +138,6 @@ async fn story() -> anyhow::Result<()> {
     }
     cluster.stop();
     Ok(())
-}
-
-fn has_softhsm() -> bool {
-    let is_here = Path::new(SOFTHSM).exists() && Command::new("softhsm2-util").arg("--version").output().is_ok();
-    if !is_here {
-        say("without SoftHSM: no token is tried");
-    }
-    is_here
 }
 
 /// Founds the cluster. Its coordinator is put where its unit does when it is started: a local cluster starts it by its

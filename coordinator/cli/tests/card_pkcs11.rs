@@ -1,5 +1,4 @@
-//! Cards behind a PKCS#11 module, with SoftHSM2 in the place of a real card. Each test is skipped, and says so, where
-//! SoftHSM2 is not installed.
+//! Cards behind a PKCS#11 module, with SoftHSM2 in the place of a real card.
 //!
 //! SoftHSM2 finds its tokens through an environment variable that a process cannot set for itself safely, so each test
 //! runs its body in a child: this same program, told to run that one test with the variable set. SoftHSM2 never locks a
@@ -38,6 +37,7 @@ const fn called(id: &'static [u8], label: &'static str) -> KeyNames<'static> {
 }
 
 #[test]
+#[ignore = "needs SoftHSM2"]
 fn an_rsa_card_signs_with_the_bare_mechanism_and_our_digest_info() {
     with_softhsm("an_rsa_card_signs_with_the_bare_mechanism_and_our_digest_info", |hsm| {
         let (_, session) = softhsm::must_make_card(hsm, "JPKI");
@@ -59,6 +59,7 @@ fn an_rsa_card_signs_with_the_bare_mechanism_and_our_digest_info() {
 }
 
 #[test]
+#[ignore = "needs SoftHSM2"]
 fn a_p384_card_signs_raw_r_and_s() {
     with_softhsm("a_p384_card_signs_raw_r_and_s", |hsm| {
         let (session, key) = must_make_p384_card(hsm);
@@ -72,6 +73,7 @@ fn a_p384_card_signs_raw_r_and_s() {
 }
 
 #[test]
+#[ignore = "needs SoftHSM2"]
 fn a_wrong_pin_is_refused_and_counted_even_right_after_a_right_one() {
     with_softhsm("a_wrong_pin_is_refused_and_counted_even_right_after_a_right_one", |hsm| {
         let (session, _) = must_make_p384_card(hsm);
@@ -88,6 +90,7 @@ fn a_wrong_pin_is_refused_and_counted_even_right_after_a_right_one() {
 }
 
 #[test]
+#[ignore = "needs SoftHSM2"]
 fn a_pin_too_short_for_the_token_is_not_tried() {
     with_softhsm("a_pin_too_short_for_the_token_is_not_tried", |hsm| {
         must_make_p384_card(hsm);
@@ -99,6 +102,7 @@ fn a_pin_too_short_for_the_token_is_not_tried() {
 }
 
 #[test]
+#[ignore = "needs SoftHSM2"]
 fn absent_modules_tokens_and_objects_are_named() {
     with_softhsm("absent_modules_tokens_and_objects_are_named", |hsm| {
         let readers = readers(&hsm.module).unwrap();
@@ -131,6 +135,7 @@ fn absent_modules_tokens_and_objects_are_named() {
 }
 
 #[test]
+#[ignore = "needs SoftHSM2"]
 fn of_several_matching_tokens_the_one_with_the_certificate_is_taken() {
     with_softhsm("of_several_matching_tokens_the_one_with_the_certificate_is_taken", |hsm| {
         let (_, authentication) = softhsm::must_make_card(hsm, "JPKI (User Authentication PIN)");
@@ -162,6 +167,7 @@ fn of_several_matching_tokens_the_one_with_the_certificate_is_taken() {
 }
 
 #[test]
+#[ignore = "needs SoftHSM2"]
 fn the_certificates_label_selects_its_key() {
     with_softhsm("the_certificates_label_selects_its_key", |hsm| {
         let (_, session) = softhsm::must_make_card(hsm, "HPKI");
@@ -179,6 +185,7 @@ fn the_certificates_label_selects_its_key() {
 }
 
 #[test]
+#[ignore = "needs SoftHSM2"]
 fn a_key_that_is_not_the_certificates_or_too_weak_is_refused() {
     with_softhsm("a_key_that_is_not_the_certificates_or_too_weak_is_refused", |hsm| {
         let (_, session) = softhsm::must_make_card(hsm, "HPKI");
@@ -200,6 +207,7 @@ fn a_key_that_is_not_the_certificates_or_too_weak_is_refused() {
 
 /// The names that the modules of HPKI cards and of the J-LIS client give: certificate and key have no id in common.
 #[test]
+#[ignore = "needs SoftHSM2"]
 fn a_key_is_found_that_does_not_share_the_certificates_id() {
     with_softhsm("a_key_is_found_that_does_not_share_the_certificates_id", |hsm| {
         let (_, session) = softhsm::must_make_card(hsm, "HPKI Application");
@@ -231,6 +239,7 @@ fn a_key_is_found_that_does_not_share_the_certificates_id() {
 }
 
 #[test]
+#[ignore = "needs SoftHSM2"]
 fn a_key_that_is_not_clear_is_asked_for_with_all_that_there_are() {
     with_softhsm("a_key_that_is_not_clear_is_asked_for_with_all_that_there_are", |hsm| {
         let (_, session) = softhsm::must_make_card(hsm, "HPKI");
@@ -258,6 +267,7 @@ fn a_key_that_is_not_clear_is_asked_for_with_all_that_there_are() {
 }
 
 #[test]
+#[ignore = "needs SoftHSM2"]
 fn of_several_certificates_the_one_that_logs_in_is_taken() {
     with_softhsm("of_several_certificates_the_one_that_logs_in_is_taken", |hsm| {
         let (_, session) = softhsm::must_make_card(hsm, "HPKI");
@@ -278,10 +288,11 @@ fn of_several_certificates_the_one_that_logs_in_is_taken() {
 }
 
 #[test]
+#[ignore = "needs SoftHSM2"]
 fn a_module_that_tells_little_will_do_and_gets_the_pin_once() {
     with_softhsm("a_module_that_tells_little_will_do_and_gets_the_pin_once", |hsm| {
         let directory = tempfile::tempdir().unwrap();
-        let Some(module) = softhsm::odd_module(&hsm.module, directory.path()) else { return };
+        let module = softhsm::odd_module(&hsm.module, directory.path());
         let (_, session) = softhsm::must_make_card(hsm, "HPKI");
         let key = must_make_rsa_called(&session, called(&[4], ""), 2048);
         must_make_rsa(&session, 5, 2048);

@@ -398,6 +398,7 @@ fn a_reader_that_goes_away_changes_no_exit_code_and_a_full_disk_is_said() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn an_https_certificate_for_trials_is_taken_by_a_client_of_its_ca() {
     let desk = Desk::new();
     desk.must("trial-ca https coordinator-1.example.jp 192.0.2.7 --dir https");

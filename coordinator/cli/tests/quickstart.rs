@@ -1,11 +1,7 @@
 //! The whole story with real processes, and that nothing of it outlives its parent.
 
 #![cfg(feature = "embedded")]
-#![expect(
-    clippy::unwrap_used,
-    clippy::print_stderr,
-    reason = "a test fails by panicking and says on the terminal what it skips"
-)]
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 #[path = "support/independent.rs"]
 mod independent_verifiers;
@@ -21,6 +17,7 @@ use std::time::{Duration, Instant};
 use base64::Engine as _;
 use der::{Decode as _, Encode as _};
 use independent_verifiers::{jdk_verdicts, xml_sec_accepts};
+use warifu_testkit::must_signal;
 
 /// Two whole stories at once are more than a small machine has time for.
 fn alone() -> MutexGuard<'static, ()> {
@@ -60,7 +57,7 @@ fn spoil_the_outage(parent: &mut Child, directory: &Path) {
         }
     }
     let node = command_lines(directory).into_iter().find(|(_, line)| line.contains("/node-")).unwrap();
-    assert!(Command::new("kill").args(["-KILL", &node.0]).status().unwrap().success());
+    must_signal("KILL", node.0);
 }
 
 fn wait_for(what: &str, mut done: impl FnMut() -> bool) {
@@ -94,7 +91,7 @@ impl Drop for Guarded {
 }
 
 fn interrupt(parent: &Child) {
-    assert!(Command::new("kill").args(["-INT", &parent.id().to_string()]).status().unwrap().success());
+    must_signal("INT", parent.id());
 }
 
 /// The document that a person brings: a prescription as a clinic's software makes it, without an id.
@@ -181,41 +178,46 @@ fn every_promise_of_quickstart_comes_true_for_a_document_of_ones_own_with_the_de
         |element: &str| dispensing.split_once(&format!("<{element} Value=\"")).unwrap().1.split_once('"').unwrap().0;
     assert!(result("sign and verify the prescription").ends_with(ids("PrescriptionId")), "{steps:?}");
     assert!(result("sign and verify the dispensing").ends_with(ids("DispensingId")), "{steps:?}");
-    others_agree(directory.path(), &prescription, &dispensing);
+    xml_sec_agrees(&prescription, &dispensing);
 }
 
-/// Verifiers that share no code with ours accept what the cluster signed, and not with a byte of it changed.
-fn others_agree(directory: &Path, prescription: &str, dispensing: &str) {
+/// The document with an attribute more in a signed element.
+fn altered(xml: &str, element: &str) -> String {
+    let tag = format!("<{element}");
+    assert_eq!(xml.matches(&format!("{tag} ")).count(), 1, "{element}");
+    xml.replacen(&tag, &format!("{tag} altered=\"1\""), 1)
+}
+
+/// A verifier that shares no code with ours accepts what the cluster signed, and not with a byte of it changed.
+fn xml_sec_agrees(prescription: &str, dispensing: &str) {
     let [doctor, pharmacist] =
         ["PrescriptionSign", "DispensingSign"].map(|signature| (signature, signers_key(dispensing, signature)));
     let (one, two) = ([doctor.clone()], [doctor, pharmacist]);
-    let altered = |xml: &str, element: &str| {
-        let tag = format!("<{element}");
-        assert_eq!(xml.matches(&format!("{tag} ")).count(), 1, "{element}");
-        xml.replacen(&tag, &format!("{tag} altered=\"1\""), 1)
-    };
     let (false_prescription, false_dispensing) =
         (altered(prescription, "PrescriptionDocument"), altered(dispensing, "DispensingDocument"));
     assert!(xml_sec_accepts(prescription, &one, "PrescriptionDocument"));
     assert!(!xml_sec_accepts(&false_prescription, &one, "PrescriptionDocument"));
     assert!(xml_sec_accepts(dispensing, &two, "Dispensing"));
     assert!(!xml_sec_accepts(&false_dispensing, &two, "Dispensing"));
+}
 
-    let files = [
-        ("p.xml", prescription),
-        ("d.xml", dispensing),
-        ("false-p.xml", &false_prescription),
-        ("false-d.xml", &false_dispensing),
-    ];
-    for (name, xml) in files {
-        fs::write(directory.join(name), xml).unwrap();
-    }
-    if let Some(verdicts) = jdk_verdicts(directory, &files.map(|(name, _)| name)) {
-        assert_eq!(verdicts, "p.xml valid 1\nd.xml valid 2\nfalse-p.xml invalid\nfalse-d.xml invalid\n");
+/// The JDK accepts the story's documents and the CSV that the agent signed with the RSA key, and none that was altered.
+fn the_jdk_agrees(place: &Path) {
+    for (file, element, signatures) in [
+        ("signed/prescription.xml", "PrescriptionDocument", 1),
+        ("signed/dispensing.xml", "DispensingDocument", 2),
+        ("agent/signed.xml", "PrescriptionDocument", 1),
+    ] {
+        let xml = fs::read_to_string(place.join(file)).unwrap();
+        assert!(xml.contains("rsa-sha256"), "{file}");
+        fs::write(place.join("altered.xml"), altered(&xml, element)).unwrap();
+        let verdicts = jdk_verdicts(place, &[file, "altered.xml"]);
+        assert_eq!(verdicts, format!("{file} valid {signatures}\naltered.xml invalid\n"));
     }
 }
 
 #[test]
+#[ignore = "needs curl, Python and the JDK"]
 fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_works_as_it_is_printed() {
     let _alone = alone();
     let directory = tempfile::tempdir().unwrap();
@@ -230,12 +232,7 @@ fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_
     let said: Vec<String> = printed.by_ref().take_while(|line| !line.contains("everything lies in")).collect();
     assert_eq!(daemons(&place), 4);
     let commands: Vec<&str> = said.iter().filter_map(|line| line.strip_prefix("  ")).collect();
-    let curl = Command::new("curl").arg("--version").output().is_ok_and(|output| output.status.success());
     for command in &commands {
-        if command.starts_with("curl ") && !curl {
-            eprintln!("skipped: no curl for `{command}`");
-            continue;
-        }
         let output = Command::new("sh").args(["-c", command]).stdin(Stdio::null()).output().unwrap();
         let (out, told) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
         assert!(output.status.success(), "{command}: {out} {told}");
@@ -263,6 +260,7 @@ fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_
     }
     assert_eq!(commands.len(), 9, "{said:#?}");
     try_the_guides_lines(&place.join("agent"), &said);
+    the_jdk_agrees(&place);
     interrupt(parent.child());
     let output = parent.output();
     let told = String::from_utf8_lossy(&output.stderr);
@@ -272,10 +270,6 @@ fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_
 
 /// The guide for vendors says that its lines run as they stand in the agent's folder.
 fn try_the_guides_lines(folder: &Path, said: &[String]) {
-    if Command::new("python3").arg("--version").output().is_err() {
-        eprintln!("skipped: no python3 for the guide's lines");
-        return;
-    }
     let guide = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../api/README.md")).unwrap();
     let lines = guide.split("```python\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
     // Another process may have the usual port.

@@ -57,15 +57,6 @@ impl Platform {
     }
 }
 
-#[expect(clippy::print_stdout, reason = "a skipped test must say so")]
-fn is_there(program: &str) -> bool {
-    let found = Command::new(program).arg("version").stdout(Stdio::null()).stderr(Stdio::null()).status().is_ok();
-    if !found {
-        println!("skipped: there is no {program}");
-    }
-    found
-}
-
 /// What curl says of the call: the TLS version by its option, the HTTP status.
 fn curl(fixture: &Fixture, ca: &Path, platform: &Platform, options: &[&str]) -> (bool, String) {
     let url = format!("https://localhost:{}{}", fixture.address.port(), paths::STATUS);
@@ -77,10 +68,8 @@ fn curl(fixture: &Fixture, ca: &Path, platform: &Platform, options: &[&str]) -> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs curl and openssl"]
 async fn platforms_call_over_tls_1_2_and_1_3_with_the_keys_that_they_have() {
-    if !is_there("curl") || !is_there("openssl") {
-        return;
-    }
     let directory = tempfile::tempdir().unwrap();
     let rsa = KeyPair::generate_rsa_for(&PKCS_RSA_SHA256, RsaKeySize::_2048).unwrap();
     let mut platforms = vec![Platform::new(directory.path(), "rsa", &rsa)];
@@ -147,10 +136,8 @@ async fn a_renewed_certificate_is_shown_without_a_restart_and_a_broken_one_is_no
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs openssl"]
 async fn older_versions_and_suites_without_forward_secrecy_or_authenticated_encryption_are_refused() {
-    if !is_there("openssl") {
-        return;
-    }
     let fixture = must_signing_fixture("").await;
     let address = format!("localhost:{}", fixture.address.port());
     let handshake = |options: &[&str]| {

@@ -1,11 +1,5 @@
 //! Reading, digesting and signing documents of the service, and refusing what is not one.
-#![expect(
-    clippy::unwrap_used,
-    clippy::print_stderr,
-    reason = "a test fails by panicking and says on the terminal when it is skipped"
-)]
-
-use std::path::Path;
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use sha2::{Digest, Sha256};
 use warifu_document::{
@@ -397,19 +391,15 @@ fn character_references_and_cdata_are_understood() {
 }
 
 #[test]
+#[ignore = "needs WARIFU_SAMPLES"]
 fn the_service_s_own_sample_is_read_and_digested() {
-    let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/samples");
-    let Ok(unsigned) = std::fs::read(samples.join("prescription-004-unsigned.xml")) else {
-        eprintln!("skipped: {} is not there", samples.display());
-        return;
-    };
-    let signed = std::fs::read_to_string(samples.join("prescription-004-signed-rsa.xml")).unwrap();
+    let unsigned = warifu_testkit::public_sample("prescription-004-unsigned.xml");
+    let signed = warifu_testkit::public_sample("prescription-004-signed-rsa.xml");
     let kind = DocumentKind::Prescription;
-    let digest = canonical_digest(&unsigned, kind).unwrap();
+    let digest = canonical_digest(unsigned.as_bytes(), kind).unwrap();
     assert_eq!(canonical_digest(signed.as_bytes(), kind).unwrap(), digest);
     use base64::Engine as _;
     assert!(signed.contains(&base64::engine::general_purpose::STANDARD.encode(digest.as_bytes())));
-    let unsigned = String::from_utf8(unsigned).unwrap();
     let element = signature(&unsigned, kind, 1);
     let ours = embed(unsigned.as_bytes(), kind, &element).unwrap();
     assert_eq!(ours.replace(&element, ""), unsigned);

@@ -8,6 +8,7 @@
 //! | a token over PKCS#11 | [`with_softhsm`] |
 //! | a message of each kind | [`golden`] |
 //! | to wait for real processes | [`until`], [`eventually`] |
+//! | files that are not in the repository | [`public_sample`], [`released_command`] |
 //! | documents | `warifu_document::sample` |
 //! | a cluster of processes | `warifu::local_cluster::LocalCluster` |
 //!
@@ -20,6 +21,7 @@ mod ca;
 mod card;
 pub mod deploy;
 mod officers;
+mod outside;
 mod roster;
 mod samples;
 mod signer;
@@ -33,6 +35,7 @@ pub use ca::{
 };
 pub use card::{Card, statement};
 pub use officers::{Officers, order_body, unapproved};
+pub use outside::{must_signal, public_sample, released_command};
 pub use roster::{cluster_record, coordinator_entry, identity, name, node, node_entry, node_entry_of, node_key};
 pub use samples::{assert_each_variant, golden, golden_lines, variants};
 pub use signer::Signer;

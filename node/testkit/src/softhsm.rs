@@ -35,12 +35,9 @@ pub struct SoftHsm {
 }
 
 /// Runs `body` in a process whose SoftHSM2 has a fresh, empty token directory.
-#[expect(clippy::print_stdout, reason = "a skipped test must say so")]
 pub fn with_softhsm(test: &str, body: impl FnOnce(&SoftHsm)) {
-    let Some(module) = MODULES.iter().map(PathBuf::from).find(|path| path.exists()) else {
-        println!("SKIPPED {test}: SoftHSM2 is not installed (Debian: apt-get install softhsm2)");
-        return;
-    };
+    let module = MODULES.iter().map(PathBuf::from).find(|path| path.exists());
+    let module = module.expect("SoftHSM2 is installed (Debian: softhsm2)");
     if let Some(tokens) = env::var_os(CHILD) {
         let pkcs11 = Pkcs11::new(&module).expect("the module loads");
         pkcs11.initialize(CInitializeArgs::new(CInitializeFlags::OS_LOCKING_OK)).expect("the module starts");
@@ -54,7 +51,7 @@ pub fn with_softhsm(test: &str, body: impl FnOnce(&SoftHsm)) {
     fs::write(&configuration, format!("directories.tokendir = {}\nlog.level = ERROR\n", tokens.display()))
         .expect("a configuration");
     let output = Command::new(env::current_exe().expect("this program"))
-        .args(["--exact", test, "--nocapture"])
+        .args(["--exact", test, "--include-ignored", "--nocapture"])
         .env("SOFTHSM2_CONF", configuration)
         .env(CHILD, tokens)
         .output()

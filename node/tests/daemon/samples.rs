@@ -100,35 +100,28 @@ fn every_alert_has_a_severity_and_a_runbook_that_exists() {
     }
 }
 
-/// Runs Debian's `promtool` of the package `prometheus` on a file beside the alerts; `None` where there is none.
-#[expect(clippy::print_stdout, reason = "a skipped test must say so")]
-fn promtool(arguments: [&str; 2], file: &str) -> Option<String> {
+/// Runs Debian's `promtool` of the package `prometheus` on a file beside the alerts.
+fn promtool(arguments: [&str; 2], file: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/observability").join(file);
-    let checked = match Command::new("promtool").args(arguments).arg(&path).output() {
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-            println!("skipped: there is no promtool");
-            return None;
-        }
-        checked => checked.expect("promtool runs"),
-    };
+    let checked = Command::new("promtool").args(arguments).arg(&path).output().expect("promtool runs");
     let said = String::from_utf8_lossy(&checked.stdout).into_owned();
     assert!(checked.status.success(), "{said}{}", String::from_utf8_lossy(&checked.stderr));
-    Some(said)
+    said
 }
 
 #[test]
+#[ignore = "needs promtool"]
 fn prometheus_itself_takes_the_configuration_and_the_rules() {
-    if let Some(said) = promtool(["check", "config"], "prometheus.yml") {
-        assert!(said.contains("rules found"), "the rules were not looked at: {said}");
-    }
+    let said = promtool(["check", "config"], "prometheus.yml");
+    assert!(said.contains("rules found"), "the rules were not looked at: {said}");
 }
 
 #[test]
+#[ignore = "needs promtool"]
 fn alerts_fire_when_they_should_and_not_before() {
     for cases in ["alerts_test.yml", "alerts_days_test.yml"] {
-        if let Some(said) = promtool(["test", "rules"], cases) {
-            assert!(said.contains("SUCCESS"), "{said}");
-        }
+        let said = promtool(["test", "rules"], cases);
+        assert!(said.contains("SUCCESS"), "{said}");
     }
 }
 

@@ -202,9 +202,14 @@ mod tests {
         }
         let bundle = place.put("bundle", [ca_pem.as_str(), holder_pem.as_str()].concat().as_bytes());
         assert_eq!(read_authority(&bundle).expect("the CA's").der(), ca);
-        if cfg!(windows) {
-            return;
-        }
+    }
+
+    #[test]
+    #[ignore = "needs openssl"]
+    fn a_certificate_is_read_from_pkcs7() {
+        let place = Place(tempfile::tempdir().expect("a temporary directory"));
+        let (ca, _, holder) = chain_of_three();
+        let bundle = place.put("bundle", [pem("CERTIFICATE", &ca), pem("CERTIFICATE", &holder)].concat().as_bytes());
         let openssl =
             Command::new("openssl").args(["crl2pkcs7", "-nocrl", "-outform", "DER", "-certfile"]).arg(&bundle).output();
         let bundle = place.put("p7b", &openssl.expect("openssl").stdout);

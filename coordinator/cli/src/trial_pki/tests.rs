@@ -1,7 +1,6 @@
-//! What trial CAs issue is held against the checks that nodes make, and against openssl where it is there.
+//! What trial CAs issue is held against the checks that nodes make, and against openssl.
 
 #![expect(clippy::unwrap_used, reason = "tests")]
-#![expect(clippy::print_stdout, reason = "a skipped test says so")]
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -179,11 +178,8 @@ fn a_directory_that_is_not_such_a_ca_is_refused() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn openssl_accepts_every_chain_and_list() {
-    if Command::new("openssl").arg("version").output().is_err() {
-        println!("skipped: no openssl on this machine");
-        return;
-    }
     let directory = tempfile::tempdir().unwrap();
     let write = |name: &str, label: &str, ders: &[&[u8]]| {
         let text: String = ders.iter().map(|der| pem::encode(&Pem::new(label, *der))).collect();

@@ -50,11 +50,12 @@ async fn elect(run: &mut Running, censor: NodeId) -> anyhow::Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the weakened programs that `mutants` builds"]
 async fn a_leader_that_keeps_a_stop_out_of_the_log_is_replaced_and_the_stop_is_logged() -> anyhow::Result<()> {
-    if option_env!("WARIFU_WEAKENED").is_none() {
-        skip("a program that keeps stops out of the log is built by `mutants` only");
-        return Ok(());
-    }
+    ensure!(
+        option_env!("WARIFU_WEAKENED").is_some(),
+        "only `mutants` builds a program that keeps stops out of the log"
+    );
     let censor = NodeId::new(1).context("a node id")?;
     let (directory, options) = Running::options(5, 3)?;
     let mut cluster = LocalCluster::found(&options)?;
@@ -77,11 +78,6 @@ async fn a_leader_that_keeps_a_stop_out_of_the_log_is_replaced_and_the_stop_is_l
     ensure!(leads != Some(censor), "the censor leads still, and has logged the stop");
     tell(started.elapsed());
     Ok(())
-}
-
-#[expect(clippy::print_stdout, reason = "a skipped test must say so")]
-fn skip(why: &str) {
-    println!("SKIPPED: {why}");
 }
 
 #[expect(clippy::print_stdout, reason = "a figure that readers of the test want")]

@@ -1,6 +1,6 @@
 //! Lists that are fetched from where a CA publishes them, by a command and by a process that keeps them fresh.
 
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -90,7 +90,7 @@ async fn lists_are_fetched_once_and_kept_fresh_by_a_watcher_that_survives_an_out
     let mut watcher = Watcher(command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?);
     tokio::time::sleep(Duration::from_secs(2)).await;
     // As a service it gets what logrotate sends.
-    ensure!(Command::new("kill").args(["-HUP", &watcher.0.id().to_string()]).status()?.success());
+    warifu_testkit::must_signal("HUP", watcher.0.id());
     for number in [4_u64, 5] {
         *published.lock() = Some(list(number)?);
         let started = Instant::now();

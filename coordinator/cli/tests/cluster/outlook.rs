@@ -62,7 +62,7 @@ async fn until_all_say(run: &Running, possible: bool) -> anyhow::Result<String> 
 async fn a_coordinator_that_is_told_to_read_its_certificate_again_goes_on() -> anyhow::Result<()> {
     let mut run = running().await?;
     let process = run.cluster.coordinator_process(0).context("it runs")?;
-    ensure!(std::process::Command::new("kill").args(["-HUP", &process.to_string()]).status()?.success());
+    warifu_testkit::must_signal("HUP", process);
     let started = Instant::now();
     let log = run.cluster.coordinator_directory(0).context("a coordinator")?.join("log");
     while !std::fs::read_to_string(&log)?.contains("HTTPS certificate as it is in its file now") {

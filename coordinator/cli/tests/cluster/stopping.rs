@@ -1,6 +1,5 @@
 //! What a service manager's SIGTERM does to a daemon at work: the daemon ends in order, and no document is lost by it.
 
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
@@ -29,7 +28,7 @@ const ENDS: Duration = Duration::from_secs(20);
 /// Sends SIGTERM.
 fn terminate(process: Option<u32>) -> anyhow::Result<()> {
     let process = process.context("the process runs")?.to_string();
-    ensure!(Command::new("kill").args(["-TERM", &process]).status()?.success(), "process {process} cannot be told");
+    warifu_testkit::must_signal("TERM", &process);
     Ok(())
 }
 

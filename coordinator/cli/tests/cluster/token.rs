@@ -16,6 +16,7 @@ use crate::softhsm::{SoftHsm, USER_PIN, must_make_rsa, must_store, pin, with_sof
 use crate::{Running, running};
 
 #[test]
+#[ignore = "needs SoftHSM2"]
 fn a_token_over_pkcs11_logs_in_and_its_prescription_verifies() {
     with_softhsm("token::a_token_over_pkcs11_logs_in_and_its_prescription_verifies", |hsm| {
         let runtime = tokio::runtime::Runtime::new().expect("a runtime");

@@ -41,6 +41,7 @@ fn must_open(path: &Path) -> SoftwareCard {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn other_programs_open_the_exported_key_with_the_pin() {
     for algorithm in [CardAlgorithm::RsaSha256, CardAlgorithm::EcdsaP384Sha384] {
         let card = must_make(algorithm);

@@ -9,21 +9,16 @@ use xml_sec::provider::RustCryptoProvider;
 use xml_sec::xmldsig::{CallerTrustedSignatureKey, SignatureAlgorithm, VerificationKey, VerificationRequest};
 use xml_sec::{IdAttributeRegistration, XmlSecurity};
 
-/// What the JDK says of these files in `directory`: a line `FILE valid SIGNATURES` or `FILE invalid` for each. `None`
-/// where there is no JDK.
-pub(crate) fn jdk_verdicts(directory: &Path, files: &[&str]) -> Option<String> {
-    if Command::new("java").arg("-version").output().is_err() {
-        eprintln!("skipped: there is no java");
-        return None;
-    }
+/// What the JDK says of these files in `directory`: a line `FILE valid SIGNATURES` or `FILE invalid` for each.
+pub(crate) fn jdk_verdicts(directory: &Path, files: &[&str]) -> String {
     let output = Command::new("java")
         .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/jdk/VerifyXmlSignature.java"))
         .args(files)
         .current_dir(directory)
         .output()
-        .unwrap();
+        .expect("java");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    Some(String::from_utf8_lossy(&output.stdout).replace("\r\n", "\n"))
+    String::from_utf8_lossy(&output.stdout).replace("\r\n", "\n")
 }
 
 /// Whether all of these signatures, each by its id under an Ed25519 or RSA key (SubjectPublicKeyInfo), hold and cover

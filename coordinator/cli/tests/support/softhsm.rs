@@ -20,27 +20,23 @@ use warifu::card::{CardError, Pin, Pkcs11Card, Pkcs11Options, TokenSelector};
 pub(crate) use warifu_testkit::{SoftHsm, USER_PIN, with_softhsm};
 
 /// Compiles a module that does as cards' own do before a real one; it writes a byte to `logins` in the directory for
-/// each login. Without a C compiler there is none.
-#[expect(clippy::print_stdout, reason = "a skipped test must say so")]
-pub(crate) fn odd_module(real: &Path, directory: &Path) -> Option<PathBuf> {
+/// each login.
+pub(crate) fn odd_module(real: &Path, directory: &Path) -> PathBuf {
     let (source, library) = (directory.join("odd_module.c"), directory.join("odd_module.so"));
     fs::write(&source, include_str!("odd_module.c")).unwrap();
     let defined = |name: &str, path: &Path| format!("-D{name}=\"{}\"", path.display());
     let mut compiler = Command::new("cc");
     compiler.args(["-std=gnu11", "-Wall", "-Werror", "-shared", "-fPIC"]).arg(defined("MODULE", real));
-    let compiled = compiler
+    let output = compiler
         .arg(defined("LOGINS", &directory.join("logins")))
         .arg("-o")
         .arg(&library)
         .arg(&source)
         .arg("-ldl")
-        .output();
-    let Ok(output) = compiled else {
-        println!("SKIPPED: there is no C compiler");
-        return None;
-    };
+        .output()
+        .expect("a C compiler");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    Some(library)
+    library
 }
 
 /// Makes a token, and returns a session of its user.

@@ -1,7 +1,6 @@
-//! Certificates, lists and requests made for the purpose, good and bad, and the real sample where it is there.
+//! Certificates, lists and requests made for the purpose, good and bad, and the real sample.
 
 #![expect(clippy::unwrap_used, reason = "tests")]
-#![expect(clippy::print_stdout, reason = "a skipped test says so")]
 
 mod certificates;
 mod lists;

@@ -1,11 +1,10 @@
 //! The certificates and lists inside the real sample document, which is not part of the project.
 
-use std::path::Path;
-
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use const_oid::ObjectIdentifier;
 use warifu_protocol::{AnchorKind, UnixMillis};
+use warifu_testkit::public_sample;
 
 use crate::{Certificate, CertificateKey, Crl, CrlError, KeyUsage, PathError, TrustAnchor, verify_path};
 
@@ -15,27 +14,23 @@ const HOUR: u64 = 3_600_000;
 /// The policy of test certificates, and that of the production CA that issued this one.
 const POLICIES: [&str; 2] = ["1.2.392.100495.1.5.1.1.0.1", "1.2.392.100495.1.5.1.1.3.1"];
 
-/// The DER values of the base64 elements with this ending of their name, or nothing when the sample is absent.
-fn elements(name: &str) -> Option<Vec<Vec<u8>>> {
-    let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/samples/prescription-004-signed-rsa.xml");
-    let Ok(text) = std::fs::read_to_string(&sample) else {
-        println!("skipped: no {}", sample.display());
-        return None;
-    };
+/// The DER values of the base64 elements with this ending of their name.
+fn elements(name: &str) -> Vec<Vec<u8>> {
+    let text = public_sample("prescription-004-signed-rsa.xml");
     let tag = format!("{name}>");
     let values = text.split(&tag).skip(1).step_by(2).map(|rest| {
         let base64: String = rest.split('<').next().unwrap().split_whitespace().collect();
         STANDARD.decode(base64).unwrap()
     });
-    Some(values.collect())
+    values.collect()
 }
 
 /// End entity, CA and root of the sample.
-fn certificates() -> Option<[Certificate; 3]> {
+fn certificates() -> [Certificate; 3] {
     let all: Vec<Certificate> =
-        elements("X509Certificate")?.iter().map(|der| Certificate::parse(der).unwrap()).collect();
+        elements("X509Certificate").iter().map(|der| Certificate::parse(der).unwrap()).collect();
     let [end_entity, _, _, ca, root] = all.try_into().unwrap();
-    Some([end_entity, ca, root])
+    [end_entity, ca, root]
 }
 
 fn anchor(certificate: &Certificate, policies: &[&str]) -> [TrustAnchor; 1] {
@@ -44,8 +39,9 @@ fn anchor(certificate: &Certificate, policies: &[&str]) -> [TrustAnchor; 1] {
 }
 
 #[test]
+#[ignore = "needs WARIFU_SAMPLES"]
 fn a_real_physicians_certificate_is_read() {
-    let Some([physician, ca, root]) = certificates() else { return };
+    let [physician, ca, root] = certificates();
     assert_eq!(physician.hc_roles().unwrap(), ["Medical Doctor"]);
     assert_eq!(physician.serial().as_bytes(), [0x01, 0x5e]);
     assert_eq!(physician.key_usage(), Some(KeyUsage::NON_REPUDIATION));
@@ -62,8 +58,9 @@ fn a_real_physicians_certificate_is_read() {
 }
 
 #[test]
+#[ignore = "needs WARIFU_SAMPLES"]
 fn the_real_chain_holds_under_either_tier() {
-    let Some([physician, ca, root]) = certificates() else { return };
+    let [physician, ca, root] = certificates();
     let intermediates = [ca.clone()];
     let kind = AnchorKind::HpkiSigning;
 
@@ -85,9 +82,10 @@ fn the_real_chain_holds_under_either_tier() {
 }
 
 #[test]
+#[ignore = "needs WARIFU_SAMPLES"]
 fn the_real_lists_are_read_and_applied() {
-    let Some([physician, ca, root]) = certificates() else { return };
-    let lists = elements("EncapsulatedCRLValue").unwrap();
+    let [physician, ca, root] = certificates();
+    let lists = elements("EncapsulatedCRLValue");
     // The first is a timestamp authority's, which has no authorityKeyIdentifier.
     assert!(matches!(Crl::parse(&lists[0]), Err(CrlError::Missing { .. })));
     let [holders, authorities] = [Crl::parse(&lists[1]).unwrap(), Crl::parse(&lists[2]).unwrap()];

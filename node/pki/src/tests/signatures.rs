@@ -147,17 +147,15 @@ fn requests_that_were_not_rendered_here_are_refused() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn openssl_accepts_the_request() {
-    let Ok(mut child) = std::process::Command::new("openssl")
+    let mut child = std::process::Command::new("openssl")
         .args(["req", "-verify", "-noout", "-inform", "DER"])
         .stdin(std::process::Stdio::piped())
         .stdout(std::process::Stdio::piped())
         .stderr(std::process::Stdio::piped())
         .spawn()
-    else {
-        println!("skipped: no openssl on this machine");
-        return;
-    };
+        .expect("openssl");
     std::io::Write::write_all(&mut child.stdin.take().unwrap(), &csr(&subject(), &group_key())).unwrap();
     let output = child.wait_with_output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

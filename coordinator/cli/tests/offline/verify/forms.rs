@@ -208,6 +208,7 @@ fn canonical(
 }
 
 #[test]
+#[ignore = "needs the JDK"]
 fn signatures_in_the_forms_of_other_software_are_valid_and_the_jdk_agrees() {
     let ca = Ca::new("Trial CA");
     let doctor = ca.doctor();
@@ -233,7 +234,7 @@ fn signatures_in_the_forms_of_other_software_are_valid_and_the_jdk_agrees() {
         }
     }
     let names: Vec<_> = files.iter().map(|(file, _)| file.as_str()).collect();
-    let Some(verdicts) = jdk_verdicts(directory.path(), &names) else { return };
+    let verdicts = jdk_verdicts(directory.path(), &names);
     let expected: String = files.iter().map(|(file, verdict)| format!("{file} {verdict}\n")).collect();
     assert_eq!(verdicts, expected);
 }

@@ -28,6 +28,7 @@ fn awkward_prescription() -> String {
 }
 
 #[test]
+#[ignore = "needs the JDK"]
 fn the_jdk_accepts_our_documents_and_refuses_their_tampered_twins() {
     let ca = Ca::new("Trial CA");
     let (doctor, pharmacist) = (ca.doctor(), ca.pharmacist());
@@ -45,7 +46,7 @@ fn the_jdk_accepts_our_documents_and_refuses_their_tampered_twins() {
     for (name, xml, _) in &files {
         std::fs::write(directory.path().join(name), xml).unwrap();
     }
-    let Some(verdicts) = jdk_verdicts(directory.path(), &files.each_ref().map(|(name, ..)| *name)) else { return };
+    let verdicts = jdk_verdicts(directory.path(), &files.each_ref().map(|(name, ..)| *name));
     let expected: String = files.iter().map(|(name, _, verdict)| format!("{name} {verdict}\n")).collect();
     assert_eq!(verdicts, expected);
 }

@@ -1,10 +1,6 @@
 //! `warifu verify` accepts what was signed, refuses everything else, and agrees with verifiers that share no code with
 //! it.
-#![expect(
-    clippy::unwrap_used,
-    clippy::print_stderr,
-    reason = "a test fails by panicking and says on the terminal when it is skipped"
-)]
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod bad_input;
 mod command_line;

@@ -1,29 +1,19 @@
-//! The service's own sample, which lies outside the project and may be absent.
-
-use std::path::{Path, PathBuf};
+//! The service's own sample, which lies outside the project.
 
 use warifu::verify::{VerifyOptions, verify};
 use warifu_document::XmlDocument;
 use warifu_pki::Certificate;
 use warifu_prescription::uri;
 use warifu_protocol::DocumentKind;
+use warifu_testkit::public_sample;
 
 use super::support::{Ca, check};
 use super::tampering::{replace_byte, signed_range};
 
-fn samples() -> Option<PathBuf> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/samples");
-    if path.is_dir() {
-        return Some(path);
-    }
-    eprintln!("skipped: {} is not there", path.display());
-    None
-}
-
 #[test]
+#[ignore = "needs WARIFU_SAMPLES"]
 fn the_rsa_sample_is_valid_as_it_stands() {
-    let Some(samples) = samples() else { return };
-    let xml = std::fs::read_to_string(samples.join("prescription-004-signed-rsa.xml")).unwrap();
+    let xml = public_sample("prescription-004-signed-rsa.xml");
     let report = check(&xml);
     assert!(report.valid, "{report}");
     let signature = &report.signatures[0];
@@ -42,10 +32,10 @@ fn the_rsa_sample_is_valid_as_it_stands() {
 }
 
 #[test]
+#[ignore = "needs WARIFU_SAMPLES"]
 fn the_rsa_sample_chains_to_its_signing_ca_and_over_it_to_the_root() {
     use base64::Engine as _;
-    let Some(samples) = samples() else { return };
-    let xml = std::fs::read_to_string(samples.join("prescription-004-signed-rsa.xml")).unwrap();
+    let xml = public_sample("prescription-004-signed-rsa.xml");
     let document = XmlDocument::parse(xml.as_bytes()).unwrap();
     let archived = document
         .nodes()
@@ -67,9 +57,9 @@ fn the_rsa_sample_chains_to_its_signing_ca_and_over_it_to_the_root() {
 }
 
 #[test]
+#[ignore = "needs WARIFU_SAMPLES"]
 fn the_rsa_sample_is_refused_after_a_change_to_any_signed_byte() {
-    let Some(samples) = samples() else { return };
-    let xml = std::fs::read_to_string(samples.join("prescription-004-signed-rsa.xml")).unwrap();
+    let xml = public_sample("prescription-004-signed-rsa.xml");
     for name in ["PrescriptionDocument", "xs:KeyInfo", "xa:SignedProperties", "xs:SignedInfo", "xs:SignatureValue"] {
         for position in signed_range(&xml, name) {
             // Line breaks inside the value are no part of the value.
@@ -82,10 +72,10 @@ fn the_rsa_sample_is_refused_after_a_change_to_any_signed_byte() {
 }
 
 #[test]
+#[ignore = "needs WARIFU_SAMPLES"]
 fn the_unsigned_sample_comes_out_signed_in_the_shape_of_the_signed_one() {
-    let Some(samples) = samples() else { return };
-    let unsigned = std::fs::read_to_string(samples.join("prescription-004-unsigned.xml")).unwrap();
-    let theirs = std::fs::read_to_string(samples.join("prescription-004-signed-rsa.xml")).unwrap();
+    let unsigned = public_sample("prescription-004-unsigned.xml");
+    let theirs = public_sample("prescription-004-signed-rsa.xml");
     let ours = Ca::new("Trial CA").doctor().sign(&unsigned, DocumentKind::Prescription);
     assert!(check(&ours).valid);
     assert_eq!(shape(&ours), shape(&theirs));

@@ -1,21 +1,15 @@
 //! Encrypted keys and containers, as the programs write them that CAs use.
 
-#![expect(clippy::print_stdout, reason = "a skipped test says so")]
-
 use std::process::Command;
 
 use super::*;
 use crate::credential::rsa_keys::ber;
 
-/// Runs a program on the desk; `None` where there is none of this name.
-fn run(desk: &Desk, program: &str, arguments: &str) -> Option<()> {
+/// Runs a program on the desk.
+fn run(desk: &Desk, program: &str, arguments: &str) {
     let mut command = Command::new(program);
-    let Ok(output) = command.args(arguments.split_whitespace()).current_dir(desk.0.path()).output() else {
-        println!("skipped: there is no {program} on this machine");
-        return None;
-    };
+    let output = command.args(arguments.split_whitespace()).current_dir(desk.0.path()).output().expect(program);
     assert!(output.status.success(), "{program} {arguments}: {}{}", lossy(&output.stdout), lossy(&output.stderr));
-    Some(())
 }
 
 fn lossy(bytes: &[u8]) -> String {
@@ -38,6 +32,7 @@ fn written(desk: &Desk) -> PathBuf {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn encrypted_keys_of_openssl_are_read() {
     let key = &KEYS[0];
     let desk = prepared(key);
@@ -49,11 +44,7 @@ fn encrypted_keys_of_openssl_are_read() {
         "-v1 PBE-SHA1-3DES",
         "-outform DER",
     ] {
-        let Some(()) =
-            run(&desk, "openssl", &format!("pkcs8 -topk8 -in plain.key -out dr-0.out -passout file:.passphrase {how}"))
-        else {
-            return;
-        };
+        run(&desk, "openssl", &format!("pkcs8 -topk8 -in plain.key -out dr-0.out -passout file:.passphrase {how}"));
         assert!(key.is(&desk.one(&written(&desk))), "{how}");
     }
     for (how, says) in [
@@ -73,13 +64,14 @@ fn encrypted_keys_of_openssl_are_read() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn keys_of_other_shapes_are_refused() {
     let desk = Desk::new();
     for (how, says) in [
         ("-primes 3 -out dr-0.out 2048", "more than two primes"),
         ("-traditional -out dr-0.out 1024", "a key of 1024 bits"),
     ] {
-        let Some(()) = run(&desk, "openssl", &format!("genrsa {how}")) else { return };
+        run(&desk, "openssl", &format!("genrsa {how}"));
         written(&desk);
         let refusal = desk.refusal("--rsa-key dr-0.key");
         assert!(refusal.contains(says), "{how}: {refusal}");
@@ -90,6 +82,7 @@ fn keys_of_other_shapes_are_refused() {
 const EXPORT: &str = "pkcs12 -export -name dr-0 -inkey plain.key -in own.crt -certfile ca.crt -out dr-0.out";
 
 #[test]
+#[ignore = "needs openssl"]
 fn containers_of_openssl_are_read_with_their_certificates() {
     let key = &KEYS[0];
     let desk = prepared(key);
@@ -103,7 +96,7 @@ fn containers_of_openssl_are_read_with_their_certificates() {
         "-legacy",
         "-legacy -certpbe PBE-SHA1-RC2-128",
     ] {
-        let Some(()) = run(&desk, "openssl", &format!("{EXPORT} -passout file:.passphrase {how}")) else { return };
+        run(&desk, "openssl", &format!("{EXPORT} -passout file:.passphrase {how}"));
         let read = desk.one(&written(&desk));
         assert!(key.is(&read) && is_certified(&read, key), "{how}");
     }
@@ -113,12 +106,13 @@ fn containers_of_openssl_are_read_with_their_certificates() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn containers_with_open_lengths_are_read() {
     let key = &KEYS[0];
     let desk = prepared(key);
     // What is inside may only change where no code protects it.
     for (how, is_deep) in [("", false), ("-nomac", true)] {
-        let Some(()) = run(&desk, "openssl", &format!("{EXPORT} -passout file:.passphrase {how}")) else { return };
+        run(&desk, "openssl", &format!("{EXPORT} -passout file:.passphrase {how}"));
         let der = std::fs::read(desk.path("dr-0.out")).expect("written");
         let mut open = Vec::new();
         assert!(open_lengths(&der, is_deep, &mut open).is_empty());
@@ -161,16 +155,17 @@ fn open_lengths<'a>(input: &'a [u8], is_deep: bool, ber: &mut Vec<u8>) -> &'a [u
 }
 
 #[test]
+#[ignore = "needs openssl and the JDK's keytool"]
 fn containers_of_java_are_read() {
     let key = &KEYS[0];
     let desk = prepared(key);
     desk.put(".passphrase", "changeit");
-    let Some(()) = run(&desk, "openssl", &format!("{EXPORT} -passout file:.passphrase")) else { return };
+    run(&desk, "openssl", &format!("{EXPORT} -passout file:.passphrase"));
     std::fs::rename(desk.path("dr-0.out"), desk.path("from.p12")).expect("renames");
     for how in ["", "-J-Dkeystore.pkcs12.legacy"] {
         let copy = "-importkeystore -srckeystore from.p12 -srcstorepass:file .passphrase -destkeystore dr-0.out -deststoretype pkcs12 \
                     -deststorepass:file .passphrase";
-        let Some(()) = run(&desk, "keytool", &format!("{copy} {how}")) else { return };
+        run(&desk, "keytool", &format!("{copy} {how}"));
         let read = desk.one(&written(&desk));
         assert!(key.is(&read) && is_certified(&read, key), "{how}");
         std::fs::remove_file(desk.path("dr-0.out")).expect("removes");
