@@ -40,7 +40,8 @@ pub fn verify(path: &Path) -> Result<(), StoreError> {
         Err(error) => return Err(open(error.into())),
     };
     // As the engine does it: while a node runs, its file changes under the reader.
-    file.try_lock().map_err(|_| open(redb::Error::DatabaseAlreadyOpen))?;
+    let locked = Locked::take(file).ok_or_else(|| open(redb::Error::DatabaseAlreadyOpen))?;
+    let file = locked.0.try_clone().map_err(|error| open(error.into()))?;
     if file.metadata().map_err(|error| open(error.into()))?.len() == 0 {
         return absent();
     }
@@ -61,6 +62,23 @@ pub fn verify(path: &Path) -> Result<(), StoreError> {
         Ok(Ok(None)) => Err(damaged("a page does not have its checksum".to_owned())),
         Ok(Err(error)) => Err(damaged(error.to_string())),
         Err(_) => Err(damaged("it cannot be read at all".to_owned())),
+    }
+}
+
+/// A file with its lock. Closing the file would not do to release it: a child process that another thread is starting
+/// has a copy of every descriptor until it executes its program, and holds the lock for as long.
+struct Locked(File);
+
+impl Locked {
+    fn take(file: File) -> Option<Self> {
+        file.try_lock().is_ok().then(|| Self(file))
+    }
+}
+
+impl Drop for Locked {
+    fn drop(&mut self) {
+        // If this fails, the lock still ends with the last descriptor.
+        let _ = self.0.unlock();
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
 use redb::{ReadableTable as _, TableDefinition, WriteTransaction};
 use warifu_node::store::{Database, StoreError, verify};
@@ -84,6 +85,21 @@ fn files_that_are_cut_off_or_no_store_are_refused_and_one_that_is_in_use_is_not_
     }
     fs::write(&path, vec![7; 10_000]).unwrap();
     assert!(matches!(verify(&path), Err(StoreError::Damaged { .. })));
+}
+
+#[test]
+fn a_child_process_that_starts_while_a_store_is_verified_does_not_keep_it_locked() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("store.redb");
+    // Empty, so that it is verified many times while a child starts.
+    fs::write(&path, "").unwrap();
+    std::thread::scope(|scope| {
+        let children = scope.spawn(|| (0..50).all(|_| Command::new("true").status().unwrap().success()));
+        while !children.is_finished() {
+            verify(&path).unwrap();
+        }
+        assert!(children.join().unwrap());
+    });
 }
 
 #[test]
