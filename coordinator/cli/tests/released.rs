@@ -1,46 +1,68 @@
-//! Whoever has the release of commit d61ce2c can go on: what it stored opens with today's programs, its own command
-//! works with them, and its daemons work beside today's while sites are upgraded.
+//! Whoever has a release can go on: what it stored opens with today's programs, its own command works with them, and its
+//! daemons work beside today's while sites are upgraded.
 
 #![cfg(feature = "embedded")]
-#![expect(
-    clippy::unwrap_used,
-    clippy::print_stderr,
-    reason = "a test fails by panicking and says on the terminal what it skips"
-)]
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use std::fs;
+use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 
+use tempfile::TempDir;
 use warifu::local_cluster::{COORDINATOR_COMMAND, NODE_COMMAND};
+use warifu_testkit::released_command;
 
-/// The stored cluster has its ports in its configuration.
+const FIRST: &str = "d61ce2c";
+const SECOND: &str = "49a755f";
+const TODAY: &str = env!("CARGO_BIN_EXE_warifu");
+
+/// The stored clusters have their ports in their configurations. A program that one test has just written also cannot
+/// be run while the child of another test has it open.
 static ALONE: Mutex<()> = Mutex::new(());
 
-const TODAY: &str = env!("CARGO_BIN_EXE_warifu");
-/// The release's own command, for whoever has it: it is too large to be kept beside this test.
-const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../shared/released/warifu-d61ce2c.xz");
-
-/// Programs of the daemons in a directory of their own: `warifu` is all of them.
-fn programs(directory: &Path, node: impl Fn(u8) -> PathBuf, coordinator: &Path) {
-    let script = |name: &str, text: String| {
-        let path = directory.join(name);
-        fs::write(&path, format!("#!/bin/sh\n{text}\n")).unwrap();
-        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
-    };
-    let sites = (1..=3).map(|id| format!("*node-{id}*) exec {} {NODE_COMMAND} \"$@\";;", node(id).display()));
-    script("warifu-node", format!("case \"$*\" in {} esac", sites.collect::<String>()));
-    script("warifu-coordinator", format!("exec {} {COORDINATOR_COMMAND} \"$@\"", coordinator.display()));
+/// Which parts run the release's own program; the others run today's.
+#[derive(Default)]
+struct Released<'a> {
+    sites: &'a [u8],
+    coordinator: bool,
+    client: bool,
 }
 
-fn must_open(node: impl Fn(u8) -> PathBuf, coordinator: &Path, client: &Path) {
+fn make_executable(path: &Path) {
+    fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+}
+
+/// The release's own command, which has both daemons in it.
+fn unpack(commit: &str, directory: &TempDir) -> PathBuf {
+    let program = directory.path().join("warifu-released");
+    if !program.exists() {
+        let mut xz = Command::new("xz");
+        xz.arg("-dkc").arg(released_command(commit)).stdout(File::create(&program).unwrap());
+        assert!(xz.status().expect("xz").success());
+        make_executable(&program);
+    }
+    program
+}
+
+fn must_open(commit: &str, released: &Released<'_>) {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let directory = tempfile::tempdir().unwrap();
-    programs(directory.path(), node, coordinator);
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/open.sh");
-    let output = Command::new(script).env("BIN", directory.path()).env("WARIFU", client).output().unwrap();
+    let program = |is_released: bool| if is_released { unpack(commit, &directory) } else { TODAY.into() };
+    let script = |name: &str, text: String| {
+        let path = directory.path().join(name);
+        fs::write(&path, format!("#!/bin/sh\n{text}\n")).unwrap();
+        make_executable(&path);
+    };
+    let site = |id: u8| {
+        format!("*node-{id}*) exec {} {NODE_COMMAND} \"$@\";;", program(released.sites.contains(&id)).display())
+    };
+    script("warifu-node", format!("case \"$*\" in {} esac", (1..=5).map(site).collect::<String>()));
+    let coordinator = program(released.coordinator);
+    script("warifu-coordinator", format!("exec {} {COORDINATOR_COMMAND} \"$@\"", coordinator.display()));
+    let mut open = Command::new(format!("{}/tests/released/open-{commit}.sh", env!("CARGO_MANIFEST_DIR")));
+    let output = open.env("BIN", directory.path()).env("WARIFU", program(released.client)).output().unwrap();
     let said = String::from_utf8_lossy(&output.stdout);
     assert!(
         output.status.success() && said.contains("opened, listed, signed, verified"),
@@ -49,37 +71,38 @@ fn must_open(node: impl Fn(u8) -> PathBuf, coordinator: &Path, client: &Path) {
     );
 }
 
-/// The release's own command, if it is there.
-fn released(directory: &Path) -> Option<PathBuf> {
-    if !Path::new(RELEASED).exists() {
-        eprintln!("skipped: the released command is not at {RELEASED}");
-        return None;
+#[test]
+#[ignore = "needs bash and xz"]
+fn todays_programs_go_on_with_all_that_the_first_release_stored() {
+    must_open(FIRST, &Released::default());
+}
+
+#[test]
+#[ignore = "needs bash, xz and curl"]
+fn todays_programs_go_on_with_all_that_the_second_release_stored() {
+    must_open(SECOND, &Released::default());
+}
+
+#[test]
+#[ignore = "needs WARIFU_RELEASED"]
+fn the_released_commands_work_with_todays_sites_and_coordinator() {
+    for commit in [FIRST, SECOND] {
+        must_open(commit, &Released { client: true, ..Released::default() });
     }
-    let program = directory.join("warifu-released");
-    let unpacked = Command::new("xz").args(["-dkc", RELEASED]).output().unwrap();
-    assert!(unpacked.status.success(), "{}", String::from_utf8_lossy(&unpacked.stderr));
-    fs::write(&program, unpacked.stdout).unwrap();
-    fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
-    Some(program)
 }
 
 #[test]
-fn todays_programs_open_all_that_the_release_stored_and_go_on_with_it() {
-    must_open(|_| TODAY.into(), Path::new(TODAY), Path::new(TODAY));
+#[ignore = "needs WARIFU_RELEASED"]
+fn sites_and_coordinators_of_the_first_release_work_beside_todays() {
+    must_open(FIRST, &Released { sites: &[2, 3], coordinator: true, client: false });
+    must_open(FIRST, &Released { sites: &[2, 3], coordinator: false, client: true });
 }
 
 #[test]
-fn the_released_command_works_with_todays_sites_and_coordinator() {
-    let directory = tempfile::tempdir().unwrap();
-    let Some(released) = released(directory.path()) else { return };
-    must_open(|_| TODAY.into(), Path::new(TODAY), &released);
-}
-
-#[test]
-fn released_sites_and_coordinators_work_beside_todays_while_a_cluster_is_upgraded() {
-    let directory = tempfile::tempdir().unwrap();
-    let Some(released) = released(directory.path()) else { return };
-    // Site 1 is asked for its audit log at the end.
-    must_open(|id| if id == 1 { TODAY.into() } else { released.clone() }, &released, Path::new(TODAY));
-    must_open(|id| if id == 1 { TODAY.into() } else { released.clone() }, Path::new(TODAY), &released);
+#[ignore = "needs WARIFU_RELEASED"]
+fn sites_and_coordinators_of_the_second_release_work_beside_todays() {
+    must_open(SECOND, &Released { sites: &[1, 3, 5], coordinator: true, client: false });
+    must_open(SECOND, &Released { sites: &[4, 5], coordinator: false, client: false });
+    // Sites are upgraded first, so the cluster uses version 3 under a coordinator that knows version 2.
+    must_open(SECOND, &Released { sites: &[], coordinator: true, client: true });
 }

@@ -1,0 +1,105 @@
+# shellcheck shell=bash
+# What the scripts beside this one share. Each opens a cluster that a release stored, and goes on with it by the
+# commands, flags and settings of that release:
+#
+#   BIN=$PWD/target/debug ./open-COMMIT.sh
+#
+# BIN is a directory with warifu-node and warifu-coordinator. WARIFU is the client's command, BIN/warifu by default.
+# Keys, passphrases and PINs in the archives are for trials. Exit code 0: everything is there and works.
+set -uo pipefail
+bin="${BIN:?directory of the programs}"
+warifu="${WARIFU:-$bin/warifu}"
+here="$(cd "$(dirname "$0")" && pwd)"
+scratch="$(mktemp -d)"
+cd "$scratch" || exit 2
+daemons=()
+failures=0
+operator=(--genesis q/genesis.toml --approve-with q/officers/operator-1.key --passphrase-file q/officers/passphrase --yes)
+
+end() {
+    # Those that have ended by themselves cannot be killed.
+    kill "${daemons[@]}" 2>/dev/null
+    wait
+    rm -rf "$scratch"
+}
+trap end EXIT
+
+fail() {
+    echo "$*"
+    failures=$((failures + 1))
+}
+
+# run WHAT COMMAND...: the command's output goes to the file `output`, and is shown only when it fails.
+run() {
+    local what="$1"
+    shift
+    "$@" >output 2>&1 || fail "$what: $(tail -n 3 output)"
+}
+
+# as CLIENT ARGUMENT...: the client's command, with the certificate of that client.
+as() {
+    "$warifu" "${@:2}" --api "$api" --ca q/clients/ca.pem --cert "q/clients/$1.pem" --key "q/clients/$1.key"
+}
+
+# start COMMIT SITES PORT: starts the stored cluster, whose coordinator listens on that port, and renews its stale CRLs.
+start() {
+    local node kind
+    api="https://127.0.0.1:$3"
+    tar -xJf "$here/cluster-$1.tar.xz" || exit 2
+    for node in $(seq "$2"); do
+        "$bin/warifu-node" --config "q/node-$node/config.toml" >"node-$node.log" 2>&1 &
+        daemons+=($!)
+    done
+    "$bin/warifu-coordinator" --config q/coordinator/config.toml >coordinator.log 2>&1 &
+    daemons+=($!)
+    for _ in $(seq 300); do
+        as operations status >sites 2>&1
+        # The first release's command does not call a site ready whose CRLs are stale.
+        [ "$(grep -cE '[|┆] (ready|confirmed;)' sites)" -ge "$2" ] && break
+        sleep 0.3
+    done
+    for kind in hpki jpki; do
+        run "a new CRL" "$warifu" trial-ca crl --kind "$kind" --dir "q/trial-$kind" --number 900 --out "$kind.crl"
+        run "the $kind CRL" as ca-desk crl update "$kind.crl" "${operator[@]}"
+    done
+}
+
+# lists PATTERN...: each pattern matches a credential.
+lists() {
+    local pattern
+    run "the list of credentials" as ca-desk credential list
+    mv output credentials
+    for pattern in "$@"; do
+        grep -qE "$pattern" credentials || fail "not in the list of credentials: $pattern"
+    done
+}
+
+credential_of() { grep " $1 " credentials | grep -oE '[0-9a-f]{32}' | head -n 1; }
+
+# signs HOLDER CARD PIN_FILE: logs in, signs a prescription, verifies it and logs out.
+signs() {
+    run "login" as clinic terminal login --credential "$(credential_of "$1")" --facility 1310000001 \
+        --terminal-key q/doctor/terminal.key --genesis q/genesis.toml --card "$2" --pin-file "$3" --max 10 --out session.json
+    run "signing" as clinic terminal sign q/unsigned-prescription.xml --session session.json --kind prescription --out signed.xml
+    verifies signed.xml
+    run "logout" as clinic terminal logout --session session.json
+}
+
+verifies() {
+    local file
+    for file in "$@"; do run "verifying $file" "$warifu" verify "$file" --trust q/signed; done
+}
+
+verifies_receipts() {
+    local name
+    for name in "$@"; do run "receipts $name" "$warifu" receipts verify "q/receipts/$name.json" --genesis q/genesis.toml; done
+}
+
+# finish SITE SHARES: the audit log of that site still has so many signature shares.
+finish() {
+    local shares
+    shares="$("$bin/warifu-node" admin --socket "q/node-$1/data/admin.sock" audit --from 0 --limit 1000 | grep -ciE 'document-?share')"
+    [ "$shares" -ge "$2" ] || fail "only $shares signature shares in the audit log of site $1"
+    [ "$failures" = 0 ] && echo "opened, listed, signed, verified; $shares signature shares in the audit log of site $1"
+    exit "$((failures > 0))"
+}
