@@ -10,7 +10,7 @@ mkdir -p "$image/usr/bin" "$image/tmp"
 for name in warifu-node warifu-coordinator; do
     cp "$built/$name" "$image/usr/bin/"
     # The words of ldd's lines that are paths.
-    ldd "$built/$name" | tr ' \t' '\n\n' | grep '^/' | while read -r library; do
+    ldd "$built/$name" | grep -o '/[^ ]*' | while read -r library; do
         mkdir -p "$image$(dirname "$library")"
         cp -L "$library" "$image$library"
     done

@@ -56,7 +56,7 @@ fn encrypted_keys_of_openssl_are_read() {
         ),
         ("rsa -traditional -aes256 -in plain.key -out dr-0.out -passout file:.passphrase", "openssl pkcs8 -topk8"),
     ] {
-        run(&desk, "openssl", how).expect("it was there");
+        run(&desk, "openssl", how);
         written(&desk);
         let refusal = desk.refusal("--rsa-key dr-0.key");
         assert!(refusal.contains(says), "{how}: {refusal}");
@@ -100,7 +100,7 @@ fn containers_of_openssl_are_read_with_their_certificates() {
         let read = desk.one(&written(&desk));
         assert!(key.is(&read) && is_certified(&read, key), "{how}");
     }
-    run(&desk, "openssl", &format!("{EXPORT} -passout pass:another")).expect("it was there");
+    run(&desk, "openssl", &format!("{EXPORT} -passout pass:another"));
     written(&desk);
     assert!(desk.refusal("--rsa-key dr-0.key").contains("`dr-0.key`: the passphrase does not open it"));
 }
