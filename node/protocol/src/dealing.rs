@@ -1,11 +1,12 @@
 //! Keys that a dealer cuts into shares: what officers approve, what sites, tool and log say to each other, and what a
 //! site gets beside the log.
 //!
-//! 1. Officers order [`OrderCommand::DealKeys`](crate::OrderCommand): whose keys, and how they came to be.
+//! 1. Officers order [`OrderCommand::DealKeys`](crate::OrderCommand): whose keys, how they came to be, and for which
+//!    version of the roster ([`OrderId::of_dealing`]).
 //! 2. Each site logs a [`OneTimeKey`]. Its private half stays in memory and ends with the dealing, so that whoever
 //!    recorded a packet cannot open it later, whatever is stolen then.
-//! 3. The tool checks the sites' signatures, cuts each key, and has its public part logged ([`DealtKey`]) and each
-//!    site's seeds delivered ([`KeyPacket`]).
+//! 3. The tool checks that it has one key of each site of that roster, for this order. It cuts each key, and has its
+//!    public part logged ([`DealtKey`]) and each site's seeds delivered ([`KeyPacket`]).
 //! 4. A site that has its shares on its disk, read back, says so ([`KeysReady`]).
 //! 5. A signature of the new key over a line that only this dealing signs is logged ([`TestedKey`]): the key is in use.
 //!
@@ -15,7 +16,40 @@
 use serde::{Deserialize, Serialize};
 
 use crate::canonical::{TAG_DEALING_OVERDUE, TAG_KEY_PACKET, TAG_KEYS_READY, TAG_ONE_TIME_KEY, postcard_message};
-use crate::{Blob, ClusterId, CredentialId, Enrolment, Epoch, NodeId, NodeSigned, NodeStatement, OrderId, Sha256};
+use crate::{
+    Blob, ClusterId, CredentialId, Enrolment, Epoch, NodeId, NodeSigned, NodeStatement, ObjectVersion, OrderBody,
+    OrderCommand, OrderId, Sha256,
+};
+
+/// Begins the identifier of a dealing that names its roster. A random identifier has it once in 2^40.
+const NAMES_ROSTER: [u8; 5] = *b"deal3";
+
+impl OrderId {
+    /// The identifier of an order that deals keys to the sites of this version of the roster: a mark, the version in
+    /// three bytes, and the random bytes.
+    ///
+    /// Sites refuse the order under another roster and make no one-time keys for it, so that a tool with an old roster
+    /// seals nothing for the keys of sites that were removed or replaced. The version is in the identifier because
+    /// programs of version 2 refuse a new field: the tool would need a second form of the order for them, and a lying
+    /// coordinator could always ask for that one.
+    #[must_use]
+    pub fn of_dealing(roster: ObjectVersion, random: [u8; 8]) -> Self {
+        // A version beyond 16 million is cut short, and so refused.
+        let bytes = [&NAMES_ROSTER[..], &roster.0.to_be_bytes()[5..], &random].concat();
+        Self::new(bytes.try_into().expect("5, 3 and 8 bytes are 16"))
+    }
+}
+
+impl OrderBody {
+    /// The version of the roster that this order deals keys to. `None` for other orders, and for dealings that a tool
+    /// of version 2 wrote.
+    #[must_use]
+    pub fn dealing_roster(&self) -> Option<ObjectVersion> {
+        let &[high, middle, low, ..] = self.id.as_bytes().strip_prefix(&NAMES_ROSTER)? else { return None };
+        let version = ObjectVersion(u32::from_be_bytes([0, high, middle, low]).into());
+        matches!(self.command, OrderCommand::DealKeys { .. }).then_some(version)
+    }
+}
 
 /// A key that is to be dealt, without anything secret.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -303,7 +303,9 @@ impl OrderBody {
         let spec = self.command.spec();
         let is_stopping = spec.stops.is_some();
         let mut lines = (spec.words)();
-        if !is_stopping {
+        if let Some(roster) = self.dealing_roster() {
+            lines.push(format!("written for the sites of roster version {roster}"));
+        } else if !is_stopping {
             lines.push(format!("written for object version {}", self.object_version.0));
         }
         lines.push(format!("valid until {}", self.not_after));

@@ -62,11 +62,11 @@ impl LocalCluster {
             Some(object) => client.object_version(&object).await?,
             None => ObjectVersion(0),
         };
-        Ok(submit(client, &self.approved(command, version)?, crl).await?)
+        let order = OrderFile::draft(self.genesis().cluster(), command, version, now(), ORDER_LIFE_MILLIS);
+        Ok(submit(client, &self.approved(order)?, crl).await?)
     }
 
-    fn approved(&self, command: OrderCommand, version: ObjectVersion) -> Result<OrderFile, LocalClusterError> {
-        let mut order = OrderFile::draft(self.genesis().cluster(), command, version, now(), ORDER_LIFE_MILLIS);
+    fn approved(&self, mut order: OrderFile) -> Result<OrderFile, LocalClusterError> {
         for rule in self.genesis().body().policy.rules_for(order.0.body.command.class()) {
             for officer in self.officers.of_role(rule.role, usize::from(rule.count)) {
                 order.approve(officer, now())?;
@@ -83,10 +83,11 @@ impl LocalCluster {
         let credential = CredentialId::new(rand::random());
         let enrolment = Enrolment { credential, holder: holder.holder.clone(), subject: holder.subject.clone() };
         let mut keys = KeysInHand::default();
-        let command = OrderCommand::DealKeys { keys: vec![keys.take(enrolment, key, KeyMaking::Imported)] };
-        let order = self.approved(command, ObjectVersion(0))?;
+        let (cluster, to_deal) =
+            (ClusterRecord::founded(self.genesis()), keys.take(enrolment, key, KeyMaking::Imported));
+        let order = self.approved(OrderFile::draft_dealing(&cluster, vec![to_deal], now(), ORDER_LIFE_MILLIS))?;
         let client = self.client(Self::CLIENT_CA, DEALING_DEADLINE)?;
-        submit_dealing(&client, &order, &keys, &ClusterRecord::founded(self.genesis()), Console::new(true)).await?;
+        submit_dealing(&client, &order, &keys, &cluster, Console::new(true)).await?;
         Ok(credential)
     }
 

@@ -31,8 +31,8 @@ pub struct OrderArgs {
     #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
     pub genesis: PathBuf,
 
-    /// The orders that changed the cluster since, as `warifu roster export` writes them; needed when officers or
-    /// approvals have changed
+    /// The orders that changed the cluster since, as `warifu roster export` writes them; needed when sites, officers
+    /// or approvals have changed
     #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
     pub roster: Option<PathBuf>,
 
@@ -120,12 +120,9 @@ impl OrderArgs {
     /// # Errors
     /// See [`OrderError`].
     pub async fn dispatch_all(&self, context: &OrderContext, commands: Vec<OrderCommand>) -> Result<(), OrderError> {
-        self.send(context, self.draft_all(context, commands), Enclosed::Nothing).await
-    }
-
-    fn draft_all(&self, context: &OrderContext, commands: impl IntoIterator<Item = OrderCommand>) -> Vec<OrderFile> {
         let (cluster, life) = (context.cluster.cluster, self.life_millis(context));
-        commands.into_iter().map(|command| OrderFile::draft(cluster, command, ObjectVersion(0), now(), life)).collect()
+        let draft = |command| OrderFile::draft(cluster, command, ObjectVersion(0), now(), life);
+        self.send(context, commands.into_iter().map(draft).collect(), Enclosed::Nothing).await
     }
 
     /// As [`Self::dispatch`], for the order under whose identifier a key's shares were sealed.
@@ -154,9 +151,11 @@ impl OrderArgs {
         to_deal: &[KeyToDeal],
         keys: &KeysInHand,
     ) -> Result<(), OrderError> {
-        let orders =
-            to_deal.chunks(limits::DEALING_KEYS_MAX).map(|part| OrderCommand::DealKeys { keys: part.to_vec() });
-        self.send(context, self.draft_all(context, orders), Enclosed::Keys(keys, &context.cluster)).await
+        let draft = |part: &[KeyToDeal]| {
+            OrderFile::draft_dealing(&context.cluster, part.to_vec(), now(), self.life_millis(context))
+        };
+        let orders = to_deal.chunks(limits::DEALING_KEYS_MAX).map(draft).collect();
+        self.send(context, orders, Enclosed::Keys(keys, &context.cluster)).await
     }
 
     /// Whether orders are approved and submitted at once.

@@ -4,7 +4,7 @@
 //! Keys and packets are in this process's memory only. A run that ends early leaves keys that are not in use; the
 //! cluster gives them up, and they are dealt anew.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures::{StreamExt as _, stream};
@@ -12,11 +12,12 @@ use rand_core::OsRng;
 use warifu_api::{ApiClient, ApiError, DealKeyBody};
 use warifu_protocol::limits::DEALING_MILLIS_MAX;
 use warifu_protocol::{
-    Blob, ClusterRecord, CredentialId, DealingView, Enrolment, KeyMaking, KeyPacket, KeyToDeal, NodeId, OrderCommand,
-    OrderId, Sha256, seal_packet,
+    Blob, ClusterRecord, CredentialId, DealingView, Enrolment, KeyMaking, KeyPacket, KeyToDeal, NodeId, OrderBody,
+    OrderCommand, Sha256, seal_packet,
 };
 use warifu_threshold::rsa::{Members, SecretKey, SiteSet};
 
+use super::args::check_cluster;
 use super::file::{OrderError, OrderFile};
 use super::submit::{Submitted, submit_again};
 use crate::console::Console;
@@ -60,12 +61,18 @@ pub async fn submit_dealing(
     cluster: &ClusterRecord,
     console: Console,
 ) -> Result<Submitted, OrderError> {
-    let id = order.0.body.id;
+    let body = &order.0.body;
     let wanted = keys_of(order, keys)?;
-    let submitted = submit_again(client, order).await?;
+    check_roster(order, cluster, console)?;
+    let submitted = submit_again(client, order).await.map_err(|error| match error {
+        OrderError::Api(ApiError::Problem(problem)) if problem.code() == ROSTER_MOVED => {
+            OrderError::RosterOutdated { written: cluster.roster_version }
+        }
+        other => other,
+    })?;
     let bar = console.spinner("the sites make one-time keys");
     let until = Instant::now() + Duration::from_millis(DEALING_MILLIS_MAX);
-    let sites = Sites::await_all(client, id, cluster, until).await?;
+    let sites = Sites::await_all(client, body, cluster, until).await?;
     let dealt =
         stream::iter(wanted.iter().map(|(to_deal, key)| sites.deal(client, to_deal.enrolment.credential, key, until)));
     let mut dealt = dealt.buffer_unordered(AT_ONCE);
@@ -83,6 +90,27 @@ pub async fn submit_dealing(
     }
     bar.finish_and_clear();
     if faults.is_empty() { Ok(submitted) } else { Err(OrderError::KeysNotDealt { done, faults }) }
+}
+
+/// The sites vouch for the roster that the order names, so the one-time keys must be checked by that very roster.
+fn check_roster(order: &OrderFile, cluster: &ClusterRecord, console: Console) -> Result<(), OrderError> {
+    check_cluster(cluster, order)?;
+    let known = cluster.roster_version;
+    match order.0.body.dealing_roster() {
+        Some(written) if written < known => return Err(OrderError::RosterOutdated { written }),
+        Some(written) if written > known => {
+            let reason = format!(
+                "the order is for roster version {written}, and only version {known} is known here: \
+                 run `warifu roster export`, and give that file with --roster"
+            );
+            return Err(OrderError::Unfit { reason });
+        }
+        Some(_) => {}
+        None => console.say(format!(
+            "warning: an earlier release wrote this order, so the sites do not check that roster version {known} is current"
+        )),
+    }
+    Ok(())
 }
 
 /// The keys that an order deals, or what is missing: before the order is in the log.
@@ -113,45 +141,29 @@ struct Sites<'a> {
 }
 
 impl<'a> Sites<'a> {
-    /// Waits until every site has a one-time key, and checks that it is the site's own: whoever could put in another
-    /// would read the packets.
+    /// Waits until every site of the roster known here has a one-time key for this order.
     async fn await_all(
         client: &ApiClient,
-        order: OrderId,
+        order: &OrderBody,
         cluster: &'a ClusterRecord,
         until: Instant,
     ) -> Result<Self, OrderError> {
-        let (dealing, one_time_keys) = loop {
-            let view = client.dealing(order).await;
-            let missing = match &view {
-                Ok(view) if view.one_time_keys.len() == view.nodes.len() || view.ended => {
-                    break (view.clone(), view.one_time_keys.clone());
-                }
+        let dealing = loop {
+            let (faults, has_ended) = match client.dealing(order.id).await {
                 Ok(view) => {
-                    let is_missing = |node: &&NodeId| view.one_time_keys.iter().all(|key| key.node != **node);
-                    view.nodes
-                        .iter()
-                        .filter(is_missing)
-                        .map(|node| format!("node {node} has made no one-time key"))
-                        .collect()
+                    let missing = sites_without_key(&view, order, cluster)?;
+                    if missing.is_empty() {
+                        break view;
+                    }
+                    (missing.iter().map(|node| format!("node {node} has made no one-time key")).collect(), view.ended)
                 }
-                Err(error) => vec![chain(error)],
+                Err(error) => (vec![chain(&error)], false),
             };
-            if Instant::now() >= until {
-                return Err(OrderError::KeysNotDealt { done: 0, faults: missing });
+            if has_ended || Instant::now() >= until {
+                return Err(OrderError::KeysNotDealt { done: 0, faults });
             }
             tokio::time::sleep(PAUSE).await;
         };
-        for key in &one_time_keys {
-            let entry = cluster.node(key.node);
-            if entry.is_none_or(|entry| key.verify(cluster.cluster, &entry.identity).is_err()) {
-                let reason = format!(
-                    "a one-time key is not signed by node {} as the roster known here names it: give the current one with --roster",
-                    key.node
-                );
-                return Err(OrderError::Unfit { reason });
-            }
-        }
         let unfit = |error: &dyn std::error::Error| OrderError::Unfit { reason: chain(error) };
         let numbers: Vec<u8> = dealing.nodes.iter().map(|node| node.get()).collect();
         let sites = SiteSet::new(&numbers).map_err(|error| unfit(&error))?;
@@ -215,6 +227,36 @@ impl<'a> Sites<'a> {
     }
 }
 
+/// The sites of the roster that have no one-time key yet. Nothing in the coordinator's view is believed: whoever could
+/// put in another key, or one of an earlier dealing, would read the packets.
+fn sites_without_key(
+    view: &DealingView,
+    order: &OrderBody,
+    cluster: &ClusterRecord,
+) -> Result<BTreeSet<NodeId>, OrderError> {
+    let refused = |reason: String| Err(OrderError::OneTimeKeysRefused { reason });
+    if view.order != order.id {
+        return refused(format!("the coordinator shows the dealing of order {}", view.order));
+    }
+    if view.nodes != cluster.node_ids() {
+        return refused("the coordinator names other nodes than the roster does".to_owned());
+    }
+    let (mut missing, digest) = (BTreeSet::from_iter(cluster.node_ids()), order.digest());
+    for key in &view.one_time_keys {
+        let node = key.node;
+        if cluster.node(node).is_none_or(|entry| key.verify(cluster.cluster, &entry.identity).is_err()) {
+            return refused(format!("a one-time key is not signed by node {node} of the roster"));
+        }
+        if key.body.order != digest {
+            return refused(format!("the one-time key of node {node} was made for another order"));
+        }
+        if !missing.remove(&node) {
+            return refused(format!("node {node} has two one-time keys"));
+        }
+    }
+    Ok(missing)
+}
+
 /// Whatever asks to be tried again, and a coordinator that is not there for a while.
 fn may_be_repeated(error: &ApiError) -> bool {
     match error {
@@ -223,8 +265,80 @@ fn may_be_repeated(error: &ApiError) -> bool {
     }
 }
 
+/// The sites' refusal of a dealing for another roster than theirs.
+const ROSTER_MOVED: &str = "object-version-moved";
 /// Keys that are dealt at once: the sites work on one while this process cuts another. With more of them documents that
 /// are signed meanwhile would wait.
 const AT_ONCE: usize = 2;
 /// Before a site or a coordinator is asked again.
 const PAUSE: Duration = Duration::from_millis(300);
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::{Epoch, NodeSigned, ObjectVersion, OneTimeKey, OrderId};
+    use warifu_testkit::{NOW, World, identity, node};
+
+    use super::*;
+
+    fn cluster() -> ClusterRecord {
+        warifu_core::registry::Registry::cluster(&World::founded().store).expect("a roster")
+    }
+
+    fn draft(cluster: &ClusterRecord) -> OrderFile {
+        OrderFile::draft_dealing(cluster, Vec::new(), NOW, 1)
+    }
+
+    fn key(order: &OrderBody, signer: u8) -> NodeSigned<OneTimeKey> {
+        identity(order.cluster, signer).sign(OneTimeKey { order: order.digest(), public: Blob(vec![signer]) })
+    }
+
+    #[test]
+    fn only_one_key_of_each_site_of_the_roster_for_this_very_order_is_taken() {
+        let cluster = cluster();
+        let (order, earlier) = (draft(&cluster).0.body, draft(&cluster).0.body);
+        let missing = |edit: &dyn Fn(&mut DealingView)| {
+            let mut view = DealingView {
+                order: order.id,
+                one_time_keys: (1..=5).map(|signer| key(&order, signer)).collect(),
+                nodes: cluster.node_ids(),
+                epoch: Epoch(1),
+                keys: Vec::new(),
+                ended: false,
+            };
+            edit(&mut view);
+            sites_without_key(&view, &order, &cluster).map_err(|error| error.to_string())
+        };
+        assert_eq!(missing(&|_| {}), Ok(BTreeSet::new()));
+        let ended_early = |view: &mut DealingView| {
+            view.one_time_keys.truncate(3);
+            view.ended = true;
+        };
+        assert_eq!(missing(&ended_early), Ok([node(4), node(5)].into()));
+        type Lie<'a> = &'a dyn Fn(&mut DealingView);
+        let lies: [(Lie<'_>, &str); 6] = [
+            (&|view| view.one_time_keys[2] = key(&earlier, 3), "node 3 was made for another order"),
+            (&|view| view.one_time_keys[4] = key(&order, 1), "node 1 has two"),
+            (&|view| view.one_time_keys[4] = key(&order, 6), "not signed by node 6"),
+            (&|view| view.one_time_keys[1].body.public = Blob(vec![9]), "not signed by node 2"),
+            (&|view| view.nodes.truncate(4), "other nodes"),
+            (&|view| view.order = earlier.id, "the dealing of order"),
+        ];
+        for (lie, expected) in lies {
+            let said = missing(lie).expect_err(expected);
+            assert!(said.contains(expected), "{said}");
+        }
+    }
+
+    #[test]
+    fn an_order_is_dealt_only_by_the_roster_that_it_names() {
+        let first = cluster();
+        let second = ClusterRecord { roster_version: ObjectVersion(2), ..first.clone() };
+        let check = |order: &OrderFile, known: &ClusterRecord| check_roster(order, known, Console::new(true));
+        assert!(check(&draft(&second), &second).is_ok());
+        assert!(matches!(check(&draft(&first), &second), Err(OrderError::RosterOutdated { .. })));
+        assert!(matches!(check(&draft(&second), &first), Err(OrderError::Unfit { .. })));
+        let mut of_a_released_tool = draft(&first);
+        of_a_released_tool.0.body.id = OrderId::new([7; 16]);
+        assert!(check(&of_a_released_tool, &second).is_ok());
+    }
+}

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use warifu_api::ApiError;
 use warifu_protocol::cluster::RosterFileError;
 use warifu_protocol::{
-    CeremonyId, ClusterId, GenesisError, Name, ObjectVersion, OfficerRole, Order, OrderBody, OrderCommand, OrderId,
-    ReceiptError, UnixMillis, limits,
+    CeremonyId, ClusterId, ClusterRecord, GenesisError, KeyToDeal, Name, ObjectVersion, OfficerRole, Order, OrderBody,
+    OrderCommand, OrderId, ReceiptError, UnixMillis, limits,
 };
 
 use crate::card::CardError;
@@ -61,6 +61,18 @@ pub enum OrderError {
     /// The officer has approved it already.
     #[error("officer {officer} has approved this order already; another officer must")]
     ApprovedAlready { officer: Name },
+    /// The sites have another roster than the one that a dealing was written for.
+    #[error(
+        "no key was dealt: the order is for roster version {written}, and the cluster's roster has changed; \
+         run `warifu roster export`, and write the order again with that file as --roster"
+    )]
+    RosterOutdated { written: ObjectVersion },
+    /// A coordinator shows one-time keys that are not those of the roster's sites for this dealing.
+    #[error(
+        "no key was dealt: {reason}; if --roster is the current roster, the coordinator is lying: \
+         tell the security officers and use another coordinator"
+    )]
+    OneTimeKeysRefused { reason: String },
     /// The order is past its end.
     #[error("the order was valid until {not_after}; write it again")]
     Expired {
@@ -186,6 +198,13 @@ impl OrderFile {
     ) -> Self {
         let body = OrderBody { cluster, id, not_after: now.plus(life_millis), object_version, command };
         Self(Order { body, approvals: Vec::new(), consents: Vec::new() })
+    }
+
+    /// As [`Self::draft`], for an order that deals keys to the sites of this roster.
+    #[must_use]
+    pub fn draft_dealing(cluster: &ClusterRecord, keys: Vec<KeyToDeal>, now: UnixMillis, life_millis: u64) -> Self {
+        let id = OrderId::of_dealing(cluster.roster_version, rand::random());
+        Self::draft_as(id, cluster.cluster, OrderCommand::DealKeys { keys }, ObjectVersion(0), now, life_millis)
     }
 
     /// Reads an order.

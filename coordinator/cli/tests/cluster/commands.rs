@@ -113,7 +113,7 @@ impl Desk<'_> {
     }
 
     /// An order that changes the cluster, from its file to the roster that it makes.
-    fn change(&self, name: &str, arguments: &[&str]) -> anyhow::Result<Value> {
+    pub(crate) fn change(&self, name: &str, arguments: &[&str]) -> anyhow::Result<Value> {
         let order = format!("{name}.json");
         self.json(&[arguments, &["--order-out", &order]].concat())?;
         let refused = self.ends(1, &["officer", "submit", "--order", &order])?;

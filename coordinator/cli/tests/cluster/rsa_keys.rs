@@ -11,7 +11,7 @@ use warifu::keys::{KeyKind, TerminalKey};
 use warifu::local_cluster::{Holder, LocalCluster};
 use warifu_protocol::{CredentialId, DocumentKind};
 
-use crate::commands::words;
+use crate::commands::{Desk, Ended, words};
 use crate::token::{must_run, warifu};
 use crate::{Running, running};
 
@@ -128,6 +128,18 @@ async fn a_new_rsa_key_is_made_dealt_and_forgotten_and_says_so() -> anyhow::Resu
     must_run(approved(&run, &mut enrol(&run)))?;
     let view = listed(&run, "dr-1")?;
     anyhow::ensure!(view["origin"]["dealt"]["officers"][0] == "security-1", "{view}");
+    an_old_roster_deals_nothing(&run)?;
     run.cluster.certify(view["credential"].as_str().context("an id")?.parse()?, &["Medical Doctor"]).await?;
     signs(&run, "dr-1").await
+}
+
+/// After a change of the roster the sites refuse a tool that does not know of it, and take one that does.
+fn an_old_roster_deals_nothing(run: &Running) -> anyhow::Result<()> {
+    let desk = Desk { run };
+    desk.change("minority", &words("roster minority-threshold allow"))?;
+    let enrol = words("credential enrol --suite rsa-2048 --holder dr-2 --serial-number 2 --common-name Ishi");
+    let refused = Ended::of(approved(run, &mut desk.command(&enrol)))?;
+    anyhow::ensure!(refused.code == Some(1) && refused.err.contains("roster has changed"), "{}", refused.err);
+    anyhow::ensure!(listed(run, "dr-2").is_err(), "nothing is left behind");
+    must_run(approved(run, desk.command(&enrol).args(["--roster", "roster.json"]))).map(drop)
 }

@@ -7,6 +7,7 @@
 
 use serde::{Deserialize, Serialize};
 use warifu_protocol::limits::{DEALING_KEYS_MAX, DEALING_MILLIS_MAX, DEALINGS_OPEN_MAX};
+use warifu_protocol::since::DEALING_ROSTER_SINCE;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{
     AnchorKind, Blob, CredentialId, DealingKeyView, DealingOverdue, DealingView, DealtKey, Epoch, KeyMaking, KeyToDeal,
@@ -115,6 +116,13 @@ pub(super) fn open<S: StateStore>(
     }
     if state.open_dealings(DEALINGS_OPEN_MAX)?.len() >= DEALINGS_OPEN_MAX {
         return Err(Refusal::TooLarge { what: "open dealings".to_owned(), limit: DEALINGS_OPEN_MAX as u64 }.into());
+    }
+    let current = context.cluster.roster_version;
+    if let Some(written) = order.body.dealing_roster()
+        && written != current
+        && super::log_version(state)? >= DEALING_ROSTER_SINCE
+    {
+        return Err(Refusal::ObjectVersionMoved { written, current }.into());
     }
     credentials::new_ceremony(state, id)?;
     members(context)?;

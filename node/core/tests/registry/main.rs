@@ -5,6 +5,7 @@
 mod bindings;
 mod ceremonies;
 mod certificates;
+mod dealings;
 mod destruction;
 mod determinism;
 mod enrolment;
