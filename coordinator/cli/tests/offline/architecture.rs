@@ -52,6 +52,7 @@ fn dependencies_point_downward_only() {
     let metadata = metadata();
     let order = [
         "warifu-protocol",
+        "warifu-modexp",
         "warifu-threshold",
         "warifu-prescription",
         "warifu-pki",
@@ -95,10 +96,23 @@ fn only_the_command_line_and_the_torment_link_the_node() {
 fn only_the_threshold_crate_knows_a_suites_arithmetic() {
     let banned = ["frost-core", "frost-ed25519", "curve25519-dalek", "crypto-bigint", "crypto-primes"];
     for package in metadata().workspace_packages() {
-        let is_free = ["warifu-threshold", "warifu-testkit", "warifu-chaos"].contains(&package.name.as_str());
+        let is_free =
+            ["warifu-modexp", "warifu-threshold", "warifu-testkit", "warifu-chaos"].contains(&package.name.as_str());
         let mut links = package.dependencies.iter().filter(|dep| dep.kind == DependencyKind::Normal);
         let found = links.find(|dep| !is_free && banned.contains(&dep.name.as_str()));
         assert!(found.is_none(), "{} depends on {}", package.name, found.map_or("", |dep| &dep.name));
+    }
+}
+
+/// The workspace's lints forbid unsafe code in every crate that takes them.
+#[test]
+fn only_the_modexp_crate_may_use_unsafe_code() {
+    let metadata = metadata();
+    let manifest = |path| std::fs::read_to_string(path).expect("a manifest is text");
+    assert!(manifest(metadata.workspace_root.join("Cargo.toml")).contains("\nunsafe_code = \"forbid\"\n"));
+    for package in metadata.workspace_packages() {
+        let takes_lints = manifest(package.manifest_path.clone()).contains("\n[lints]\nworkspace = true\n");
+        assert_eq!(takes_lints, package.name.as_str() != "warifu-modexp", "{}", package.name);
     }
 }
 
