@@ -65,7 +65,7 @@ impl Gathering {
         state.members().check_signers(signers)?;
         let key = state.key();
         let x = key.encode_message(message);
-        let public = key.group().power(&x, state.delta(), key.bits());
+        let public = key.group().power_vartime(&x, state.delta());
         Ok(Self { state: state.clone(), signers, x, public, parts: BTreeMap::new() })
     }
 

@@ -5,8 +5,9 @@
 
 use crypto_bigint::modular::{BoxedMontyForm, BoxedMontyParams};
 use crypto_bigint::{BoxedUint, CtAssign as _, CtEq as _, MontyForm, MontyMultiplier as _, Odd, Word};
+use warifu_modexp::SecretExponent;
 
-use super::number::{append, integer};
+use super::number::{Secret, append, integer};
 use super::size::KeySize;
 
 /// The public exponent of every key.
@@ -76,9 +77,16 @@ impl Group {
         BoxedMontyForm::new(value.clone(), &self.parameters)
     }
 
-    /// Takes the time that `bits` of the exponent need, whatever they are. The exponent has no others.
-    pub(super) fn power(&self, base: &Element, exponent: &BoxedUint, bits: u32) -> Element {
-        self.element(self.form(&base.0).pow_bounded_exp(exponent, bits).retrieve())
+    /// `base` to the power of a share or a sum of shares, which the caller knows to be no longer than a share may be.
+    /// It takes the same time for all of them.
+    pub(super) fn power(&self, base: &Element, share: &Secret) -> Element {
+        let exponent = SecretExponent::new(share, self.size.share_bytes()).expect("the length of a share was checked");
+        self.element(warifu_modexp::power(&base.0, &exponent, self.modulus()))
+    }
+
+    /// `base` to a power that everybody may know: the time shows it.
+    pub(super) fn power_vartime(&self, base: &Element, public: &BoxedUint) -> Element {
+        self.element(warifu_modexp::power_vartime(&base.0, public, self.modulus()))
     }
 
     /// `value`^e, with its sign.
@@ -112,8 +120,8 @@ impl Group {
 /// How many bits of an exponent a [`Comb`] looks up at once.
 const TEETH: u32 = 5;
 
-/// A table for secret powers of one base, after Lim and Lee. The first power costs as much as one without it, each
-/// further one a third.
+/// A table for secret powers of one base, after Lim and Lee. It is faster than [`Group::power`] from about five powers
+/// on.
 pub(super) struct Comb<'a> {
     group: &'a Group,
     /// Entry j is the product of base^(2^(i * spacing)) over the bits i of j.
@@ -178,7 +186,7 @@ mod tests {
             let comb = Comb::new(&group, &base, bits);
             for exponent in 0..4_u8 {
                 let exponent = expand("test", &[&[exponent]], if exponent == 0 { 1 } else { bits }, size.bits());
-                assert!(comb.power(&exponent) == group.power(&base, &exponent, bits));
+                assert!(comb.power(&exponent) == group.power_vartime(&base, &exponent));
             }
         }
     }

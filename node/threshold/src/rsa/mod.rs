@@ -5,6 +5,16 @@
 //! it. So t sites have every share between them, and t - 1 lack one. Each site sends one [`Part`], without rounds or
 //! nonces.
 //!
+//! The scheme is replicated additive sharing of d over the integers. It is put together here from published parts, and
+//! has had no outside review as a whole:
+//!
+//! - Ito, Saito and Nishizeki, *Secret sharing scheme realizing general access structure* (1987): a share for each set.
+//! - Rabin, *A simplified approach to threshold and proactive RSA* (CRYPTO 1998): additive shares, a public remainder,
+//!   and their refresh.
+//! - Jarecki and Saxena, *Further simplifications in proactive RSA signatures* (TCC 2005): with a small e, the upper
+//!   half of d may be public.
+//! - Shoup, *Practical threshold signatures* (EUROCRYPT 2000): the proof that a part is right.
+//!
 //! | who | does |
 //! |---|---|
 //! | officers' tool | [`SecretKey::generate`] or [`SecretKey::from_der`], then [`SecretKey::deal`]: a [`KeyOrder`] for all and a [`Packet`] for each site |
@@ -13,6 +23,7 @@
 //! | a signer | [`Shares::part`], and [`Shares::proof`] if the coordinator asks for it |
 //! | coordinator | [`Gathering::new`], [`Gathering::take`], [`Gathering::signature`]; [`Gathering::blame`] if that fails |
 //! | a member that lost a share | [`Shares::check`] tells which; another holder gives it by [`Shares::for_repair`], and [`Shares::repair`] takes it |
+//! | all members | [`refresh`]: new shares of the same key, also for other members |
 //!
 //! What the caller has to see to: a key is imported once and never again; packets, and shares under repair, are
 //! sealed to keys that are forgotten at once; shares are erased when the log says so and no sooner; shares never come
@@ -30,6 +41,7 @@ mod order;
 mod packet;
 mod proof;
 mod public_key;
+pub mod refresh;
 mod repair;
 mod secret_key;
 mod shares;

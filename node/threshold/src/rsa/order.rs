@@ -60,16 +60,24 @@ impl KeyOrder {
     /// # Errors
     /// See [`KeyOrderError`].
     pub fn check(&self, epoch: u32) -> Result<KeyState, KeyOrderError> {
+        let state = self.state(epoch)?;
+        if self.has_product() { Ok(state) } else { Err(KeyOrderError::Product) }
+    }
+
+    /// The state that this describes, if its width is right.
+    pub(super) fn state(&self, epoch: u32) -> Result<KeyState, KeyOrderError> {
         if !has_width(&self.key, &self.delta) {
             return Err(KeyOrderError::Width);
         }
-        let group = self.key.group();
-        let public = group.power(self.key.base(), &self.delta, self.key.bits());
-        if group.product(self.images.iter().map(|(_, image)| image).chain([&public])) != *self.key.whole() {
-            return Err(KeyOrderError::Product);
-        }
         let marks = self.images.iter().map(|(set, image)| (*set, mark(*set, image))).collect();
         Ok(KeyState::new(self.key.clone(), self.members, epoch, self.delta.clone(), marks))
+    }
+
+    /// Whether g^delta and the images multiply to g^d.
+    pub(super) fn has_product(&self) -> bool {
+        let group = self.key.group();
+        let public = group.power_vartime(self.key.base(), &self.delta);
+        group.product(self.images.iter().map(|(_, image)| image).chain([&public])) == *self.key.whole()
     }
 
     /// t, members, N, e (4 bytes), delta, and the images in the order of their sets.

@@ -94,8 +94,8 @@ impl Proof {
         let challenge = challenge(key, &image, x, &part.0, &self.commitments);
         let [of_base, of_x] = &self.commitments;
         let holds = |base: &Element, commitment: &Element, power: &Element| {
-            let right = group.power(power, &challenge, CHALLENGE_BITS);
-            group.power(base, &self.answer, key.size().answer_bits()) == group.product([commitment, &right])
+            let right = group.power_vartime(power, &challenge);
+            group.power_vartime(base, &self.answer) == group.product([commitment, &right])
         };
         if holds(key.base(), of_base, &image) && holds(x, of_x, &part.0) { Ok(()) } else { Err(ProofError::Part) }
     }
@@ -192,7 +192,7 @@ mod tests {
         let x = state.key().encode_message(b"m");
         let mut exponent = own.exponent(&state, signers, b"m").expect("a signer");
         for expected in [Ok(()), Err(ProofError::Part)] {
-            let part = Part(state.key().group().power(&x, &exponent, state.key().size().share_bits()));
+            let part = Part(state.key().group().power(&x, &exponent));
             let proof = prove(state.key(), own.shares.values(), &exponent, &x, &mut rng);
             assert_eq!(proof.check(&state, signers, 1, &x, &part), expected);
             exponent.wrapping_add_assign(crypto_bigint::Limb::ONE);
@@ -206,11 +206,10 @@ mod tests {
         let (key, group, size) = (state.key(), state.key().group(), state.key().size());
         let x = key.encode_message(b"m");
         let exponent = own.exponent(&state, signers, b"m").expect("a signer");
-        let right = group.power(&x, &exponent, size.share_bits());
-        let images: Vec<_> =
-            own.shares.values().map(|share| group.power(key.base(), share, size.share_bits())).collect();
+        let right = group.power(&x, &exponent);
+        let images: Vec<_> = own.shares.values().map(|share| group.power(key.base(), share)).collect();
         let nonce = expand("test", &[], size.nonce_bits(), size.bits());
-        let commitments = [key.base(), &x].map(|base| group.power(base, &nonce, size.nonce_bits()));
+        let commitments = [key.base(), &x].map(|base| group.power_vartime(base, &nonce));
         for (part, expected) in [(right.clone(), Ok(())), (group.product([&right, &x]), Err(ProofError::Part))] {
             let challenge = challenge(key, &group.product(&images), &x, &part, &commitments);
             let answer = nonce.wrapping_add(exponent.wrapping_mul(&challenge));

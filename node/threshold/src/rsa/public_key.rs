@@ -1,7 +1,7 @@
 //! RSA public keys: their names, the messages that are signed under them, and their signatures.
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use sha2::{Digest as _, Sha256};
 
@@ -53,6 +53,11 @@ pub struct PublicKey(Arc<Key>);
 
 struct Key {
     group: Group,
+    /// Made when first needed: a key is decoded for every signature, which uses neither.
+    bases: OnceLock<Bases>,
+}
+
+struct Bases {
     /// g: images of shares are powers of it.
     base: Element,
     /// g^d, which everybody knows without d.
@@ -68,13 +73,7 @@ impl PublicKey {
         let (bytes, bits) = significant(bytes);
         let size = KeySize::from_bits(bits).ok_or(PublicKeyError::Length(bits))?;
         let modulus = integer(bytes, size.bits()).into_odd().into_option().ok_or(PublicKeyError::Even)?;
-
-        let u = expand("base", &[bytes], size.bits() + 128, size.bits() + 128).rem_vartime(modulus.as_nz_ref());
-        let group = Group::new(size, modulus);
-        let u = group.element(u);
-        let whole = group.product([&u, &u]);
-        let base = group.element(group.public_power(whole.as_integer()));
-        Ok(Self(Arc::new(Key { group, base, whole })))
+        Ok(Self(Arc::new(Key { group: Group::new(size, modulus), bases: OnceLock::new() })))
     }
 
     /// The modulus, big-endian, in exactly as many bytes as it has.
@@ -132,11 +131,21 @@ impl PublicKey {
     }
 
     pub(super) fn base(&self) -> &Element {
-        &self.0.base
+        &self.bases().base
     }
 
     pub(super) fn whole(&self) -> &Element {
-        &self.0.whole
+        &self.bases().whole
+    }
+
+    fn bases(&self) -> &Bases {
+        self.0.bases.get_or_init(|| {
+            let (group, width) = (self.group(), self.bits() + 128);
+            let u = expand("base", &[&self.modulus()], width, width).rem_vartime(group.modulus().as_nz_ref());
+            let u = group.element(u);
+            let whole = group.product([&u, &u]);
+            Bases { base: group.element(group.public_power(whole.as_integer())), whole }
+        })
     }
 
     /// x: what a signature over this message is the root of.

@@ -100,7 +100,7 @@ impl Shares {
         if !state.members().share_sets_of(self.site).contains(&set) {
             return Err(RepairError::NotHeld { site: self.site, set });
         }
-        let image = || state.key().group().power(state.key().base(), &sent.share, self.size.share_bits());
+        let image = || state.key().group().power(state.key().base(), &sent.share);
         if sent.size != self.size || !state.fits_mark(set, &image()) {
             return Err(RepairError::WrongShare(set));
         }

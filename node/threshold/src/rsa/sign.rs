@@ -84,7 +84,7 @@ impl Shares {
     pub fn part(&self, state: &KeyState, signers: SiteSet, message: &[u8]) -> Result<Part, SignError> {
         let exponent = self.exponent(state, signers, message)?;
         let key = state.key();
-        Ok(Part(key.group().power(&key.encode_message(message), &exponent, self.size.share_bits())))
+        Ok(Part(key.group().power(&key.encode_message(message), &exponent)))
     }
 
     /// The sum of the shares that this site uses among these signers, after every check that a signature needs.
@@ -93,6 +93,11 @@ impl Shares {
         if message.starts_with(TEST_LINE.as_bytes()) && message != state.test_line().as_bytes() {
             return Err(SignError::OtherTestLine(self.epoch));
         }
+        self.sum(state, signers)
+    }
+
+    /// The sum of the shares that this site uses among these signers or dealers. The caller has checked the record.
+    pub(super) fn sum(&self, state: &KeyState, signers: SiteSet) -> Result<Secret, SignError> {
         state.members().check_signers(signers)?;
         if !signers.contains(self.site) {
             return Err(SignError::NotSigning { site: self.site, signers });

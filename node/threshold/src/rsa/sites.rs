@@ -107,7 +107,8 @@ impl SiteSet {
     }
 
     /// All subsets with `size` sites, in order.
-    pub(super) fn subsets(self, size: usize) -> Vec<Self> {
+    #[must_use]
+    pub fn subsets(self, size: usize) -> Vec<Self> {
         if size == 0 {
             return vec![Self::EMPTY];
         }

@@ -92,9 +92,14 @@ impl KeyState {
         out.extend(self.epoch.to_be_bytes());
         out.extend(&(size as u16).to_be_bytes());
         out.extend(self.key.modulus());
-        append(&mut out, &self.delta, size);
-        out.extend(self.marks.values().flatten());
+        self.append_sharing(&mut out);
         out
+    }
+
+    /// Appends delta and the marks.
+    pub(super) fn append_sharing(&self, out: &mut Vec<u8>) {
+        append(out, &self.delta, self.key.size().bytes());
+        out.extend(self.marks.values().flatten());
     }
 
     /// Reads what [`Self::encode`] wrote.

@@ -1,14 +1,11 @@
 //! Threshold RSA as its callers use it, in one process.
-#![expect(
-    clippy::unwrap_used,
-    clippy::print_stderr,
-    reason = "a test fails by panicking and says on the terminal what it skips"
-)]
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod cluster;
 mod deal;
 mod decode;
 mod never;
+mod refresh;
 mod repair;
 mod secret_key;
 mod sign;

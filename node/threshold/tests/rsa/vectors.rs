@@ -1,13 +1,14 @@
 //! The encodings to the byte, and the numbers that follow from seeds.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::path::Path;
 
 use rand_core::{CryptoRng, RngCore};
 use serde_json::Value;
+use warifu_threshold::rsa::refresh::{Attempt, Dealing};
 use warifu_threshold::rsa::{Gathering, KeyOrder, KeyState, Members, Packet, Part, SecretKey, Shares, SiteSet};
 
-use crate::cluster::set;
+use crate::cluster::{Cluster, set, signer_sets};
+use crate::refresh::Dealt;
 
 /// Gives out bytes that were drawn once.
 struct Recorded(VecDeque<Vec<u8>>);
@@ -153,14 +154,14 @@ impl<'a> Epoch<'a> {
     }
 }
 
+/// Vectors that a separate implementation computed.
+fn reference_vectors() -> Value {
+    serde_json::from_str(include_str!("reference/vectors.json")).unwrap()
+}
+
 #[test]
-fn shared_vectors_are_computed_again() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/threshold-rsa/vectors.json");
-    let Ok(text) = std::fs::read_to_string(&path) else {
-        eprintln!("skipped: there is no {}", path.display());
-        return;
-    };
-    let data: Value = serde_json::from_str(&text).unwrap();
+fn the_reference_vectors_are_computed_again() {
+    let data = reference_vectors();
     for case in data["cases"].as_array().unwrap() {
         let key = SecretKey::from_primes(&bytes(&case["p"]), &bytes(&case["q"])).unwrap();
         assert_eq!(key.public_key().id().to_string(), case["id"].as_str().unwrap());
@@ -190,5 +191,41 @@ fn shared_vectors_are_computed_again() {
         let expected =
             numbers.flat_map(|number| padded(number, 256)).chain(padded(&proof["z"], 180)).collect::<Vec<_>>();
         assert_eq!(made.encode(), expected);
+    }
+}
+
+#[test]
+fn the_reference_refresh_is_computed_again() {
+    let data = reference_vectors();
+    let case = data["cases"].as_array().unwrap().iter().find(|case| case["t"] == 3).unwrap();
+    let vector: Value = serde_json::from_str(include_str!("reference/refresh-vectors.json")).unwrap();
+    let (before, after) = (Epoch::new(case, &case["dealt"]), Epoch::new(case, &vector));
+    let shares = before.members.sites().iter().map(|site| (site, Shares::decode(&before.shares(site)).unwrap()));
+    let old = Cluster { state: KeyState::decode(&before.state()).unwrap(), shares: shares.collect() };
+    let attempt = Attempt::new(u32::from_be_bytes(after.number()), after.members, set(&[2, 3, 4])).unwrap();
+    let of_dealer = |site: u8| &vector["dealers"][site.to_string()];
+
+    let dealing = |site| {
+        let mut rng = Recorded([bytes(&of_dealer(site)["random"])].into());
+        let dealing = Dealing::new(attempt, site, [(&old.state, &old.shares[&site])], &mut rng).unwrap();
+        let hashes: Vec<u8> = by_set(&of_dealer(site)["hashes"]).into_values().flat_map(bytes).collect();
+        assert_eq!(dealing.hashes().encode(), hashes);
+        assert_eq!(*dealing.seeds_for(6).unwrap().encode(), bytes(&of_dealer(site)["packet_for_6"]));
+        (site, dealing)
+    };
+    let dealt = Dealt::of(attempt, attempt.dealers().iter().map(dealing).collect());
+    for site in attempt.dealers().iter() {
+        assert_eq!(dealt.pieces[&site], [bytes(&of_dealer(site)["piece"])]);
+    }
+
+    let new = dealt.finish(&old, 0);
+    assert_eq!(new.state.encode(), after.state());
+    assert_eq!(attempt.outcome([&new.state])[..], bytes(&vector["confirm"]));
+    for site in after.members.sites().iter() {
+        assert_eq!(*new.shares[&site].encode(), after.shares(site));
+    }
+    let message = vector["message"].as_str().unwrap().as_bytes();
+    for signers in signer_sets(after.members) {
+        assert_eq!(new.sign(signers, message).unwrap(), bytes(&vector["signature"]));
     }
 }
