@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_protocol::wire::{SignItem, SignWork, SignerCommitments};
 use warifu_protocol::{Blob, NodeId, NonceId};
-use warifu_threshold::{Begun, Combination, Combined, SiteSet};
+use warifu_threshold::{Begun, Combination, Combined, SiteSet, Verdict};
 
 use crate::MonotonicMillis;
 use crate::commitments::Commitments;
@@ -105,10 +105,9 @@ impl Attempt {
         self.combination.combine(job.key.public(), &job.message, begun)
     }
 
-    /// Who is at fault by the proofs that came, and who gave none.
-    pub(crate) fn blame(&self) -> (BTreeSet<NodeId>, BTreeSet<NodeId>) {
-        let verdict = self.combination.verdict();
-        (nodes_of(verdict.culprits), nodes_of(verdict.unproved))
+    /// Judges the proofs that came.
+    pub(crate) fn verdict(&self) -> Verdict {
+        self.combination.verdict()
     }
 }
 

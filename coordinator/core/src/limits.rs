@@ -57,7 +57,7 @@ pub const SUSPECT_MILLIS: u64 = 2_000;
 /// A node that gave a false signature share is not asked again for this long. An operator has to look at it; one that
 /// was repaired is back without a restart of the coordinator.
 pub const EXCLUSION_MILLIS: u64 = 10 * 60 * 1_000;
-/// A node that did not prove its part of an RSA signature in time is left out for this long, and twice as long each
+/// A node that gave no proof of its part of an RSA signature is left out for this long, and twice as long each
 /// further time up to [`EXCLUSION_MILLIS`]: it may be slow, or lie and keep silent.
 pub const UNPROVED_MILLIS: u64 = 10_000;
 /// A credential of which nodes lack their shares is read anew after this: a node whose shares were repaired is asked

@@ -17,6 +17,8 @@ use crate::limits::{
 };
 use crate::refusals::{Meaning, Refusals, meaning};
 
+const KEY_FAULTY: &str = "the shares of this key do not make up a signature: tell the CA's security officers";
+
 /// Numbers the signer sets of one [`Signing`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct AttemptId(u32);
@@ -116,6 +118,7 @@ pub struct Signing {
     not_ready: BTreeMap<NodeId, u64>,
     refusals: Refusals,
     stale: Refusals,
+    is_key_faulty: bool,
     effects: VecDeque<Effect>,
     is_done: bool,
 }
@@ -141,6 +144,7 @@ impl Signing {
             not_ready: BTreeMap::new(),
             refusals: Refusals::default(),
             stale: Refusals::default(),
+            is_key_faulty: false,
             effects: VecDeque::new(),
             is_done: false,
         }
@@ -234,8 +238,8 @@ impl Signing {
                 self.take(attempt, node, [share, commitment].concat(), now)
             }
             SignAnswer::Part(part) => self.take(attempt, node, part.0, now),
-            // Nobody asked for one.
-            SignAnswer::Proof(_) => drop(self.void(attempt)),
+            // No honest node sends a proof that was not asked for.
+            SignAnswer::Proof(_) => self.accuse(attempt, [node].into(), now),
             SignAnswer::NotYet { reason, retry_after_millis } => {
                 self.handle_not_yet(node, reason, u64::from(retry_after_millis), now);
                 self.put_off += u32::from(self.void(attempt));
@@ -359,7 +363,14 @@ impl Signing {
         let Some(attempt) = self.attempts.get_mut(&id) else { return };
         let proof = if let SignAnswer::Proof(proof) = answer { Some(proof) } else { None };
         attempt.add_proof(&self.job, node, proof);
-        if attempt.is_answered() {
+        let is_answered = attempt.is_answered();
+        // The session may have ended since the parts were given.
+        if let SignAnswer::Refused(refusal) = answer
+            && meaning(refusal) == Meaning::Verdict
+        {
+            self.handle_refusal(node, refusal.clone());
+        }
+        if is_answered {
             self.judge(id, now);
         }
     }
@@ -367,11 +378,20 @@ impl Signing {
     /// Ends a trial with the proofs that came.
     fn judge(&mut self, id: AttemptId, now: MonotonicMillis) {
         let Some(attempt) = self.attempts.get(&id) else { return };
-        let (culprits, unproved) = attempt.blame();
-        for node in unproved {
-            self.leave_out(node, NodeNote::Unproved, now);
+        let verdict = attempt.verdict();
+        if verdict.is_key_faulty {
+            self.is_key_faulty = true;
+            // The next set must be another one.
+            self.avoid.extend(attempt.nodes().next().map(|node| (node, now.plus(UNREADY_MILLIS))));
         }
-        self.accuse(id, culprits, now);
+        // At least one of t signers is honest. If no proof holds, the cause is the document or the load, and to
+        // exclude them all would let one liar stop every other document.
+        if verdict.unproved.len() + verdict.culprits.len() < usize::from(self.rules.threshold.0) {
+            for node in nodes_of(verdict.unproved) {
+                self.leave_out(node, NodeNote::Unproved, now);
+            }
+        }
+        self.accuse(id, nodes_of(verdict.culprits), now);
         self.settle(now);
     }
 
@@ -481,8 +501,16 @@ impl Signing {
         self.attempts.values().any(|attempt| !attempt.is_void)
     }
 
+    /// Whether a set proved all of its parts and they still made up no signature. The shell must raise an alarm about
+    /// the key.
+    #[must_use]
+    pub const fn is_key_faulty(&self) -> bool {
+        self.is_key_faulty
+    }
+
     fn fail(&mut self, now: MonotonicMillis) {
-        let refusals = self.refusals.describe().into_iter().chain(self.stale.describe()).collect();
+        let key = self.is_key_faulty.then(|| KEY_FAULTY.to_owned());
+        let refusals = key.into_iter().chain(self.refusals.describe()).chain(self.stale.describe()).collect();
         let threshold = self.rules.threshold.0;
         self.finish(Err(SignFailure::Unavailable {
             threshold,

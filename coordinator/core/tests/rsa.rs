@@ -1,12 +1,15 @@
 //! An RSA key: sites without commitments, and a false part that only proofs can tell from a right one.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, LazyLock};
 
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;
-use warifu_coordinator_core::{Effect, Fleet, GroupKey, Job, MonotonicMillis, NodeNote, Rules, Signed, Signing};
-use warifu_protocol::wire::{SignAnswer, SignItem, SignWork};
+use warifu_coordinator_core::{
+    Effect, Fleet, GroupKey, Job, MonotonicMillis, NodeNote, Rules, SignFailure, Signed, Signing,
+};
+use warifu_protocol::wire::{NotYet, SignAnswer, SignItem, SignWork};
 use warifu_protocol::{Blob, CredentialId, Epoch, NodeId, ObjectVersion, Refusal, Threshold};
 use warifu_testkit::node;
 use warifu_threshold::rsa::{KeySize, KeyState, Members, SecretKey, Shares, SiteSet};
@@ -16,6 +19,7 @@ const SITES: [u8; 5] = [1, 2, 3, 4, 5];
 const THRESHOLD: u8 = 3;
 /// The last of every set, so that what it sends twice comes when proofs are asked for already.
 const LIAR: u8 = 5;
+const START: MonotonicMillis = MonotonicMillis(10_000);
 
 static DEALT: LazyLock<(KeyState, BTreeMap<u8, Shares>)> = LazyLock::new(|| {
     let mut rng = ChaCha20Rng::seed_from_u64(1);
@@ -30,92 +34,169 @@ static DEALT: LazyLock<(KeyState, BTreeMap<u8, Shares>)> = LazyLock::new(|| {
     (state, shares)
 });
 
-/// What a liar does when it is asked to prove its part.
+/// How a liar behaves. All but the last send a false part, and differ in their answer to the request for a proof.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Caught {
+enum Lie {
     /// It proves the part that it should have given.
     Proves,
     Refuses,
+    BlamesTheSession,
+    IsBusy,
+    RepeatsItsPart,
     Silent,
+    SendsProofForPart,
 }
 
-/// What a site answers; the liar signs something else.
-fn answer(site: u8, item: &SignItem, liar: Option<(u8, Caught)>) -> Option<SignAnswer> {
-    let (state, shares) = &*DEALT;
-    let signers: Vec<u8> = item.signers.iter().map(|signer| signer.node.get()).collect();
-    let (signers, lies) = (SiteSet::new(&signers).expect("signers"), liar.filter(|(liar, _)| *liar == site));
-    let mut rng = ChaCha20Rng::seed_from_u64(u64::from(site));
-    match (&item.work, lies) {
-        (SignWork::Proof(_), Some((_, Caught::Silent))) => None,
-        (SignWork::Proof(_), Some((_, Caught::Refuses))) => Some(SignAnswer::Refused(Refusal::ShareDamaged)),
-        (SignWork::Proof(_), _) => Some(SignAnswer::Proof(Blob(
-            shares[&site].proof(state, signers, MESSAGE, &mut rng).expect("a proof").encode(),
-        ))),
-        (_, lies) => {
-            let message = if lies.is_some() { b"something else".as_slice() } else { MESSAGE };
-            Some(SignAnswer::Part(Blob(shares[&site].part(state, signers, message).expect("a part").encode())))
-        }
+fn signers_of(item: &SignItem) -> SiteSet {
+    item.signers.iter().map(|signer| signer.node.get()).fold(SiteSet::EMPTY, SiteSet::with)
+}
+
+fn part(site: u8, item: &SignItem, message: &[u8]) -> SignAnswer {
+    SignAnswer::Part(Blob(DEALT.1[&site].part(&DEALT.0, signers_of(item), message).expect("a part").encode()))
+}
+
+fn honest(site: u8, item: &SignItem) -> SignAnswer {
+    if !matches!(item.work, SignWork::Proof(_)) {
+        return part(site, item, MESSAGE);
     }
+    let mut rng = ChaCha20Rng::seed_from_u64(u64::from(site));
+    let proof = DEALT.1[&site].proof(&DEALT.0, signers_of(item), MESSAGE, &mut rng).expect("a proof");
+    SignAnswer::Proof(Blob(proof.encode()))
 }
 
-/// Gathers one signature of a cluster that has been told nothing of the liar. Each answer comes twice.
-fn sign(
-    fleet: &mut Fleet,
-    liar: Option<(u8, Caught)>,
-    rng: &mut ChaCha20Rng,
-    now: &mut MonotonicMillis,
-) -> (Signed, Vec<(NodeId, NodeNote)>) {
-    let key = Arc::new(GroupKey::parse(&DEALT.0.encode(), Threshold(THRESHOLD)).expect("a key"));
+fn lie(lie: Lie, site: u8, item: &SignItem) -> Option<SignAnswer> {
+    Some(match (matches!(item.work, SignWork::Proof(_)), lie) {
+        (_, Lie::SendsProofForPart) => SignAnswer::Proof(Blob::default()),
+        (false, _) | (true, Lie::RepeatsItsPart) => part(site, item, b"something else"),
+        (true, Lie::Proves) => honest(site, item),
+        (true, Lie::Refuses) => SignAnswer::Refused(Refusal::ShareDamaged),
+        (true, Lie::BlamesTheSession) => SignAnswer::Refused(Refusal::SessionClosed),
+        (true, Lie::IsBusy) => SignAnswer::NotYet { reason: NotYet::Busy, retry_after_millis: 0 },
+        (true, Lie::Silent) => return None,
+    })
+}
+
+struct Run {
+    outcome: Result<Signed, SignFailure>,
+    /// Sites that the fleet was told to exclude.
+    excluded: Vec<(NodeId, NodeNote)>,
+    is_key_faulty: bool,
+}
+
+/// A fleet in which [`LIAR`] answers so much sooner than the others that it is in every set.
+fn fleet() -> Fleet {
+    let mut fleet = Fleet::new(SITES.map(node));
+    for site in SITES {
+        fleet.call_answered(node(site), 1, if site == LIAR { 100 } else { 200_000 }, START);
+    }
+    fleet
+}
+
+/// Gathers one signature under the key with this encoded state. Each answer comes twice.
+fn sign(fleet: &mut Fleet, state: &[u8], answer: impl Fn(u8, &SignItem) -> Option<SignAnswer>) -> Run {
+    let key = Arc::new(GroupKey::parse(state, Threshold(THRESHOLD)).expect("a key"));
     let job = Job::csr(CredentialId::new([1; 16]), ObjectVersion(1), MESSAGE.to_vec(), Epoch(1), key);
     let rules = Rules { nodes: SITES.len(), threshold: Threshold(THRESHOLD), liars: 1 };
-    let (mut signing, mut answers, mut notes) = (Signing::new(job, rules, *now), VecDeque::new(), Vec::new());
+    let (mut now, mut rng) = (START, ChaCha20Rng::seed_from_u64(2));
+    let (mut signing, mut answers, mut excluded) = (Signing::new(job, rules, now), VecDeque::new(), Vec::new());
     loop {
-        signing.launch(fleet, *now, rng);
+        signing.launch(fleet, now, &mut rng);
         while let Some(effect) = signing.poll_effect() {
             match effect {
                 Effect::Send { attempt, node, item } => {
-                    answers.extend(answer(node.get(), &item, liar).map(|answer| (attempt, node, answer)));
+                    answers.extend(answer(node.get(), &item).map(|answer| (attempt, node, answer)));
                 }
                 Effect::Note { node, note } => {
-                    fleet.note(node, *now, note);
-                    notes.push((node, note));
+                    fleet.note(node, now, note);
+                    excluded.extend(matches!(note, NodeNote::Culprit | NodeNote::Unproved).then_some((node, note)));
                 }
-                Effect::Done(outcome) => return (outcome.expect("a signature"), notes),
+                Effect::Done(outcome) => return Run { outcome, excluded, is_key_faulty: signing.is_key_faulty() },
             }
         }
         signing.work_ahead();
         match answers.pop_front() {
             Some((attempt, node, answer)) => {
-                signing.handle_answer(attempt, node, answer.clone(), *now);
-                signing.handle_answer(attempt, node, answer, *now);
+                signing.handle_answer(attempt, node, answer.clone(), now);
+                signing.handle_answer(attempt, node, answer, now);
             }
             None => {
-                *now = (*now).max(signing.poll_timeout().expect("it is not done"));
-                signing.handle_timeout(*now);
+                now = now.max(signing.poll_timeout().expect("it is not done"));
+                signing.handle_timeout(now);
             }
         }
     }
 }
 
 #[test]
-fn a_site_that_gives_a_false_part_is_named_by_the_proofs_and_another_set_signs() {
-    for caught in [Caught::Proves, Caught::Silent, Caught::Refuses] {
-        let (mut fleet, mut rng) = (Fleet::new(SITES.map(node)), ChaCha20Rng::seed_from_u64(2));
-        let (mut now, mut named, mut retried) = (MonotonicMillis(10_000), Vec::new(), false);
-        for _ in 0..6 {
-            let (signed, notes) = sign(&mut fleet, Some((LIAR, caught)), &mut rng, &mut now);
-            DEALT.0.key().verify(MESSAGE, &signed.signature).expect("it verifies");
-            assert!(!signed.signers.contains(&node(LIAR)), "{caught:?}");
-            retried |= signed.attempts > 1;
-            named.extend(notes.into_iter().filter(|(_, note)| matches!(note, NodeNote::Culprit | NodeNote::Unproved)));
-        }
-        assert!(retried, "{caught:?}: the liar was never in a set");
-        let expected = match caught {
-            Caught::Proves => vec![(node(LIAR), NodeNote::Culprit)],
-            Caught::Silent => vec![(node(LIAR), NodeNote::Unproved)],
-            // Whoever refuses may have a reason.
-            Caught::Refuses => Vec::new(),
-        };
-        assert_eq!(named, expected, "{caught:?}");
+fn the_fastest_site_lies_and_is_left_out_for_this_document_and_the_next() {
+    let table = [
+        (Lie::Proves, NodeNote::Culprit),
+        (Lie::Refuses, NodeNote::Unproved),
+        (Lie::BlamesTheSession, NodeNote::Unproved),
+        (Lie::IsBusy, NodeNote::Unproved),
+        (Lie::RepeatsItsPart, NodeNote::Unproved),
+        (Lie::Silent, NodeNote::Unproved),
+        (Lie::SendsProofForPart, NodeNote::Culprit),
+    ];
+    for (how, note) in table {
+        let mut fleet = fleet();
+        let answer = |site, item: &SignItem| if site == LIAR { lie(how, site, item) } else { Some(honest(site, item)) };
+        let first = sign(&mut fleet, &DEALT.0.encode(), answer);
+        let signed = first.outcome.unwrap_or_else(|failure| panic!("{how:?}: {failure}"));
+        DEALT.0.key().verify(MESSAGE, &signed.signature).expect("it verifies");
+        assert_eq!(
+            (signed.attempts, first.excluded, first.is_key_faulty),
+            (2, vec![(node(LIAR), note)], false),
+            "{how:?}"
+        );
+        let next = sign(&mut fleet, &DEALT.0.encode(), answer);
+        assert_eq!(next.outcome.map(|signed| signed.attempts), Ok(1), "{how:?}");
     }
+}
+
+#[test]
+fn a_liar_that_refuses_its_proof_does_not_hide_behind_one_whose_proof_is_wrong() {
+    let mut fleet = fleet();
+    (0..40).for_each(|_| fleet.call_answered(node(4), 1, 100, START));
+    let run = sign(&mut fleet, &DEALT.0.encode(), |site, item| match site {
+        4 => lie(Lie::Proves, site, item),
+        LIAR => lie(Lie::Refuses, site, item),
+        _ => Some(honest(site, item)),
+    });
+    assert_eq!(run.excluded, [(node(LIAR), NodeNote::Unproved), (node(4), NodeNote::Culprit)]);
+    assert_eq!(run.outcome.map(|signed| signed.attempts), Ok(2));
+}
+
+#[test]
+fn a_session_that_ends_before_the_proofs_gets_no_site_excluded() {
+    let run = sign(&mut fleet(), &DEALT.0.encode(), |site, item| match (&item.work, site) {
+        (SignWork::Proof(_), LIAR) => Some(SignAnswer::Refused(Refusal::ShareDamaged)),
+        (SignWork::Proof(_), _) => Some(SignAnswer::Refused(Refusal::SessionClosed)),
+        (_, LIAR) => lie(Lie::Refuses, site, item),
+        _ => Some(honest(site, item)),
+    });
+    assert!(
+        matches!(run.outcome, Err(SignFailure::Refused { refusal: Refusal::SessionClosed, .. })),
+        "{:?}",
+        run.outcome
+    );
+    assert_eq!(run.excluded, []);
+}
+
+#[test]
+fn shares_that_do_not_make_up_the_key_raise_an_alarm_and_get_no_site_excluded() {
+    // The public part of the exponent ends where the marks begin.
+    let mut state = DEALT.0.encode();
+    let marks = state.len() - 32 * DEALT.0.members().share_sets().len();
+    state[marks - 1] ^= 2;
+    let sets = RefCell::new(BTreeSet::new());
+    let run = sign(&mut fleet(), &state, |site, item| {
+        sets.borrow_mut().insert(signers_of(item));
+        // Two sets are enough to see, and proofs are slow.
+        (sets.borrow().len() <= 2).then(|| honest(site, item))
+    });
+    assert!(run.is_key_faulty && run.excluded.is_empty(), "{:?}", run.excluded);
+    assert!(sets.borrow().len() > 1, "no other set was tried");
+    let said = run.outcome.expect_err("no signature").to_string();
+    assert!(said.contains("the shares of this key do not make up a signature"), "{said}");
 }

@@ -52,10 +52,12 @@ pub enum Combined {
 /// Who is at fault by the proofs that came.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Verdict {
-    /// Whose proof is wrong. Nobody when all parts were right, so that the key is not.
+    /// Signers whose proof is wrong.
     pub culprits: SiteSet,
-    /// Who gave none.
+    /// Signers that refused to give a proof, or gave none in time.
     pub unproved: SiteSet,
+    /// Every proof holds, so the shares do not make up the key.
+    pub is_key_faulty: bool,
 }
 
 impl Combination {
@@ -137,15 +139,14 @@ impl Combination {
     /// Ends the trial.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
-        let wrong = match &self.kind {
-            Kind::Rsa(Some(trial)) => match trial.gathering.blame(&trial.proofs, trial.refused) {
-                Blame::Signers(sites) => Some((sites, trial.given)),
-                Blame::Refused(_) | Blame::Key => None,
-            },
-            Kind::Ed25519(_) | Kind::Rsa(None) => None,
-        };
-        let (wrong, given) = wrong.unwrap_or((SiteSet::EMPTY, SiteSet::EMPTY));
-        Verdict { culprits: wrong.and(given), unproved: wrong.without(given) }
+        let nobody = Verdict { culprits: SiteSet::EMPTY, unproved: SiteSet::EMPTY, is_key_faulty: false };
+        let Kind::Rsa(Some(trial)) = &self.kind else { return nobody };
+        let unproved = self.sites.without(trial.given);
+        match trial.gathering.blame(&trial.proofs, trial.refused) {
+            Blame::Signers(wrong) => Verdict { culprits: wrong.and(trial.given), unproved, ..nobody },
+            Blame::Refused(_) => Verdict { unproved, ..nobody },
+            Blame::Key => Verdict { is_key_faulty: true, ..nobody },
+        }
     }
 }
 
