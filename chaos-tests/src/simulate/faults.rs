@@ -349,7 +349,7 @@ impl World {
         let stores = StoreNumbers::of(self.log.cluster());
         for (id, record) in &credentials {
             // RSA keys keep the shares that they were dealt: sites that came later have none.
-            let is_rsa = record.needs_shares() && !record.is_refreshable();
+            let is_rsa = record.needs_shares() && record.is_rsa();
             let due = self.reached.keys().filter(|site| !is_rsa || record.may_hold_share(**site)).count();
             if record.needs_shares() && stores.share_nodes(&record.share_nodes).len() < due {
                 return format!("credential {id} is held by {:?} only", stores.share_nodes(&record.share_nodes));

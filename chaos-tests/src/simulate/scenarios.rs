@@ -233,7 +233,7 @@ fn a_site_under_a_new_number_gets_shares_only_of_epochs_of_which_removed_sites_h
 fn a_site_on_a_new_disk_gets_its_shares_of_rsa_keys_from_the_others_and_one_that_comes_later_gets_none() {
     let mut world = quiet_with_rsa(1);
     let [replaced, new] = [2, 6].map(|number| NodeId::new(number).expect("a node"));
-    let is_rsa = |(_, record): &&(CredentialId, CredentialRecord)| !record.is_refreshable();
+    let is_rsa = |(_, record): &&(CredentialId, CredentialRecord)| record.is_rsa();
     let key = world.credentials.iter().find(is_rsa).map(|(id, record)| (*id, record.epoch)).expect("an RSA key");
     let store = |world: &World| world.sites.get(&Place { node: replaced, copy: 0 }).map(|site| site.store_number);
     let before = store(&world);
@@ -255,7 +255,7 @@ fn a_site_on_a_new_disk_gets_its_shares_of_rsa_keys_from_the_others_and_one_that
 #[test]
 fn what_is_begun_with_an_rsa_key_before_a_stop_is_not_finished_by_a_site_that_has_not_heard_of_it() {
     let mut world = quiet_with_rsa(1);
-    let is_rsa = |(_, record): &&(CredentialId, CredentialRecord)| !record.is_refreshable();
+    let is_rsa = |(_, record): &&(CredentialId, CredentialRecord)| record.is_rsa();
     let (credential, record) = world.credentials.iter().find(is_rsa).cloned().expect("an RSA key");
     let number = world.workload.holders.iter().position(|holder| holder.credential == credential).expect("its holder");
     let holder = &world.workload.holders[number];
@@ -326,9 +326,7 @@ fn wherever_an_import_is_cut_off_the_key_is_in_use_in_the_end_or_another_can_be_
         if tool_dies {
             world.workload.dealings.clear();
         }
-        let in_use = |world: &World| {
-            world.credentials.iter().any(|(_, record)| !record.is_refreshable() && record.key.is_some())
-        };
+        let in_use = |world: &World| world.credentials.iter().any(|(_, record)| record.is_rsa());
         let is_in_use = (0..DEALING_MILLIS_MAX / 1_000 + 60).any(|_| {
             world.run_for(1_000);
             in_use(&world)

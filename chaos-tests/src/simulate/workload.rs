@@ -447,7 +447,7 @@ impl World {
         if !is_usable {
             return self.open_session(number);
         }
-        let is_rsa = record.key.is_some() && !record.is_refreshable();
+        let is_rsa = record.is_rsa();
         if is_rsa && !self.is_quiet && !self.workload.dice.permille(RSA_SIGNS) {
             return;
         }

@@ -95,7 +95,7 @@ impl World {
         }
         let mut work = work.unwrap_or(SignWork::Document { request, certificate });
         // What is not to be signed is not to be proved either.
-        if !record.is_refreshable() && self.adversary.dice.permille(PROOFS) {
+        if record.is_rsa() && self.adversary.dice.permille(PROOFS) {
             work = SignWork::Proof(Box::new(work));
         }
         let item = SignItem { work, epoch, signers };

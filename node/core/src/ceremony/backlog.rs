@@ -73,7 +73,7 @@ impl Backlog {
             |record: &CredentialRecord| !waits || !record.waits_for_refresh(self.node, &stores, threshold);
         let wanted = Wanted {
             is: |record: &CredentialRecord| {
-                record.is_refreshable() && record.is_share_missing(self.node, &stores) && may_be_given(record)
+                record.is_ed25519() && record.is_share_missing(self.node, &stores) && may_be_given(record)
             },
             holders_min: usize::from(threshold.0),
             limit: Some(limit),

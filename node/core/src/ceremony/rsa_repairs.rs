@@ -236,7 +236,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
         let is_last = page.len() < PAGE;
         for (id, record) in page {
             self.after = Some(id);
-            if record.needs_shares() && !record.is_refreshable() {
+            if record.needs_shares() && record.is_rsa() {
                 let sites = u8::try_from(stores.share_nodes(&record.share_nodes).len()).unwrap_or(u8::MAX);
                 *self.counting.entry(sites).or_default() += 1;
             }
@@ -278,7 +278,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
 
 /// Whether a node lacks shares of an RSA key that it may have.
 fn lacks(record: &CredentialRecord, node: NodeId, stores: &StoreNumbers) -> bool {
-    record.is_share_missing(node, stores) && !record.is_refreshable() && record.may_hold_share(node)
+    record.is_share_missing(node, stores) && record.is_rsa() && record.may_hold_share(node)
 }
 
 /// The shares that both hold, in the order in which they are sent.

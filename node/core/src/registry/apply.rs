@@ -3,17 +3,16 @@
 use warifu_protocol::wire::{Applied, Verdict};
 use warifu_protocol::{Command, Genesis, LogEntry, LogEntryError, Refusal, SessionId, Sha256, UnixMillis};
 
+use super::ceremony::{accusations, dealings, imports, refreshes, refreshes_due, repairs, rounds};
 use super::context::{ApplyAbort, Context};
+use super::crl::uploads;
 use super::reader::{Registry, encode, key, table};
 use super::records::ClusterRecord;
 use super::state_root;
 use super::store::{Changes, Overlay, StateStore, StateStoreError};
 use super::verified_card::VerifiedCard;
 use super::versions::{self, ByVersion, ProgramOutdated};
-use super::{
-    accusations, ceremonies, crls, dealings, due, history, imports, nodes, orders, plan, refreshes, refreshes_due,
-    repairs, sessions,
-};
+use super::{due, history, nodes, orders, plan, sessions};
 
 /// What applying one entry came to.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -135,17 +134,17 @@ fn apply_command<S: StateStore>(
         Command::CheckpointWitnessed(checkpoint) => nodes::checkpoint(&mut trial, &context, checkpoint),
         Command::Order(order) => orders::apply(&mut trial, &context, order),
         Command::CrlChunk { order, index, bytes } => {
-            crls::chunk(&mut trial, &context, *order, *index, bytes.as_slice())
+            uploads::chunk(&mut trial, &context, *order, *index, bytes.as_slice())
         }
         Command::SessionOpened(opening) => sessions::open(&mut trial, &context, opening),
         Command::SessionClosed(closing) => sessions::close_by_key(&mut trial, closing),
         Command::SessionClosedByCard(closing) => sessions::close_by_card(&mut trial, closing),
-        Command::CeremonyRound1(message) => ceremonies::round1(&mut trial, &context, message),
-        Command::CeremonyRound2Hash(message) => ceremonies::round2_hashes(&mut trial, &context, message),
-        Command::CeremonyConfirm(message) => ceremonies::confirm(&mut trial, &context, message),
-        Command::CeremonyAbort(message) => ceremonies::abort(&mut trial, &context, message),
+        Command::CeremonyRound1(message) => rounds::round1(&mut trial, &context, message),
+        Command::CeremonyRound2Hash(message) => rounds::round2_hashes(&mut trial, &context, message),
+        Command::CeremonyConfirm(message) => rounds::confirm(&mut trial, &context, message),
+        Command::CeremonyAbort(message) => rounds::abort(&mut trial, &context, message),
         Command::CeremonyAccused(message) => accusations::judge(&mut trial, &context, message),
-        Command::CeremonyOverdue(message) => ceremonies::overdue(&mut trial, &context, message),
+        Command::CeremonyOverdue(message) => rounds::overdue(&mut trial, &context, message),
         Command::RepairStarted(message) => repairs::start(&mut trial, &context, message),
         Command::RepairCommitted(message) => repairs::commitments(&mut trial, &context, message),
         Command::RepairAccused(message) => repairs::accuse(&mut trial, &context, message),
@@ -173,7 +172,7 @@ fn apply_command<S: StateStore>(
         }
         Err(ApplyAbort::Refused(refusal)) => Ok(Err(refusal)),
         Err(ApplyAbort::ListRefused { order, refusal }) => {
-            crls::leave(pending, order)?;
+            uploads::leave(pending, order)?;
             Ok(Err(refusal))
         }
         Err(ApplyAbort::Store(error)) => Err(error),

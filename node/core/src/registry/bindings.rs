@@ -16,9 +16,9 @@ use warifu_protocol::{
 use super::cards::{self, Evidence};
 use super::context::{ApplyAbort, Context};
 use super::credentials::{existing, write_changed, wrong_state};
-use super::due::{self, Due};
+use super::due;
 use super::reader::{Registry, encode, key, table};
-use super::records::{AuthenticatorRecord, CredentialRecord, PendingBinding, SerialOwner};
+use super::records::{AuthenticatorRecord, CredentialRecord, Due, PendingBinding, SerialOwner};
 use super::sessions;
 use super::store::{Overlay, StateStore, StateStoreError};
 

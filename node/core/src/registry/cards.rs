@@ -4,8 +4,8 @@ use warifu_protocol::limits::{INTERMEDIATES_MAX, SIGNATURE_BYTES_MAX};
 use warifu_protocol::{AnchorKind, AuthenticatorKind, Blob, Refusal, Sha256, SpkiHash};
 
 use super::context::{ApplyAbort, Context};
-use super::crl_lookup::covering;
-use super::crl_serials::is_listed;
+use super::crl::lookup::covering;
+use super::crl::serials::is_listed;
 use super::store::StateStore;
 pub(super) use warifu_pki::serial_digest;
 use warifu_pki::{Certificate, ListedAt, TrustAnchor, VerifiedPath, verify_card_signature, verify_path};

@@ -10,12 +10,13 @@ use warifu_protocol::{
 
 use super::bindings;
 use super::cards;
+use super::ceremony::rounds;
 use super::context::{ApplyAbort, Context};
-use super::due::{self, Due};
+use super::due;
 use super::reader::{Registry, encode, key, table};
-use super::records::{CeremonyKind, CertificateRecord, CredentialKey, CredentialRecord, SerialOwner};
+use super::records::{CeremonyKind, CertificateRecord, CredentialKey, CredentialRecord, Due, SerialOwner};
 use super::store::{Overlay, StateStore, StateStoreError};
-use super::{ceremonies, sessions, workplaces};
+use super::{sessions, workplaces};
 use warifu_pki::{Certificate, check_signing_certificate};
 
 pub(super) fn enrol<S: StateStore>(
@@ -40,7 +41,7 @@ pub(super) fn enrol<S: StateStore>(
         admit(state, order, enrolment, Origin::Generated)?;
     }
     let kind = (CeremonyKind::Generate, None);
-    ceremonies::start(state, context, ceremony, kind, seen_in_order(enrolments), context.cluster.node_ids());
+    rounds::start(state, context, ceremony, kind, seen_in_order(enrolments), context.cluster.node_ids());
     Ok(Applied::CeremonyStarted(ceremony))
 }
 

@@ -4,9 +4,10 @@
 //! whose time is past them settles them, whatever that entry is and whether or not it is refused. Where more come
 //! due than one entry settles, logins and signatures are refused meanwhile all the same.
 
-use warifu_protocol::{CertificateHash, CredentialId, UnixMillis};
+use warifu_protocol::UnixMillis;
 
 use super::reader::{key, table};
+use super::records::Due;
 use super::store::{Overlay, StateStore, StateStoreError};
 use super::{bindings, credentials};
 
@@ -15,57 +16,6 @@ const SETTLED_PER_ENTRY: usize = 64;
 
 /// Credentials that one entry may destroy: those whose time has come, and its own.
 pub const DESTROYED_PER_ENTRY_MAX: usize = SETTLED_PER_ENTRY + 1;
-
-/// Something that comes due.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) enum Due {
-    /// A pending binding takes effect.
-    Binding {
-        credential: CredentialId,
-        /// The card's certificate.
-        card: CertificateHash,
-    },
-    /// A revoked credential is destroyed.
-    Destruction { credential: CredentialId },
-    /// A certificate is past its end.
-    CertificateEnd { credential: CredentialId },
-}
-
-impl Due {
-    const BINDING: u8 = 1;
-    const DESTRUCTION: u8 = 2;
-
-    fn key(&self, at: UnixMillis) -> Vec<u8> {
-        match self {
-            Self::Binding { credential, card } => {
-                key(table::DUE, &[&at.0.to_be_bytes(), &[Self::BINDING], credential.as_ref(), card.as_ref()])
-            }
-            Self::Destruction { credential } => {
-                key(table::DUE, &[&at.0.to_be_bytes(), &[Self::DESTRUCTION], credential.as_ref()])
-            }
-            Self::CertificateEnd { credential } => {
-                key(table::CERTIFICATE_END, &[&at.0.to_be_bytes(), credential.as_ref()])
-            }
-        }
-    }
-
-    /// What a key of either table says.
-    pub(super) fn read(key: &[u8]) -> Option<Self> {
-        let (&table, rest) = key.split_first()?;
-        let rest = rest.get(size_of::<u64>()..)?;
-        if table == table::CERTIFICATE_END {
-            return Some(Self::CertificateEnd { credential: CredentialId::new(rest.try_into().ok()?) });
-        }
-        let (&kind, rest) = rest.split_first()?;
-        let (credential, rest) = rest.split_first_chunk::<{ CredentialId::LEN }>()?;
-        let credential = CredentialId::new(*credential);
-        match kind {
-            Self::BINDING => Some(Self::Binding { credential, card: CertificateHash::new(rest.try_into().ok()?) }),
-            Self::DESTRUCTION => rest.is_empty().then_some(Self::Destruction { credential }),
-            _ => None,
-        }
-    }
-}
 
 pub(super) fn add<S: StateStore>(state: &mut Overlay<'_, S>, at: UnixMillis, due: &Due) {
     state.put(due.key(at), Vec::new());

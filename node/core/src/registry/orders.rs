@@ -4,13 +4,15 @@ use warifu_protocol::wire::{Applied, ObjectRef};
 use warifu_protocol::{Name, ObjectVersion, Order, OrderCommand, OrderObject, PublicKey, Refusal, TerminalId};
 
 use super::bindings::{self, BindingEvidence};
+use super::ceremony::{dealings, imports, refreshes, refreshes_due};
 use super::context::{ApplyAbort, Context};
-use super::crl_sets::{self, AnnouncedSet};
-use super::crls::Announced;
+use super::crl::sets::{self, AnnouncedSet};
+use super::crl::uploads;
+use super::crl::uploads::Announced;
 use super::reader::{Registry, encode, key, table};
 use super::records::{FacilityRecord, TerminalRecord};
 use super::store::{Overlay, StateStore};
-use super::{credentials, crls, dealings, imports, refreshes, refreshes_due, roster, sessions};
+use super::{credentials, roster, sessions};
 
 /// Ended orders that one order clears away: more than one, so that they cannot pile up.
 const CLEARED_PER_ORDER: usize = 8;
@@ -113,10 +115,10 @@ fn carry_out<S: StateStore>(
         OrderCommand::RetireTerminal { terminal } => retire_terminal(state, *terminal),
         OrderCommand::UpdateCrl { hash, number, size, pieces, issuer } => {
             let upload = Announced { hash: *hash, number: *number, size: *size, pieces, issuer: issuer.as_ref() };
-            crls::announce(state, context, id, &upload)
+            uploads::announce(state, context, id, &upload)
         }
         OrderCommand::UpdateCrls { lists, size, pieces, issuers } => {
-            crl_sets::announce(state, context, id, &AnnouncedSet { lists: *lists, size: *size, pieces, issuers })
+            sets::announce(state, context, id, &AnnouncedSet { lists: *lists, size: *size, pieces, issuers })
         }
         OrderCommand::UpdatePolicy { .. }
         | OrderCommand::UpdateAnchors { .. }

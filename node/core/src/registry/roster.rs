@@ -8,11 +8,12 @@
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{BootId, ClusterRecord, CredentialId, NodeId, Order, OrderCommand, Refusal, StoreId};
 
+use super::ceremony::{refreshes_due, repairs, rounds};
 use super::context::{ApplyAbort, Context};
 use super::reader::{Registry, encode, key, table};
 use super::records::{CredentialRecord, NodeRecord, StoreNumbers};
 use super::store::{Overlay, StateStore};
-use super::{ceremonies, nodes, plan, refreshes_due, repairs, versions};
+use super::{nodes, plan, versions};
 use warifu_pki::TrustAnchor;
 
 /// Credentials that are looked at in one read: bounds memory, since there may be hundreds of thousands.
@@ -72,7 +73,7 @@ pub(super) fn revise<S: StateStore>(
 /// A node leaves the roster, or its store is lost, in the middle of whatever is under way. `context` has the cluster
 /// without it.
 fn leave<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>, gone: NodeId) -> Result<(), ApplyAbort> {
-    ceremonies::leave(state, context, gone)?;
+    rounds::leave(state, context, gone)?;
     repairs::leave(state, context, gone)
 }
 

@@ -17,7 +17,7 @@ use warifu_protocol::{
 use super::bindings;
 use super::cards::{self, Evidence};
 use super::context::{ApplyAbort, Context, must_read};
-use super::crl_lookup;
+use super::crl::lookup;
 use super::reader::{Registry, encode, key, open_sessions, table};
 use super::records::SessionRecord;
 use super::store::{Changes, Overlay, StateStore, StateStoreError};
@@ -91,7 +91,7 @@ pub(super) fn open<S: StateStore>(
         workplaces::remember(state, context, statement)?;
     }
     write(state, session, &SessionRecord { statement: statement.clone(), card, closed: false });
-    crl_lookup::keep_session_card(state, session, &checked.certificate)?;
+    lookup::keep_session_card(state, session, &checked.certificate)?;
     state.put(open_key(credential_id, session), encode(&card));
     let end = statement.not_after.plus(STATEMENT_AGE_MILLIS_MAX);
     state.put(key(table::SESSION_EXPIRY, &[&end.0.to_be_bytes(), session.as_ref()]), Vec::new());
@@ -242,7 +242,7 @@ fn clear_ended<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>)
         {
             state.delete(open_key(record.statement.credential, session));
             state.delete(key(table::SESSION, &[session.as_ref()]));
-            crl_lookup::forget_session_card(state, session)?;
+            lookup::forget_session_card(state, session)?;
         }
         state.delete(expiry);
     }

@@ -6,7 +6,7 @@ use warifu_protocol::wire::Workplace;
 use warifu_protocol::{CredentialId, Statement};
 
 use super::context::Context;
-use super::reader::{Registry, encode, key, table};
+use super::reader::{Registry, encode, workplaces_key};
 use super::store::{Overlay, StateStore, StateStoreError};
 
 /// Remembers a login. Facilities where the last one is too long ago to count are forgotten.
@@ -26,8 +26,4 @@ pub(super) fn remember<S: StateStore>(
 
 pub(super) fn forget<S: StateStore>(state: &mut Overlay<'_, S>, credential: CredentialId) {
     state.delete(workplaces_key(credential));
-}
-
-pub(super) fn workplaces_key(credential: CredentialId) -> Vec<u8> {
-    key(table::WORKPLACES, &[credential.as_ref()])
 }

@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_protocol::Sha256;
 
-use super::crl_lookup::crl_tally;
-use super::reader::{key, prefix_end, table};
-use super::store::{Overlay, StateStore, StateStoreError};
+use super::lookup::crl_tally;
+use crate::registry::reader::{key, prefix_end, table};
+use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
 /// Enough of a digest that no other serial is ever taken for a revoked one.
 const DIGEST_BYTES: usize = 16;
@@ -22,7 +22,7 @@ const BLOCKS_MAX_BITS: u32 = 16;
 type Digest = [u8; DIGEST_BYTES];
 
 /// Whether a serial is on the active CRL of a series, which has this many.
-pub(super) fn is_listed<S: StateStore + ?Sized>(
+pub(in crate::registry) fn is_listed<S: StateStore + ?Sized>(
     state: &S,
     series: Sha256,
     serials: u64,
@@ -37,7 +37,7 @@ pub(super) fn is_listed<S: StateStore + ?Sized>(
 }
 
 /// Puts these serials, each of them once, in the place of those that a list had. Returns those that it did not have.
-pub(super) fn replace<S: StateStore>(
+pub(in crate::registry) fn replace<S: StateStore>(
     state: &mut Overlay<'_, S>,
     series: Sha256,
     digests: Vec<Sha256>,
@@ -76,7 +76,10 @@ pub(super) fn replace<S: StateStore>(
 }
 
 /// Forgets what a list had.
-pub(super) fn forget<S: StateStore>(state: &mut Overlay<'_, S>, series: Sha256) -> Result<(), StateStoreError> {
+pub(in crate::registry) fn forget<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    series: Sha256,
+) -> Result<(), StateStoreError> {
     let prefix = key(table::CRL_SERIALS, &[series.as_ref()]);
     for (block, _) in state.scan(&prefix, &prefix_end(&prefix), usize::MAX)? {
         state.delete(block);
@@ -140,7 +143,7 @@ mod tests {
         for indexed in [false, true] {
             let mut store = MemoryStore::default();
             if indexed {
-                store.0.insert(key(table::CRL_TALLY, &[]), encode(&super::super::crl_lookup::CrlTally::default()));
+                store.0.insert(key(table::CRL_TALLY, &[]), encode(&crate::registry::crl::lookup::CrlTally::default()));
             }
             for (from, to) in [(0, 0), (0, 3), (0, 40_000), (1, 40_001), (5, 300), (0, 0)] {
                 let mut overlay = Overlay::new(&store);

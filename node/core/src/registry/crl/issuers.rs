@@ -6,45 +6,45 @@ use std::collections::BTreeSet;
 use warifu_pki::{Certificate, Crl, ListedAt, TrustAnchor, verify_authority};
 use warifu_protocol::{AnchorKind, Blob, Refusal, Sha256, SpkiHash};
 
-use super::cards;
-use super::context::{ApplyAbort, Context};
-use super::crl_lookup::has_crl;
-use super::reader::Registry;
-use super::store::{StateStore, StateStoreError};
+use super::lookup::has_crl;
+use crate::registry::cards;
+use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::reader::Registry;
+use crate::registry::store::{StateStore, StateStoreError};
 
 const ANCHOR_KINDS: [AnchorKind; 3] =
     [AnchorKind::HpkiSigning, AnchorKind::HpkiAuthentication, AnchorKind::JpkiUserAuthentication];
 
 /// CAs that may have signed a list.
-pub(super) struct Issuers(Vec<Issuer>);
+pub(in crate::registry) struct Issuers(Vec<Issuer>);
 
 /// A CA of which a list is taken.
-pub(super) struct Issuer {
-    pub(super) certificate: Certificate,
+pub(in crate::registry) struct Issuer {
+    pub(in crate::registry) certificate: Certificate,
     /// For one that is not pinned.
-    pub(super) voucher: Option<Voucher>,
+    pub(in crate::registry) voucher: Option<Voucher>,
 }
 
 /// What vouches for a CA that is not pinned.
-pub(super) struct Voucher {
+pub(in crate::registry) struct Voucher {
     /// Key of the pinned CA that issued its certificate.
-    pub(super) anchor: SpkiHash,
+    pub(in crate::registry) anchor: SpkiHash,
     /// Digest of that certificate's serial.
-    pub(super) serial_digest: Sha256,
+    pub(in crate::registry) serial_digest: Sha256,
     /// Where that certificate is listed when it is revoked.
-    pub(super) listed: ListedAt,
+    pub(in crate::registry) listed: ListedAt,
 }
 
 impl Issuers {
     /// The pinned CAs.
-    pub(super) fn pinned(context: &Context<'_>) -> Result<Self, Refusal> {
+    pub(in crate::registry) fn pinned(context: &Context<'_>) -> Result<Self, Refusal> {
         let pinned = |anchor: TrustAnchor| Issuer { certificate: anchor.certificate, voucher: None };
         Ok(Self(all_anchors(context)?.into_iter().map(pinned).collect()))
     }
 
     /// CAs by certificates that a pinned CA issued: valid, allowed to sign, and on no list of the pinned CA, of which
     /// there must be a fresh one.
-    pub(super) fn brought<S: StateStore>(
+    pub(in crate::registry) fn brought<S: StateStore>(
         state: &S,
         context: &Context<'_>,
         certificates: &[Blob],
@@ -68,13 +68,13 @@ impl Issuers {
     }
 
     /// These and others.
-    pub(super) fn and(mut self, others: Self) -> Self {
+    pub(in crate::registry) fn and(mut self, others: Self) -> Self {
         self.0.extend(others.0);
         self
     }
 
     /// Who signed this list.
-    pub(super) fn of(&self, crl: &Crl) -> Result<&Issuer, Refusal> {
+    pub(in crate::registry) fn of(&self, crl: &Crl) -> Result<&Issuer, Refusal> {
         let mut reason = format!("no pinned CA has the name of its issuer, {}", crl.issuer());
         for issuer in &self.0 {
             match crl.verify(&issuer.certificate) {
@@ -103,7 +103,7 @@ pub fn crls_missing<S: StateStore>(state: &S) -> Result<BTreeSet<String>, StateS
     Ok(missing)
 }
 
-pub(super) fn refused(reason: &str) -> Refusal {
+pub(in crate::registry) fn refused(reason: &str) -> Refusal {
     Refusal::CrlRefused { reason: reason.to_owned() }
 }
 

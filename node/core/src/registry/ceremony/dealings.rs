@@ -5,104 +5,27 @@
 //! a site may use. *A site that restarts has lost its one-time key: if its packet had not come, the dealing ends at its
 //! deadline, and the tool deals again.*
 
-use serde::{Deserialize, Serialize};
 use warifu_protocol::limits::{DEALING_KEYS_MAX, DEALING_MILLIS_MAX, DEALINGS_OPEN_MAX};
 use warifu_protocol::since::DEALING_ROSTER_SINCE;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{
-    AnchorKind, Blob, CredentialId, DealingKeyView, DealingOverdue, DealingView, DealtKey, Epoch, KeyMaking, KeyToDeal,
-    KeysReady, NodeId, NodeSigned, OneTimeKey, Order, OrderId, Origin, Refusal, Sha256, TestedKey, UnixMillis,
+    AnchorKind, Blob, CredentialId, DealingOverdue, DealtKey, Epoch, KeyMaking, KeyToDeal, KeysReady, NodeId,
+    NodeSigned, OneTimeKey, Order, OrderId, Origin, Refusal, TestedKey,
 };
 use warifu_threshold::rsa::{KeyOrder, KeyState, Members, PublicKey, SiteSet};
 
-use super::context::{ApplyAbort, Context};
-use super::nodes::check_signature;
-use super::reader::{Registry, encode, key, table};
-use super::records::{CredentialKey, EpochMade, Holding};
-use super::store::{Overlay, StateStore, StateStoreError};
-use super::{cards, ceremonies, credentials};
+use super::rounds;
+use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::nodes::check_signature;
+use crate::registry::reader::{Registry, encode, key, table};
+use crate::registry::records::{CredentialKey, DealingKey, DealingRecord, EpochMade};
+use crate::registry::store::{Overlay, StateStore, StateStoreError};
+use crate::registry::versions::log_version;
+use crate::registry::{cards, credentials};
 use warifu_pki::{Certificate, check_signing_certificate};
 
-/// A dealing. What it came to is kept, so that everybody can ask.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct DealingRecord {
-    /// [`warifu_protocol::OrderBody::digest`] of its order: what one-time keys are for.
-    pub digest: Sha256,
-    /// Generation of the shares, counted over all dealings.
-    pub epoch: Epoch,
-    /// Entry time from which it may be given up.
-    pub deadline: UnixMillis,
-    /// Every node of the roster when it began, ascending, with the store that its shares go into.
-    pub share_nodes: Vec<Holding>,
-    pub one_time_keys: Vec<NodeSigned<OneTimeKey>>,
-    /// Keys that are neither in use nor given up.
-    pub left: u32,
-}
-
-/// One key of a dealing.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct DealingKey {
-    /// Identifier of the public key.
-    pub id: Sha256,
-    /// Bits of its modulus.
-    pub bits: u16,
-    /// Installed with the key.
-    pub certificate: Option<Blob>,
-    pub intermediates: Vec<Blob>,
-    /// The encoded [`KeyState`], once it is dealt.
-    pub state: Option<Blob>,
-    /// Sites that are ready, ascending.
-    pub ready: Vec<NodeId>,
-    pub in_use: bool,
-}
-
-/// A key that is dealt and not in use.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct KeyBeingDealt {
-    pub epoch: Epoch,
-    pub share_nodes: Vec<Holding>,
-    id: Sha256,
-    state: Blob,
-}
-
-impl KeyBeingDealt {
-    /// The key as a credential has it once it is in use.
-    #[must_use]
-    pub fn key(&self) -> CredentialKey {
-        CredentialKey { group_key: *self.id.as_bytes(), public_key_package: self.state.clone() }
-    }
-}
-
-impl DealingRecord {
-    /// All sites that take part, ascending.
-    #[must_use]
-    pub fn nodes(&self) -> Vec<NodeId> {
-        self.share_nodes.iter().map(|holding| holding.node).collect()
-    }
-
-    /// What the officers' tool may see of it.
-    #[must_use]
-    pub fn view(&self, order: OrderId, keys: &[(CredentialId, DealingKey)]) -> DealingView {
-        let key = |(credential, key): &(CredentialId, DealingKey)| DealingKeyView {
-            credential: *credential,
-            state: key.state.clone(),
-            ready: key.ready.clone(),
-            in_use: key.in_use,
-        };
-        let (one_time_keys, nodes) = (self.one_time_keys.clone(), self.nodes());
-        DealingView {
-            order,
-            one_time_keys,
-            nodes,
-            epoch: self.epoch,
-            keys: keys.iter().map(key).collect(),
-            ended: self.left == 0,
-        }
-    }
-}
-
 /// The credentials are there without keys, and their public keys are taken.
-pub(super) fn open<S: StateStore>(
+pub(in crate::registry) fn open<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     order: &Order,
@@ -120,7 +43,7 @@ pub(super) fn open<S: StateStore>(
     let current = context.cluster.roster_version;
     if let Some(written) = order.body.dealing_roster()
         && written != current
-        && super::log_version(state)? >= DEALING_ROSTER_SINCE
+        && log_version(state)? >= DEALING_ROSTER_SINCE
     {
         return Err(Refusal::ObjectVersionMoved { written, current }.into());
     }
@@ -169,7 +92,7 @@ pub(super) fn open<S: StateStore>(
 }
 
 /// A site's first one-time key counts.
-pub(super) fn one_time_key<S: StateStore>(
+pub(in crate::registry) fn one_time_key<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     message: &NodeSigned<OneTimeKey>,
@@ -194,7 +117,7 @@ pub(super) fn one_time_key<S: StateStore>(
 }
 
 /// The public part of a key; the first that holds counts.
-pub(super) fn dealt<S: StateStore>(
+pub(in crate::registry) fn dealt<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     dealt: &DealtKey,
@@ -218,7 +141,7 @@ pub(super) fn dealt<S: StateStore>(
     Ok(Applied::Done)
 }
 
-pub(super) fn ready<S: StateStore>(
+pub(in crate::registry) fn ready<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     message: &NodeSigned<KeysReady>,
@@ -241,14 +164,14 @@ pub(super) fn ready<S: StateStore>(
         if dealing_key.state.is_none() {
             return Err(Refusal::CeremonyStep.into());
         }
-        ceremonies::note(&mut dealing_key.ready, node)?;
+        rounds::note(&mut dealing_key.ready, node)?;
         write_key(state, *order, *credential, &dealing_key);
     }
     Ok(Applied::Done)
 }
 
 /// The key has signed: all sites are ready, so it comes into use, with its certificate if it has one that still holds.
-pub(super) fn tested<S: StateStore>(
+pub(in crate::registry) fn tested<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     tested: &TestedKey,
@@ -287,7 +210,7 @@ pub(super) fn tested<S: StateStore>(
 }
 
 /// Gives up what is not in use when the time is over: credentials, holders and keys are free again.
-pub(super) fn overdue<S: StateStore>(
+pub(in crate::registry) fn overdue<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     message: &NodeSigned<DealingOverdue>,
@@ -380,22 +303,4 @@ fn write_key<S: StateStore>(state: &mut Overlay<'_, S>, order: OrderId, credenti
 
 fn damaged(error: &dyn std::error::Error) -> StateStoreError {
     StateStoreError { reason: format!("the public part of a dealt key cannot be read: {error}") }
-}
-
-/// What is dealt and not in use of a credential's key.
-pub(super) fn key_being_dealt<S: StateStore + ?Sized>(
-    state: &S,
-    credential: CredentialId,
-) -> Result<Option<KeyBeingDealt>, StateStoreError> {
-    let Some(enrolled) = state.credential(credential)?.filter(|record| record.key.is_none()) else { return Ok(None) };
-    let order = enrolled.enrolled_by;
-    let (Some(record), Some(found)) = (state.dealing(order)?, state.dealing_key(order, credential)?) else {
-        return Ok(None);
-    };
-    Ok(found.state.map(|state| KeyBeingDealt {
-        epoch: record.epoch,
-        share_nodes: record.share_nodes,
-        id: found.id,
-        state,
-    }))
 }

@@ -20,21 +20,22 @@ use warifu_protocol::{
     Blob, CeremonyId, CredentialId, EpochReceipt, EpochRetired, NodeId, NodeSigned, NodeStatement, OrderId, Refusal,
 };
 
-use super::context::{ApplyAbort, Context};
-use super::nodes::check_signature;
-use super::reader::{Registry, encode, key, table};
-use super::records::{
+use super::rounds;
+use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::credentials;
+use crate::registry::nodes::check_signature;
+use crate::registry::reader::{Registry, encode, key, table};
+use crate::registry::records::{
     CeremonyKind, CeremonyRecord, CeremonyStep, CredentialRecord, EpochMade, PreviousEpoch, StoreNumbers,
 };
-use super::store::{Overlay, StateStore, StateStoreError};
-use super::{ceremonies, credentials};
+use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
 /// For how many times the policy's deadline of a ceremony the old epoch waits for a participant that has not said that
 /// it has the new one.
 const SWITCH_DEADLINES: u64 = 3;
 
 /// Opens a refresh that an order names.
-pub(super) fn start<S: StateStore>(
+pub(in crate::registry) fn start<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     order: OrderId,
@@ -45,7 +46,7 @@ pub(super) fn start<S: StateStore>(
         return Err(Refusal::OrderReplayed.into());
     }
     open(state, context, (ceremony, None), ids, |_, record| {
-        let needs = match (record.needs_shares(), record.is_refreshable()) {
+        let needs = match (record.needs_shares(), record.is_ed25519()) {
             (true, true) => return Ok(()),
             (true, false) => "an Ed25519 key: the shares of RSA keys cannot be made anew yet",
             (false, _) => "a key that is in use",
@@ -55,7 +56,7 @@ pub(super) fn start<S: StateStore>(
 }
 
 /// Opens a refresh of credentials that are all held by the same nodes, at least t + 1, and that `check` lets through.
-pub(super) fn open<S: StateStore>(
+pub(in crate::registry) fn open<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     (ceremony, opened_by): (CeremonyId, Option<NodeId>),
@@ -85,7 +86,7 @@ pub(super) fn open<S: StateStore>(
         }
         state.put(key(table::CREDENTIAL_CEREMONY, &[id.as_ref()]), encode(&ceremony));
     }
-    ceremonies::start(
+    rounds::start(
         state,
         context,
         ceremony,
@@ -98,7 +99,7 @@ pub(super) fn open<S: StateStore>(
 
 /// Leaves those candidates that hold their shares still: one whose store was replaced stays in the roster, but has
 /// nothing to refresh, and must not be waited for while its repair waits for the end of this.
-pub(super) fn keep_holders<S: StateStore>(
+pub(in crate::registry) fn keep_holders<S: StateStore>(
     state: &S,
     context: &Context<'_>,
     record: &mut CeremonyRecord,
@@ -114,7 +115,7 @@ pub(super) fn keep_holders<S: StateStore>(
 }
 
 /// All participants confirmed the same: the new epoch comes into use, and the old one stays beside it.
-pub(super) fn switch<S: StateStore>(
+pub(in crate::registry) fn switch<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     id: CeremonyId,
@@ -128,7 +129,7 @@ pub(super) fn switch<S: StateStore>(
         else {
             continue;
         };
-        let group_key = ceremonies::group_key(&record, context, package)?;
+        let group_key = rounds::group_key(&record, context, package)?;
         let key = credential.key.as_mut().filter(|key| key.group_key == group_key);
         let key = key.ok_or_else(|| Refusal::Malformed {
             what: "a public key package".to_owned(),
@@ -144,26 +145,26 @@ pub(super) fn switch<S: StateStore>(
     }
     record.step = CeremonyStep::Switch;
     record.deadline = context.now.plus(SWITCH_DEADLINES * context.cluster.policy.ceremony_millis_max);
-    ceremonies::drop_messages(state, id)?;
-    ceremonies::write(state, id, &record);
+    rounds::drop_messages(state, id)?;
+    rounds::write(state, id, &record);
     Ok(())
 }
 
 /// A participant signs in the new epoch.
-pub(super) fn receipt<S: StateStore>(
+pub(in crate::registry) fn receipt<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     message: &NodeSigned<EpochReceipt>,
 ) -> Result<Applied, ApplyAbort> {
     let mut record = switching(state, context, message, message.body.ceremony, message.body.attempt)?;
-    ceremonies::note(&mut record.receipts, message.node)?;
-    ceremonies::write(state, message.body.ceremony, &record);
+    rounds::note(&mut record.receipts, message.node)?;
+    rounds::write(state, message.body.ceremony, &record);
     Ok(Applied::Done)
 }
 
 /// The old epoch ends: when all participants have the new one, or without those that have not said so by the deadline.
 /// They count as without shares and are repaired.
-pub(super) fn retire<S: StateStore>(
+pub(in crate::registry) fn retire<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     message: &NodeSigned<EpochRetired>,
@@ -186,7 +187,7 @@ pub(super) fn retire<S: StateStore>(
         }
     }
     record.step = CeremonyStep::Done;
-    ceremonies::finish(state, id, &record)?;
+    rounds::finish(state, id, &record)?;
     Ok(Applied::Done)
 }
 
@@ -223,6 +224,6 @@ fn switching<S: StateStore, T: NodeStatement>(
         .ceremony(ceremony)?
         .filter(|record| record.attempt == attempt)
         .ok_or(Refusal::CeremonyUnknown { ceremony })?;
-    ceremonies::check_participant(&record, message.node)?;
+    rounds::check_participant(&record, message.node)?;
     if record.step == CeremonyStep::Switch { Ok(record) } else { Err(Refusal::CeremonyStep.into()) }
 }

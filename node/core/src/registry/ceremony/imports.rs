@@ -7,20 +7,21 @@ use warifu_protocol::{
     CeremonyId, ImportAbort, ImportConfirm, ImportFailure, KeyImport, NodeId, NodeSigned, Order, Origin, Refusal,
 };
 
-use super::context::{ApplyAbort, Context};
-use super::nodes::check_signature;
-use super::reader::{Registry, encode, key, table};
-use super::records::{CredentialKey, EpochMade, ImportRecord, ImportStep, ImportTerms, StoreNumbers};
-use super::store::{Overlay, StateStore};
-use super::{ceremonies, credentials};
+use super::rounds;
 use crate::import::check_import;
+use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::credentials;
+use crate::registry::nodes::check_signature;
+use crate::registry::reader::{Registry, encode, key, table};
+use crate::registry::records::{CredentialKey, EpochMade, ImportRecord, ImportStep, ImportTerms, StoreNumbers};
+use crate::registry::store::{Overlay, StateStore};
 
 /// For how many times the policy's deadline of a ceremony an import waits for all nodes: their packets come from a
 /// person's machine, and whoever missed it must take the seed out again.
 const IMPORT_DEADLINES: u64 = 10;
 
 /// Opens an import: the credential is there without a key, and its public key is taken, until every node has confirmed.
-pub(super) fn start<S: StateStore>(
+pub(in crate::registry) fn start<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     order: &Order,
@@ -56,7 +57,7 @@ pub(super) fn start<S: StateStore>(
 }
 
 /// A participant has its share. With the last one the key comes into use.
-pub(super) fn confirm<S: StateStore>(
+pub(in crate::registry) fn confirm<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     message: &NodeSigned<ImportConfirm>,
@@ -69,7 +70,7 @@ pub(super) fn confirm<S: StateStore>(
         let reason = "it is of another import than was ordered".to_owned();
         return Err(Refusal::Malformed { what: "the confirmation".to_owned(), reason }.into());
     }
-    ceremonies::note(&mut record.confirmed, node)?;
+    rounds::note(&mut record.confirmed, node)?;
     if record.confirmed != record.nodes() {
         write(state, id, &record);
         return Ok(Applied::Done);
@@ -93,7 +94,7 @@ pub(super) fn confirm<S: StateStore>(
 }
 
 /// A participant cannot go on, or the deadline has passed by the log's time.
-pub(super) fn abort<S: StateStore>(
+pub(in crate::registry) fn abort<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     message: &NodeSigned<ImportAbort>,

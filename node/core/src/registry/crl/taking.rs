@@ -5,20 +5,21 @@ use warifu_pki::{Certificate, Crl};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, CredentialId, Refusal, Sha256, SpkiHash};
 
-use super::context::{ApplyAbort, Context};
-use super::crl_issuers::{Issuer, Voucher, refused};
-use super::reader::{Registry, encode, key, read, table};
-use super::records::{CredentialRecord, CrlRecord, SerialOwner};
-use super::store::{Overlay, StateStore};
-use super::{bindings, cards, credentials, crl_lookup, crl_serials, sessions};
+use super::issuers::{Issuer, Voucher, refused};
+use super::{lookup, serials};
+use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::reader::{Registry, encode, key, read, table};
+use crate::registry::records::{CredentialRecord, CrlRecord, SerialOwner};
+use crate::registry::store::{Overlay, StateStore};
+use crate::registry::{bindings, cards, credentials, sessions};
 
 /// Reads a list by the rules that its entry goes by.
-pub(super) fn read_list(context: &Context<'_>, der: &[u8]) -> Result<Crl, Refusal> {
+pub(in crate::registry) fn read_list(context: &Context<'_>, der: &[u8]) -> Result<Crl, Refusal> {
     Crl::parse_in(context.profile(), der).map_err(|error| refused(&cards::chain(&error)))
 }
 
 /// Makes a list active that this CA signed.
-pub(super) fn take<S: StateStore>(
+pub(in crate::registry) fn take<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     crl: &Crl,
@@ -28,8 +29,8 @@ pub(super) fn take<S: StateStore>(
     crl.freshness(context.now, policy.crl_age_millis_max, policy.clock_skew_millis_max)
         .map_err(|error| refused(&cards::chain(&error)))?;
     let place = (issuer.spki_hash(), crl.series());
-    if let Some(active) = read::<_, CrlRecord>(state, &crl_lookup::list_key(place.0, place.1))?
-        && crl.number() <= crl_lookup::crl_number(state, place.1, &active)?
+    if let Some(active) = read::<_, CrlRecord>(state, &lookup::list_key(place.0, place.1))?
+        && crl.number() <= lookup::crl_number(state, place.1, &active)?
     {
         return Err(Refusal::CrlOlder.into());
     }
@@ -49,9 +50,9 @@ pub(super) fn take<S: StateStore>(
         next_update: crl.next_update(),
         revoked: crl.revoked().len() as u64,
     };
-    crl_lookup::keep(state, context, place, &record, crl.number())?;
+    lookup::keep(state, context, place, &record, crl.number())?;
     if let Some(Voucher { listed, .. }) = voucher
-        && crl_lookup::crl_tally(state)?.is_some()
+        && lookup::crl_tally(state)?.is_some()
     {
         state.put(key(table::AUTHORITY_LISTED, &[issuer.spki_hash().as_ref()]), encode(listed));
     }
@@ -64,7 +65,7 @@ fn replace_serials<S: StateStore>(
     crl: &Crl,
 ) -> Result<(), ApplyAbort> {
     let digests = crl.revoked().map(|entry| cards::serial_digest(issuer.spki_hash(), &entry.serial)).collect();
-    for digest in crl_serials::replace(state, crl.series(), digests)? {
+    for digest in serials::replace(state, crl.series(), digests)? {
         match state.serial_owner(digest)? {
             Some(SerialOwner::Certificate(credential)) => suspend(state, credential, issuer, digest)?,
             Some(SerialOwner::Card(credential)) => end_card(state, credential, digest)?,
@@ -116,8 +117,8 @@ fn end_card<S: StateStore>(state: &mut Overlay<'_, S>, id: CredentialId, digest:
 /// its lists no session is opened.
 fn end_authority<S: StateStore>(state: &mut Overlay<'_, S>, authority: SpkiHash) -> Result<(), ApplyAbort> {
     state.put(key(table::AUTHORITY_REVOKED, &[authority.as_ref()]), Vec::new());
-    for series in crl_lookup::forget_all(state, authority)? {
-        crl_serials::forget(state, series)?;
+    for series in lookup::forget_all(state, authority)? {
+        serials::forget(state, series)?;
     }
     Ok(())
 }

@@ -14,24 +14,24 @@ use warifu_protocol::limits::{
 use warifu_protocol::wire::{Applied, CrlsTaken};
 use warifu_protocol::{Blob, CrlSet, OrderId, Refusal, Sha256};
 
-use super::context::{ApplyAbort, Context};
-use super::crl_issuers::{Issuers, refused};
-use super::crl_lookup;
-use super::crl_taking::{read_list, take};
-use super::crls::{drop_chunks, gather, leave};
-use super::reader::{decode, encode, key, read, table};
-use super::records::{CrlRecord, CrlSetNamed, CrlSetUpload};
-use super::store::{Overlay, StateStore, StateStoreError};
+use super::issuers::{Issuers, refused};
+use super::lookup;
+use super::taking::{read_list, take};
+use super::uploads::{drop_chunks, gather, leave};
+use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::reader::{decode, encode, key, read, table};
+use crate::registry::records::{CrlRecord, CrlSetNamed, CrlSetUpload};
+use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
 /// What an order says of a set.
-pub(super) struct AnnouncedSet<'a> {
-    pub(super) lists: u32,
-    pub(super) size: u64,
-    pub(super) pieces: &'a [Sha256],
-    pub(super) issuers: &'a [Blob],
+pub(in crate::registry) struct AnnouncedSet<'a> {
+    pub(in crate::registry) lists: u32,
+    pub(in crate::registry) size: u64,
+    pub(in crate::registry) pieces: &'a [Sha256],
+    pub(in crate::registry) issuers: &'a [Blob],
 }
 
-pub(super) fn announce<S: StateStore>(
+pub(in crate::registry) fn announce<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     order: OrderId,
@@ -62,7 +62,10 @@ pub(super) fn announce<S: StateStore>(
     Ok(Applied::CrlExpected { order, next: 0 })
 }
 
-pub(super) fn on_its_way<S: StateStore>(state: &S, order: OrderId) -> Result<Option<CrlSetUpload>, StateStoreError> {
+pub(in crate::registry) fn on_its_way<S: StateStore>(
+    state: &S,
+    order: OrderId,
+) -> Result<Option<CrlSetUpload>, StateStoreError> {
     read(state, &set_key(order))
 }
 
@@ -92,7 +95,7 @@ fn make_room<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>) -
     }
 }
 
-pub(super) fn piece<S: StateStore>(
+pub(in crate::registry) fn piece<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     order: OrderId,
@@ -202,7 +205,7 @@ fn judge<S: StateStore>(
 ) -> Result<bool, ApplyAbort> {
     let crl = read_list(context, der)?;
     let issuer = known.of(&crl)?;
-    let active: Option<CrlRecord> = read(state, &crl_lookup::list_key(issuer.certificate.spki_hash(), crl.series()))?;
+    let active: Option<CrlRecord> = read(state, &lookup::list_key(issuer.certificate.spki_hash(), crl.series()))?;
     if active.is_some_and(|active| active.hash == crl.hash()) {
         return Ok(false);
     }

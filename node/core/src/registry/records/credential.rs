@@ -1,21 +1,17 @@
-//! What the registry holds, table by table.
+//! Credentials: their keys, who holds shares, their certificates and cards.
 
 use std::collections::BTreeMap;
-use warifu_threshold::ed25519::PublicPackage;
-use warifu_threshold::ed25519::dkg::Making;
-use warifu_threshold::rsa::KeyState;
-use warifu_threshold::{GroupKey, PublicKeyBytes, Suite};
 
 use serde::{Deserialize, Serialize};
-pub use warifu_protocol::ClusterRecord;
-use warifu_protocol::wire::{AuthenticatorView, CredentialState, CredentialView, PendingView, SessionView};
+use warifu_pki::CertificateKey;
+use warifu_protocol::wire::{AuthenticatorView, CredentialState, CredentialView, PendingView};
 use warifu_protocol::{
-    AuthenticatorKind, Blob, BootId, CeremonyId, CertificateHash, CredentialId, Epoch, KeyImport, Name, NodeId,
-    ObjectVersion, OrderId, Origin, Policy, PublicKey, Refusal, Sha256, SpkiHash, Statement, StoreId, SubjectFields,
-    Threshold, UnixMillis,
+    AuthenticatorKind, Blob, CeremonyId, CertificateHash, ClusterRecord, CredentialId, Epoch, Name, NodeId,
+    ObjectVersion, OrderId, Origin, Refusal, Sha256, SpkiHash, SubjectFields, Threshold, UnixMillis,
 };
-
-use warifu_pki::{CertificateKey, CrlScope};
+use warifu_threshold::ed25519::PublicPackage;
+use warifu_threshold::rsa::KeyState;
+use warifu_threshold::{GroupKey, PublicKeyBytes, Suite};
 
 /// A credential.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -75,7 +71,7 @@ pub struct EpochMade {
 }
 
 impl EpochMade {
-    pub(super) fn give(&mut self, node: NodeId) {
+    pub(in crate::registry) fn give(&mut self, node: NodeId) {
         if let Err(place) = self.given.binary_search(&node) {
             self.given.insert(place, node);
         }
@@ -133,7 +129,7 @@ impl StoreNumbers {
     ///
     /// # Errors
     /// [`Refusal::SharesLost`]: the key could neither sign nor be repaired.
-    pub(super) fn check_left(
+    pub(in crate::registry) fn check_left(
         &self,
         credential: CredentialId,
         holders: &[Holding],
@@ -244,320 +240,6 @@ pub enum SerialOwner {
     Authority(SpkiHash),
 }
 
-/// An open or closed session. Kept until its end, so that its statement cannot be used again.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct SessionRecord {
-    /// The statement's fields.
-    pub statement: Statement,
-    /// The card that opened it.
-    pub card: CertificateHash,
-    /// Whether it was closed.
-    pub closed: bool,
-}
-
-/// An enrolled facility.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct FacilityRecord {
-    /// Raised by each change.
-    pub version: ObjectVersion,
-}
-
-/// An enrolled terminal.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct TerminalRecord {
-    /// Raised by each change.
-    pub version: ObjectVersion,
-    /// Where it stands.
-    pub facility: Name,
-    /// Its key.
-    pub key: PublicKey,
-    /// No session is opened at a retired terminal.
-    pub retired: bool,
-}
-
-/// What the cluster remembers of a node.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct NodeRecord {
-    /// Its store.
-    pub store: StoreId,
-    /// How often the node was admitted on a new store in place of a lost one, from 0.
-    pub store_number: u32,
-    /// Starts of that store.
-    pub incarnation: u64,
-    /// Its latest start.
-    pub boot: BootId,
-    /// Log index of its latest `NodeStarted`.
-    pub started_at: u64,
-    /// Largest raft index that it has spoken of.
-    pub raft_index: u64,
-    /// Its latest witnessed audit checkpoint; at least this many entries must be in its log.
-    pub audit_size: u64,
-    /// Root of the latest checkpoint.
-    pub audit_root: Option<Sha256>,
-    /// Number of its last word about its shares that took effect. It begins at the log index of the entry that this
-    /// record came with, so that no number comes twice under one identifier, whatever store it is on.
-    pub share_report_seq: u64,
-}
-
-/// What a ceremony makes.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub enum CeremonyKind {
-    /// New keys.
-    Generate,
-    /// New shares of keys that are there.
-    Refresh,
-}
-
-impl From<CeremonyKind> for Making {
-    fn from(kind: CeremonyKind) -> Self {
-        match kind {
-            CeremonyKind::Generate => Self::Generate,
-            CeremonyKind::Refresh => Self::Refresh,
-        }
-    }
-}
-
-/// A key generation or a refresh.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct CeremonyRecord {
-    /// What it makes.
-    pub kind: CeremonyKind,
-    /// The node that opened it because it was due, without an order of its own: then it is forgotten when it ends.
-    pub opened_by: Option<NodeId>,
-    /// Who may take part, ascending: all nodes in a key generation, the holders in a refresh.
-    pub candidates: Vec<NodeId>,
-    /// Attempt, from 1.
-    pub attempt: u32,
-    /// Credentials, in the order of the enrolments.
-    pub credentials: Vec<CredentialId>,
-    /// Participants of this attempt, ascending.
-    pub participants: Vec<NodeId>,
-    /// Entry time from which this attempt may be aborted.
-    pub deadline: UnixMillis,
-    /// Where it stands.
-    pub step: CeremonyStep,
-    /// Nodes whose round-1 packages of this attempt are in the log.
-    pub round1: Vec<NodeId>,
-    /// Nodes whose round-2 hashes of this attempt are in the log.
-    pub round2: Vec<NodeId>,
-    /// Nodes that confirmed this attempt, ascending.
-    pub confirmed: Vec<NodeId>,
-    /// What each of them confirmed, in the same order: hash of transcript and public key packages. All must be equal.
-    pub outcomes: Vec<Sha256>,
-    /// Participants of a refresh that sign in the new epoch, ascending.
-    pub receipts: Vec<NodeId>,
-}
-
-impl CeremonyRecord {
-    /// The first attempt of a ceremony that an order opened, with all candidates in it.
-    #[must_use]
-    pub fn opened(
-        kind: CeremonyKind,
-        credentials: Vec<CredentialId>,
-        candidates: Vec<NodeId>,
-        deadline: UnixMillis,
-    ) -> Self {
-        Self {
-            kind,
-            opened_by: None,
-            attempt: 1,
-            credentials,
-            participants: candidates.clone(),
-            candidates,
-            deadline,
-            step: CeremonyStep::Round1,
-            round1: Vec::new(),
-            round2: Vec::new(),
-            confirmed: Vec::new(),
-            outcomes: Vec::new(),
-            receipts: Vec::new(),
-        }
-    }
-}
-
-/// A repair that is under way. It is forgotten when it ends.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct RepairRecord {
-    /// The node that lacks the shares.
-    pub receiver: NodeId,
-    /// Its process that asked for them.
-    pub boot: BootId,
-    /// The store that it lacks them on.
-    pub store_number: u32,
-    /// Whose shares, and of which epoch, ascending.
-    pub credentials: Vec<(CredentialId, Epoch)>,
-    /// Nodes that held a share of each when the repair began, ascending.
-    pub candidates: Vec<NodeId>,
-    /// How often an attempt had to do without each of them, or [`Self::EXPELLED`] or [`Self::GONE`].
-    pub demerits: Vec<u32>,
-    /// Attempt, from 1.
-    pub attempt: u32,
-    /// The t candidates that help in this attempt, ascending.
-    pub helpers: Vec<NodeId>,
-    /// Helpers whose commitments of this attempt are in the log and fit, ascending.
-    pub committed: Vec<NodeId>,
-    /// Entry time from which whoever is waited for may be left out.
-    pub deadline: UnixMillis,
-}
-
-impl RepairRecord {
-    /// The demerits of a helper that was shown to lie: it does not help in this repair again.
-    pub const EXPELLED: u32 = u32::MAX;
-    /// Those of one that has left the roster, or lost its store, since the repair began.
-    pub const GONE: u32 = u32::MAX - 1;
-
-    /// Sets a candidate's demerits; false if it is none.
-    pub(super) fn set_demerits(&mut self, candidate: NodeId, demerits: u32) -> bool {
-        let place = self.candidates.iter().position(|node| *node == candidate);
-        let own = place.and_then(|place| self.demerits.get_mut(place));
-        own.map(|own| *own = demerits).is_some()
-    }
-}
-
-/// Public points that a repair is checked against, in the order of its credentials.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct RepairBasis {
-    /// The candidates' verifying shares.
-    pub verifying_shares: Vec<Vec<[u8; 32]>>,
-    /// The receiver's.
-    pub receiver: Vec<[u8; 32]>,
-}
-
-/// The import of a key. What it came to is kept, so that its order cannot be used again and everybody can ask.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct ImportRecord {
-    /// The credential that gets the key.
-    pub credential: CredentialId,
-    /// Every node of the roster when the import began, ascending, with the store that its share goes into. All must
-    /// confirm.
-    pub participants: Vec<Holding>,
-    /// Entry time from which the import may be given up.
-    pub deadline: UnixMillis,
-    /// Where it stands.
-    pub step: ImportStep,
-    /// Participants that confirmed, ascending.
-    pub confirmed: Vec<NodeId>,
-    /// What is imported; gone when the import has ended.
-    pub terms: Option<ImportTerms>,
-}
-
-/// What is imported.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct ImportTerms {
-    /// As it was ordered.
-    pub import: KeyImport,
-    /// The serialized `PublicKeyPackage` that follows from it.
-    pub public_key_package: Blob,
-}
-
-/// Steps of an import.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub enum ImportStep {
-    /// Waits for confirmations.
-    Open,
-    /// All confirmed; the key is in use.
-    Done,
-    /// It came to nothing.
-    Failed,
-}
-
-impl ImportRecord {
-    /// All that must confirm, ascending.
-    #[must_use]
-    pub fn nodes(&self) -> Vec<NodeId> {
-        self.participants.iter().map(|holding| holding.node).collect()
-    }
-}
-
-/// Steps of a ceremony.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub enum CeremonyStep {
-    /// Waits for round-1 packages.
-    Round1,
-    /// Waits for round-2 hashes.
-    Round2,
-    /// Waits for confirmations.
-    Confirm,
-    /// All confirmed; the keys are in use.
-    Done,
-    /// Given up after too many attempts or with too few participants.
-    Failed,
-    /// A refresh: both epochs sign, until all participants have said that they have the new one.
-    Switch,
-}
-
-/// The active CRL of one CA.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct CrlRecord {
-    /// The CA's subject, for people.
-    pub issuer: String,
-    /// SHA-256 of the list.
-    pub hash: Sha256,
-    /// CRLNumber.
-    pub number: u64,
-    /// Which certificates of its CA it covers.
-    pub scope: CrlScope,
-    /// SHA-256 of the SubjectPublicKeyInfo of the pinned CA that vouches for its CA, where that is not pinned itself.
-    pub vouched_by: Option<SpkiHash>,
-    /// thisUpdate.
-    pub this_update: UnixMillis,
-    /// nextUpdate.
-    pub next_update: UnixMillis,
-    /// Entries.
-    pub revoked: u64,
-}
-
-impl CrlRecord {
-    /// Until when the list may be relied on: its nextUpdate, or its age by the cluster's policy if that ends earlier.
-    #[must_use]
-    pub fn fresh_until(&self, policy: &Policy) -> UnixMillis {
-        policy.crl_fresh_until(self.this_update, self.next_update)
-    }
-}
-
-/// A CRL on its way into the log.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct CrlUpload {
-    /// SHA-256 of the whole.
-    pub hash: Sha256,
-    /// CRLNumber as ordered.
-    pub number: u64,
-    /// Bytes of the whole.
-    pub size: u64,
-    /// SHA-256 of each piece.
-    pub pieces: Vec<Sha256>,
-    /// DER of its CA's certificate, where that is not pinned.
-    pub issuer: Option<Blob>,
-    /// Next piece.
-    pub next: u32,
-    /// Entry time of its order or, since, of the last piece that was taken.
-    pub heard: UnixMillis,
-    /// Given up after this entry time.
-    pub expires: UnixMillis,
-}
-
-/// What the order of a set of CRLs names.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub struct CrlSetNamed {
-    /// SHA-256 of each piece.
-    pub pieces: Vec<Sha256>,
-    /// DER of the certificates of CAs that are not pinned.
-    pub issuers: Vec<Blob>,
-}
-
-/// How far a set of CRLs is on its way into the log. Written with each piece.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct CrlSetUpload {
-    /// CRLs that are still to come.
-    pub lists: u32,
-    /// Next piece.
-    pub next: u32,
-    /// Bytes that the CRL lacks whose first pieces are kept; 0 if none are.
-    pub missing: u64,
-    /// Entry time of its order or, since, of the last piece that was taken.
-    pub heard: UnixMillis,
-}
-
 impl CredentialRecord {
     /// A credential that has no key yet.
     #[must_use]
@@ -638,11 +320,22 @@ impl CredentialRecord {
         is_new && stores.share_nodes(&self.share_nodes).len() > usize::from(threshold.0)
     }
 
-    /// Whether the nodes make new shares of its key among themselves. Those of an RSA key cannot yet: it keeps the
-    /// shares that it was dealt.
+    /// The suite of its key, once it has one.
     #[must_use]
-    pub fn is_refreshable(&self) -> bool {
-        self.key.as_ref().is_some_and(|key| key.suite().is_generated())
+    pub fn suite(&self) -> Option<Suite> {
+        self.key.as_ref().map(CredentialKey::suite)
+    }
+
+    /// Whether it has an Ed25519 key.
+    #[must_use]
+    pub fn is_ed25519(&self) -> bool {
+        self.suite() == Some(Suite::Ed25519)
+    }
+
+    /// Whether it has an RSA key.
+    #[must_use]
+    pub fn is_rsa(&self) -> bool {
+        matches!(self.suite(), Some(Suite::Rsa(_)))
     }
 
     /// Whether a node can have shares of the current epoch: all can of an Ed25519 key, and of an RSA key those that it
@@ -716,28 +409,5 @@ impl CredentialRecord {
             origin: self.origin.clone(),
             destroy_at: self.destroy_at,
         }
-    }
-}
-
-impl NodeRecord {
-    /// Whether it has started on its store; if not, an order admitted the store and nothing is known of it yet.
-    #[must_use]
-    pub const fn has_started(&self) -> bool {
-        self.started_at > 0
-    }
-
-    /// The number of its next word about its shares ([`SharesLost`](warifu_protocol::SharesLost),
-    /// [`SharesFound`](warifu_protocol::SharesFound)).
-    #[must_use]
-    pub const fn next_share_report_seq(&self) -> u64 {
-        self.share_report_seq.saturating_add(1)
-    }
-}
-
-impl SessionRecord {
-    /// What others may see of it.
-    #[must_use]
-    pub fn view(&self) -> SessionView {
-        SessionView { session: self.statement.session(), statement: self.statement.clone(), closed: self.closed }
     }
 }

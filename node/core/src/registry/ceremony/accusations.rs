@@ -4,17 +4,17 @@ use warifu_protocol::wire::{Applied, Round2};
 use warifu_protocol::{Blob, CeremonyAccusation, NodeId, NodeSigned, Refusal, Round1, Round2Hashes};
 use warifu_threshold::ed25519::dkg::{round1_is_right, round2_is_right};
 
-use super::ceremonies::{at_attempt, check_participant, restart};
-use super::context::{ApplyAbort, Context};
-use super::nodes::check_signature;
-use super::reader::{CeremonyMessage, Registry};
-use super::records::{CeremonyRecord, CeremonyStep};
-use super::store::{Overlay, StateStore, StateStoreError};
+use super::rounds::{at_attempt, check_participant, restart};
 use crate::ceremony::round2_hash;
+use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::nodes::check_signature;
+use crate::registry::reader::{CeremonyMessage, Registry};
+use crate::registry::records::{CeremonyRecord, CeremonyStep};
+use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
 /// Leaves the culprit out of the next attempt, or the accuser if the package is right. What is no evidence at all is
 /// refused.
-pub(super) fn judge<S: StateStore>(
+pub(in crate::registry) fn judge<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     message: &NodeSigned<CeremonyAccusation>,

@@ -12,14 +12,15 @@ use warifu_protocol::{
 use warifu_threshold::ed25519::PublicPackage;
 use warifu_threshold::ed25519::repair::{PointBytes, commitments_fit, interpolate, scalar_fits};
 
-use super::context::{ApplyAbort, Context};
-use super::nodes::{self, check_signature};
-use super::reader::{Registry, encode, key, prefix_end, repair_message_key, table};
-use super::records::{CredentialRecord, NodeRecord, RepairBasis, RepairRecord};
-use super::store::{Overlay, StateStore, StateStoreError};
-use super::{ceremonies, credentials};
+use super::rounds;
+use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::credentials;
+use crate::registry::nodes::{self, check_signature};
+use crate::registry::reader::{Registry, encode, key, prefix_end, repair_message_key, table};
+use crate::registry::records::{CredentialRecord, NodeRecord, RepairBasis, RepairRecord};
+use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
-pub(super) fn start<S: StateStore>(
+pub(in crate::registry) fn start<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     message: &NodeSigned<RepairStart>,
@@ -69,7 +70,7 @@ pub(super) fn start<S: StateStore>(
     if candidates.len() < threshold {
         return Err(Refusal::HoldersTooFew { needed: threshold as u64 }.into());
     }
-    let ceremony = ceremonies::id_of_entry(context);
+    let ceremony = rounds::id_of_entry(context);
     let basis = basis(&records, &candidates, receiver, threshold)?;
     state.put(key(table::REPAIR_MESSAGE, &[ceremony.as_ref()]), encode(&basis));
     for (id, _) in &records {
@@ -91,7 +92,7 @@ pub(super) fn start<S: StateStore>(
     Ok(Applied::CeremonyStarted(ceremony))
 }
 
-pub(super) fn commitments<S: StateStore>(
+pub(in crate::registry) fn commitments<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     message: &NodeSigned<RepairCommitments>,
@@ -127,7 +128,7 @@ pub(super) fn commitments<S: StateStore>(
 }
 
 /// A helper signed a scalar that its commitments, or those of all, contradict.
-pub(super) fn accuse<S: StateStore>(
+pub(in crate::registry) fn accuse<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     message: &NodeSigned<RepairAccusation>,
@@ -155,7 +156,7 @@ pub(super) fn accuse<S: StateStore>(
 }
 
 /// The receiver holds its shares from now on.
-pub(super) fn confirm<S: StateStore>(
+pub(in crate::registry) fn confirm<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     message: &NodeSigned<RepairConfirm>,
@@ -199,7 +200,7 @@ pub(super) fn confirm<S: StateStore>(
 
 /// A node has these shares no more: they count as missing from now on, so that coordinators ask others and the node may
 /// ask for repair. It costs nobody but the node that says it anything but the work of giving them again.
-pub(super) fn lose<S: StateStore>(
+pub(in crate::registry) fn lose<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     message: &NodeSigned<SharesLost>,
@@ -236,7 +237,7 @@ pub(super) fn lose<S: StateStore>(
 /// A node has these shares, which the log does not count: they count from now on. Like a repair it needs the node's
 /// word alone, and a false word gives false signature shares, which are found out by the public key package. What a
 /// ceremony is changing is left to the ceremony.
-pub(super) fn find<S: StateStore>(
+pub(in crate::registry) fn find<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     message: &NodeSigned<SharesFound>,
@@ -293,7 +294,7 @@ fn check_named(shares: &[(CredentialId, Epoch)]) -> Result<(), Refusal> {
 
 /// Ends an attempt. The receiver may at any time; a helper that must before the deadline steps behind the others; after
 /// the deadline those do that were waited for, and with them whoever says that it waited.
-pub(super) fn abort<S: StateStore>(
+pub(in crate::registry) fn abort<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     message: &NodeSigned<RepairAbort>,
@@ -393,7 +394,7 @@ fn with_share(package: &Blob, node: NodeId, share: &PointBytes) -> Result<Blob, 
 
 /// A node leaves the roster, or its store is lost: what it was to be given is of no use to anybody, and what it was to
 /// give is not there any more. Neither is waited for, since nobody else may be given these shares meanwhile.
-pub(super) fn leave<S: StateStore>(
+pub(in crate::registry) fn leave<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     gone: NodeId,

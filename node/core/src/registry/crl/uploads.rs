@@ -16,24 +16,24 @@ use warifu_protocol::limits::{
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{Blob, Effect, OrderId, Refusal, Sha256};
 
-use super::context::{ApplyAbort, Context};
-use super::crl_issuers::{Issuers, refused};
-use super::crl_sets;
-use super::crl_taking::{read_list, take};
-use super::reader::{Registry, decode, encode, key, prefix_end, table};
-use super::records::CrlUpload;
-use super::store::{Overlay, StateStore, StateStoreError};
+use super::issuers::{Issuers, refused};
+use super::sets;
+use super::taking::{read_list, take};
+use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::reader::{Registry, decode, encode, key, prefix_end, table};
+use crate::registry::records::CrlUpload;
+use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
 /// What an order says of a list.
-pub(super) struct Announced<'a> {
-    pub(super) hash: Sha256,
-    pub(super) number: u64,
-    pub(super) size: u64,
-    pub(super) pieces: &'a [Sha256],
-    pub(super) issuer: Option<&'a Blob>,
+pub(in crate::registry) struct Announced<'a> {
+    pub(in crate::registry) hash: Sha256,
+    pub(in crate::registry) number: u64,
+    pub(in crate::registry) size: u64,
+    pub(in crate::registry) pieces: &'a [Sha256],
+    pub(in crate::registry) issuer: Option<&'a Blob>,
 }
 
-pub(super) fn announce<S: StateStore>(
+pub(in crate::registry) fn announce<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     order: OrderId,
@@ -96,7 +96,7 @@ fn give_up<S: StateStore>(state: &mut Overlay<'_, S>, upload_key: Vec<u8>) -> Re
     Ok(())
 }
 
-pub(super) fn chunk<S: StateStore>(
+pub(in crate::registry) fn chunk<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     order: OrderId,
@@ -104,8 +104,8 @@ pub(super) fn chunk<S: StateStore>(
     bytes: &[u8],
 ) -> Result<Applied, ApplyAbort> {
     let unexpected = |next| Refusal::CrlChunkUnexpected { index, next };
-    if let Some(set) = crl_sets::on_its_way(state, order)? {
-        return crl_sets::piece(state, context, order, set, index, bytes);
+    if let Some(set) = sets::on_its_way(state, order)? {
+        return sets::piece(state, context, order, set, index, bytes);
     }
     let upload = state.crl_upload(order)?.filter(|upload| context.now <= upload.expires);
     let mut upload = upload.ok_or_else(|| unexpected(None))?;
@@ -139,7 +139,10 @@ pub(super) fn chunk<S: StateStore>(
 }
 
 /// Forgets a list or a set of lists that came to its end, or was refused there.
-pub(super) fn leave<S: StateStore>(state: &mut Overlay<'_, S>, order: OrderId) -> Result<(), StateStoreError> {
+pub(in crate::registry) fn leave<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    order: OrderId,
+) -> Result<(), StateStoreError> {
     drop_chunks(state, order.as_ref())?;
     for upload in [table::CRL_UPLOAD, table::CRL_SET, table::CRL_SET_NAMED].map(|table| key(table, &[order.as_ref()])) {
         if state.get(&upload)?.is_some() {
@@ -173,7 +176,7 @@ fn activate<S: StateStore>(
 }
 
 /// The pieces of a list, put together.
-pub(super) fn gather<S: StateStore>(state: &S, order: OrderId) -> Result<Vec<u8>, StateStoreError> {
+pub(in crate::registry) fn gather<S: StateStore>(state: &S, order: OrderId) -> Result<Vec<u8>, StateStoreError> {
     let prefix = key(table::CRL_CHUNK, &[order.as_ref()]);
     let mut der = Vec::new();
     for (_, piece) in state.scan(&prefix, &prefix_end(&prefix), usize::MAX)? {
@@ -182,7 +185,10 @@ pub(super) fn gather<S: StateStore>(state: &S, order: OrderId) -> Result<Vec<u8>
     Ok(der)
 }
 
-pub(super) fn drop_chunks<S: StateStore>(state: &mut Overlay<'_, S>, order: &[u8]) -> Result<(), StateStoreError> {
+pub(in crate::registry) fn drop_chunks<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    order: &[u8],
+) -> Result<(), StateStoreError> {
     let prefix = key(table::CRL_CHUNK, &[order]);
     for (chunk, _) in state.scan(&prefix, &prefix_end(&prefix), usize::MAX)? {
         state.delete(chunk);

@@ -12,10 +12,10 @@ use warifu_protocol::limits::{CRLS_AT_POINT_MAX, CRLS_MAX};
 use warifu_protocol::wire::CrlPlace;
 use warifu_protocol::{Effect, Policy, Refusal, SessionId, Sha256, SpkiHash};
 
-use super::context::{ApplyAbort, Context};
-use super::reader::{Registry, decode, encode, key, prefix_end, read, table};
-use super::records::CrlRecord;
-use super::store::{Overlay, StateStore, StateStoreError};
+use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::reader::{Registry, decode, encode, key, prefix_end, read, table};
+use crate::registry::records::CrlRecord;
+use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
 /// How many active CRLs there are, and how often they have changed: whoever keeps something of them sees by it whether
 /// that still holds.
@@ -65,7 +65,7 @@ pub fn crl_number<S: StateStore + ?Sized>(
 }
 
 /// The active CRLs of a CA that speak of a certificate which is listed there.
-pub(super) fn covering<S: StateStore + ?Sized>(
+pub(in crate::registry) fn covering<S: StateStore + ?Sized>(
     state: &S,
     issuer: SpkiHash,
     listed: &ListedAt,
@@ -124,7 +124,7 @@ pub fn session_card_listed<S: StateStore + ?Sized>(
 }
 
 /// Keeps where the card of a new session is listed.
-pub(super) fn keep_session_card<S: StateStore>(
+pub(in crate::registry) fn keep_session_card<S: StateStore>(
     state: &mut Overlay<'_, S>,
     session: SessionId,
     card: &Certificate,
@@ -136,7 +136,7 @@ pub(super) fn keep_session_card<S: StateStore>(
 }
 
 /// Forgets that of a session that is cleared away.
-pub(super) fn forget_session_card<S: StateStore>(
+pub(in crate::registry) fn forget_session_card<S: StateStore>(
     state: &mut Overlay<'_, S>,
     session: SessionId,
 ) -> Result<(), StateStoreError> {
@@ -152,17 +152,20 @@ fn session_card_key(session: SessionId) -> Vec<u8> {
 }
 
 /// Whether a CA has any active CRL.
-pub(super) fn has_crl<S: StateStore + ?Sized>(state: &S, issuer: SpkiHash) -> Result<bool, StateStoreError> {
+pub(in crate::registry) fn has_crl<S: StateStore + ?Sized>(
+    state: &S,
+    issuer: SpkiHash,
+) -> Result<bool, StateStoreError> {
     let prefix = key(table::CRL, &[issuer.as_ref()]);
     Ok(!state.scan(&prefix, &prefix_end(&prefix), 1)?.is_empty())
 }
 
-pub(super) fn list_key(issuer: SpkiHash, series: Sha256) -> Vec<u8> {
+pub(in crate::registry) fn list_key(issuer: SpkiHash, series: Sha256) -> Vec<u8> {
     key(table::CRL, &[issuer.as_ref(), series.as_ref()])
 }
 
 /// Keeps a list in the place of the one before it, whose series it continues.
-pub(super) fn keep<S: StateStore>(
+pub(in crate::registry) fn keep<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     (issuer, series): CrlPlace,
@@ -204,7 +207,7 @@ pub(super) fn keep<S: StateStore>(
 }
 
 /// Forgets a CA's lists, and returns their series.
-pub(super) fn forget_all<S: StateStore>(
+pub(in crate::registry) fn forget_all<S: StateStore>(
     state: &mut Overlay<'_, S>,
     issuer: SpkiHash,
 ) -> Result<Vec<Sha256>, StateStoreError> {

@@ -14,12 +14,12 @@ use warifu_protocol::limits::DUE_REFRESHES_OPEN_MAX;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{NodeId, NodeSigned, RefreshStart, Refusal, UnixMillis};
 
-use super::context::{ApplyAbort, Context};
-use super::nodes::check_signature;
-use super::reader::{Registry, decode, encode, key, table};
-use super::records::{CredentialRecord, StoreNumbers};
-use super::store::{Overlay, StateStore, StateStoreError};
-use super::{ceremonies, refreshes};
+use super::{refreshes, rounds};
+use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::nodes::check_signature;
+use crate::registry::reader::{Registry, decode, encode, key, table};
+use crate::registry::records::{CredentialRecord, StoreNumbers};
+use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
 /// Why the shares of a key are to be refreshed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -95,13 +95,13 @@ impl RefreshRules {
     pub fn waits_for_repair(&self, record: &CredentialRecord) -> bool {
         let made = &record.epoch_made;
         let was_lost = |(node, index): (&NodeId, &u64)| made.index < *index && made.given.contains(node);
-        record.needs_shares() && record.is_refreshable() && self.replaced.iter().any(was_lost)
+        record.needs_shares() && record.is_ed25519() && self.replaced.iter().any(was_lost)
     }
 
     /// Why a credential is due, if it is.
     #[must_use]
     pub fn cause(&self, record: &CredentialRecord) -> Option<RefreshCause> {
-        if !record.needs_shares() || !record.is_refreshable() {
+        if !record.needs_shares() || !record.is_ed25519() {
             return None;
         }
         let made = &record.epoch_made;
@@ -126,7 +126,7 @@ impl RefreshRules {
 }
 
 /// A node opens a refresh of credentials that are due. Whoever asks, the state decides.
-pub(super) fn start<S: StateStore>(
+pub(in crate::registry) fn start<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     message: &NodeSigned<RefreshStart>,
@@ -136,7 +136,7 @@ pub(super) fn start<S: StateStore>(
     if !Registry::node(state, node)?.is_some_and(|record| record.has_started()) {
         return Err(Refusal::NodeUnknown { node }.into());
     }
-    let ceremony = ceremonies::id_of_entry(context);
+    let ceremony = rounds::id_of_entry(context);
     // An order may have been given this id.
     if state.ceremony(ceremony)?.is_some() {
         return Err(Refusal::CeremonyDuplicate { node }.into());
@@ -155,12 +155,16 @@ pub(super) fn start<S: StateStore>(
 }
 
 /// Makes every key due that a node had on a store that it lost, as soon as it has a share of it again.
-pub(super) fn store_replaced<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>, node: NodeId) {
+pub(in crate::registry) fn store_replaced<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    node: NodeId,
+) {
     state.put(key(table::STORE_REPLACED, &[&[node.get()]]), encode(&context.index));
 }
 
 /// Makes every key due that was last given shares before this order, or every key of a node.
-pub(super) fn order_all<S: StateStore>(
+pub(in crate::registry) fn order_all<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     held_by: Option<NodeId>,

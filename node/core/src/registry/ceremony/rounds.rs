@@ -10,14 +10,15 @@ use warifu_protocol::{
 };
 use warifu_threshold::ed25519::PublicPackage;
 
-use super::context::{ApplyAbort, Context};
-use super::nodes::check_signature;
-use super::reader::{CeremonyMessage, Registry, ceremony_message_key, encode, key, table};
-use super::records::{CeremonyKind, CeremonyRecord, CeremonyStep, CredentialKey, EpochMade};
-use super::store::{Overlay, StateStore};
-use super::{credentials, refreshes};
+use super::refreshes;
+use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::credentials;
+use crate::registry::nodes::check_signature;
+use crate::registry::reader::{CeremonyMessage, Registry, ceremony_message_key, encode, key, table};
+use crate::registry::records::{CeremonyKind, CeremonyRecord, CeremonyStep, CredentialKey, EpochMade};
+use crate::registry::store::{Overlay, StateStore};
 
-pub(super) fn start<S: StateStore>(
+pub(in crate::registry) fn start<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     id: CeremonyId,
@@ -31,7 +32,7 @@ pub(super) fn start<S: StateStore>(
     state.put(key(table::CEREMONY_OPEN, &[id.as_ref()]), Vec::new());
 }
 
-pub(super) fn round1<S: StateStore>(
+pub(in crate::registry) fn round1<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     message: &NodeSigned<Round1>,
@@ -49,7 +50,7 @@ pub(super) fn round1<S: StateStore>(
     Ok(Applied::Done)
 }
 
-pub(super) fn round2_hashes<S: StateStore>(
+pub(in crate::registry) fn round2_hashes<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     message: &NodeSigned<Round2Hashes>,
@@ -72,7 +73,7 @@ pub(super) fn round2_hashes<S: StateStore>(
     Ok(Applied::Done)
 }
 
-pub(super) fn confirm<S: StateStore>(
+pub(in crate::registry) fn confirm<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     message: &NodeSigned<CeremonyConfirm>,
@@ -115,7 +116,7 @@ pub(super) fn confirm<S: StateStore>(
 }
 
 /// A participant gives an attempt up, which costs its own place and nobody else's.
-pub(super) fn abort<S: StateStore>(
+pub(in crate::registry) fn abort<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     message: &NodeSigned<CeremonyAbort>,
@@ -130,7 +131,7 @@ pub(super) fn abort<S: StateStore>(
 
 /// The deadline has passed by the log's time, whatever the clock of whoever says so: the attempt goes on without those
 /// it waits for.
-pub(super) fn overdue<S: StateStore>(
+pub(in crate::registry) fn overdue<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     message: &NodeSigned<CeremonyOverdue>,
@@ -161,7 +162,7 @@ fn minority(record: &CeremonyRecord) -> Vec<NodeId> {
 }
 
 /// Begins the next attempt without `leaving`, or ends the ceremony after the last, or when too few are left for any.
-pub(super) fn restart<S: StateStore>(
+pub(in crate::registry) fn restart<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     id: CeremonyId,
@@ -201,7 +202,7 @@ pub(super) fn restart<S: StateStore>(
 
 /// A node leaves the roster, or its store is lost: whatever it has confirmed in an attempt is worth nothing to the
 /// others from now on, and must not be counted as held. `context` has the cluster without it.
-pub(super) fn leave<S: StateStore>(
+pub(in crate::registry) fn leave<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     gone: NodeId,
@@ -231,7 +232,7 @@ fn current<S: StateStore, T: NodeStatement>(
     Ok(record)
 }
 
-pub(super) fn at_attempt<S: StateStore>(
+pub(in crate::registry) fn at_attempt<S: StateStore>(
     state: &S,
     ceremony: CeremonyId,
     attempt: u32,
@@ -246,7 +247,7 @@ pub(super) fn at_attempt<S: StateStore>(
     }
 }
 
-pub(super) fn check_participant(record: &CeremonyRecord, node: NodeId) -> Result<(), Refusal> {
+pub(in crate::registry) fn check_participant(record: &CeremonyRecord, node: NodeId) -> Result<(), Refusal> {
     if record.participants.contains(&node) { Ok(()) } else { Err(Refusal::CeremonyParticipant { node }) }
 }
 
@@ -255,7 +256,7 @@ fn check_count(record: &CeremonyRecord, count: usize) -> Result<(), Refusal> {
     if count == expected { Ok(()) } else { Err(Refusal::CeremonyPackages { expected: expected as u64 }) }
 }
 
-pub(super) fn note(spoken: &mut Vec<NodeId>, node: NodeId) -> Result<(), Refusal> {
+pub(in crate::registry) fn note(spoken: &mut Vec<NodeId>, node: NodeId) -> Result<(), Refusal> {
     if spoken.contains(&node) {
         return Err(Refusal::CeremonyDuplicate { node });
     }
@@ -264,7 +265,11 @@ pub(super) fn note(spoken: &mut Vec<NodeId>, node: NodeId) -> Result<(), Refusal
     Ok(())
 }
 
-pub(super) fn group_key(record: &CeremonyRecord, context: &Context<'_>, package: &Blob) -> Result<[u8; 32], Refusal> {
+pub(in crate::registry) fn group_key(
+    record: &CeremonyRecord,
+    context: &Context<'_>,
+    package: &Blob,
+) -> Result<[u8; 32], Refusal> {
     let malformed =
         |reason: &str| Refusal::Malformed { what: "a public key package".to_owned(), reason: reason.to_owned() };
     let package = PublicPackage::decode(package.as_slice()).map_err(|_| malformed("it cannot be decoded"))?;
@@ -279,7 +284,7 @@ fn forget_credentials<S: StateStore>(state: &mut Overlay<'_, S>, record: &Ceremo
     record.credentials.iter().try_for_each(|id| credentials::forget(state, *id))
 }
 
-pub(super) fn finish<S: StateStore>(
+pub(in crate::registry) fn finish<S: StateStore>(
     state: &mut Overlay<'_, S>,
     id: CeremonyId,
     record: &CeremonyRecord,
@@ -300,9 +305,12 @@ pub(super) fn finish<S: StateStore>(
     Ok(())
 }
 
-pub(super) fn drop_messages<S: StateStore>(state: &mut Overlay<'_, S>, id: CeremonyId) -> Result<(), ApplyAbort> {
+pub(in crate::registry) fn drop_messages<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    id: CeremonyId,
+) -> Result<(), ApplyAbort> {
     let prefix = key(table::CEREMONY_MESSAGE, &[id.as_ref()]);
-    for (message, _) in state.scan(&prefix, &super::reader::prefix_end(&prefix), usize::MAX)? {
+    for (message, _) in state.scan(&prefix, &crate::registry::reader::prefix_end(&prefix), usize::MAX)? {
         state.delete(message);
     }
     Ok(())
@@ -310,10 +318,10 @@ pub(super) fn drop_messages<S: StateStore>(state: &mut Overlay<'_, S>, id: Cerem
 
 /// The id of a ceremony that no order names: the place of the entry that opens it. What nodes signed in one that has
 /// ended is of no other, whoever opens that, and however often the same shares are due or missing.
-pub(super) fn id_of_entry(context: &Context<'_>) -> CeremonyId {
+pub(in crate::registry) fn id_of_entry(context: &Context<'_>) -> CeremonyId {
     CeremonyId::new(u128::from(context.index).to_be_bytes())
 }
 
-pub(super) fn write<S: StateStore>(state: &mut Overlay<'_, S>, id: CeremonyId, record: &CeremonyRecord) {
+pub(in crate::registry) fn write<S: StateStore>(state: &mut Overlay<'_, S>, id: CeremonyId, record: &CeremonyRecord) {
     state.put(key(table::CEREMONY, &[id.as_ref()]), encode(record));
 }

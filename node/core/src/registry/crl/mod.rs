@@ -1,0 +1,8 @@
+//! CRLs: how they come into the log, and what they say of a certificate.
+
+pub(super) mod issuers;
+pub(super) mod lookup;
+pub(super) mod serials;
+pub(super) mod sets;
+pub(super) mod taking;
+pub(super) mod uploads;

@@ -1,0 +1,136 @@
+//! The tables of the registry, and the keys in them.
+
+/// First byte of a key: which table it is in. Tables of the state root's own bookkeeping come first and are not hashed.
+pub mod table {
+    /// Inner nodes of the hash tree.
+    pub const TREE: u8 = 0x01;
+    /// Keys by hash bucket.
+    pub const BUCKET: u8 = 0x02;
+    /// State roots after `NodeStarted` entries, by index.
+    pub const ROOT: u8 = 0x03;
+    /// First table that the state root covers.
+    pub const HASHED_FROM: u8 = 0x10;
+    /// The cluster record.
+    pub const CLUSTER: u8 = 0x10;
+    /// Time of the latest entry.
+    pub const TIME: u8 = 0x11;
+    /// Credentials.
+    pub const CREDENTIAL: u8 = 0x12;
+    /// Credential by holder.
+    pub const HOLDER: u8 = 0x13;
+    /// Sessions.
+    pub const SESSION: u8 = 0x14;
+    /// Open sessions by credential.
+    pub const OPEN_SESSION: u8 = 0x15;
+    /// Sessions by end.
+    pub const SESSION_EXPIRY: u8 = 0x16;
+    /// Facilities.
+    pub const FACILITY: u8 = 0x17;
+    /// Terminals.
+    pub const TERMINAL: u8 = 0x18;
+    /// Cards and certificates by digest of issuer and serial.
+    pub const SERIAL: u8 = 0x19;
+    /// Orders applied.
+    pub const ORDER: u8 = 0x1a;
+    /// Orders by end.
+    pub const ORDER_EXPIRY: u8 = 0x1b;
+    /// Ceremonies.
+    pub const CEREMONY: u8 = 0x1c;
+    /// Messages of running ceremonies.
+    pub const CEREMONY_MESSAGE: u8 = 0x1d;
+    /// Nodes.
+    pub const NODE: u8 = 0x1e;
+    /// Active CRLs.
+    pub const CRL: u8 = 0x1f;
+    /// Revoked serials.
+    pub const CRL_ENTRY: u8 = 0x20;
+    /// CRLs on their way.
+    pub const CRL_UPLOAD: u8 = 0x21;
+    /// Pieces of CRLs on their way.
+    pub const CRL_CHUNK: u8 = 0x22;
+    /// Active CRLs by the distribution points that they are for.
+    pub const CRL_POINT: u8 = 0x60;
+    /// Serials of active CRLs, in blocks.
+    pub const CRL_SERIALS: u8 = 0x61;
+    /// Numbers of active CRLs that their records have no room for.
+    pub const CRL_NUMBER: u8 = 0x62;
+    /// How many active CRLs there are.
+    pub const CRL_TALLY: u8 = 0x63;
+    /// Sets of CRLs on their way.
+    pub const CRL_SET: u8 = 0x64;
+    /// What the orders of these sets name.
+    pub const CRL_SET_NAMED: u8 = 0x67;
+    /// Where the card that opened a session is listed when it is revoked.
+    pub const SESSION_CARD_LISTED: u8 = 0x65;
+    /// The same of intermediate CAs, by key.
+    pub const AUTHORITY_LISTED: u8 = 0x66;
+    /// The life of each credential.
+    pub const HISTORY: u8 = 0x38;
+    /// Ceremonies that are not done.
+    pub const CEREMONY_OPEN: u8 = 0x23;
+    /// Orders that changed the cluster record, by its revision.
+    pub const ROSTER_ORDER: u8 = 0x24;
+    /// Which nodes consensus should have.
+    pub const MEMBERSHIP_PLAN: u8 = 0x25;
+    /// The version of log entries that is in use, and, by node, the newest that its program knows.
+    pub const LOG_VERSION: u8 = 0x3a;
+    /// Destroyed credentials by the log index that destroyed them.
+    pub const DESTROYED: u8 = 0x28;
+    /// Intermediate CAs that a pinned CA has revoked, by key.
+    pub const AUTHORITY_REVOKED: u8 = 0x31;
+    /// What happens by itself, by time.
+    pub const DUE: u8 = 0x30;
+    /// Repairs under way.
+    pub const REPAIR: u8 = 0x2c;
+    /// Commitments, and what they are checked against, of repairs under way.
+    pub const REPAIR_MESSAGE: u8 = 0x2d;
+    /// The ceremony that is changing who holds a credential's shares.
+    pub const CREDENTIAL_CEREMONY: u8 = 0x2e;
+    /// Log indices of the latest orders to refresh every key, or every key of a node.
+    pub const REFRESH_ORDERED: u8 = 0x3c;
+    /// Log indices of the orders that admitted nodes on other stores, by node.
+    pub const STORE_REPLACED: u8 = 0x40;
+    /// Ends of certificates, by time. There is one for each credential, so that they are not among the few things of
+    /// [`DUE`].
+    pub const CERTIFICATE_END: u8 = 0x41;
+    /// Imports, those that have ended too.
+    pub const IMPORT: u8 = 0x3d;
+    /// Imports that are open.
+    pub const IMPORT_OPEN: u8 = 0x3e;
+    /// Dealings, those that have ended too.
+    pub const DEALING: u8 = 0x42;
+    /// Dealings that are open.
+    pub const DEALING_OPEN: u8 = 0x43;
+    /// Keys of dealings, by order and credential.
+    pub const DEALING_KEY: u8 = 0x44;
+    /// Number of the latest dealing.
+    pub const DEALING_EPOCH: u8 = 0x45;
+    /// Facilities at which a credential's holder has logged in.
+    pub const WORKPLACES: u8 = 0x50;
+    /// Credential by public key, of every key that the cluster has ever had.
+    pub const GROUP_KEY: u8 = 0x3f;
+}
+
+/// A key in a table.
+#[must_use]
+pub fn key(table: u8, parts: &[&[u8]]) -> Vec<u8> {
+    let mut key = Vec::with_capacity(1 + parts.iter().map(|part| part.len()).sum::<usize>());
+    key.push(table);
+    for part in parts {
+        key.extend_from_slice(part);
+    }
+    key
+}
+
+/// The end of the range of keys that begin with `prefix`.
+#[must_use]
+pub fn prefix_end(prefix: &[u8]) -> Vec<u8> {
+    let mut end = prefix.to_vec();
+    while let Some(last) = end.pop() {
+        if last < u8::MAX {
+            end.push(last + 1);
+            return end;
+        }
+    }
+    vec![u8::MAX; prefix.len() + 1]
+}

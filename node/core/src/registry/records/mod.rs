@@ -1,0 +1,18 @@
+//! The records of the registry. They depend on no rule that changes them.
+
+mod access;
+mod ceremony;
+mod credential;
+mod crl;
+mod dealing;
+mod due;
+mod plan;
+
+pub use access::*;
+pub use ceremony::*;
+pub use credential::*;
+pub use crl::*;
+pub use dealing::*;
+pub(super) use due::Due;
+pub use plan::*;
+pub use warifu_protocol::ClusterRecord;
