@@ -27,7 +27,7 @@ pub const RETRY_BEHIND_MILLIS: u32 = 100;
 /// After how many milliseconds a coordinator asks again when the nonce is gone: at once, with commitments of the reply.
 pub const RETRY_NONCE_MILLIS: u32 = 0;
 /// After how many milliseconds a coordinator asks again when this node cannot read its state: that passes slowly.
-const RETRY_STORE_MILLIS: u32 = 1_000;
+pub(super) const RETRY_STORE_MILLIS: u32 = 1_000;
 
 /// What is the same for all items of a batch: read once, from the view of the state that the items are checked against.
 #[derive(Debug)]
@@ -73,6 +73,8 @@ pub struct CheckedWork {
     pub(super) rendered: Sha256,
     pub(super) contribution: Contribution,
     own_nonce: Option<NonceId>,
+    /// The node's wall clock at the check.
+    pub(super) checked_at: UnixMillis,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -457,6 +459,7 @@ fn finish(
         message,
         own_nonce: own.filter(|_| contribution.has_nonces()).map(|own| own.nonce),
         contribution,
+        checked_at: context.now,
     })
 }
 

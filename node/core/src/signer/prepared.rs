@@ -2,12 +2,12 @@
 
 use std::fmt;
 
-use warifu_protocol::limits::NONCE_LIFE_MILLIS;
-use warifu_protocol::wire::SignAnswer;
+use warifu_protocol::limits::{NONCE_LIFE_MILLIS, RSA_REQUEST_AGE_MILLIS_MAX};
+use warifu_protocol::wire::{NotYet, SignAnswer};
 use warifu_protocol::{AuditEvent, Blob, Name, NodeId, NonceId, Refusal};
 use warifu_threshold::{GiveError, Given, KeyShare};
 
-use super::check::{CheckError, CheckedKind, CheckedWork, SpendKey};
+use super::check::{CheckError, CheckedKind, CheckedWork, RETRY_STORE_MILLIS, SpendKey};
 use super::nonces::{MonotonicMillis, UnusedNonces};
 
 /// What the audit log has in the place of a nonce pair where the suite uses none.
@@ -22,6 +22,8 @@ pub struct Prepared {
     work: CheckedWork,
     /// `None` for a suite without nonces.
     nonces: Option<UnusedNonces>,
+    /// The last instant at which work without nonces may be signed. Nonces have a life of their own.
+    deadline: Option<MonotonicMillis>,
 }
 
 /// The node's own part failed; the coordinator is not at fault.
@@ -33,6 +35,9 @@ pub enum SignError {
     /// The nonce pair's life ended while the work waited.
     #[error("the nonces were made more than {NONCE_LIFE_MILLIS} ms ago")]
     NonceExpired,
+    /// Work without nonces waited past its deadline, as it does behind a stalled disk.
+    #[error("the work waited too long after its check; have the node's disk and load examined")]
+    Overdue,
     /// The commitments cannot be signed with as a whole.
     #[error("the commitments of the signers are without those of this node's nonces")]
     Commitments,
@@ -48,19 +53,27 @@ impl CheckedWork {
         if !self.contribution.takes(nonces.nonces(), nonces.commitments()) {
             return Err(Refusal::CommitmentsChanged);
         }
-        Ok(Prepared { work: self, nonces: Some(nonces) })
+        Ok(Prepared { work: self, nonces: Some(nonces), deadline: None })
     }
 
-    /// Goes on without a nonce pair, where the suite has none.
+    /// Goes on without a nonce pair, where the suite has none. `now` is the instant of the check.
+    ///
+    /// A document may be signed only for as long as its date would still pass the check: otherwise a stalled disk
+    /// could let a part out after a stop was reported as done. Work without a date lives as long as a nonce.
     ///
     /// # Errors
     /// [`Refusal::CommitmentsChanged`] for a suite that needs one.
-    pub fn without_nonces(self) -> Result<Prepared, Refusal> {
+    pub fn without_nonces(self, now: MonotonicMillis) -> Result<Prepared, Refusal> {
         if self.contribution.has_nonces() {
-            Err(Refusal::CommitmentsChanged)
-        } else {
-            Ok(Prepared { work: self, nonces: None })
+            return Err(Refusal::CommitmentsChanged);
         }
+        let life = match &self.kind {
+            CheckedKind::Document { request, .. } => {
+                request.request.signing_time.plus(RSA_REQUEST_AGE_MILLIS_MAX).0.saturating_sub(self.checked_at.0)
+            }
+            CheckedKind::Csr | CheckedKind::KeyTest => NONCE_LIFE_MILLIS,
+        };
+        Ok(Prepared { work: self, nonces: None, deadline: Some(MonotonicMillis(now.0.saturating_add(life))) })
     }
 }
 
@@ -111,10 +124,14 @@ impl Prepared {
     ///
     /// # Errors
     /// [`SignError::NonceExpired`] when the pair is older than [`NONCE_LIFE_MILLIS`] by now: after a stop, no share of
-    /// it may come late. [`SignError::WrongShare`] when `share` is not this node's of the credential's key. Whether it
-    /// is of the current epoch shows only when the shares are put together.
+    /// it may come late. [`SignError::Overdue`] is the same for work without nonces. [`SignError::WrongShare`] when
+    /// `share` is not this node's of the credential's key. Whether it is of the current epoch shows only when the
+    /// shares are put together.
     pub fn sign(self, now: MonotonicMillis, share: &KeyShare, random: [u8; 32]) -> Result<SignAnswer, SignError> {
-        let Self { work, nonces } = self;
+        let Self { work, nonces, deadline } = self;
+        if deadline.is_some_and(|deadline| now > deadline) {
+            return Err(SignError::Overdue);
+        }
         if nonces.as_ref().is_some_and(|nonces| !nonces.is_alive(now)) {
             return Err(SignError::NonceExpired);
         }
@@ -137,6 +154,8 @@ impl From<SignError> for SignAnswer {
         match error {
             SignError::WrongShare => Self::Refused(Refusal::ShareMissing),
             SignError::NonceExpired => CheckError::nonce_unknown().into(),
+            // The fault is this node's. If the item is too old by now, the next check says so.
+            SignError::Overdue => Self::NotYet { reason: NotYet::Busy, retry_after_millis: RETRY_STORE_MILLIS },
             SignError::Commitments => Self::Refused(Refusal::CommitmentsInvalid { reason: error.to_string() }),
         }
     }

@@ -150,7 +150,7 @@ impl<M: MapItems> ShareGiver<'_, M> {
     fn take_nonce(&self, work: CheckedWork, coordinator: &Name, boot_now: MonotonicMillis) -> Step {
         let Some(nonce) = work.own_nonce() else {
             return work
-                .without_nonces()
+                .without_nonces(boot_now)
                 .map_or_else(|refusal| Step::Answered(SignAnswer::Refused(refusal)), Step::Prepared);
         };
         let nonces = self.pools.lock().take(boot_now, coordinator, nonce);

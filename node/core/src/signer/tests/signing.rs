@@ -2,16 +2,18 @@ use std::collections::BTreeSet;
 
 use ed25519_dalek::VerifyingKey;
 use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
-use warifu_protocol::limits::NONCE_LIFE_MILLIS;
+use warifu_protocol::limits::{NONCE_LIFE_MILLIS, RSA_REQUEST_AGE_MILLIS_MAX};
 use warifu_protocol::wire::{CredentialState, NotYet, SignAnswer, SignCall, SignItem, SignReply, SignWork};
-use warifu_protocol::{AuditEvent, BootId, Epoch, NonceId, Refusal, RequestHash, StopObject};
+use warifu_protocol::{AuditEvent, Blob, BootId, Epoch, NonceId, Refusal, RequestHash, StopObject};
 
 use super::fixture::{CREDENTIAL, Fixture, MONOTONIC, NOW, certificate_hash, coordinator, node, stored};
-use crate::signer::{MonotonicMillis, SignError, UnusedNonces};
+use crate::registry::CredentialKey;
+use crate::signer::{KeyShare, MonotonicMillis, SignError, UnusedNonces};
 use crate::site::gate::{Confirmed, Gate};
 use crate::site::holds::Holds;
 use crate::site::{MapItems, RateBound, ShareGiver, SpendOutcome};
 use warifu_threshold::ed25519::{Commitments, identifier};
+use warifu_threshold::rsa::{KeySize, Members, SecretKey, Shares, SiteSet};
 
 fn must_share(answer: SignAnswer) -> [u8; 32] {
     let SignAnswer::CommittedShare { share, .. } = answer else { panic!("no share: {answer:?}") };
@@ -154,6 +156,37 @@ fn work_that_waited_until_its_nonces_died_gives_no_share() {
         let later = MonotonicMillis(MONOTONIC.0 + waited);
         let outcome = work.take(pair).unwrap().sign(later, &stored(&fixture.shares[&node(1)]), [0; 32]);
         assert_eq!(outcome.is_ok(), share, "{outcome:?}");
+    }
+}
+
+#[test]
+fn rsa_work_that_waited_until_its_date_would_be_refused_gives_no_part() {
+    let mut fixture = Fixture::new();
+    let members = Members::new(3, SiteSet::new(&[1, 2, 3, 4, 5]).unwrap()).unwrap();
+    let dealt = SecretKey::generate(KeySize::Rsa2048, &mut fixture.rng).deal(members, &mut fixture.rng);
+    let state = dealt.order.check(2).unwrap();
+    let share = KeyShare::Rsa(Shares::from_packet(&state, 1, &dealt.packets[&1]).unwrap());
+    let key = CredentialKey { group_key: state.key().id().0, public_key_package: Blob(state.encode()) };
+    fixture.put_credential(|record| record.key = Some(key));
+    let [old, ahead] = [NOW.minus(15_000), NOW.plus(5_000)].map(|date| {
+        let request = fixture.request(|request| request.signing_time = date);
+        fixture.item(request)
+    });
+    let proof = SignItem { work: SignWork::Proof(Box::new(old.work.clone())), ..old.clone() };
+    let version = warifu_protocol::ObjectVersion(4);
+    let csr = SignItem { work: SignWork::CsrAt { credential: CREDENTIAL, version }, ..old.clone() };
+    for (item, life) in [
+        (old, RSA_REQUEST_AGE_MILLIS_MAX - 15_000),
+        (proof, RSA_REQUEST_AGE_MILLIS_MAX - 15_000),
+        (ahead, RSA_REQUEST_AGE_MILLIS_MAX + 5_000),
+        (csr, NONCE_LIFE_MILLIS),
+    ] {
+        let after = |waited| {
+            let prepared = fixture.check_at(1, NOW, &item).unwrap().without_nonces(MONOTONIC).unwrap();
+            prepared.sign(MonotonicMillis(MONOTONIC.0 + waited), &share, [0; 32])
+        };
+        assert!(matches!(after(life), Ok(SignAnswer::Part(_) | SignAnswer::Proof(_))), "{item:?}");
+        assert_eq!(after(life + 1), Err(SignError::Overdue), "{item:?}");
     }
 }
 
