@@ -28,11 +28,12 @@ pub const NODE_CALLS_MAX: usize = 4;
 /// write.
 pub const BATCH_WINDOW: Duration = Duration::from_millis(1);
 
-/// RSA signatures that are gathered at once, for each core here; further ones wait in line. One costs twenty times what
+/// RSA signatures that are gathered at once, for each core here; further ones wait in line. One costs ten times what
 /// an Ed25519 signature does: a few hundred at the sites would all be late, be given to further sets, and be lost.
-pub const RSA_TURNS_PER_CORE: usize = 8;
-/// Whatever the cores: enough to fill a round trip to far sites, and not more than small ones do in a moment.
-pub const RSA_TURNS: RangeInclusive<usize> = 16..=64;
+pub const RSA_TURNS_PER_CORE: usize = 16;
+/// Whatever the cores: 32 carry 600 signatures a second to sites that are 40 ms away, and 128 are a fifth of a second of
+/// work for a site with one core.
+pub const RSA_TURNS: RangeInclusive<usize> = 32..=128;
 /// A signature that takes longer waits for a silent site, and lets the next one begin.
 pub const RSA_TURN_MAX: Duration = Duration::from_secs(1);
 /// Time in the line. With a signature's own deadline it is less than the 15 s that an agent waits.
