@@ -30,4 +30,10 @@ pub struct HolderCredential {
     pub state: Open<CredentialState>,
     /// The last second of its certificate; absent while it has none.
     pub certificate_ends: Option<UnixMillis>,
+    /// The common name in its certificate; absent while it has none. Since interface version 3.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub common_name: Option<String>,
+    /// The suite of its certificate's key, such as `rsa-2048`; absent while it has none. Since interface version 3.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub suite: Option<String>,
 }

@@ -6,9 +6,9 @@
 
 use std::sync::Arc;
 
-use axum::Json;
 use axum::extract::{Path, State};
-use warifu_api::{CardShown, HolderCredential, Problem};
+use axum::{Extension, Json};
+use warifu_api::{ApiVersion, CardShown, HolderCredential, Problem};
 use warifu_pki::{Certificate, named_issuers, serial_digest};
 use warifu_protocol::limits::INTERMEDIATES_MAX;
 use warifu_protocol::wire::{CredentialView, HolderView, Read, View, Whose};
@@ -27,6 +27,7 @@ use crate::signing::read_problem;
 pub(super) async fn credential_by_card(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
+    Extension(version): Extension<ApiVersion>,
     body: Unread,
 ) -> Result<Json<HolderCredential>, ProblemAnswer> {
     let Received { value: shown, .. } = body.json::<CardShown>(&app, &caller.client).await?;
@@ -35,7 +36,7 @@ pub(super) async fn credential_by_card(
         if let Some(view) = find(&app, Whose::Card(digest)).await?
             && is_card_of(&card, &view.credential)
         {
-            return Ok(Json(seen(view.credential)));
+            return Ok(Json(seen(view.credential, version)));
         }
     }
     let detail = "this card opens sessions for no credential: use another card of the holder, or have the CA's desk bind this one";
@@ -48,6 +49,7 @@ pub(super) async fn credential_by_card(
 pub(super) async fn credential_of_holder(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
+    Extension(version): Extension<ApiVersion>,
     Path(holder): Path<String>,
 ) -> Result<Json<HolderCredential>, ProblemAnswer> {
     let holder: Name = holder.parse().map_err(|error| malformed(format!("{error}")))?;
@@ -56,7 +58,7 @@ pub(super) async fn credential_of_holder(
         view.workplaces.iter().any(|place| place.counts_at(now) && caller.client.has_facility(&place.facility))
     };
     match view.filter(works_here) {
-        Some(view) => Ok(Json(seen(view.credential))),
+        Some(view) => Ok(Json(seen(view.credential, version))),
         None => {
             let detail = format!(
                 "no holder {holder} has logged in at a facility of this client within a year: ask by the holder's card, or correct the identifier"
@@ -106,12 +108,15 @@ fn is_card_of(card: &Certificate, credential: &CredentialView) -> bool {
         .any(|known| known == card.hash())
 }
 
-fn seen(view: CredentialView) -> HolderCredential {
+fn seen(view: CredentialView, version: ApiVersion) -> HolderCredential {
     let certificate = view.certificate.and_then(|der| Certificate::parse(der.as_slice()).ok());
+    let described = certificate.as_ref().filter(|_| version >= ApiVersion::V3);
     HolderCredential {
         credential: view.credential,
         holder: view.holder,
         state: view.state.into(),
-        certificate_ends: certificate.map(|certificate| certificate.not_after()),
+        certificate_ends: certificate.as_ref().map(Certificate::not_after),
+        common_name: described.and_then(|certificate| certificate.subject().common_name()).map(str::to_owned),
+        suite: described.and_then(|certificate| certificate.key().suite()).map(|suite| suite.to_string()),
     }
 }

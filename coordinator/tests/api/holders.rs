@@ -51,6 +51,8 @@ async fn a_holder_is_known_to_the_platforms_of_the_facilities_where_they_logged_
     assert_eq!(code(&ask("clinic", "holder-1").await.unwrap_err()), unknown, "before the first login");
     fixture.must_open().await;
     must_be_found(&ask("clinic", "holder-1").await.unwrap());
+    let found = ask("clinic", "holder-1").await.unwrap();
+    assert!(found.common_name.is_some() && found.suite.as_deref() == Some("ed25519"), "{found:?}");
     // Another facility's platform learns nothing.
     assert_eq!(code(&ask("rival", "holder-1").await.unwrap_err()), unknown);
     assert_eq!(code(&ask("clinic", "holder-2").await.unwrap_err()), unknown);

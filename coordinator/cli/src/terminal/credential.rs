@@ -38,7 +38,7 @@ pub(super) async fn credential(args: &CredentialArgs, console: Console) -> Resul
         (None, None) => unreachable!("the parser asks for one of them"),
     };
     console.data(&found, || {
-        let HolderCredential { credential, holder, state, certificate_ends } = &found;
+        let HolderCredential { credential, holder, state, certificate_ends, .. } = &found;
         let ends = certificate_ends.map_or_else(|| "there is none".to_owned(), |ends| format!("good until {ends}"));
         format!("credential   {credential}\nholder       {holder}\nstate        {state}\ncertificate  {ends}")
     });
