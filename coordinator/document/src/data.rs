@@ -6,6 +6,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use encoding_rs::SHIFT_JIS;
 use warifu_protocol::DocumentKind;
 
+use super::cut_off::{check_end, check_last_character};
 use super::error::DocumentError;
 use super::xml::XmlDocument;
 
@@ -52,6 +53,14 @@ pub enum DataError {
         /// The first such line.
         line: usize,
     },
+    /// The data ends where a whole document cannot end.
+    #[error("it is cut off at line {line}: {missing}")]
+    CutOff {
+        /// Its last line.
+        line: usize,
+        /// What shows it.
+        missing: &'static str,
+    },
 }
 
 /// Checks the data of a document of this kind.
@@ -70,6 +79,7 @@ pub fn check_data(data: &[u8], kind: DocumentKind) -> Result<(), DataError> {
         return Err(DataError::Encoding { found });
     }
     let Ok(text) = std::str::from_utf8(data) else {
+        check_last_character(data)?;
         let is_shift_jis = SHIFT_JIS.decode_without_bom_handling_and_without_replacement(data).is_some();
         return Err(DataError::Encoding { found: if is_shift_jis { "Shift_JIS" } else { "not text in UTF-8" } });
     };
@@ -116,6 +126,7 @@ const fn first_record(kind: DocumentKind) -> &'static str {
 /// [`DataError`].
 pub fn prescription_of_data(data: &[u8]) -> Result<String, DataError> {
     check_data(data, DocumentKind::Prescription)?;
+    check_end(data, DocumentKind::Prescription)?;
     Ok(prescription_around(data, ""))
 }
 
@@ -125,6 +136,7 @@ pub fn prescription_of_data(data: &[u8]) -> Result<String, DataError> {
 /// [`DocumentError::Data`], or another one when `signed_prescription_xml` is not a prescription.
 pub fn dispensing_of_data(data: &[u8], signed_prescription_xml: &str) -> Result<String, DocumentError> {
     check_data(data, DocumentKind::Dispensing)?;
+    check_end(data, DocumentKind::Dispensing)?;
     dispensing_around(data, signed_prescription_xml, "")
 }
 

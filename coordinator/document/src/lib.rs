@@ -7,6 +7,7 @@ pub mod sample;
 pub mod signature;
 
 mod canonical;
+mod cut_off;
 mod data;
 mod embed;
 mod error;
@@ -15,6 +16,7 @@ mod text;
 mod xml;
 
 pub use canonical::{CanonicalForm, Canonicalization, canonical_digest};
+pub use cut_off::check_not_cut_off;
 pub use data::{DATA_BYTES_MAX, DataError, check_data, dispensing_of_data, prescription_of_data};
 pub use embed::{Embedding, Gap, embed};
 pub use error::DocumentError;

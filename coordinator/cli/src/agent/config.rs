@@ -1,6 +1,6 @@
 //! The agent's configuration.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
@@ -69,7 +69,7 @@ pub struct HolderConfig {
     /// What people read on the agent's pages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub label: Option<String>,
-    /// Their credential. Default: the one that the card opens sessions for.
+    /// Their credential. Default: that of the first login under this name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub credential: Option<CredentialId>,
     /// `mnc`, `hpki`, or a trial card's file.
@@ -88,6 +88,9 @@ pub struct FolderConfig {
     pub holder: Name,
     #[serde(default = "prescription")]
     pub kind: DocumentKind,
+    /// With an ending such as `done`, `NAME.csv` is taken only once `NAME.done` is there too. Default: no marker.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub marker: Option<String>,
 }
 
 impl AgentConfig {
@@ -107,6 +110,7 @@ impl AgentConfig {
         let mut config: Self =
             toml::from_str(&text).map_err(|error| files::malformed(path, WHAT, &error.to_string()))?;
         config.place(path.parent().unwrap_or_else(|| Path::new(".")));
+        config.origins = config.origins.iter().map(|address| origin_of(address)).collect::<Result<_, _>>()?;
         config.check()?;
         Ok(config)
     }
@@ -149,6 +153,7 @@ impl AgentConfig {
                 problem: format!("has a folder for {}, who is no holder in it", folder.holder),
             });
         }
+        self.check_folders()?;
         let with_pin = self.holders.iter().find(|holder| holder.trial_pin_file.is_some() && !holder.card.exists());
         if let Some(holder) = with_pin {
             return Err(AgentError::Inconsistent {
@@ -157,6 +162,49 @@ impl AgentConfig {
         }
         Ok(())
     }
+
+    fn check_folders(&self) -> Result<(), AgentError> {
+        let mut holders = BTreeMap::new();
+        for FolderConfig { path, holder, marker, .. } in &self.folders {
+            let place = path.canonicalize().or_else(|_| std::path::absolute(path)).unwrap_or_else(|_| path.clone());
+            if let Some(other) = holders.insert(place, holder).filter(|other| *other != holder) {
+                let path = path.display();
+                let problem = format!("has the folder `{path}` for both {other} and {holder}: give each their own");
+                return Err(AgentError::Inconsistent { problem });
+            }
+            let is_ending = |marker: &String| {
+                let is_taken = ["", "csv", "xml", "tmp"].iter().any(|taken| marker.eq_ignore_ascii_case(taken));
+                !is_taken && marker.bytes().all(|byte| byte.is_ascii_alphanumeric())
+            };
+            if let Some(marker) = marker.as_ref().filter(|marker| !is_ending(marker)) {
+                let problem = format!(
+                    "has the marker {marker:?}: use an ending of letters and digits without a dot, such as \"done\", other than csv, xml and tmp"
+                );
+                return Err(AgentError::Inconsistent { problem });
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The origin that browsers send for a page at this address, which may be copied from the address bar.
+fn origin_of(address: &str) -> Result<String, AgentError> {
+    let text = address.trim().to_ascii_lowercase();
+    // What browsers send for a page from a file.
+    if text == "null" {
+        return Ok(text);
+    }
+    let origin = text.split_once("://").and_then(|(scheme, rest)| {
+        let authority: http::uri::Authority = rest.split(['/', '?', '#']).next()?.parse().ok()?;
+        let is_default_port = matches!((scheme, authority.port_u16()), ("https", Some(443)) | ("http", Some(80)));
+        let authority = if is_default_port { authority.host() } else { authority.as_str() };
+        (!authority.contains(['*', '@'])).then(|| format!("{scheme}://{authority}"))
+    });
+    origin.ok_or_else(|| AgentError::Inconsistent {
+        problem: format!(
+            "has the origin {address:?}, which no browser sends: write it as \"https://ehr.example.jp\", in ASCII and without wildcards"
+        ),
+    })
 }
 
 /// Whether a line has a path of Windows as it is copied there. Between double quotes, TOML reads a tab in `C:\temp`.
@@ -241,8 +289,17 @@ card = "mnc"
     }
 
     #[test]
+    fn an_address_from_the_address_bar_gives_its_origin() {
+        for address in ["https://ehr.example.jp/", "HTTPS://EHR.example.jp:443", "https://ehr.example.jp/day?x=1#top"] {
+            let config = load(&format!("origins = [{address:?}, \"http://[::1]:3000/\"]{GOOD}")).expect(address);
+            assert_eq!(config.origins, ["https://ehr.example.jp", "http://[::1]:3000"]);
+        }
+    }
+
+    #[test]
     fn what_cannot_work_is_refused_by_name() {
         let folder = "[[folders]]\npath = \"x\"\nholder = \"dr-2\"";
+        let own = folder.replace("dr-2", "dr-1");
         let twice = GOOD.split_once("[[holders]]").expect("a holder").1;
         let rows = [
             (GOOD.replace("state = \"agent\"", "state = \"agent\"\nlisten = \"0.0.0.0:1\""), "this machine alone"),
@@ -250,6 +307,11 @@ card = "mnc"
             (format!("{GOOD}{folder}"), "dr-2, who is no holder"),
             (format!("{GOOD}[[holders]]{twice}"), "dr-1 twice"),
             (format!("{GOOD}trial_pin_file = \"pin\""), "no trial card"),
+            (format!("origins = [\"ehr.example.jp\"]{GOOD}"), "which no browser sends"),
+            (format!("origins = [\"https://*.example.jp\"]{GOOD}"), "which no browser sends"),
+            (format!("{GOOD}{own}\nmarker = \".done\""), "without a dot"),
+            (format!("{GOOD}{own}\nmarker = \"XML\""), "other than csv, xml and tmp"),
+            (format!("{GOOD}[[holders]]{}{own}\n{folder}", twice.replace("dr-1", "dr-2")), "for both dr-1 and dr-2"),
             (GOOD.replace("facility", "facilty"), "facilty"),
             (GOOD.replace("\"agent\"", "\"C:\\temp\""), "line 2 has a path with single backslashes"),
         ];

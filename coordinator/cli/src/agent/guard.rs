@@ -3,6 +3,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use axum::extract::{Request, State};
 use axum::middleware::Next;
@@ -11,7 +12,8 @@ use http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN, AUTHORIZATION,
     CACHE_CONTROL, HOST, ORIGIN, VARY,
 };
-use http::{HeaderMap, HeaderValue, Method, StatusCode};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
+use parking_lot::Mutex;
 use warifu_protocol::Name;
 use warifu_protocol::canonical::sha256;
 
@@ -28,6 +30,8 @@ pub(super) struct Guard {
     origins: Vec<String>,
     /// SHA-256 of each application's token, so that comparing takes no time that tells anything.
     tokens: Vec<[u8; 32]>,
+    /// When a refusal was last logged.
+    logged: Mutex<Option<Instant>>,
 }
 
 impl Guard {
@@ -50,29 +54,42 @@ impl Guard {
             format!("[::1]:{port}"),
             config.listen.to_string(),
         ];
-        Ok(Self { hosts: hosts.to_vec(), origins: config.origins.clone(), tokens: tokens.collect::<Result<_, _>>()? })
+        let tokens = tokens.collect::<Result<_, _>>()?;
+        Ok(Self { hosts: hosts.to_vec(), origins: config.origins.clone(), tokens, logged: Mutex::default() })
+    }
+
+    /// Whether a page of this origin may make calls to this path, and read their answers.
+    fn allows(&self, origin: &HeaderValue, path: &str) -> bool {
+        let is_own = self.hosts.iter().any(|own| origin.as_bytes().strip_prefix(b"http://") == Some(own.as_bytes()));
+        is_own || (path.starts_with(PROGRAMS) && self.origins.iter().any(|allowed| allowed == origin))
+    }
+
+    fn log_refusal(&self, trouble: &Trouble, origin: Option<&HeaderValue>) {
+        let mut logged = self.logged.lock();
+        if logged.is_none_or(|at| at.elapsed() >= LOG_PAUSE) {
+            *logged = Some(Instant::now());
+            let origin = origin.and_then(|origin| origin.to_str().ok());
+            tracing::warn!(code = trouble.code, origin, "a caller was refused");
+        }
     }
 
     fn check(&self, method: &Method, path: &str, headers: &HeaderMap) -> Result<(), Trouble> {
         let value = |name| headers.get(name).and_then(|value: &HeaderValue| value.to_str().ok());
-        if !value(HOST).is_some_and(|host| self.hosts.iter().any(|own| own == host)) {
+        if !value(HOST).is_some_and(|host| self.hosts.iter().any(|own| own.eq_ignore_ascii_case(host))) {
             return Err(Trouble::new(Code::PageRefused));
         }
         let is_for_programs = path.starts_with(PROGRAMS);
-        if let Some(origin) = value(ORIGIN) {
-            let is_own = self.hosts.iter().any(|own| origin.strip_prefix("http://") == Some(own));
-            let is_allowed = is_for_programs && self.origins.iter().any(|allowed| allowed == origin);
-            if !is_own && !is_allowed {
-                return Err(Trouble::new(Code::PageRefused));
-            }
+        if headers.get(ORIGIN).is_some_and(|origin| !self.allows(origin, path)) {
+            return Err(Trouble::new(Code::PageRefused));
         }
         // A browser asks first, without the token.
         if !is_for_programs || method == Method::OPTIONS {
             return Ok(());
         }
         let token = value(AUTHORIZATION)
-            .and_then(|value| value.strip_prefix("Bearer "))
-            .map(|token| sha256(token.trim().as_bytes()));
+            .and_then(|value| value.split_once(' '))
+            .filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"))
+            .map(|(_, token)| sha256(token.trim().as_bytes()));
         if token.is_some_and(|token| self.tokens.contains(&token)) {
             Ok(())
         } else {
@@ -106,8 +123,12 @@ pub(super) fn read_token(path: &Path) -> Result<String, FileError> {
 pub(super) async fn guard(State(guard): State<Arc<Guard>>, request: Request, next: Next) -> Response {
     let (method, origin) = (request.method().clone(), request.headers().get(ORIGIN).cloned());
     let is_for_programs = request.uri().path().starts_with(PROGRAMS);
+    let reader = origin.clone().filter(|origin| guard.allows(origin, request.uri().path()));
     let mut response = match guard.check(&method, request.uri().path(), request.headers()) {
-        Err(trouble) => return trouble.into_response(),
+        Err(trouble) => {
+            guard.log_refusal(&trouble, origin.as_ref());
+            trouble.into_response()
+        }
         Ok(()) if is_for_programs && method == Method::OPTIONS => StatusCode::NO_CONTENT.into_response(),
         Ok(()) => next.run(request).await,
     };
@@ -119,7 +140,10 @@ pub(super) async fn guard(State(guard): State<Arc<Guard>>, request: Request, nex
         set(ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, DELETE");
         set(ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type");
         set(VARY, "origin");
-        if let Some(origin) = origin {
+        if let Some(origin) = reader {
+            if method == Method::OPTIONS {
+                set(ALLOW_PRIVATE_NETWORK, "true");
+            }
             headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);
         }
     } else {
@@ -134,6 +158,10 @@ pub(super) async fn guard(State(guard): State<Arc<Guard>>, request: Request, nex
 /// Nothing but the agent's own style sheet and forms; no script, and in nobody's frame.
 const PAGE_POLICY: &str =
     "default-src 'none'; style-src 'self'; form-action 'self'; frame-ancestors 'none'; base-uri 'none'";
+/// Chromium asks for it before a page on the internet may call this machine (Private Network Access).
+const ALLOW_PRIVATE_NETWORK: HeaderName = HeaderName::from_static("access-control-allow-private-network");
+/// Any web page can cause refusals, and must not fill the log with them.
+const LOG_PAUSE: Duration = Duration::from_secs(10);
 /// What begins the paths for programs.
 const PROGRAMS: &str = "/v1/";
 /// Directory of the tokens, in the state directory.
@@ -152,8 +180,9 @@ mod tests {
             hosts: vec!["127.0.0.1:1".to_owned(), "localhost:1".to_owned()],
             origins: vec!["https://ehr.example".to_owned()],
             tokens: vec![sha256(b"good")],
+            logged: Mutex::default(),
         };
-        let check = |path: &str, headers: &[(http::HeaderName, &'static str)]| {
+        let check = |path: &str, headers: &[(HeaderName, &'static str)]| {
             let headers = headers.iter().map(|(name, value)| (name.clone(), HeaderValue::from_static(value))).collect();
             guard.check(&Method::POST, path, &headers).map_err(|trouble| trouble.code)
         };
@@ -161,8 +190,9 @@ mod tests {
         assert_eq!(check("/v1/sign", &[here.clone(), good.clone()]), Ok(()));
         assert_eq!(check("/v1/sign", &[here.clone(), good.clone(), (ORIGIN, "https://ehr.example")]), Ok(()));
         assert_eq!(check("/login", &[here.clone(), (ORIGIN, "http://localhost:1")]), Ok(()), "its own page");
+        assert_eq!(check("/v1/sign", &[(HOST, "LOCALHOST:1"), (AUTHORIZATION, "bearer good")]), Ok(()));
         let refused = |code: &str| Err(code.to_owned());
-        for token in ["Bearer bad", "Bearer ", "good", ""] {
+        for token in ["Bearer bad", "Bearer ", "Basic good", "good", ""] {
             assert_eq!(
                 check("/v1/sign", &[here.clone(), (AUTHORIZATION, token)]),
                 refused("application-unknown"),

@@ -3,26 +3,29 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::Bytes;
-use axum::extract::rejection::BytesRejection;
+use axum::body::Body;
 use axum::extract::{DefaultBodyLimit, Path, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router, middleware};
 use http::StatusCode;
 use serde::Serialize;
-use serde::de::DeserializeOwned;
+use tokio::sync::Semaphore;
+use tokio::task::block_in_place;
 use tower::limit::GlobalConcurrencyLimitLayer;
 use warifu_pki::Certificate;
 use warifu_protocol::{AnchorKind, Name};
 
+use super::body::{BODY_BYTES_MAX, Bodies, SMALL_BYTES_MAX};
 use super::desk::Agent;
 use super::guard::{Guard, guard};
+use super::home::home;
 use super::messages::{
-    BatchAnswer, BatchCall, DocumentCall, LoginCall, SessionAnswer, SignedAnswer, StatusAnswer, VerifyCall,
+    BatchAnswer, DocumentCall, HOURS_DEFAULT, LoginCall, SessionAnswer, SignedAnswer, StatusAnswer, VerifyCall,
 };
 use super::pages::{self, Forms};
 use super::trouble::{Code, Trouble};
+use crate::clock::now;
 use crate::verify::{Report, VerifyOptions, verify};
 
 /// What handlers share.
@@ -30,22 +33,38 @@ pub(super) struct App {
     pub(super) agent: Arc<Agent>,
     pub(super) guard: Arc<Guard>,
     pub(super) forms: Forms,
+    bodies: Bodies,
+    /// Places of calls that wait for a login.
+    waits: Semaphore,
+}
+
+impl App {
+    /// Reports a call for signatures that could not be read.
+    fn unread(&self, trouble: &Trouble) {
+        self.agent.refusals.add(None, None, trouble, now());
+    }
 }
 
 /// All paths.
 pub(super) fn router(agent: Arc<Agent>, own: Guard) -> Router {
     let own = Arc::new(own);
-    Router::new()
-        .route("/v1/status", get(status))
-        .route("/v1/sessions", post(log_in))
-        .route("/v1/sessions/{holder}", get(session).delete(log_out))
+    // Each group has its own places, so that calls which hang in one keep nobody from the PIN page or from logging out.
+    let limited = |routes: Router<Arc<App>>| routes.route_layer(GlobalConcurrencyLimitLayer::new(CALLS_MAX));
+    let documents = Router::new()
         .route("/v1/sign", post(sign))
         .route("/v1/sign-batch", post(sign_batch))
-        .route("/v1/verify", post(verify_document))
-        .route("/v1/diagnostics", get(diagnostics))
-        .route("/", get(pages::home))
+        .route("/v1/verify", post(verify_document));
+    let reports =
+        Router::new().route("/v1/status", get(status)).route("/v1/diagnostics", get(diagnostics)).route("/", get(home));
+    let sessions = Router::new()
+        .route("/v1/sessions/{holder}", get(session).delete(log_out))
         .route("/login", get(pages::ask_for_pin).post(pages::log_in))
-        .route("/logout", post(pages::log_out))
+        .route("/logout", post(pages::log_out));
+    Router::new()
+        .merge(limited(documents))
+        .merge(limited(reports))
+        .merge(limited(sessions))
+        .route("/v1/sessions", post(log_in))
         .route("/style.css", get(pages::style))
         .fallback(async || {
             (StatusCode::NOT_FOUND, Trouble::because(Code::Malformed, "nothing is served at this path")).into_response()
@@ -53,10 +72,15 @@ pub(super) fn router(agent: Arc<Agent>, own: Guard) -> Router {
         .method_not_allowed_fallback(async || {
             Trouble::because(Code::Malformed, "this path does not take this method").into_response()
         })
-        .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
+        .layer(DefaultBodyLimit::max(SMALL_BYTES_MAX))
         .layer(middleware::from_fn_with_state(Arc::clone(&own), guard))
-        .layer(GlobalConcurrencyLimitLayer::new(CALLS_MAX))
-        .with_state(Arc::new(App { agent, guard: own, forms: Forms::default() }))
+        .with_state(Arc::new(App {
+            agent,
+            guard: own,
+            forms: Forms::default(),
+            bodies: Bodies::new(),
+            waits: Semaphore::new(WAITS_MAX),
+        }))
 }
 
 impl IntoResponse for Trouble {
@@ -66,23 +90,16 @@ impl IntoResponse for Trouble {
     }
 }
 
-/// Reads a call. Its content type does not matter: whoever has a token means JSON.
-fn read<T: DeserializeOwned>(body: Result<Bytes, BytesRejection>) -> Result<T, Trouble> {
-    let body = body.map_err(|rejection| Trouble::because(Code::TooLarge, rejection.body_text()))?;
-    serde_json::from_slice(&body).map_err(|error| Trouble::because(Code::Malformed, error.to_string()))
-}
-
 async fn status(State(app): State<Arc<App>>) -> Json<StatusAnswer> {
     Json(app.agent.status().await)
 }
 
-async fn log_in(
-    State(app): State<Arc<App>>,
-    body: Result<Bytes, BytesRejection>,
-) -> Result<Json<SessionAnswer>, Trouble> {
-    let LoginCall { holder, hours, wait_seconds } = read(body)?;
-    let wait = Duration::from_secs(wait_seconds.min(WAIT_SECONDS_MAX));
-    app.agent.wait_for_login(&holder, hours, wait).await.map(Json)
+async fn log_in(State(app): State<Arc<App>>, body: Body) -> Result<Json<SessionAnswer>, Trouble> {
+    let LoginCall { holder, hours, wait_seconds } = app.bodies.receive(body, SMALL_BYTES_MAX).await?.json()?;
+    let _place =
+        app.waits.try_acquire().map_err(|_| Trouble::because(Code::Busy, "too many calls wait for a login"))?;
+    let wait = Duration::from_secs(wait_seconds.unwrap_or(WAIT_SECONDS_DEFAULT).min(WAIT_SECONDS_MAX));
+    app.agent.wait_for_login(&holder, hours.unwrap_or(HOURS_DEFAULT), wait).await.map(Json)
 }
 
 fn holder_of(path: &str) -> Result<Name, Trouble> {
@@ -90,11 +107,12 @@ fn holder_of(path: &str) -> Result<Name, Trouble> {
 }
 
 async fn session(State(app): State<Arc<App>>, Path(holder): Path<String>) -> Result<Json<SessionAnswer>, Trouble> {
-    app.agent.session(&holder_of(&holder)?).await.map(Json)
+    app.agent.session(&holder_of(&holder)?).map(Json)
 }
 
 async fn log_out(State(app): State<Arc<App>>, Path(holder): Path<String>) -> Result<StatusCode, Trouble> {
-    app.agent.log_out(&holder_of(&holder)?).await.map(|()| StatusCode::NO_CONTENT)
+    let holder = holder_of(&holder)?;
+    finish(async move { app.agent.log_out(&holder).await }).await.map(|()| StatusCode::NO_CONTENT)
 }
 
 /// Does work to its end, also when the caller does not wait for it. A document that has been sent is signed, and its
@@ -105,24 +123,29 @@ pub(super) async fn finish<T: Send + 'static>(
     tokio::spawn(work).await.unwrap_or_else(|error| Err(Trouble::because(Code::Internal, error.to_string())))
 }
 
-async fn sign(State(app): State<Arc<App>>, body: Result<Bytes, BytesRejection>) -> Result<Json<SignedAnswer>, Trouble> {
-    let document = read::<DocumentCall>(body)?;
-    finish(async move { app.agent.sign_one(document).await }).await.map(Json)
+async fn sign(State(app): State<Arc<App>>, body: Body) -> Result<Json<SignedAnswer>, Trouble> {
+    let mut body = app.bodies.receive(body, BODY_BYTES_MAX).await.inspect_err(|trouble| app.unread(trouble))?;
+    let document: DocumentCall = body.json().inspect_err(|trouble| app.unread(trouble))?;
+    finish(async move {
+        let _place = body;
+        app.agent.sign_one(document).await.map(Json)
+    })
+    .await
 }
 
-async fn sign_batch(
-    State(app): State<Arc<App>>,
-    body: Result<Bytes, BytesRejection>,
-) -> Result<Json<BatchAnswer>, Trouble> {
-    let BatchCall { documents } = read(body)?;
-    finish(async move { Ok(BatchAnswer { results: app.agent.sign(documents).await }) }).await.map(Json)
+async fn sign_batch(State(app): State<Arc<App>>, body: Body) -> Result<Json<BatchAnswer>, Trouble> {
+    let mut body = app.bodies.receive(body, BODY_BYTES_MAX).await.inspect_err(|trouble| app.unread(trouble))?;
+    let documents = block_in_place(|| body.batch()).inspect_err(|trouble| app.unread(trouble))?;
+    finish(async move {
+        let _place = body;
+        Ok(Json(BatchAnswer { results: app.agent.sign_batch(documents).await }))
+    })
+    .await
 }
 
-async fn verify_document(
-    State(app): State<Arc<App>>,
-    body: Result<Bytes, BytesRejection>,
-) -> Result<Json<Report>, Trouble> {
-    let VerifyCall { xml } = read(body)?;
+async fn verify_document(State(app): State<Arc<App>>, body: Body) -> Result<Json<Report>, Trouble> {
+    let mut body = app.bodies.receive(body, BODY_BYTES_MAX).await?;
+    let VerifyCall { xml } = body.json()?;
     let pinned = app.agent.cluster.anchors.iter().filter(|anchor| anchor.kind == AnchorKind::HpkiSigning);
     let anchors = pinned.filter_map(|anchor| Certificate::parse(anchor.certificate.as_slice()).ok()).collect();
     Ok(Json(verify(xml.as_slice(), &VerifyOptions { anchors, at: None })))
@@ -138,6 +161,9 @@ struct Diagnostics {
     applications: Vec<Name>,
     folders: usize,
     signed_today: usize,
+    /// At most the 100 that the page lists.
+    not_signed_today: usize,
+    unconfirmed_logouts: usize,
 }
 
 async fn diagnostics(State(app): State<Arc<App>>) -> Json<Diagnostics> {
@@ -149,13 +175,17 @@ async fn diagnostics(State(app): State<Arc<App>>) -> Json<Diagnostics> {
         coordinators: config.coordinators.urls.clone(),
         applications: config.applications.clone(),
         folders: config.folders.len(),
-        signed_today: agent.kept.signed_today(crate::clock::now()).len(),
+        signed_today: agent.kept.signed_today(now()).len(),
+        not_signed_today: agent.refusals.today(now()).len(),
+        unconfirmed_logouts: agent.closings.count(),
     })
 }
 
-/// 128 of the longest prescriptions fit, and so does a document that is to be refused by name.
-const BODY_BYTES_MAX: usize = 48 * 1024 * 1024;
-/// Calls at once; more wait. A large clinic has some twenty rooms.
+/// Calls of one group at once; more wait. A large clinic has some twenty rooms.
 const CALLS_MAX: usize = 64;
+/// Calls that wait for a login, such as one for each document of a batch; more get `busy`.
+const WAITS_MAX: usize = 256;
+/// Time to find the card and type the PIN.
+const WAIT_SECONDS_DEFAULT: u64 = 120;
 /// Nobody looks for a card longer.
 const WAIT_SECONDS_MAX: u64 = 600;

@@ -137,19 +137,20 @@ impl Kept {
         Ok(())
     }
 
-    /// Removes the documents of a holder who logs out, those of logins that were renewed too.
-    pub(super) fn end(&self, holder: &Name) {
-        self.remove(|volume| volume.holder == *holder);
+    /// Removes the documents of all of a holder's sessions but these, those of logins that were renewed too.
+    pub(super) fn end_except(&self, holder: &Name, sessions: &[SessionId]) {
+        self.remove(|session, volume| volume.holder == *holder && !sessions.contains(session));
     }
 
     /// Removes the documents whose sessions are past their ends.
     pub(super) fn forget_past(&self, now: UnixMillis) {
-        self.remove(|volume| volume.not_after < now);
+        self.remove(|_, volume| volume.not_after < now);
     }
 
-    fn remove(&self, is_over: impl Fn(&Volume) -> bool) {
+    fn remove(&self, is_over: impl Fn(&SessionId, &Volume) -> bool) {
         let mut all = self.all.lock();
-        let over: BTreeMap<SessionId, Volume> = all.sessions.extract_if(.., |_, volume| is_over(volume)).collect();
+        let over: BTreeMap<SessionId, Volume> =
+            all.sessions.extract_if(.., |session, volume| is_over(session, volume)).collect();
         all.documents.retain(|_, place| !over.contains_key(&place.head.session));
         for Volume { path, file, .. } in over.into_values() {
             drop(file);
@@ -242,7 +243,7 @@ fn open(path: &Path) -> io::Result<File> {
 const JAPAN_MILLIS: u64 = 9 * 60 * 60 * 1000;
 const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 
-fn is_same_day(one: UnixMillis, other: UnixMillis) -> bool {
+pub(super) fn is_same_day(one: UnixMillis, other: UnixMillis) -> bool {
     let day = |at: UnixMillis| at.plus(JAPAN_MILLIS).0 / DAY_MILLIS;
     day(one) == day(other)
 }
@@ -282,7 +283,7 @@ mod tests {
         assert_eq!(kept.find(&one.reference), Some(one.clone()));
         assert_eq!(kept.read(&one).expect("is there"), b"<a>\n</a>");
         assert_eq!(kept.signed_today(UnixMillis(10)).len(), 2);
-        kept.end(&two.reference.holder);
+        kept.end_except(&two.reference.holder, &[]);
         assert_eq!((kept.find(&two.reference), kept.signed_today(UnixMillis(10)).len()), (None, 2));
         let files = || fs::read_dir(directory.path().join("documents")).expect("is there").count();
         assert!(kept.read(&two).is_err() && files() == 1, "nothing of it is left");

@@ -2,9 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use serde::{Deserialize, Serialize};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
 use warifu_protocol::{Blob, DocumentId, DocumentKind, Name, UnixMillis};
 
+use super::signer::Signer;
 use super::trouble::Trouble;
 
 /// One document to sign.
@@ -13,32 +17,24 @@ use super::trouble::Trouble;
 pub struct DocumentCall {
     /// Who signs.
     pub holder: Name,
-    #[serde(default = "prescription")]
+    #[serde(default = "prescription", deserialize_with = "kind")]
     pub kind: DocumentKind,
     /// The software's own reference. The same one with the same content gets the same signed document; without one, the
     /// same content does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<DocumentId>,
     /// The document's data, in base64.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "optional_base64")]
     pub csv: Option<Blob>,
     /// The whole document in its place, in base64.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "optional_base64")]
     pub xml: Option<Blob>,
     /// With the data of a dispensing: the signed prescription that it is for, in base64.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "optional_base64")]
     pub prescription: Option<Blob>,
     /// Sign a dispensing though the doctor's signature in it does not hold.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not", deserialize_with = "flag")]
     pub accept_unverified_prescription: bool,
-}
-
-/// Several documents to sign.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct BatchCall {
-    /// 1 to 128.
-    pub(super) documents: Vec<DocumentCall>,
 }
 
 /// A signed document.
@@ -50,6 +46,9 @@ pub struct SignedAnswer {
     pub signing_time: UnixMillis,
     /// How many documents the session can still sign.
     pub remaining: u32,
+    /// Whose certificate signed it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub signer: Option<Signer>,
 }
 
 /// What became of one of several documents.
@@ -74,11 +73,9 @@ pub(super) struct BatchAnswer {
 pub(super) struct LoginCall {
     pub(super) holder: Name,
     /// For how long; policy may allow less.
-    #[serde(default = "hours_default")]
-    pub(super) hours: u64,
+    pub(super) hours: Option<u64>,
     /// For how long the answer may wait for the person who types the PIN.
-    #[serde(default = "wait_default")]
-    pub(super) wait_seconds: u64,
+    pub(super) wait_seconds: Option<u64>,
 }
 
 /// An open session.
@@ -87,11 +84,14 @@ pub(super) struct SessionAnswer {
     pub(super) holder: Name,
     pub(super) not_after: UnixMillis,
     pub(super) remaining: u32,
-    /// Whether the session ends soon, and it is time for the card.
+    /// Whether the session ends soon or has few signatures left, and it is time for the card.
     pub(super) renew: bool,
     /// When the holder's certificate ends, if the agent knows: a login tells it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) certificate_ends: Option<UnixMillis>,
+    /// Whose certificate signs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) signer: Option<Signer>,
 }
 
 /// A document to look at.
@@ -99,6 +99,7 @@ pub(super) struct SessionAnswer {
 #[serde(deny_unknown_fields)]
 pub(super) struct VerifyCall {
     /// In base64.
+    #[serde(deserialize_with = "base64")]
     pub(super) xml: Blob,
 }
 
@@ -109,10 +110,25 @@ pub(super) struct StatusAnswer {
     pub(super) cluster: ClusterReport,
     /// How many seconds this machine's clock is ahead of the sites'; negative when it is behind.
     pub(super) clock_ahead_seconds: Option<i64>,
+    /// Whether the sites refuse the documents of a holder here for that.
+    pub(super) clock_wrong: bool,
     /// Names of the card readers that the cards' software sees.
     pub(super) readers: BTreeSet<String>,
     pub(super) cards: Vec<CardReport>,
+    /// Those that can sign.
     pub(super) sessions: Vec<SessionAnswer>,
+    pub(super) folders: Vec<FolderReport>,
+}
+
+/// How a watched folder is.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub(super) struct FolderReport {
+    pub(super) path: String,
+    pub(super) holder: Name,
+    /// Why its files are not signed.
+    pub(super) problem: Option<String>,
+    /// Files that wait for a login, their writer, a marker or another try.
+    pub(super) waiting: usize,
 }
 
 /// How the cluster looks from here.
@@ -130,18 +146,38 @@ pub(super) struct CardReport {
     pub(super) present: bool,
     /// The card, or why there is none.
     pub(super) detail: String,
+    /// Why there is none, for the page.
+    #[serde(skip)]
+    pub(super) trouble: Option<Trouble>,
 }
 
 const fn prescription() -> DocumentKind {
     DocumentKind::Prescription
 }
 
-/// A day at a clinic.
-const fn hours_default() -> u64 {
-    10
+/// Serializers of C# and Java write a field that was not set as `null`.
+fn kind<'de, D: Deserializer<'de>>(from: D) -> Result<DocumentKind, D::Error> {
+    Ok(Option::deserialize(from)?.unwrap_or_else(prescription))
 }
 
-/// Time to find the card and type the PIN.
-const fn wait_default() -> u64 {
-    120
+fn flag<'de, D: Deserializer<'de>>(from: D) -> Result<bool, D::Error> {
+    Ok(Option::deserialize(from)?.unwrap_or_default())
 }
+
+fn optional_base64<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Blob>, D::Error> {
+    Option::<String>::deserialize(from)?.map(|text| decode(&text).map_err(D::Error::custom)).transpose()
+}
+
+fn base64<'de, D: Deserializer<'de>>(from: D) -> Result<Blob, D::Error> {
+    decode(&String::deserialize(from)?).map_err(D::Error::custom)
+}
+
+/// Base64 may come in lines, as MIME encoders write it.
+fn decode(text: &str) -> Result<Blob, String> {
+    let digits: String = text.split(['\r', '\n']).map(str::trim_ascii).collect();
+    let refused = |error| format!("`csv`, `xml` and `prescription` take standard base64 with padding ({error})");
+    BASE64.decode(digits).map(Blob).map_err(refused)
+}
+
+/// A day at a clinic.
+pub(super) const HOURS_DEFAULT: u64 = 10;

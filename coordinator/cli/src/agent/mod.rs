@@ -3,21 +3,29 @@
 //! It owns cards, PINs, session keys, numbers, repetitions and TLS. The clinic's software hands in a document over HTTP
 //! on loopback, by a command or through a folder, and gets it back signed; all three go through [`Agent::sign`].
 //!
-//! Read in this order: `config`, `desk` (who is logged in), `signing` (a document's way), `kept` (what was signed),
-//! `http` and `pages`.
+//! Read in this order: `config`, `desk` and `seat` (who is logged in), `login` and `logout`, `signing` (a document's
+//! way), `kept` (what was signed), `http`, `pages` and `folder`.
 
+mod activity;
+mod body;
 mod caller;
+mod causes;
 mod config;
 mod coordinators;
 mod desk;
 mod error;
 mod folder;
 mod guard;
+mod home;
 mod http;
 mod kept;
+mod login;
+mod logout;
 mod messages;
 mod pages;
+mod seat;
 mod serve;
+mod signer;
 mod signing;
 mod trouble;
 mod turns;
@@ -29,4 +37,5 @@ pub use desk::Agent;
 pub use error::AgentError;
 pub use messages::{DocumentCall, SignedAnswer, SigningOutcome};
 pub use serve::{ServeArgs, Serving, serve, start};
+pub use signer::Signer;
 pub use trouble::{Code, Retry, Trouble};

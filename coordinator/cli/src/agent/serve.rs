@@ -62,10 +62,20 @@ pub async fn start(mut config: AgentConfig) -> Result<Serving, AgentError> {
         // It ends only with the process.
         let _ = axum::serve(listener, router).await;
     });
-    for folder in agent.config.folders.clone() {
+    for place in 0..agent.folders.len() {
         let agent = Arc::clone(&agent);
-        tasks.spawn(async move { folder::watch(&agent, &folder).await });
+        tasks.spawn(async move {
+            let (folder, state) = &agent.folders[place];
+            folder::watch(&agent, folder, state).await;
+        });
     }
+    let closer = Arc::clone(&agent);
+    tasks.spawn(async move {
+        loop {
+            closer.send_closings().await;
+            tokio::time::sleep(CLOSING_PAUSE).await;
+        }
+    });
     let upkeep = Arc::clone(&agent);
     tasks.spawn(async move {
         loop {
@@ -81,13 +91,13 @@ pub async fn start(mut config: AgentConfig) -> Result<Serving, AgentError> {
 /// # Errors
 /// See [`AgentError`].
 pub async fn serve(args: &ServeArgs, console: Console) -> Result<(), AgentError> {
-    // What goes wrong by itself is told there.
     let log = tracing_subscriber::fmt().with_writer(std::io::stderr).with_ansi(std::io::stderr().is_terminal());
     // Whoever runs it as a part of another program has a log already.
-    let _ = log.with_max_level(tracing::Level::WARN).try_init();
+    let _ = log.with_max_level(tracing::Level::INFO).try_init();
     let config = AgentConfig::load(&args.config)?;
     let tokens = config.state.join(TOKENS_DIRECTORY);
     let mut serving = start(config).await?;
+    tracing::info!(version = env!("CARGO_PKG_VERSION"), address = %serving.address, "the agent has started");
     console.say(format!(
         "The agent is at http://{}/ for people, and at http://{}/v1/ for programs with a token of {}.",
         serving.address,
@@ -101,5 +111,7 @@ pub async fn serve(args: &ServeArgs, console: Console) -> Result<(), AgentError>
     Ok(())
 }
 
+/// How often logouts are sent again that the cluster has not confirmed.
+const CLOSING_PAUSE: Duration = Duration::from_secs(3);
 /// How often it is looked for what is due by itself.
 const UPKEEP_PAUSE: Duration = Duration::from_secs(30);

@@ -4,17 +4,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future::join_all;
+use tokio::sync::watch;
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep};
 use warifu_api::ApiError;
-use warifu_document::{dispensing_of_data, prescription_of_data, to_utf8};
+use warifu_document::{check_not_cut_off, dispensing_of_data, prescription_of_data, to_utf8};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::SIGN_BATCH_MAX;
-use warifu_protocol::{Blob, DocumentKind};
+use warifu_protocol::{Blob, DocumentId, DocumentKind, Name};
 
-use super::desk::{Agent, Seat, Session, remaining};
+use super::desk::Agent;
 use super::kept::{Head, Reference};
+use super::login::has_happened;
 use super::messages::{DocumentCall, SignedAnswer, SigningOutcome};
+use super::seat::{Seat, Session};
 use super::trouble::{Code, Trouble};
 use crate::clock::now;
 use crate::terminal::{Draft, Numbering, Prepared, SignedDocument, TerminalError, sign_all};
@@ -45,13 +48,23 @@ impl Agent {
     /// the same request sent.
     pub async fn sign(&self, documents: Vec<DocumentCall>) -> Vec<SigningOutcome> {
         if documents.len() > SIGN_BATCH_MAX {
-            let trouble = Trouble::because(Code::TooLarge, format!("at most {SIGN_BATCH_MAX} documents in a call"));
-            return vec![SigningOutcome::Failed(trouble); documents.len()];
+            return vec![SigningOutcome::Failed(Trouble::too_many_documents()); documents.len()];
         }
+        self.sign_batch(documents.into_iter().map(Ok).collect()).await
+    }
+
+    /// As [`Self::sign`], for a batch within the limit of which some documents could not be read.
+    pub(super) async fn sign_batch(&self, documents: Vec<Result<DocumentCall, Trouble>>) -> Vec<SigningOutcome> {
+        let named = |call: &DocumentCall| (Some(call.holder.clone()), call.id.clone());
+        let mut names: Vec<_> = documents.iter().map(|call| call.as_ref().map(named).unwrap_or_default()).collect();
         let mut outcomes: Vec<Option<Outcome>> = documents.iter().map(|_| None).collect();
         let (mut wanted, mut first, mut again) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
         for (place, document) in documents.into_iter().enumerate() {
-            match self.read(place, document) {
+            let document = document.and_then(|call| self.read(place, call));
+            if let Ok(document) = &document {
+                names[place].1 = Some(document.reference.id.clone());
+            }
+            match document {
                 Err(trouble) => outcomes[place] = Some(Err(trouble)),
                 Ok(document) => match first.get(&document.reference) {
                     // Twice in one call: the second gets the answer of the first.
@@ -71,11 +84,19 @@ impl Agent {
         for (place, earlier) in again {
             outcomes[place] = outcomes[earlier].clone();
         }
-        let or_internal = |outcome: Option<Outcome>| outcome.unwrap_or_else(|| Err(Trouble::new(Code::Internal)));
-        outcomes
-            .into_iter()
-            .map(|outcome| or_internal(outcome).map_or_else(SigningOutcome::Failed, SigningOutcome::Signed))
-            .collect()
+        let report = |(outcome, (holder, id)): (Option<Outcome>, (Option<Name>, Option<DocumentId>))| match outcome
+            .unwrap_or_else(|| Err(Trouble::new(Code::Internal)))
+        {
+            Ok(answer) => {
+                holder.iter().for_each(|holder| self.refusals.signed(holder, &answer.id));
+                SigningOutcome::Signed(answer)
+            }
+            Err(trouble) => {
+                self.refusals.add(holder.as_ref(), id.as_ref(), &trouble, now());
+                SigningOutcome::Failed(trouble)
+            }
+        };
+        outcomes.into_iter().zip(names).map(report).collect()
     }
 
     /// Has one document signed.
@@ -97,7 +118,11 @@ impl Agent {
         let refused = |error| Trouble::from(&error);
         let text = |xml: &Blob| to_utf8(xml.as_slice()).map(std::borrow::Cow::into_owned).map_err(refused);
         let xml = match (kind, csv, xml, prescription) {
-            (_, None, Some(xml), None) => text(&xml)?,
+            (_, None, Some(xml), None) => {
+                let xml = text(&xml)?;
+                check_not_cut_off(&xml, kind).map_err(refused)?;
+                xml
+            }
             (DocumentKind::Prescription, Some(data), None, None) => {
                 prescription_of_data(data.as_slice()).map_err(|error| refused(error.into()))?
             }
@@ -128,7 +153,7 @@ impl Agent {
                     outcomes.push((document.place, Err(Trouble::new(Code::IdInUse))))
                 }
                 Some(head) => match self.kept.read(&head) {
-                    Ok(xml) => outcomes.push((document.place, Ok(self.answer(&head, xml).await))),
+                    Ok(xml) => outcomes.push((document.place, Ok(self.answer(&head, xml)))),
                     // Lost with a power cut, or taken away by a person: its request is still pending, or it is signed
                     // anew.
                     Err(_) => new.push(document),
@@ -149,9 +174,11 @@ impl Agent {
     }
 
     /// The answer for a document that is kept.
-    async fn answer(&self, head: &Head, xml: Vec<u8>) -> SignedAnswer {
-        let remaining = self.session(&head.reference.holder).await.map_or(0, |session| session.remaining);
-        SignedAnswer { id: head.reference.id.clone(), xml: Blob(xml), signing_time: head.signing_time, remaining }
+    fn answer(&self, head: &Head, xml: Vec<u8>) -> SignedAnswer {
+        let Reference { holder, id, .. } = &head.reference;
+        let remaining = self.session(holder).map_or(0, |session| session.remaining);
+        let signer = self.seat(holder).ok().and_then(|seat| seat.signer.current());
+        SignedAnswer { id: id.clone(), xml: Blob(xml), signing_time: head.signing_time, remaining, signer }
     }
 
     async fn sign_new(&self, seat: &Seat, documents: &[Wanted]) -> Result<Vec<Outcome>, Trouble> {
@@ -172,15 +199,13 @@ impl Agent {
     /// whose earlier request the cluster takes no more; the next time they get new ones.
     async fn sign_once(&self, seat: &Seat, documents: &[&Wanted]) -> Result<(Vec<Outcome>, Vec<usize>), Trouble> {
         let holder = &seat.settings.name;
-        let sessions = seat.sessions.read().await;
-        let session =
-            sessions.last().filter(|session| now() <= session.not_after).ok_or_else(|| self.login_needed(holder))?;
+        let logout = seat.logouts.subscribe();
+        let _signing = seat.signing.read().await;
+        let session = &*seat.session().ok_or_else(|| self.login_needed(holder))?;
         let together = documents.len() > 1 && self.take_tree_signatures(session).await;
-        let prepared = {
-            let mut file = session.file.lock().await;
-            let drafts = documents.iter().map(|document| document.draft.clone());
-            block_in_place(|| file.prepare_all(drafts, now(), together)).map_err(|error| Trouble::from(&error))?
-        };
+        let drafts = documents.iter().map(|document| document.draft.clone());
+        let prepared = block_in_place(|| session.file.lock().prepare_all(drafts, now(), together))
+            .map_err(|error| Trouble::from(&error))?;
         let mut outcomes: Vec<Result<SignedDocument, Trouble>> = Vec::with_capacity(prepared.len());
         let (mut sent, mut repeated) = (Vec::new(), BTreeSet::new());
         for (place, prepared) in prepared.into_iter().enumerate() {
@@ -196,12 +221,19 @@ impl Agent {
             }));
         }
         for part in parts(&sent) {
-            for ((place, _), outcome) in part.iter().zip(self.deliver(session, part).await) {
+            let delivered = self.deliver_until(&logout, session, part).await;
+            for ((place, _), outcome) in part.iter().zip(delivered.ok_or_else(|| self.logged_out(holder))?) {
                 outcomes[*place] = outcome;
             }
         }
         let mut too_old = Vec::new();
-        let mut file = session.file.lock().await;
+        // Held so that no logout comes between the check and the keeping.
+        let sessions = seat.sessions.lock();
+        if has_happened(&logout) {
+            drop(sessions);
+            return Err(self.logged_out(holder));
+        }
+        let mut file = session.file.lock();
         for (place, prepared) in &sent {
             let Wanted { reference, content, .. } = &documents[*place];
             let is_kept = match &outcomes[*place] {
@@ -225,15 +257,17 @@ impl Agent {
                 too_old.push(*place);
             }
         }
-        let remaining = remaining(&file);
-        drop(file);
+        drop((file, sessions));
+        let remaining = session.remaining();
         let is_over = outcomes.iter().any(|outcome| matches!(outcome, Err(trouble) if trouble.is(Code::LoginNeeded)));
-        let id = session.id;
-        let sent: BTreeMap<usize, Prepared> = sent.into_iter().collect();
-        drop(sessions);
         if is_over && remaining > 0 {
-            self.forget(seat, id).await;
+            tracing::warn!(%holder, "the cluster has ended the session");
+            seat.discard(|other| other.id == session.id);
         }
+        if let Some((signer, signed)) = seat.signer.current().zip(outcomes.iter().flatten().next()) {
+            seat.remember(signer.with_certificate(&signed.certificate));
+        }
+        let sent: BTreeMap<usize, Prepared> = sent.into_iter().collect();
         let answers =
             outcomes.into_iter().zip(documents).enumerate().map(|(place, (outcome, document))| match outcome {
                 Ok(signed) => Ok(SignedAnswer {
@@ -241,6 +275,7 @@ impl Agent {
                     xml: Blob(signed.xml.into_bytes()),
                     signing_time: sent[&place].request.request.signing_time,
                     remaining,
+                    signer: seat.signer.current(),
                 }),
                 Err(trouble) if trouble.is(Code::LoginNeeded) => {
                     Err(Trouble { detail: trouble.detail, ..self.login_needed(holder) })
@@ -261,7 +296,7 @@ impl Agent {
 
     /// Sends what has no definite answer once more, before a new login ends its session: a document that is signed under
     /// the old one must not get another number under the new one.
-    pub(super) async fn finish_unanswered(&self, session: &Session) {
+    pub(super) async fn finish_unanswered(&self, seat: &Seat, session: &Session, logout: &watch::Receiver<()>) {
         let unanswered = std::mem::take(&mut *session.unanswered.lock());
         let (documents, sent): (Vec<_>, Vec<_>) = unanswered
             .into_iter()
@@ -269,12 +304,17 @@ impl Agent {
             .map(|(place, (reference, one))| ((reference, one.content), (place, one.prepared)))
             .unzip();
         for part in parts(&sent) {
-            for ((place, prepared), outcome) in part.iter().zip(self.deliver(session, part).await) {
+            let Some(delivered) = self.deliver_until(logout, session, part).await else { return };
+            let _sessions = seat.sessions.lock();
+            if has_happened(logout) {
+                return;
+            }
+            for ((place, prepared), outcome) in part.iter().zip(delivered) {
                 let (reference, content) = &documents[*place];
                 match outcome {
                     Ok(signed) => {
                         if self.keep(session, (reference, content), prepared, &signed) {
-                            session.file.lock().await.forget(&prepared.request);
+                            session.file.lock().forget(&prepared.request);
                         }
                     }
                     Err(trouble) => {
@@ -298,14 +338,32 @@ impl Agent {
             reference: reference.clone(),
             content: content.to_owned(),
             session: session.id,
-            not_after: session.not_after,
+            not_after: session.statement.not_after,
             signing_time: prepared.request.request.signing_time,
         };
+        let Reference { holder, kind, id } = reference;
+        tracing::info!(%holder, %kind, %id, seq = prepared.request.request.seq, "signed");
         let kept = self.kept.keep(head, &signed.xml);
         if let Err(error) = &kept {
             tracing::warn!(error = crate::error::chain(error), "a signed document is not kept");
         }
         kept.is_ok()
+    }
+
+    /// As [`Self::deliver`]; `None` as soon as the holder logs out.
+    async fn deliver_until(
+        &self,
+        logout: &watch::Receiver<()>,
+        session: &Session,
+        documents: &[(usize, Prepared)],
+    ) -> Option<Vec<Result<SignedDocument, Trouble>>> {
+        // A copy, so that the caller's receiver still shows the logout.
+        let mut logout = logout.clone();
+        tokio::select! {
+            biased;
+            _ = logout.changed() => None,
+            outcomes = self.deliver(session, documents) => Some(outcomes),
+        }
     }
 
     /// Sends requests to coordinator after coordinator until each has a definite answer or the time is up.
@@ -321,7 +379,7 @@ impl Agent {
         let mut was_sent = false;
         loop {
             let batch: Vec<&Prepared> = open.iter().map(|place| &documents[*place].1).collect();
-            let answered = self.coordinators.ask(|client| {
+            let answered = self.coordinators.ask_for(batch.len(), |client| {
                 let batch = &batch;
                 async move {
                     match sign_all(&client, batch, &session.anchors, &[]).await {

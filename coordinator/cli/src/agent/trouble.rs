@@ -4,7 +4,9 @@ use serde::{Deserialize, Serialize};
 use warifu_api::{ApiError, Problem};
 use warifu_document::{DataError, DocumentError};
 use warifu_protocol::Fault;
+use warifu_protocol::limits::SIGN_BATCH_MAX;
 
+use super::causes::{self, Sentences};
 use crate::card::{CardError, TriesLeft};
 use crate::error::chain;
 use crate::files::FileError;
@@ -303,6 +305,28 @@ impl Trouble {
         Self { detail: Some(detail.into()), ..Self::new(code) }
     }
 
+    /// One cause among those of a code, in its own words. Programs go by the code.
+    fn saying(self, (ja, en): Sentences) -> Self {
+        Self { ja: ja.to_owned(), en: en.to_owned(), ..self }
+    }
+
+    pub(super) fn session_used_up() -> Self {
+        Self::new(Code::LoginNeeded).saying(causes::SESSION_USED_UP)
+    }
+
+    pub(super) fn card_of_another(detail: String) -> Self {
+        Self::because(Code::CardRefused, detail).saying(causes::CARD_OF_ANOTHER)
+    }
+
+    pub(super) fn too_many_documents() -> Self {
+        Self::because(Code::TooLarge, format!("at most {SIGN_BATCH_MAX} documents in a call"))
+    }
+
+    /// The detail, unless it is about a document or a call, which it may quote.
+    pub(super) fn detail_for_log(&self) -> Option<&str> {
+        self.detail.as_deref().filter(|_| self.retry != Retry::No)
+    }
+
     /// A document's file that is too large to be one. Any other failure to read it is the machine's.
     pub(crate) fn too_large(error: &FileError) -> Option<Self> {
         matches!(error, FileError::TooLarge { .. }).then(|| Self::because(Code::CsvTooLarge, chain(error)))
@@ -344,7 +368,11 @@ impl From<&CardError> for Trouble {
             CardError::PinLength { .. } | CardError::Pin(_) => Code::PinWrong,
             _ => Code::CardRefused,
         };
-        Self::because(code, chain(error))
+        let trouble = Self::because(code, chain(error));
+        match causes::of_card(error) {
+            Some(sentences) => trouble.saying(sentences),
+            None => trouble,
+        }
     }
 }
 
@@ -358,7 +386,7 @@ impl From<&DocumentError> for Trouble {
                 DataError::Encoding { .. } => Code::CsvNotUtf8,
                 DataError::LineEnd { .. } => Code::CsvNotLf,
                 DataError::FirstRecord { .. } => Code::CsvWrongRecord,
-                DataError::Record { .. } => Code::CsvBadLine,
+                DataError::Record { .. } | DataError::CutOff { .. } => Code::CsvBadLine,
             },
             _ => Code::DocumentRefused,
         };

@@ -153,25 +153,6 @@ pub fn only_line(bytes: &[u8]) -> Option<Zeroizing<String>> {
     lines.next().is_none().then(|| Zeroizing::new(line.to_owned()))
 }
 
-/// Whether a program still has a file open to write into it. Only Windows tells.
-#[must_use]
-pub fn is_being_written(path: &Path) -> bool {
-    #[cfg(windows)]
-    {
-        /// Others may read meanwhile, and nobody may write.
-        const FILE_SHARE_READ: u32 = 1;
-        const ERROR_SHARING_VIOLATION: i32 = 32;
-        let mut options = File::options();
-        std::os::windows::fs::OpenOptionsExt::share_mode(options.read(true), FILE_SHARE_READ);
-        options.open(path).is_err_and(|error| error.raw_os_error() == Some(ERROR_SHARING_VIOLATION))
-    }
-    #[cfg(not(windows))]
-    {
-        let _ = path;
-        false
-    }
-}
-
 /// Refuses a place where no file can be made, before anything is done for the file's sake.
 ///
 /// # Errors

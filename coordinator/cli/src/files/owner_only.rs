@@ -62,7 +62,7 @@ pub(super) fn make_directory(path: &Path) -> io::Result<()> {
 }
 
 /// Makes the names in a directory durable, where the system lets programs do that.
-pub(super) fn sync_directory(directory: &Path) -> io::Result<()> {
+pub(crate) fn sync_directory(directory: &Path) -> io::Result<()> {
     #[cfg(unix)]
     {
         File::open(directory)?.sync_all()

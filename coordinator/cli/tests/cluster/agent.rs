@@ -1,5 +1,7 @@
 //! A clinic's day at its machine: software calls the agent, people type PINs, and things go wrong.
 
+mod mistakes;
+
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -190,7 +192,7 @@ fn configure(run: &Running, name: &str, terminal: &Path, holders: &[(&Holder, bo
     let mut config = run.cluster.agent_config(&directory, terminal, holders);
     config.coordinators.ca = directory.join("authorities.pem");
     let kind = warifu_protocol::DocumentKind::Prescription;
-    config.folders.push(FolderConfig { path: directory.join("folder"), holder: "dr-1".parse()?, kind });
+    config.folders.push(FolderConfig { path: directory.join("folder"), holder: "dr-1".parse()?, kind, marker: None });
     let path = directory.join("agent.toml");
     std::fs::write(&path, toml::to_string(&config)?)?;
     Ok(path)

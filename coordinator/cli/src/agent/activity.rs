@@ -1,0 +1,109 @@
+//! What was not signed and what still waits, for the log and the status page.
+//!
+//! A document is named by its id alone, which the sites see too. Its content and other file names may name a patient.
+
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use warifu_protocol::{DocumentId, Name, UnixMillis};
+
+use super::kept::is_same_day;
+use super::trouble::{Code, Trouble};
+
+/// The latest documents that were not signed.
+#[derive(Debug, Default)]
+pub(super) struct Refusals(Mutex<VecDeque<Refusal>>);
+
+/// A document that was not signed. Holder and id are absent where the call did not give them in a valid form.
+#[derive(Clone, Debug)]
+pub(super) struct Refusal {
+    pub(super) at: UnixMillis,
+    pub(super) holder: Option<Name>,
+    pub(super) id: Option<DocumentId>,
+    pub(super) trouble: Trouble,
+}
+
+impl Refusal {
+    fn is_of(&self, holder: Option<&Name>, id: Option<&DocumentId>) -> bool {
+        id.is_some() && (self.holder.as_ref(), self.id.as_ref()) == (holder, id)
+    }
+}
+
+impl Refusals {
+    /// Lists a refusal in the place of the document's earlier one, and logs it unless it is the same again.
+    pub(super) fn add(&self, holder: Option<&Name>, id: Option<&DocumentId>, trouble: &Trouble, at: UnixMillis) {
+        let mut all = self.0.lock();
+        let earlier = all.iter().position(|earlier| earlier.is_of(holder, id)).and_then(|place| all.remove(place));
+        all.truncate(REFUSALS_MAX - 1);
+        all.push_front(Refusal { at, holder: holder.cloned(), id: id.cloned(), trouble: trouble.clone() });
+        drop(all);
+        if earlier.is_none_or(|earlier| earlier.trouble.code != trouble.code) {
+            let (holder, id) = (holder.map(Name::as_str), id.map(DocumentId::as_str));
+            let detail = trouble.detail_for_log();
+            tracing::warn!(holder, id, code = trouble.code, detail, "a document was not signed");
+        }
+    }
+
+    /// Takes a document off the list now that it is signed. Another content under its id is still unsigned.
+    pub(super) fn signed(&self, holder: &Name, id: &DocumentId) {
+        self.0.lock().retain(|refusal| !refusal.is_of(Some(holder), Some(id)) || refusal.trouble.is(Code::IdInUse));
+    }
+
+    /// Those of the day of `now`, the latest first.
+    pub(super) fn today(&self, now: UnixMillis) -> Vec<Refusal> {
+        self.0.lock().iter().filter(|refusal| is_same_day(refusal.at, now)).cloned().collect()
+    }
+}
+
+/// A watched folder as it was last seen.
+#[derive(Clone, Debug, Default)]
+pub(super) struct FolderState {
+    pub(super) error: Option<String>,
+    /// When the listing began that has not returned yet.
+    pub(super) listing_since: Option<Instant>,
+    pub(super) waiting: Vec<(Option<DocumentId>, Wait)>,
+}
+
+impl FolderState {
+    /// Why files in the folder are not signed.
+    pub(super) fn problem(&self) -> Option<String> {
+        let hangs = self.listing_since.is_some_and(|since| since.elapsed() > LISTING_TIME_MAX);
+        if hangs { Some("the folder does not answer".to_owned()) } else { self.error.clone() }
+    }
+}
+
+/// What a file in a folder waits for.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Wait {
+    Writer,
+    Marker,
+    Login,
+    Retry,
+}
+
+/// Refusals on the page; older ones are in the log.
+const REFUSALS_MAX: usize = 100;
+/// A share whose server is away may block for ever and report no error.
+const LISTING_TIME_MAX: Duration = Duration::from_secs(15);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_document_is_listed_once_until_it_is_signed() {
+        let (refusals, holder, now) = (Refusals::default(), "dr-1".parse().expect("a name"), UnixMillis(0));
+        let id = |id: &str| id.parse::<DocumentId>().expect("an id");
+        let refuse = |name: &str, code| refusals.add(Some(&holder), Some(&id(name)), &Trouble::new(code), now);
+        let codes = || refusals.today(now).into_iter().map(|refusal| refusal.trouble.code).collect::<Vec<_>>();
+        refuse("a", Code::LoginNeeded);
+        refuse("a", Code::OutcomeUnknown);
+        refuse("b", Code::IdInUse);
+        assert_eq!(codes(), ["id-in-use", "outcome-unknown"]);
+        ["a", "b"].into_iter().for_each(|name| refusals.signed(&holder, &id(name)));
+        assert_eq!(codes(), ["id-in-use"]);
+        (0..2 * REFUSALS_MAX).for_each(|number| refuse(&number.to_string(), Code::CsvEmpty));
+        assert_eq!((codes().len(), refusals.today(now.plus(24 * 60 * 60 * 1000)).len()), (REFUSALS_MAX, 0));
+    }
+}

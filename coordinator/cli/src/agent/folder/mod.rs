@@ -1,0 +1,172 @@
+//! Folders whose files are signed: `req/NAME.csv` or `req/NAME.xml` becomes `res/NAME.xml` or `res/NAME.err.json`.
+
+mod answers;
+mod requests;
+mod writers;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use tokio::task::block_in_place;
+use warifu_document::DOCUMENT_FILE_BYTES_MAX;
+use warifu_protocol::{Blob, DocumentId};
+
+use self::answers::Answers;
+use self::requests::{Look, Requests, Stage, extension, list};
+use self::writers::Writers;
+use super::activity::{FolderState, Wait};
+use super::config::FolderConfig;
+use super::desk::Agent;
+use super::messages::{DocumentCall, SignedAnswer};
+use super::trouble::{Code, Retry, Trouble};
+use crate::clock::now;
+use crate::files::{self, FileError};
+
+/// Why a folder cannot be used. It names no file, because a file's name may be a patient's.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot {action} `{}`: {reason}", directory.display())]
+struct FolderError {
+    action: &'static str,
+    directory: PathBuf,
+    reason: String,
+}
+
+fn cannot(action: &'static str, directory: &Path) -> impl Fn(io::Error) -> FolderError {
+    move |error| FolderError { action, directory: directory.to_owned(), reason: error.to_string() }
+}
+
+/// Signs what is put into a folder, as long as the agent lives. Folders of other machines announce nothing, so it
+/// polls.
+pub(super) async fn watch(agent: &Agent, folder: &FolderConfig, state: &Mutex<FolderState>) {
+    let mut watcher = Watcher {
+        agent,
+        folder,
+        directory: folder.path.join("req"),
+        answers: Answers::new(folder.path.join("res")),
+        requests: Requests::default(),
+        writers: Writers::default(),
+    };
+    loop {
+        state.lock().listing_since = Some(Instant::now());
+        let listed = block_in_place(|| watcher.look());
+        state.lock().listing_since = None;
+        let is_logged_in = agent.session(&folder.holder).is_ok();
+        let due = watcher.requests.next_due(Instant::now(), is_logged_in).filter(|_| listed.is_ok());
+        if let Some((request, look)) = &due {
+            let stage = watcher.process(request, look).await.unwrap_or_else(|error| Stage::Failed(error.to_string()));
+            watcher.requests.set(request, stage, Instant::now());
+        }
+        let error = listed.err().map(|error| error.to_string()).or_else(|| watcher.requests.failure());
+        let waiting = watcher.requests.waiting().map(|(request, wait)| (id_of(request), wait)).collect();
+        let before =
+            std::mem::replace(&mut *state.lock(), FolderState { error: error.clone(), listing_since: None, waiting });
+        match &error {
+            Some(error) if before.error.as_ref() != Some(error) => tracing::warn!(error, "a folder cannot be used"),
+            None if before.error.is_some() => tracing::info!(folder = %folder.path.display(), "a folder works again"),
+            _ => {}
+        }
+        if due.is_none() {
+            tokio::time::sleep(LOOK_PAUSE).await;
+        }
+    }
+}
+
+struct Watcher<'a> {
+    agent: &'a Agent,
+    folder: &'a FolderConfig,
+    /// Where the requests are.
+    directory: PathBuf,
+    answers: Answers,
+    requests: Requests,
+    writers: Writers,
+}
+
+impl Watcher<'_> {
+    /// Lists the requests, and clears the earlier answers of new ones at once.
+    fn look(&mut self) -> Result<(), FolderError> {
+        answers::make_shared_directory(&self.directory)?;
+        self.answers.make_directory()?;
+        self.writers.follow(&self.directory);
+        let found = list(&self.directory, self.folder.marker.as_deref()).map_err(cannot("list", &self.directory))?;
+        for request in self.requests.update(found, Instant::now()) {
+            if let Err(error) = self.answers.clear(&request) {
+                self.requests.set(&request, Stage::Failed(error.to_string()), Instant::now());
+            }
+        }
+        Ok(())
+    }
+
+    /// Signs one file and puts its answer in place, unless the file changes meanwhile.
+    async fn process(&mut self, request: &Path, look: &Look) -> Result<Stage, FolderError> {
+        let marker = self.folder.marker.as_deref();
+        let is_unchanged = || Look::at(request, marker).as_ref() == Some(look);
+        let read = block_in_place(|| {
+            let call = read(self.folder, request);
+            // After the read, so that a writer who opened the file during it is seen too.
+            (!self.writers.is_writing(request) && is_unchanged()).then_some(call)
+        });
+        let outcome = match read {
+            None => return Ok(Stage::Waiting(Wait::Writer)),
+            Some(Ok(call)) => self.agent.sign_one(call).await,
+            Some(Err(trouble)) => {
+                self.agent.refusals.add(Some(&self.folder.holder), id_of(request).as_ref(), &trouble, now());
+                Err(trouble)
+            }
+        };
+        block_in_place(|| {
+            // A file that took this one's name during the signing must neither get its answer nor be removed.
+            if !self.answers.publish(request, &outcome, is_unchanged)? || !is_unchanged() {
+                return Ok(Stage::Waiting(Wait::Writer));
+            }
+            if let Some(wait) = wait_after(&outcome) {
+                return Ok(Stage::Waiting(wait));
+            }
+            if let Err(error) = self.take_away(request, outcome.is_ok()) {
+                let folder = self.directory.display();
+                tracing::warn!(%folder, %error, "a file is answered and cannot be taken away");
+            }
+            Ok(Stage::Answered)
+        })
+    }
+
+    /// Removes an answered request. A refused one goes to its answer, so that it can be put back.
+    fn take_away(&self, request: &Path, is_signed: bool) -> io::Result<()> {
+        // First the marker: left behind, it would vouch for the next file of this name.
+        if let Some(marker) = &self.folder.marker {
+            std::fs::remove_file(request.with_extension(marker))?;
+        }
+        if is_signed { std::fs::remove_file(request) } else { std::fs::rename(request, self.answers.refused(request)) }
+    }
+}
+
+/// What a request waits for after this outcome; `None` if the outcome is final.
+fn wait_after(outcome: &Result<SignedAnswer, Trouble>) -> Option<Wait> {
+    let trouble = outcome.as_ref().err()?;
+    match trouble.retry {
+        Retry::Login if trouble.is(Code::LoginNeeded) => Some(Wait::Login),
+        // A wrong clock waits for a person, and each try would use up a number of the session.
+        Retry::Same if !trouble.is(Code::ClockWrong) => Some(Wait::Retry),
+        _ => None,
+    }
+}
+
+fn read(folder: &FolderConfig, request: &Path) -> Result<DocumentCall, Trouble> {
+    let content = files::read(request, "document", DOCUMENT_FILE_BYTES_MAX).map_err(|error| match &error {
+        FileError::System { source, .. } => Trouble::because(Code::Internal, format!("cannot read the file: {source}")),
+        _ => Trouble::too_large(&error).unwrap_or_else(|| Trouble::new(Code::Internal)),
+    })?;
+    let is_csv = extension(request).as_deref() == Some("csv");
+    let (csv, xml) = if is_csv { (Some(Blob(content)), None) } else { (None, Some(Blob(content))) };
+    let (holder, kind, id) = (folder.holder.clone(), folder.kind, id_of(request));
+    Ok(DocumentCall { holder, kind, id, csv, xml, prescription: None, accept_unverified_prescription: false })
+}
+
+/// A name that is no id leaves it to the content to make one.
+fn id_of(request: &Path) -> Option<DocumentId> {
+    request.file_stem()?.to_str()?.parse().ok()
+}
+
+/// How often the folder is listed; short beside a person's patience.
+const LOOK_PAUSE: Duration = Duration::from_millis(300);

@@ -1,0 +1,238 @@
+//! The status page, for whoever sits at the reception. It loads itself again.
+
+use std::sync::Arc;
+
+use axum::extract::{Query, State};
+use http::HeaderMap;
+use maud::{Markup, html};
+use warifu_protocol::{DocumentId, DocumentKind, Name, UnixMillis};
+
+use super::activity::Wait;
+use super::http::App;
+use super::kept::Head;
+use super::messages::StatusAnswer;
+use super::pages::{HOME, PageQuery, certificate, home_address, label, page, said};
+use super::trouble::Trouble;
+use super::words::Language;
+use crate::clock::now;
+
+/// Hours and minutes in Japan.
+fn clock_time(at: UnixMillis) -> String {
+    let minutes = at.0 / 60_000 + 9 * 60;
+    format!("{:02}:{:02}", minutes / 60 % 24, minutes % 60)
+}
+
+/// The day in Japan.
+fn day(at: UnixMillis) -> String {
+    at.plus(9 * 60 * 60 * 1000).to_string().chars().take_while(|character| *character != 'T').collect()
+}
+
+pub(super) async fn home(State(app): State<Arc<App>>, Query(query): Query<PageQuery>, headers: HeaderMap) -> Markup {
+    let language = Language::of(query.lang.as_deref(), &headers);
+    let (status, signed) = (app.agent.status().await, app.agent.kept.signed_today(now()));
+    let mut waiting = Vec::new();
+    for (folder, state) in &app.agent.folders {
+        let file = |(id, wait): &(Option<DocumentId>, Wait)| (&folder.holder, id.clone(), *wait);
+        waiting.extend(state.lock().waiting.iter().map(file));
+    }
+    let content = html! {
+        (banners(&app, &status, &waiting, language))
+        (signers(&app, &status, language))
+        (waiting_files(&app, &waiting, language))
+        (not_signed(&app, &waiting, language))
+        (today(&app, &signed, language))
+    };
+    page(language, Some((REFRESH_SECONDS, &home_address(language))), HOME, &content)
+}
+
+/// A file in a folder of this holder.
+type Waiting<'a> = (&'a Name, Option<DocumentId>, Wait);
+
+/// Everything that keeps documents from being signed, or soon will. All is well only if there is nothing.
+fn banners(app: &App, status: &StatusAnswer, waiting: &[Waiting<'_>], language: Language) -> Markup {
+    let words = language.words();
+    let for_support = |detail: &str| html! { details { summary { (words.for_support) } (detail) } };
+    let mut problems = Vec::new();
+    if !status.cluster.reachable {
+        problems.push(html! { (words.unreachable) });
+    } else if !status.cluster.reasons.is_empty() {
+        problems.push(html! { (words.cluster_trouble) (for_support(&status.cluster.reasons.join("; "))) });
+    }
+    if status.clock_wrong {
+        problems.push(html! { (words.clock) });
+    }
+    for folder in &status.folders {
+        if let Some(problem) = &folder.problem {
+            problems.push(html! { (words.folder_unusable) (folder.path) (for_support(problem)) });
+        }
+    }
+    for seat in app.agent.seats() {
+        let holder = &seat.settings.name;
+        let session = seat.session();
+        let problem = match session.filter(|session| session.is_nearly_used_up()).map(|session| session.remaining()) {
+            Some(0) => said(language, &Trouble::session_used_up()),
+            Some(remaining) => format!("{}{remaining}{}", words.few_left[0], words.few_left[1]),
+            None if waiting.iter().any(|(whose, _, wait)| *whose == holder && *wait == Wait::Login) => {
+                words.files_wait.to_owned()
+            }
+            None => continue,
+        };
+        problems.push(html! { (label(app, holder)) ": " (problem) });
+    }
+    html! {
+        @for problem in &problems { div.banner.bad role="status" { (problem) } }
+        @if problems.is_empty() {
+            p.banner.good role="status" { @if status.sessions.is_empty() { (words.nobody) } @else { (words.all_well) } }
+        }
+    }
+}
+
+fn signers(app: &App, status: &StatusAnswer, language: Language) -> Markup {
+    let words = language.words();
+    // One for all: the page loads itself again and again, and must not use up the forms of PIN pages.
+    let form = app.forms.give();
+    html! {
+        h2 { (words.signers) }
+        @for seat in app.agent.seats() {
+            @let holder = &seat.settings.name;
+            @let session = status.sessions.iter().find(|session| session.holder == *holder);
+            @let no_card = status.cards.iter().find(|card| card.holder == *holder).and_then(|card| card.trouble.as_ref());
+            section.card {
+                div {
+                    p { strong { (label(app, holder)) } }
+                    p.quiet {
+                        @if let Some(session) = session {
+                            (words.logged_in_until[0]) (clock_time(session.not_after)) (words.logged_in_until[1])
+                            @if session.renew { " " strong { (words.ends_soon) } }
+                        } @else { (words.not_logged_in) }
+                        @if let Some(ends) = session.and_then(|session| session.certificate_ends).filter(|ends| *ends < now().plus(CERTIFICATE_NOTICE_MILLIS)) {
+                            " · " strong { (words.certificate_ends) (day(ends)) }
+                        }
+                        @if let Some(trouble) = no_card.filter(|_| session.is_none_or(|session| session.renew)) {
+                            " · " (said(language, trouble))
+                        }
+                    }
+                    (certificate(app, holder, language))
+                }
+                div.actions {
+                    @if session.is_none_or(|session| session.renew) {
+                        a.button href=(format!("/login?holder={holder}&lang={}", language.code())) {
+                            @if session.is_some() { (words.renew) } @else { (words.log_in) }
+                        }
+                    }
+                    @if seat.session().is_some() {
+                        form method="post" action="/logout" {
+                            input type="hidden" name="holder" value=(holder);
+                            input type="hidden" name="lang" value=(language.code());
+                            input type="hidden" name="form" value=(form);
+                            button.plain { (words.log_out) }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn waiting_files(app: &App, waiting: &[Waiting<'_>], language: Language) -> Markup {
+    let words = language.words();
+    html! {
+        @if !waiting.is_empty() {
+            h2 { (words.waiting) }
+            table {
+                thead { tr { th { (words.signer) } th { (words.reference) } th { (words.reason) } } }
+                tbody {
+                    @for (holder, id, wait) in waiting.iter().take(ROWS_MAX) {
+                        tr {
+                            td { (label(app, holder)) }
+                            td.id { (id.as_ref().map_or(UNKNOWN, DocumentId::as_str)) }
+                            td { @match wait {
+                                Wait::Writer => (words.waits_for_writer),
+                                Wait::Marker => (words.waits_for_marker),
+                                Wait::Login => (words.waits_for_login),
+                                Wait::Retry => (words.waits_for_retry),
+                            } }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn not_signed(app: &App, waiting: &[Waiting<'_>], language: Language) -> Markup {
+    let words = language.words();
+    let mut refusals = app.agent.refusals.today(now());
+    refusals.retain(|refusal| {
+        !waiting
+            .iter()
+            .any(|(holder, id, _)| refusal.holder.as_ref() == Some(holder) && id.is_some() && *id == refusal.id)
+    });
+    html! {
+        @if !refusals.is_empty() {
+            h2 { (words.not_signed_today) }
+            table {
+                thead { tr { th { (words.time) } th { (words.signer) } th { (words.reference) } th { (words.reason) } } }
+                tbody {
+                    @for refusal in &refusals {
+                        tr {
+                            td { (clock_time(refusal.at)) }
+                            td { @if let Some(holder) = &refusal.holder { (label(app, holder)) } @else { (UNKNOWN) } }
+                            td.id { (refusal.id.as_ref().map_or(UNKNOWN, DocumentId::as_str)) }
+                            td { (said(language, &refusal.trouble)) " " span.quiet { (refusal.trouble.code) } }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn today(app: &App, signed: &[Head], language: Language) -> Markup {
+    let words = language.words();
+    html! {
+        h2 { (words.signed_today) }
+        @if signed.is_empty() {
+            p.quiet { (words.none_today) }
+        } @else {
+            table {
+                thead { tr { th { (words.time) } th { (words.document) } th { (words.signer) } th { (words.reference) } } }
+                tbody {
+                    @for head in signed.iter().take(ROWS_MAX) {
+                        tr {
+                            td { (clock_time(head.signing_time)) }
+                            td { @match head.reference.kind {
+                                DocumentKind::Prescription => (words.prescription),
+                                DocumentKind::Dispensing => (words.dispensing),
+                            } }
+                            td { (label(app, &head.reference.holder)) }
+                            td { (head.reference.id) }
+                        }
+                    }
+                }
+            }
+            p.quiet { (words.in_all[0]) (signed.len()) (words.in_all[1]) }
+        }
+    }
+}
+
+/// Stands for an id that a document does not have. Its file's name is not shown, since it may be a patient's.
+const UNKNOWN: &str = "—";
+/// How often the status page loads itself.
+const REFRESH_SECONDS: u32 = 20;
+/// Rows of each table; of signed documents the rest is counted.
+const ROWS_MAX: usize = 100;
+/// Time to get a new certificate from the CA.
+const CERTIFICATE_NOTICE_MILLIS: u64 = 60 * 24 * 60 * 60 * 1000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_are_japans() {
+        assert_eq!(clock_time(UnixMillis(1_798_729_200_000)), "00:00");
+        assert_eq!(clock_time(UnixMillis(1_798_729_200_000 - 60_000)), "23:59");
+        assert_eq!([0, 1000].map(|before| day(UnixMillis(1_798_729_200_000 - before))), ["2027-01-01", "2026-12-31"]);
+    }
+}

@@ -1,0 +1,130 @@
+//! Whose credential signs under a holder's name.
+//!
+//! A name belongs to the credential in its settings, or else to that of its first login. The agent stores this, so that
+//! a colleague's card cannot log in under the name after a logout or a restart.
+
+use std::path::PathBuf;
+
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use warifu_api::HolderCredential;
+use warifu_pki::Certificate;
+use warifu_protocol::limits::{RSA_REQUEST_AGE_MILLIS_MAX, RSA_REQUEST_AHEAD_MILLIS_MAX};
+use warifu_protocol::{CredentialId, Name};
+use warifu_threshold::Suite;
+
+use crate::files::{self, FileError, MODE_SECRET};
+
+/// The credential that signs under a name. Its details are absent until a login or a signed document gives them.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Signer {
+    pub credential: CredentialId,
+    /// The CA's identifier of the holder.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub holder: Option<Name>,
+    /// The common name in the certificate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub common_name: Option<String>,
+    /// The suite of the key, such as `rsa-2048`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub suite: Option<String>,
+}
+
+impl Signer {
+    pub(super) const fn new(credential: CredentialId) -> Self {
+        Self { credential, holder: None, common_name: None, suite: None }
+    }
+
+    /// Adds what a coordinator says of this credential. Those of interface version 2 name neither subject nor suite.
+    pub(super) fn with_details(self, found: &HolderCredential) -> Self {
+        Self {
+            credential: self.credential,
+            holder: Some(found.holder.clone()),
+            common_name: found.common_name.clone().or(self.common_name),
+            suite: found.suite.clone().or(self.suite),
+        }
+    }
+
+    /// Adds what the certificate of a signed document says.
+    pub(super) fn with_certificate(self, certificate: &Certificate) -> Self {
+        let common_name = certificate.subject().common_name().map(str::to_owned);
+        Self { common_name, suite: certificate.key().suite().map(|suite| suite.to_string()), ..self }
+    }
+
+    /// The best name that is known, for people.
+    pub(super) fn display_name(&self) -> String {
+        let holder = || self.holder.as_ref().map(Name::to_string);
+        self.common_name.clone().or_else(holder).unwrap_or_else(|| self.credential.to_string())
+    }
+
+    /// Whether the sites refuse this key's documents from a clock that is so far ahead (negative: behind), whatever the
+    /// policy allows.
+    pub(super) fn refuses_clock(&self, ahead_millis: i64) -> bool {
+        let suite = self.suite.as_deref().and_then(|suite| suite.parse::<Suite>().ok());
+        let limit = if ahead_millis > 0 {
+            RSA_REQUEST_AHEAD_MILLIS_MAX + STATUS_AGE_MILLIS
+        } else {
+            RSA_REQUEST_AGE_MILLIS_MAX
+        };
+        suite.is_some_and(|suite| !suite.has_nonces()) && ahead_millis.unsigned_abs() > limit
+    }
+}
+
+/// The signer of one name, in memory and in the state directory.
+#[derive(Debug)]
+pub(super) struct SignerFile {
+    path: PathBuf,
+    signer: Mutex<Option<Signer>>,
+}
+
+impl SignerFile {
+    /// A damaged file is an error, because without it any card could take the name.
+    pub(super) fn open(path: PathBuf) -> Result<Self, FileError> {
+        let signer = path.exists().then(|| files::read_json(&path, WHAT, FILE_BYTES_MAX)).transpose()?;
+        Ok(Self { path, signer: Mutex::new(signer) })
+    }
+
+    pub(super) fn current(&self) -> Option<Signer> {
+        self.signer.lock().clone()
+    }
+
+    /// Stores the signer if it has changed. After an error it still holds until the agent ends.
+    pub(super) fn store(&self, signer: Signer) -> Result<(), FileError> {
+        let mut current = self.signer.lock();
+        if current.as_ref() == Some(&signer) {
+            return Ok(());
+        }
+        files::replace(&self.path, &files::json_bytes(current.insert(signer)), MODE_SECRET)
+    }
+}
+
+/// The sites' times in a coordinator's status are about a second old, which makes this machine's clock look ahead.
+const STATUS_AGE_MILLIS: u64 = 1_500;
+const WHAT: &str = "record of a holder's credential";
+/// Two identifiers and a name.
+const FILE_BYTES_MAX: usize = 16 * 1024;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rsa_keys_have_a_narrower_clock_window_than_the_policy() {
+        let signer = |suite: &str| Signer { suite: Some(suite.to_owned()), ..Signer::new(CredentialId::new([1; 16])) };
+        for (seconds, is_refused) in [(0, false), (11, false), (12, true), (15, true), (-17, false), (-19, true)] {
+            assert_eq!(signer("rsa-2048").refuses_clock(seconds * 1000), is_refused, "{seconds} s");
+            assert!(!signer("ed25519").refuses_clock(seconds * 1000));
+        }
+    }
+
+    #[test]
+    fn a_damaged_record_does_not_free_the_name() {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let open = || SignerFile::open(directory.path().join("of-dr-1.json"));
+        let signer = Signer::new(CredentialId::new([1; 16]));
+        open().expect("no file yet").store(signer.clone()).expect("stores");
+        assert_eq!(open().expect("reads").current(), Some(signer));
+        std::fs::write(directory.path().join("of-dr-1.json"), "{").expect("writes");
+        assert!(matches!(open(), Err(FileError::Malformed { .. })));
+    }
+}
