@@ -148,6 +148,14 @@ impl AgentConfig {
         if let Some(twice) = self.holders.iter().find(|holder| !names.insert(&holder.name)) {
             return Err(AgentError::Inconsistent { problem: format!("has the holder {} twice", twice.name) });
         }
+        // Windows drops the dots at the end of a directory's name, so these two would share their sessions.
+        let mut directories = BTreeSet::new();
+        if let Some(twin) =
+            names.iter().find(|name| cfg!(windows) && !directories.insert(name.as_str().trim_end_matches('.')))
+        {
+            let problem = format!("has the holder {twin}, which differs from another only by dots at its end");
+            return Err(AgentError::Inconsistent { problem });
+        }
         if let Some(folder) = self.folders.iter().find(|folder| !names.contains(&folder.holder)) {
             return Err(AgentError::Inconsistent {
                 problem: format!("has a folder for {}, who is no holder in it", folder.holder),

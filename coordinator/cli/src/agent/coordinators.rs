@@ -81,34 +81,49 @@ impl Coordinator {
         Ok(Self { client: Mutex::new(ApiClient::new(&config)?), config })
     }
 
-    /// Makes a call. Kept connections die silently when the machine sleeps or changes networks, so after `patience`
-    /// without an answer they are given up, and the call is also made on a new one.
+    /// Makes a call. Kept connections die unnoticed when the machine sleeps or changes networks: the next call on one is
+    /// reset, or never answered. In both cases they are given up, and the call is also made on a new one.
     async fn call<T, F>(&self, patience: Duration, call: &impl Fn(ApiClient) -> F) -> Result<T, ApiError>
     where
         F: Future<Output = Result<T, ApiError>>,
     {
         let kept = self.client.lock().clone();
         let mut first = std::pin::pin!(call(kept));
-        if let Ok(outcome) = tokio::time::timeout(patience, &mut first).await {
-            return outcome;
+        match tokio::time::timeout(patience, &mut first).await {
+            Ok(Err(lost @ ApiError::Unreachable { .. })) if !lost.was_never_sent() => {
+                return call(self.reconnect()).await.map_err(|error| more_telling(lost, error));
+            }
+            Ok(outcome) => return outcome,
+            Err(_) => {}
         }
-        tracing::warn!(coordinator = self.config.base, ?patience, "no answer yet; connecting again");
-        let Ok(fresh) = ApiClient::new(&self.config) else { return first.await };
-        *self.client.lock() = fresh.clone();
-        let mut second = std::pin::pin!(call(fresh));
-        // A refusal waits for the other call, which may be its cause: a login's statement is good once.
-        let is_refusal = |error: &ApiError| !may_pass(error);
+        let mut second = std::pin::pin!(call(self.reconnect()));
+        // Even a refusal waits for the other call, which may be its cause: a login's statement is good once.
         tokio::select! {
             outcome = &mut first => match outcome {
-                Err(error) if is_refusal(&error) => second.await.or(Err(error)),
-                outcome => outcome,
+                Err(ApiError::Deadline { .. }) | Ok(_) => outcome,
+                Err(earlier) => second.await.map_err(|error| more_telling(earlier, error)),
             },
             outcome = &mut second => match outcome {
-                Err(error) => first.await.map_err(|earlier| if is_refusal(&error) { error } else { earlier }),
-                outcome => outcome,
+                Ok(_) => outcome,
+                Err(error) => first.await.map_err(|earlier| more_telling(earlier, error)),
             },
         }
     }
+
+    /// A client without connections, which later calls use too.
+    fn reconnect(&self) -> ApiClient {
+        tracing::warn!(coordinator = self.config.base, "a connection is lost or silent; connecting again");
+        let mut client = self.client.lock();
+        if let Ok(fresh) = ApiClient::new(&self.config) {
+            *client = fresh;
+        }
+        client.clone()
+    }
+}
+
+/// Of the errors of a call and of its repetition: a definite refusal, or else the first, which may have been carried out.
+fn more_telling(first: ApiError, second: ApiError) -> ApiError {
+    if !may_pass(&second) || first.was_never_sent() { second } else { first }
 }
 
 /// Whether another coordinator, or the same one later, may do what this one did not.

@@ -176,6 +176,10 @@ impl Agent {
             return outcome.map(drop);
         }
         let session = Session::open(path, &self.cluster).map_err(|error| Trouble::from(&error))?;
+        if seat.signer.current().is_none() {
+            // Release 0.1 may have left documents under this name that another credential signed.
+            self.kept.end_except(&seat.settings.name, &[]);
+        }
         seat.remember(signer);
         *seat.certificate_ends.lock() = found.and_then(|found| found.certificate_ends);
         let mut sessions = seat.sessions.lock();

@@ -22,6 +22,8 @@ struct Link {
     opened: AtomicUsize,
     /// Those with a lower number carry nothing any more, and stay open.
     dead_below: AtomicUsize,
+    /// Whether a dead connection is closed when it is used, as a router does that has forgotten it.
+    resets: AtomicBool,
     /// New connections are closed at once.
     is_down: AtomicBool,
 }
@@ -51,6 +53,8 @@ impl Link {
         while let length @ 1.. = from.read(&mut buffer)? {
             if number >= self.dead_below.load(Ordering::SeqCst) {
                 to.write_all(&buffer[..length])?;
+            } else if self.resets.load(Ordering::SeqCst) {
+                return from.shutdown(Shutdown::Both);
             }
         }
         to.shutdown(Shutdown::Both)
@@ -134,6 +138,11 @@ async fn no_mistake_leads_to_a_signature_that_nobody_wanted() -> anyhow::Result<
 
     files_wait_for_the_login_and_for_their_writers(&agent, &pin)?;
     odd_calls_get_one_readable_answer(&agent)?;
+    link.resets.store(true, Ordering::SeqCst);
+    link.kill_connections();
+    let (_, status) = agent.call("GET", "/v1/status", &Value::Null)?;
+    ensure!(status["cluster"]["reachable"] == true, "{status}");
+    link.resets.store(false, Ordering::SeqCst);
     link.kill_connections();
     signed(&agent.sign("dr-1", "after-sleep")?)?;
     a_used_up_session_is_called_so_everywhere(&agent, &pin)?;
