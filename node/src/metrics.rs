@@ -8,6 +8,7 @@ use prometheus::{
     Encoder as _, Histogram, HistogramOpts, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
     TextEncoder,
 };
+use warifu_core::ceremony::RsaRefreshProgress;
 
 /// All metrics of a node.
 #[derive(Clone)]
@@ -85,6 +86,14 @@ pub struct NodeMetrics {
     pub shares_found: IntCounter,
     /// Keys that are due for a refresh without an order of their own.
     pub refreshes_due: IntGauge,
+    /// The RSA keys among them.
+    rsa_refreshes_due: IntGauge,
+    /// Attempts in a row at a refresh of RSA keys that were void.
+    rsa_refresh_failures: IntGauge,
+    /// 1 for each site that holds the refresh of RSA keys up, by site and cause.
+    rsa_refresh_waits_for: IntGaugeVec,
+    /// These three, as they were set.
+    rsa_refresh: Arc<Mutex<RsaRefreshProgress>>,
     /// 1 while consensus has another membership than the orders lead to, or a member does not vote.
     pub members_changing: IntGauge,
     /// Shares of ended epochs that were deleted.
@@ -126,6 +135,27 @@ impl NodeMetrics {
     #[must_use]
     pub fn rsa_keys_by_sites(&self) -> BTreeMap<u8, u64> {
         self.rsa_keys_set.lock().clone()
+    }
+
+    /// Takes where the refresh of RSA keys stands.
+    pub fn set_rsa_refresh(&self, progress: RsaRefreshProgress) {
+        let mut last = self.rsa_refresh.lock();
+        self.rsa_refreshes_due.set(i64::try_from(progress.due).unwrap_or(i64::MAX));
+        self.rsa_refresh_failures.set(progress.failures.into());
+        // A scrape must not fall between a reset and the same values again.
+        if last.waits_for != progress.waits_for {
+            self.rsa_refresh_waits_for.reset();
+            for (site, cause) in &progress.waits_for {
+                self.rsa_refresh_waits_for.with_label_values(&[site.to_string().as_str(), cause]).set(1);
+            }
+        }
+        *last = progress;
+    }
+
+    /// Where the refresh of RSA keys stands.
+    #[must_use]
+    pub fn rsa_refresh(&self) -> RsaRefreshProgress {
+        self.rsa_refresh.lock().clone()
     }
 
     /// Registers all metrics.
@@ -253,6 +283,17 @@ impl NodeMetrics {
                 "Shares that a backup brought back to this node and that count again",
             )?,
             refreshes_due: gauge("warifu_node_refreshes_due", "Keys that are due for a refresh in the background")?,
+            rsa_refreshes_due: gauge("warifu_node_rsa_refreshes_due", "RSA keys that are due for a refresh")?,
+            rsa_refresh_failures: gauge(
+                "warifu_node_rsa_refresh_failures",
+                "Attempts in a row at a refresh of RSA keys that failed",
+            )?,
+            rsa_refresh_waits_for: gauges(
+                "warifu_node_rsa_refresh_waits_for",
+                "1 for each site that holds up the refresh of RSA keys, by cause",
+                &["site", "cause"],
+            )?,
+            rsa_refresh: Arc::default(),
             members_changing: gauge(
                 "warifu_node_members_changing",
                 "1 while members change or one of them does not vote yet",

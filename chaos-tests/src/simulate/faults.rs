@@ -348,17 +348,14 @@ impl World {
         let credentials = truth.credentials(None, usize::MAX).unwrap_or_default();
         let stores = StoreNumbers::of(self.log.cluster());
         for (id, record) in &credentials {
-            // RSA keys keep the shares that they were dealt: sites that came later have none.
-            let is_rsa = record.needs_shares() && record.is_rsa();
-            let due = self.reached.keys().filter(|site| !is_rsa || record.may_hold_share(**site)).count();
-            if record.needs_shares() && stores.share_nodes(&record.share_nodes).len() < due {
+            if record.needs_shares() && stores.share_nodes(&record.share_nodes).len() < self.reached.len() {
                 return format!("credential {id} is held by {:?} only", stores.share_nodes(&record.share_nodes));
             }
             if record.previous.is_some() {
                 return format!("credential {id} has two epochs");
             }
             let is_removed = |site: &NodeId| !self.reached.contains_key(site);
-            if record.needs_shares() && !is_rsa && record.epoch_made.given.iter().any(is_removed) {
+            if record.needs_shares() && record.epoch_made.given.iter().any(is_removed) {
                 return format!("credential {id} has shares at a site that was removed: {:?}", record.epoch_made.given);
             }
         }

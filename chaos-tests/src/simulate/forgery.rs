@@ -76,6 +76,7 @@ pub(super) fn forge(command: &Command, people: &People, dice: &mut Dice) -> Opti
         Command::OneTimeKey(signed) => forge_signed(signed, dice),
         Command::KeysReady(signed) => forge_signed(signed, dice),
         Command::DealingOverdue(signed) => forge_signed(signed, dice),
+        Command::RsaRefresh(signed) => forge_signed(signed, dice),
         Command::KeyDealt(dealt) => flip(&mut dealt.dealing),
         Command::KeyTested(tested) => flip(&mut tested.signature),
         // Pieces of a list are recognised by their hash: a wrong one is refused like a late one.

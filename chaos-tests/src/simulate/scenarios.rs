@@ -230,7 +230,7 @@ fn a_site_under_a_new_number_gets_shares_only_of_epochs_of_which_removed_sites_h
 }
 
 #[test]
-fn a_site_on_a_new_disk_gets_its_shares_of_rsa_keys_from_the_others_and_one_that_comes_later_gets_none() {
+fn a_site_on_a_new_disk_and_a_new_site_each_get_shares_of_rsa_keys_in_a_new_epoch() {
     let mut world = quiet_with_rsa(1);
     let [replaced, new] = [2, 6].map(|number| NodeId::new(number).expect("a node"));
     let is_rsa = |(_, record): &&(CredentialId, CredentialRecord)| record.is_rsa();
@@ -242,13 +242,17 @@ fn a_site_on_a_new_disk_gets_its_shares_of_rsa_keys_from_the_others_and_one_that
     assert!(store(&world) > before && !shares_at(&world, replaced).contains(&key), "it has a new disk");
     world.run_for(30_000);
     assert_well(&world);
-    assert!(shares_at(&world, replaced).contains(&key));
+    let epochs = |world: &World, site| -> Vec<Epoch> {
+        shares_at(world, site).iter().filter(|(id, _)| *id == key.0).map(|(_, epoch)| *epoch).collect()
+    };
+    let refreshed = epochs(&world, replaced);
+    assert!(refreshed.len() == 1 && refreshed[0] > key.1, "{refreshed:?}");
     let mut nodes = world.log.cluster().nodes.clone();
     nodes.push(world.people.entry(new, 0));
     world.order_sites(nodes);
     world.run_for(30_000);
-    let shares = shares_at(&world, new);
-    assert!(!shares.is_empty() && !shares.contains(&key), "{shares:?}");
+    let joined = epochs(&world, new);
+    assert!(joined.len() == 1 && joined > refreshed && joined == epochs(&world, replaced), "{joined:?}");
     assert_well(&world);
 }
 

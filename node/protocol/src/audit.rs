@@ -343,6 +343,7 @@ impl Command {
                 stop: Some(StopCommand::CardClosing(closing.clone()).id()),
                 ..AuditSubject::default()
             },
+            Self::RsaRefresh(signed) => AuditSubject::of_statement(signed, None),
             Self::OneTimeKey(signed) => AuditSubject::of_statement(signed, None),
             Self::KeysReady(signed) => AuditSubject::of_statement(signed, Some(signed.body.order.into())),
             Self::DealingOverdue(signed) => AuditSubject::of_statement(signed, Some(signed.body.order.into())),
@@ -406,6 +407,7 @@ impl Command {
             Self::KeysReady(_) => "keys-ready",
             Self::KeyTested(_) => "key-tested",
             Self::DealingOverdue(_) => "dealing-overdue",
+            Self::RsaRefresh(signed) => signed.body.message.kind(),
         }
     }
 }

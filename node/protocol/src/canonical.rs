@@ -99,6 +99,10 @@ pub const TAG_KEYS_READY: &str = "warifu-keys-ready-v1";
 pub const TAG_DEALING_OVERDUE: &str = "warifu-dealing-overdue-v1";
 /// What a site's shares are sealed for on their way to another that lost its own.
 pub const TAG_SHARES_PACKET: &str = "warifu-shares-packet-v1";
+/// A site's message in a refresh of RSA keys.
+pub const TAG_RSA_REFRESH: &str = "warifu-rsa-refresh-v1";
+/// What a dealer's seeds are sealed for in such a refresh.
+pub const TAG_SEEDS_PACKET: &str = "warifu-seeds-packet-v1";
 /// One bucket or inner node of the state root's hash tree.
 pub const TAG_STATE_TREE: &str = "warifu-state-tree-v1";
 

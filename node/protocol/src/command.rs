@@ -13,8 +13,8 @@ use crate::wire::Round2;
 use crate::{
     Blob, BootId, CardClosing, CeremonyId, ClusterId, CredentialId, DealingOverdue, DealtKey, EpochReceipt,
     EpochRetired, ImportAbort, ImportConfirm, KeysReady, NodeId, OneTimeKey, Order, OrderId, PublicKey, RefreshStart,
-    RepairAbort, RepairAccusation, RepairCommitments, RepairConfirm, RepairStart, SessionClosing, SessionOpening,
-    Sha256, SharesFound, SharesLost, SignatureInvalid, StoreId, TestedKey, UnixMillis,
+    RepairAbort, RepairAccusation, RepairCommitments, RepairConfirm, RepairStart, RsaRefresh, SessionClosing,
+    SessionOpening, Sha256, SharesFound, SharesLost, SignatureInvalid, StoreId, TestedKey, UnixMillis,
 };
 
 /// One entry.
@@ -189,6 +189,8 @@ pub enum Command {
     KeyTested(TestedKey),
     /// A site asks to give up what a dealing has not finished.
     DealingOverdue(NodeSigned<DealingOverdue>),
+    /// A site's message in a refresh of RSA keys.
+    RsaRefresh(NodeSigned<RsaRefresh>),
 }
 
 /// Something that only nodes say; it has one tag.

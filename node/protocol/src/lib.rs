@@ -31,6 +31,7 @@ pub mod refusal;
 pub mod repair;
 pub mod request;
 pub mod roster;
+pub mod rsa_refresh;
 #[cfg(feature = "schema")]
 mod schema;
 pub mod session;
@@ -66,6 +67,7 @@ pub use refusal::{Fault, Refusal};
 pub use repair::*;
 pub use request::{DocumentId, ParseDocumentIdError, Request, SignedRequest, VerifiedHeads};
 pub use roster::*;
+pub use rsa_refresh::*;
 pub use session::{
     CardClosing, OpenSession, Purpose, SessionClosing, SessionEnquiry, SessionOpening, SignedEnquiry, Statement,
     card_closing_message, closing_message,

@@ -161,7 +161,8 @@ pub struct Policy {
     /// How far clocks of nodes, terminals and log entries may lie apart.
     #[serde(default = "default_skew")]
     pub clock_skew_millis_max: u64,
-    /// A ceremony that has not ended by then is aborted and restarted without those that were missing.
+    /// Time for each step of a ceremony. Past it the ceremony restarts; one for Ed25519 keys leaves out the nodes that
+    /// did not answer.
     #[serde(default = "default_ceremony")]
     pub ceremony_millis_max: u64,
     /// Longest life of an order.

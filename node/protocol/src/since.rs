@@ -43,6 +43,11 @@ pub enum Effect {
     LoginRemembered,
     /// A holder's certificate may say more than who it is and by which licence: a department, roles of other tables.
     MoreInCertificates,
+    /// RSA keys are refreshed: an order may name them, and a roster must be one that they can be refreshed for.
+    RsaRefresh,
+    /// Each step of a ceremony has a deadline of its own, so that a site which answers last cannot use up the time of
+    /// the others.
+    StepDeadlines,
 }
 
 impl Effect {
@@ -62,6 +67,7 @@ impl Effect {
             | Self::WiderProfile
             | Self::LoginRemembered
             | Self::MoreInCertificates => 2,
+            Self::RsaRefresh | Self::StepDeadlines => 3,
         }
     }
 }
@@ -78,6 +84,7 @@ impl Command {
             | Self::KeysReady(_)
             | Self::KeyTested(_)
             | Self::DealingOverdue(_) => 2,
+            Self::RsaRefresh(_) => 3,
             Self::NodeStarted(_)
             | Self::CrlChunk { .. }
             | Self::SessionOpened(_)

@@ -608,6 +608,13 @@ pub enum CeremonyCall {
         /// As in [`crate::NodeStarted`].
         earlier: Vec<BootId>,
     },
+    /// A dealer's seeds in a refresh of RSA keys. Sent only once log entries of version 3 are in use.
+    Seeds {
+        /// The epoch that the attempt makes.
+        epoch: Epoch,
+        /// Sealed to the member's one-time key, with [`crate::seeds_context`].
+        sealed: Blob,
+    },
 }
 
 /// What a node's state remembers of another's latest start.

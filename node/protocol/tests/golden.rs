@@ -69,7 +69,7 @@ fn signed_in_entry(entry: LogEntry) -> Vec<Vec<u8>> {
         NodeStarted CheckpointWitnessed CeremonyRound1 CeremonyRound2Hash CeremonyConfirm CeremonyAbort CeremonyAccused
         CeremonyOverdue RepairStarted RepairCommitted RepairAccused RepairConfirmed RepairAborted EpochReceived
         EpochRetired RefreshStarted SharesLost SharesFound ImportConfirmed ImportAborted OneTimeKey KeysReady
-        DealingOverdue
+        DealingOverdue RsaRefresh
     }
 }
 
@@ -100,6 +100,9 @@ fn what_is_logged_signed_and_sent_is_frozen() {
             "OrderReply" => hashes(json, |_: OrderReply| Vec::new()),
             "CeremonyCall" => hashes(json, |call| match call {
                 CeremonyCall::Round2(said) => by_node(&said.body),
+                CeremonyCall::Seeds { epoch, .. } => {
+                    vec![warifu_protocol::seeds_context(CLUSTER, epoch, node(3), node(2))]
+                }
                 CeremonyCall::Repair(scalars) => by_node(&scalars.part.body),
                 _ => Vec::new(),
             }),

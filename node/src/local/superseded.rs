@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use warifu_protocol::{CredentialId, Epoch, UnixMillis};
 
 use super::destroyed::bury;
-use super::shares::{SHARES, parse_share_key};
+use super::shares::{SHARES, parse_share_key, share_key};
 use super::sweep::SweepCursor;
 use super::{LocalStore, LocalStoreError};
 
@@ -33,6 +33,21 @@ pub struct Swept {
 }
 
 impl LocalStore {
+    /// Deletes these shares, and returns how many of them were there.
+    ///
+    /// # Errors
+    /// When the store fails.
+    pub async fn erase_shares(&self, shares: Vec<(CredentialId, Epoch)>) -> Result<u64, LocalStoreError> {
+        let erased = self.database.write(move |transaction| {
+            let (mut table, mut erased) = (transaction.open_table(SHARES)?, 0);
+            for (credential, epoch) in &shares {
+                erased += u64::from(table.remove(share_key(*credential, *epoch).as_slice())?.is_some());
+            }
+            Ok(erased)
+        });
+        Ok(erased.await?)
+    }
+
     /// Deletes the shares among the next page of all that `standing` says are over.
     ///
     /// Deleting is not shredding: what the disk remembers of an ended epoch goes with the next rotation of the

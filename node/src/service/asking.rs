@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use warifu_protocol::Command;
+use warifu_protocol::{Command, RsaRefreshMessage};
 
 /// What to ask for next is told from applied state, which does not show what is on its way: nothing more is asked for
 /// until that is answered.
@@ -12,7 +12,11 @@ pub(super) struct Asking(Arc<()>);
 impl Asking {
     /// Something to keep until the answer, for a command that asks for a ceremony.
     pub(super) fn begin(&self, command: &Command) -> Option<Self> {
-        matches!(command, Command::RepairStarted(_) | Command::RefreshStarted(_)).then(|| self.clone())
+        let asks = match command {
+            Command::RsaRefresh(signed) => matches!(signed.body.message, RsaRefreshMessage::Start { .. }),
+            other => matches!(other, Command::RepairStarted(_) | Command::RefreshStarted(_)),
+        };
+        asks.then(|| self.clone())
     }
 
     /// Whether an answer is still awaited.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use warifu_core::ceremony::OpenShare;
-use warifu_core::registry::Registry as _;
+use warifu_core::registry::{Registry as _, RsaRefreshReads as _, StateStoreError};
 use warifu_core::signer::{KeyShare, ShareRecord};
 use warifu_core::site::OwnShares;
 use warifu_protocol::wire::CredentialState;
@@ -56,6 +56,21 @@ impl OwnShares for LocalStore {
     }
 }
 
+/// What the registry says of one of this node's shares.
+pub(crate) fn share_standing(
+    view: &StateView,
+    credential: CredentialId,
+    epoch: Epoch,
+) -> Result<ShareStanding, LocalStoreError> {
+    let failed = |error: StateStoreError| StoreError::Corrupt { what: "a credential", detail: error.reason };
+    Ok(match view.credential(credential).map_err(failed)? {
+        Some(record) if record.state == CredentialState::Destroyed => ShareStanding::Destroyed,
+        Some(record) if !view.is_epoch_over(&record, epoch).map_err(failed)? => ShareStanding::Lives,
+        // Of a credential that is not there no key came: its key generation or import was given up.
+        Some(_) | None => ShareStanding::Over,
+    })
+}
+
 impl CeremonyService {
     /// Counts what a command that took effect has repaired, which is what was `stored` before it was said, found or
     /// lost.
@@ -69,24 +84,13 @@ impl CeremonyService {
     }
 
     /// Deletes shares of epochs that are over: a share that was stolen before is worth nothing with those that are
-    /// left. Shares of an epoch that is still to come are of a refresh under way. A share of a destroyed credential has
-    /// no business here, however it came.
+    /// left. A share of a destroyed credential has no business here, however it came.
     pub(super) fn sweep_shares(&self, view: &StateView, now: UnixMillis) {
         let mut sweep = self.sweep.lock();
         if now < sweep.rest_until && now.plus(SWEEP_REST_MILLIS) >= sweep.rest_until {
             return;
         }
-        let current = |credential, epoch| -> Result<ShareStanding, LocalStoreError> {
-            let record = view
-                .credential(credential)
-                .map_err(|error| StoreError::Corrupt { what: "a credential", detail: error.reason })?;
-            Ok(match record {
-                Some(record) if record.state == CredentialState::Destroyed => ShareStanding::Destroyed,
-                Some(record) if !record.is_over(epoch) => ShareStanding::Lives,
-                // Of a credential that is not there no key came: its key generation or import was given up.
-                Some(_) | None => ShareStanding::Over,
-            })
-        };
+        let current = |credential, epoch| share_standing(view, credential, epoch);
         match self.context.local.sweep_shares(&mut sweep.cursor, now, current) {
             Ok(swept) => {
                 self.context.metrics.shares_superseded.inc_by(swept.superseded as u64);

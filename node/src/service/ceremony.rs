@@ -8,7 +8,7 @@ use rand_core::OsRng;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use warifu_core::ceremony::{CeremonyEffect, CeremonyError, SystemKeys};
-use warifu_core::registry::Registry as _;
+use warifu_core::registry::{Registry as _, RsaRefreshReads as _};
 use warifu_core::site::gate::Gate;
 use warifu_core::site::{Ceremonies, CeremoniesStep, DELIVERY_MILLIS, Leave, Parcel, SHARES_REST_MILLIS};
 use warifu_protocol::transport::Role;
@@ -215,11 +215,15 @@ impl CeremonyService {
         }
         let (missing, due) = self.ceremonies.missing_and_due();
         metrics.shares_missing.set(i64::try_from(missing).unwrap_or(i64::MAX));
-        metrics.refreshes_due.set(i64::try_from(due).unwrap_or(i64::MAX));
+        if let Ok(rsa) = self.ceremonies.rsa_refresh(now, &view) {
+            metrics.refreshes_due.set(i64::try_from(due + rsa.due).unwrap_or(i64::MAX));
+            metrics.set_rsa_refresh(rsa);
+        }
         metrics.set_rsa_keys(self.ceremonies.rsa_keys_by_sites());
         let is_open = |open: Result<bool, _>| open.unwrap_or_default();
         let is_busy = !effects.is_empty()
             || is_open(view.open_ceremonies(1).map(|open| !open.is_empty()))
+            || is_open(view.rsa_refresh().map(|open| open.is_some()))
             || is_open(view.open_repairs().map(|open| !open.is_empty()))
             || is_open(view.open_imports(1).map(|open| !open.is_empty()));
         if begins_wait && begins == 0 {
@@ -263,6 +267,15 @@ impl CeremonyService {
                 CeremonyEffect::SendRepair { to, message } => {
                     drop(tokio::spawn(Arc::clone(self).send(to, CeremonyCall::Repair(Box::new(message)))))
                 }
+                CeremonyEffect::SendSeeds { to, epoch, sealed } => {
+                    drop(tokio::spawn(Arc::clone(self).send(to, CeremonyCall::Seeds { epoch, sealed })))
+                }
+                CeremonyEffect::Erase(shares) => match self.context.local.erase_shares(shares).await {
+                    Ok(erased) => self.context.metrics.shares_superseded.inc_by(erased),
+                    Err(error) => {
+                        tracing::error!(error = &error as &dyn std::error::Error, "old shares cannot be deleted");
+                    }
+                },
                 CeremonyEffect::AskShares { of, keys, sealing } => {
                     drop(tokio::spawn(Arc::clone(self).ask_shares(of, keys, sealing)));
                 }

@@ -117,6 +117,7 @@ impl From<&CeremonyCall> for Call {
             CeremonyCall::Starting { .. } => ("start", None),
             CeremonyCall::StateMark { .. } => ("state mark", None),
             CeremonyCall::Shares { .. } => ("lost shares", None),
+            CeremonyCall::Seeds { .. } => ("seeds of a refresh", None),
         };
         let node = match call {
             CeremonyCall::Round2(message) => Some(message.node),
@@ -125,7 +126,8 @@ impl From<&CeremonyCall> for Call {
             | CeremonyCall::Remembered
             | CeremonyCall::Starting { .. }
             | CeremonyCall::StateMark { .. }
-            | CeremonyCall::Shares { .. } => None,
+            | CeremonyCall::Shares { .. }
+            | CeremonyCall::Seeds { .. } => None,
         };
         Self { what, subject: AuditSubject { ceremony, node, ..AuditSubject::default() } }
     }

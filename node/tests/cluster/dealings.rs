@@ -1,4 +1,4 @@
-//! An RSA key is dealt to whole nodes, signs, and comes back to a site that lost its disk.
+//! An RSA key is dealt to whole nodes, signs, and gets new shares after a site lost its disk.
 
 use anyhow::Context as _;
 use rand_core::OsRng;
@@ -127,8 +127,7 @@ async fn sign_csr(cluster: &TestCluster, view: &CredentialView, nodes: [u8; 3]) 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dealt_key_is_in_use_once_it_has_signed_and_a_site_on_a_new_disk_gets_its_shares_from_the_others()
--> anyhow::Result<()> {
+async fn a_dealt_key_is_in_use_once_it_has_signed_and_is_refreshed_after_a_site_lost_its_disk() -> anyhow::Result<()> {
     let mut cluster = TestCluster::start(5, 3).await?;
     let key = SecretKey::generate(KeySize::Rsa2048, &mut OsRng);
     let order = cluster.order(1, to_deal(&key)?, 1);
@@ -159,6 +158,7 @@ async fn a_dealt_key_is_in_use_once_it_has_signed_and_a_site_on_a_new_disk_gets_
     assert!(matches!(again, Err(Refusal::KeyUsed { .. })), "{again:?}");
 
     lose_and_replace(&mut cluster, node_id(4), 1).await?;
-    let view = until_credential(&cluster, node_id(2), "repaired", |view| view.holders.contains(&node_id(4))).await?;
-    sign_csr(&cluster, &view, [1, 4, 5]).await
+    let is_refreshed = |later: &CredentialView| later.epoch > view.epoch && later.holders == view.holders;
+    let refreshed = until_credential(&cluster, node_id(2), "refreshed", is_refreshed).await?;
+    sign_csr(&cluster, &refreshed, [1, 4, 5]).await
 }

@@ -44,12 +44,6 @@ impl Suite {
         matches!(self, Self::Ed25519)
     }
 
-    /// Whether the sites make keys among themselves, and new shares of them.
-    #[must_use]
-    pub const fn is_generated(self) -> bool {
-        matches!(self, Self::Ed25519)
-    }
-
     /// The suite of a key by the public material that the state keeps: a serialized `PublicKeyPackage`, or an encoded
     /// [`crate::rsa::KeyState`]. The rest of it is not looked at.
     #[must_use]

@@ -96,6 +96,7 @@ const fn author(command: &Command) -> Option<NodeId> {
         Command::OneTimeKey(signed) => signed.node,
         Command::KeysReady(signed) => signed.node,
         Command::DealingOverdue(signed) => signed.node,
+        Command::RsaRefresh(signed) => signed.node,
         Command::Order(_)
         | Command::SessionOpened(_)
         | Command::SessionClosed(_)

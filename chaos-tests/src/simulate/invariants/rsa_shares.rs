@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_core::registry::{CredentialKey, Registry as _};
+use warifu_core::registry::{CredentialKey, Registry as _, RsaRefreshReads as _};
 use warifu_protocol::{CredentialId, Epoch, NodeId};
 use warifu_threshold::rsa::{Members, SiteSet};
 
@@ -83,7 +83,8 @@ impl RsaShares {
 
     /// Whether any t−1 sites lack a share.
     fn check(&self, (credential, epoch): (CredentialId, Epoch), ground: &Ground<'_>) -> Result<(), String> {
-        let (Some(members), Some(known)) = (members(credential, ground), self.0.get(&(credential, epoch))) else {
+        let (Some(members), Some(known)) = (members(credential, epoch, ground), self.0.get(&(credential, epoch)))
+        else {
             return Ok(());
         };
         let strangers =
@@ -118,9 +119,13 @@ impl RsaShares {
     }
 }
 
-/// The sites that a key is, or is being, dealt to.
-fn members(credential: CredentialId, ground: &Ground<'_>) -> Option<Members> {
-    let in_use = ground.truth.credential(credential).ok()??.key;
+/// The members of an epoch of a key, unless the epoch has ended.
+fn members(credential: CredentialId, epoch: Epoch, ground: &Ground<'_>) -> Option<Members> {
+    if let Some(open) = ground.truth.rsa_refresh().ok()?.filter(|open| open.epoch == epoch) {
+        return Some(open.attempt().ok()?.members());
+    }
+    let record = ground.truth.credential(credential).ok()??;
+    let in_use = ground.truth.key_in_epoch(credential, &record, epoch).ok()?;
     let key = in_use.or_else(|| ground.truth.key_being_dealt(credential).ok()?.map(|dealt| dealt.key()));
     Some(key.as_ref().and_then(CredentialKey::rsa)?.members())
 }

@@ -94,6 +94,10 @@ impl Promise {
                 let in_use = state.credential(*credential).map_err(unreadable)?.and_then(|record| record.key);
                 let dealt = state.key_being_dealt(*credential).map_err(unreadable)?.map(|dealt| dealt.key());
                 let key = in_use.or(dealt).and_then(|key| key.rsa()).ok_or("of a key that is not dealt")?;
+                if key.epoch() > given.item.epoch.0 {
+                    // The key was refreshed since, and its first public state is not kept.
+                    return Ok(());
+                }
                 return self.fits_rsa(given, *credential, &key, key.test_line().as_bytes());
             }
             SignWork::Proof(_) => return Err("for the proof of a proof".to_owned()),

@@ -2,7 +2,7 @@
 
 use frost_ed25519::keys::dkg::round2;
 use warifu_core::ceremony::CeremonyEffect;
-use warifu_core::registry::{CredentialRecord, MemoryStore, Registry as _, RepairRecord};
+use warifu_core::registry::{CredentialRecord, MemoryStore, Registry as _, RepairRecord, RsaRefreshReads as _};
 use warifu_core::signer::{KeyShare, ShareRecord};
 use warifu_core::site::{CeremoniesStep, DELIVERY_MILLIS, Leave, Parcel};
 use warifu_node::state::mark;
@@ -40,6 +40,8 @@ impl World {
         let leave = Leave { begins: usize::MAX, may_ask: true, leads, batch: REPAIR_BATCH };
         let CeremoniesStep { mut effects, failures, .. } =
             cost::of_arithmetic(|| ceremonies.step(gate, now, state, shares, &mut dice.0, leave));
+        // What a step seals are seeds of a refresh, and no shares for the next caller.
+        process.one_time_keys.take_sealed();
         let mut over = Vec::new();
         if gate.is_open() && away >= process.sweep_at {
             process.sweep_at = away + SWEEP_REST;
@@ -77,6 +79,7 @@ impl World {
             let Some(effect) = process.effects.pop_front() else { return };
             if let CeremonyEffect::SendRound2 { to, .. }
             | CeremonyEffect::SendRepair { to, .. }
+            | CeremonyEffect::SendSeeds { to, .. }
             | CeremonyEffect::AskShares { of: to, .. } = &effect
                 && cluster.node(*to).is_none()
             {
@@ -104,6 +107,14 @@ impl World {
                         self.tell(Fact::ScalarsSent { from: place.node, to, ceremony, attempt, what, scalars });
                     }
                     self.deliver(place, to, CeremonyCall::Round2(Box::new(message)));
+                }
+                CeremonyEffect::SendSeeds { to, epoch, sealed } => {
+                    self.deliver(place, to, CeremonyCall::Seeds { epoch, sealed });
+                }
+                CeremonyEffect::Erase(mut over) => {
+                    let stored = self.sites.get(&place).map(|site| &site.disk.local.shares);
+                    over.retain(|key| stored.is_some_and(|stored| stored.contains_key(key)));
+                    self.write_local(place, LocalWrite::Drop(over), LocalWait::Nothing);
                 }
                 CeremonyEffect::AskShares { of, keys, sealing } => {
                     let request = Request::Ceremony(CeremonyCall::Shares { keys, sealing });
@@ -198,8 +209,9 @@ impl World {
     /// Whether no site has a share of an epoch that is over, or of a key that was destroyed.
     pub(in crate::simulate) fn is_swept(&self) -> bool {
         let truth = self.truth();
-        let is_kept =
-            |record: CredentialRecord, epoch| !record.is_over(epoch) && record.state != CredentialState::Destroyed;
+        let is_kept = |record: CredentialRecord, epoch| {
+            truth.is_epoch_over(&record, epoch) == Ok(false) && record.state != CredentialState::Destroyed
+        };
         let mut shares = self.reached_sites().flat_map(|(_, site)| site.disk.local.shares.values());
         shares.all(|share| match truth.credential(share.credential).ok().flatten() {
             Some(record) => is_kept(record, share.epoch),
@@ -212,7 +224,7 @@ impl World {
 /// may be left here: the next one has the same credential.
 fn is_over(state: &MemoryStore, share: &ShareRecord) -> bool {
     match state.credential(share.credential).ok().flatten() {
-        Some(record) => record.is_over(share.epoch),
+        Some(record) => state.is_epoch_over(&record, share.epoch) == Ok(true),
         None => is_rsa(share),
     }
 }

@@ -72,8 +72,8 @@ impl Backlog {
         let may_be_given =
             |record: &CredentialRecord| !waits || !record.waits_for_refresh(self.node, &stores, threshold);
         let wanted = Wanted {
-            is: |record: &CredentialRecord| {
-                record.is_ed25519() && record.is_share_missing(self.node, &stores) && may_be_given(record)
+            is: |_, record: &CredentialRecord| {
+                Ok(record.is_ed25519() && record.is_share_missing(self.node, &stores) && may_be_given(record))
             },
             holders_min: usize::from(threshold.0),
             limit: Some(limit),

@@ -1,4 +1,4 @@
-//! Which keys are due for a refresh without an order of their own: found by reading through the credentials, a page at
+//! Which Ed25519 keys are due for a refresh without an order of their own: found by reading through the credentials, a page at
 //! a time.
 
 use warifu_protocol::limits::DUE_REFRESHES_OPEN_MAX;
@@ -68,7 +68,7 @@ impl DueRefreshes {
         }
         let holders_min = usize::from(state.cluster()?.threshold.0) + 1;
         let counts = self.walk.counts() || limit.is_none();
-        let is = |record: &_| rules.cause(record).is_some() || (counts && rules.waits_for_repair(record));
+        let is = |_, record: &_| Ok(rules.cause(record).is_some() || (counts && rules.waits_for_repair(record)));
         let wanted = Wanted { is, holders_min, limit };
         let credentials = self.walk.look(now, state, &wanted, &state.store_numbers()?)?;
         if credentials.is_empty() {

@@ -35,6 +35,11 @@ pub enum CeremonyEffect {
         /// What they are to be sealed for.
         sealing: Blob,
     },
+    /// Sends a dealer's sealed seeds to a member; [`super::RsaRefreshes::acknowledged`] is called when it answers that
+    /// they are taken.
+    SendSeeds { to: NodeId, epoch: Epoch, sealed: Blob },
+    /// Deletes these shares, whose epochs the log has ended. If that fails, the next sweep finds them.
+    Erase(Vec<(CredentialId, Epoch)>),
     /// Seals these shares and makes them durable as pending, in place of what this ceremony had pending before.
     ///
     /// The confirmation that follows in the list tells the others that it was done. Pending shares come into use when

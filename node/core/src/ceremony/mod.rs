@@ -3,7 +3,8 @@
 //! [`Dkg`] runs distributed key generation (Pedersen's, with proofs of knowledge, as frost-core implements it) for
 //! batches of credentials. Its round 1 and the hashes of its round 2 go through the log, so that all participants have
 //! one view; the round-2 packages themselves go from node to node. [`repair::Repairs`] gives a node the shares that it
-//! lacks, and [`Imports`] takes those of a key that existed before.
+//! lacks, and [`Imports`] takes those of a key that existed before. RSA keys have [`Dealings`], [`RsaRepairs`] and
+//! [`RsaRefreshes`].
 //!
 //! # Key generation, step by step
 //!
@@ -39,6 +40,7 @@ mod effect;
 mod imports;
 pub mod repair;
 mod retry;
+mod rsa;
 mod rsa_repairs;
 mod shares;
 mod transcript;
@@ -54,6 +56,7 @@ pub use due_refreshes::DueRefreshes;
 pub use effect::{CeremonyEffect, CeremonyError};
 pub use imports::Imports;
 pub use retry::{PROPOSE_RETRY_MILLIS, SEND_RETRY_MILLIS};
+pub use rsa::{DueRsaRefreshes, RsaRefreshProgress, RsaRefreshes};
 pub use rsa_repairs::RsaRepairs;
 pub use shares::OpenShare;
 pub use transcript::{round2_hash, transcript};

@@ -90,7 +90,7 @@ impl Walk {
         &mut self,
         now: UnixMillis,
         state: &S,
-        wanted: &Wanted<impl Fn(&CredentialRecord) -> bool>,
+        wanted: &Wanted<impl Fn(CredentialId, &CredentialRecord) -> Result<bool, StateStoreError>>,
         stores: &StoreNumbers,
     ) -> Result<Vec<CredentialId>, StateStoreError> {
         if wanted.limit.is_none() && !self.counts {
@@ -103,7 +103,7 @@ impl Walk {
         let mut holders = Vec::new();
         for (id, record) in page {
             self.after = Some(id);
-            if !(wanted.is)(&record) {
+            if !(wanted.is)(id, &record)? {
                 continue;
             }
             self.seen += 1;

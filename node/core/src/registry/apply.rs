@@ -3,7 +3,7 @@
 use warifu_protocol::wire::{Applied, Verdict};
 use warifu_protocol::{Command, Genesis, LogEntry, LogEntryError, Refusal, SessionId, Sha256, UnixMillis};
 
-use super::ceremony::{accusations, dealings, imports, refreshes, refreshes_due, repairs, rounds};
+use super::ceremony::{accusations, dealings, imports, refreshes, refreshes_due, repairs, rounds, rsa_refresh};
 use super::context::{ApplyAbort, Context};
 use super::crl::uploads;
 use super::reader::{Registry, encode, key, table};
@@ -162,6 +162,7 @@ fn apply_command<S: StateStore>(
         Command::KeysReady(message) => dealings::ready(&mut trial, &context, message),
         Command::KeyTested(tested) => dealings::tested(&mut trial, &context, tested),
         Command::DealingOverdue(message) => dealings::overdue(&mut trial, &context, message),
+        Command::RsaRefresh(message) => rsa_refresh::apply(&mut trial, &context, message),
     };
     match outcome {
         Ok(applied) => {

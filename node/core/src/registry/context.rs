@@ -26,6 +26,18 @@ impl Context<'_> {
     pub(super) const fn profile(&self) -> Profile {
         profile_of(self.version)
     }
+
+    /// The deadline of a ceremony's step that begins with this entry.
+    pub(super) const fn step_deadline(&self) -> UnixMillis {
+        self.now.plus(self.cluster.policy.ceremony_millis_max)
+    }
+
+    /// Gives the step of a key generation, refresh or repair that begins with this entry its own deadline.
+    pub(super) const fn renew(&self, deadline: &mut UnixMillis) {
+        if Effect::StepDeadlines.is_in(self.version) {
+            *deadline = self.step_deadline();
+        }
+    }
 }
 
 pub(super) const fn profile_of(version: u16) -> Profile {

@@ -10,7 +10,7 @@ use warifu_protocol::{
 
 use super::bindings;
 use super::cards;
-use super::ceremony::rounds;
+use super::ceremony::{rounds, rsa_refresh};
 use super::context::{ApplyAbort, Context};
 use super::due;
 use super::reader::{Registry, encode, key, table};
@@ -236,7 +236,7 @@ pub(super) fn revoke<S: StateStore>(
     let delay = context.cluster.policy.destroy_after_revocation_millis;
     if delay == Some(0) {
         sessions::close_all(state, id, None)?;
-        end_for_good(state, context.index, id, credential);
+        end_for_good(state, context.index, id, credential)?;
         return Ok(Applied::Done);
     }
     credential.state = CredentialState::Revoked;
@@ -260,7 +260,7 @@ pub(super) fn come_due<S: StateStore>(
     if let Some(credential) = state.credential(id)?
         && credential.destroy_at.is_some_and(|at| at <= now)
     {
-        end_for_good(state, index, id, credential);
+        end_for_good(state, index, id, credential)?;
     }
     Ok(())
 }
@@ -281,7 +281,7 @@ pub(super) fn destroy<S: StateStore>(
         | CredentialState::Revoked => {}
     }
     sessions::close_all(state, id, None)?;
-    end_for_good(state, context.index, id, credential);
+    end_for_good(state, context.index, id, credential)?;
     Ok(Applied::Done)
 }
 
@@ -292,7 +292,7 @@ fn end_for_good<S: StateStore>(
     index: u64,
     id: CredentialId,
     mut credential: CredentialRecord,
-) {
+) -> Result<(), StateStoreError> {
     if let Some(at) = credential.destroy_at.take() {
         due::remove(state, at, &Due::Destruction { credential: id });
     }
@@ -308,6 +308,7 @@ fn end_for_good<S: StateStore>(
     credential.state = CredentialState::Destroyed;
     write_changed(state, id, credential);
     state.put(key(table::DESTROYED, &[&index.to_be_bytes(), id.as_ref()]), Vec::new());
+    rsa_refresh::key_destroyed(state, id)
 }
 
 pub(super) fn existing<S: StateStore>(state: &S, credential: CredentialId) -> Result<CredentialRecord, ApplyAbort> {

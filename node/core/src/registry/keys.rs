@@ -103,8 +103,16 @@ pub mod table {
     pub const DEALING_OPEN: u8 = 0x43;
     /// Keys of dealings, by order and credential.
     pub const DEALING_KEY: u8 = 0x44;
-    /// Number of the latest dealing.
+    /// Epoch of the latest dealing or attempt at a refresh of RSA keys.
     pub const DEALING_EPOCH: u8 = 0x45;
+    /// The open attempt at a refresh of RSA keys, and what it keeps.
+    pub const RSA_REFRESH: u8 = 0x46;
+    /// The latest such attempts, if they were void.
+    pub const RSA_REFRESH_FAILURES: u8 = 0x47;
+    /// Log index of the order to refresh an RSA key, until that is done; without a credential, of the latest such order.
+    pub const RSA_REFRESH_ORDERED: u8 = 0x48;
+    /// RSA keys that an attempt found wrong, and that are tried alone.
+    pub const RSA_REFRESH_ALONE: u8 = 0x49;
     /// Facilities at which a credential's holder has logged in.
     pub const WORKPLACES: u8 = 0x50;
     /// Credential by public key, of every key that the cluster has ever had.

@@ -28,6 +28,7 @@ pub use apply::{ApplyError, EntryOutcome, apply, apply_verified, found};
 pub(crate) use ceremony::refreshes::keeps_old_epoch;
 pub use ceremony::refreshes_due::{RefreshCause, RefreshRules, due_refreshes_open};
 pub use ceremony::repairs::due_commitments;
+pub use ceremony::rsa_refresh::{RsaRefreshBatch, RsaRefreshReads, site_set};
 pub use crl::issuers::crls_missing;
 pub use crl::lookup::{CrlTally, crl_number, crl_tally, crl_to_rely_on, crls_after, session_card_listed};
 pub use due::DESTROYED_PER_ENTRY_MAX;

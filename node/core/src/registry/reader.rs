@@ -241,6 +241,20 @@ pub trait Registry: StateStore {
         read(self, &key(table::NODE, &[&[id.get()]]))
     }
 
+    /// The nodes of the roster that have not started on their present store yet, ascending.
+    ///
+    /// # Errors
+    /// When the store fails or holds no genesis.
+    fn nodes_not_started(&self) -> Result<Vec<NodeId>, StateStoreError> {
+        let mut found = Vec::new();
+        for id in self.cluster()?.node_ids() {
+            if !self.node(id)?.is_some_and(|record| record.has_started()) {
+                found.push(id);
+            }
+        }
+        Ok(found)
+    }
+
     /// Which store each node of the roster is on.
     ///
     /// # Errors
@@ -363,7 +377,7 @@ pub trait Registry: StateStore {
         Ok(found)
     }
 
-    /// Number of the latest dealing.
+    /// Epoch of the latest dealing or attempt at a refresh of RSA keys.
     ///
     /// # Errors
     /// When the store fails.

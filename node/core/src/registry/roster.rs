@@ -6,9 +6,9 @@
 //! node itself grants no vote before its applied state names it a voter on its store.
 
 use warifu_protocol::wire::Applied;
-use warifu_protocol::{BootId, ClusterRecord, CredentialId, NodeId, Order, OrderCommand, Refusal, StoreId};
+use warifu_protocol::{BootId, ClusterRecord, CredentialId, Effect, NodeId, Order, OrderCommand, Refusal, StoreId};
 
-use super::ceremony::{refreshes_due, repairs, rounds};
+use super::ceremony::{refreshes_due, repairs, rounds, rsa_refresh};
 use super::context::{ApplyAbort, Context};
 use super::reader::{Registry, encode, key, table};
 use super::records::{CredentialRecord, NodeRecord, StoreNumbers};
@@ -35,6 +35,9 @@ pub(super) fn revise<S: StateStore>(
         }
         OrderCommand::UpdateRoster { .. } => {
             plan::follow(state, &revised, order.body.digest(), None)??;
+            if Effect::RsaRefresh.is_in(context.version) && revised.node_ids() != context.cluster.node_ids() {
+                check_rsa_fits(state, &revised)?;
+            }
             for gone in context.cluster.node_ids().into_iter().filter(|id| revised.node(*id).is_none()) {
                 check_shares(state, &revised, gone)?;
                 leave(state, &Context { cluster: &revised, ..*context }, gone)?;
@@ -74,6 +77,7 @@ pub(super) fn revise<S: StateStore>(
 /// without it.
 fn leave<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>, gone: NodeId) -> Result<(), ApplyAbort> {
     rounds::leave(state, context, gone)?;
+    rsa_refresh::leave(state, gone)?;
     repairs::leave(state, context, gone)
 }
 
@@ -105,6 +109,15 @@ fn check_shares<S: StateStore>(
         }
         stores.check_left(credential, &record.share_nodes, revised.threshold.0, |holder| holder != leaving)
     })
+}
+
+/// Refuses sites that RSA keys could not be refreshed for, while there are such keys or a dealing is open.
+fn check_rsa_fits<S: StateStore>(state: &Overlay<'_, S>, revised: &ClusterRecord) -> Result<(), ApplyAbort> {
+    let Err(refusal) = rsa_refresh::members(revised) else { return Ok(()) };
+    if !state.open_dealings(1)?.is_empty() {
+        return Err(refusal.into());
+    }
+    each_in_use(state, |_, record| if record.is_rsa() { Err(refusal.clone()) } else { Ok(()) })
 }
 
 /// Refuses to let the identifier of a removed node come back while shares that the removed one was given still count:

@@ -16,8 +16,8 @@ use warifu_threshold::{Contribution, SignersError, Suite};
 use super::authorities::check_authorities;
 use super::session_cache::{CachedSession, SessionCache};
 use crate::registry::{
-    CertificateRecord, CredentialKey, CredentialRecord, Holding, Registry, SessionRecord, StateStore, StateStoreError,
-    StoreNumbers,
+    CertificateRecord, CredentialKey, CredentialRecord, Holding, Registry, RsaRefreshReads as _, SessionRecord,
+    StateStore, StateStoreError, StoreNumbers,
 };
 use warifu_pki::render_csr;
 
@@ -269,7 +269,7 @@ fn check_document<S: StateStore>(
     let rendered = render_with(&fields, suite)
         .map_err(|error| Refusal::Malformed { what: "request".to_owned(), reason: error.to_string() })?;
     let kind = CheckedKind::Document { request: signed.clone(), hash, certificate: named, card: session.card };
-    check_signers(context, item, kind, credential, record, rendered.signed_info)
+    check_signers(state, context, item, kind, credential, record, rendered.signed_info)
 }
 
 fn check_csr<S: StateStore>(
@@ -301,7 +301,7 @@ fn check_csr<S: StateStore>(
     }
     let key = record.key.as_ref().ok_or_else(|| wrong_state(&record, "a generated key"))?;
     let message = render_csr(&record.subject, &key.public_key()).info;
-    check_signers(context, item, CheckedKind::Csr, credential, &record, message)
+    check_signers(state, context, item, CheckedKind::Csr, credential, &record, message)
 }
 
 fn check_session(
@@ -406,7 +406,8 @@ fn check_proof<S: StateStore>(
 }
 
 /// Checks epoch, holders and commitments, and puts the checked work together.
-fn check_signers(
+fn check_signers<S: StateStore>(
+    state: &S,
     context: &CheckContext,
     item: &SignItem,
     kind: CheckedKind,
@@ -420,8 +421,8 @@ fn check_signers(
     // During a refresh shares of both epochs sign, but never one of each: they would not fit together.
     let holders = record.share_nodes_of(item.epoch).filter(|holders| context.stores.holds(holders, context.node));
     check_set(context, item, holders.ok_or(Refusal::ShareMissing)?)?;
-    let key = record.key.as_ref().ok_or_else(|| wrong_state(record, "a generated key"))?;
-    finish(context, item, kind, credential, key, message)
+    let key = state.key_in_epoch(credential, record, item.epoch)?;
+    finish(context, item, kind, credential, &key.ok_or_else(|| wrong_state(record, "a generated key"))?, message)
 }
 
 /// The signers must be t nodes that hold shares, ascending, this one among them.

@@ -9,8 +9,8 @@ use parking_lot::Mutex;
 use rand_core::CryptoRngCore;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, PacketAnswer, Remembered};
 use warifu_protocol::{
-    Blob, BootId, CeremonyId, Command, ImportPacket, KeyPacket, NodeId, Refusal, RepairPartKind, SealingKey, Sha256,
-    StateMark, StateRoot, UnixMillis,
+    Blob, BootId, CeremonyId, Command, Epoch, ImportPacket, KeyPacket, NodeId, Refusal, RepairPartKind, SealingKey,
+    Sha256, StateMark, StateRoot, UnixMillis,
 };
 
 use super::gate::Gate;
@@ -18,12 +18,12 @@ use super::own_shares::{OwnShares, ShareCheck};
 use super::pending_starts::PendingStarts;
 use crate::ceremony::repair::Repairs;
 use crate::ceremony::{
-    Backlog, CeremonyEffect, CeremonyError, Dealings, Dkg, DueRefreshes, Imports, OneTimeKeys, OpenShare, RsaRepairs,
-    SystemKeys,
+    Backlog, CeremonyEffect, CeremonyError, Dealings, Dkg, DueRefreshes, DueRsaRefreshes, Imports, OneTimeKeys,
+    OpenShare, RsaRefreshProgress, RsaRefreshes, RsaRepairs, SystemKeys,
 };
 use crate::identity::NodeIdentity;
 use crate::import::OpenPacket;
-use crate::registry::{Registry as _, StateStore};
+use crate::registry::{Registry as _, StateStore, StateStoreError};
 use crate::signer::MonotonicMillis;
 
 /// Time for a peer to take round-2 packages or parts of a repair.
@@ -43,6 +43,8 @@ pub struct Ceremonies<K = SealingKey, M: OneTimeKeys = SystemKeys> {
     imports: Mutex<Imports<K>>,
     dealings: Mutex<Dealings<M>>,
     rsa_repairs: Mutex<RsaRepairs<M>>,
+    rsa_refreshes: Mutex<RsaRefreshes<M>>,
+    rsa_due: Mutex<DueRsaRefreshes>,
     backlog: Mutex<Backlog>,
     due: Mutex<DueRefreshes>,
     own_shares: Mutex<ShareCheck>,
@@ -81,6 +83,7 @@ pub struct CeremoniesStep {
 pub enum Parcel {
     Round2 { ceremony: CeremonyId, attempt: u32 },
     Repair { ceremony: CeremonyId, attempt: u32, kind: RepairPartKind },
+    Seeds { epoch: Epoch },
 }
 
 impl Parcel {
@@ -95,6 +98,7 @@ impl Parcel {
                 let part = &message.part.body;
                 Some(Self::Repair { ceremony: part.ceremony, attempt: part.attempt, kind: part.kind })
             }
+            CeremonyCall::Seeds { epoch, .. } => Some(Self::Seeds { epoch: *epoch }),
             CeremonyCall::StateRoot { .. }
             | CeremonyCall::Remembered
             | CeremonyCall::Starting { .. }
@@ -114,6 +118,8 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
             repairs: Mutex::new(Repairs::new(identity.clone(), boot)),
             imports: Mutex::new(Imports::new(identity.clone(), sealing)),
             dealings: Mutex::new(Dealings::new(identity.clone(), one_time_keys.clone())),
+            rsa_refreshes: Mutex::new(RsaRefreshes::new(identity.clone(), one_time_keys.clone())),
+            rsa_due: Mutex::new(DueRsaRefreshes::new(identity.clone())),
             rsa_repairs: Mutex::new(RsaRepairs::new(identity.clone(), one_time_keys)),
             backlog: Mutex::new(Backlog::new(identity.node())),
             due: Mutex::new(DueRefreshes::new(identity.clone())),
@@ -137,6 +143,7 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
     ) -> CeremoniesStep {
         let mut step = CeremoniesStep::default();
         if !gate.is_open() {
+            self.rsa_refreshes.lock().forget();
             return step;
         }
         let Leave { begins, may_ask, leads, batch } = leave;
@@ -149,6 +156,12 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         step.take("an import cannot go on here", self.imports.lock().step(now, state));
         step.take("a dealing cannot go on here", self.dealings.lock().step(now, state, local));
         step.take("lost shares of RSA keys cannot be asked for", self.rsa_repairs.lock().step(now, state, local));
+        {
+            let mut refreshes = self.rsa_refreshes.lock();
+            refreshes.allow_begins(begins);
+            step.take("a refresh of RSA keys cannot go on here", refreshes.step(now, state, local, rng));
+            step.begins_wait |= refreshes.begins_wait();
+        }
         {
             let mut repairs = self.repairs.lock();
             repairs.allow_begins(begins);
@@ -170,6 +183,13 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
             if may_ask || due.counts() {
                 let refresh = due.next(now, state, leads.then_some(batch));
                 step.take("keys that are due for a refresh cannot be looked for", refresh.map(propose));
+            }
+        }
+        {
+            let mut due = self.rsa_due.lock();
+            if may_ask || due.counts() {
+                let start = due.next(now, state, leads.then_some(batch));
+                step.take("RSA keys that are due for a refresh cannot be looked for", start.map(propose));
             }
         }
         let mut own_shares = self.own_shares.lock();
@@ -206,6 +226,7 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
                 self.rsa_repairs.lock().give(from, (&keys, &sealing), state, local)
             }
             CeremonyCall::Repair(_) | CeremonyCall::Shares { .. } => Ok(CeremonyReply::NotYet),
+            CeremonyCall::Seeds { epoch, sealed } => Ok(self.rsa_refreshes.lock().handle(from, epoch, sealed)),
             CeremonyCall::Remembered => Ok(CeremonyReply::Remembered(remembered()?)),
             CeremonyCall::Starting { boot, earlier } => Ok(match remembered()? {
                 Some(logged) if !self.pending_starts.lock().note(from, logged.boot, (boot, &earlier), now) => {
@@ -272,6 +293,7 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         match parcel {
             Parcel::Round2 { ceremony, attempt } => self.dkg.lock().round2_acknowledged(ceremony, attempt, to),
             Parcel::Repair { ceremony, attempt, kind } => self.repairs.lock().acknowledged(ceremony, attempt, kind, to),
+            Parcel::Seeds { epoch } => self.rsa_refreshes.lock().acknowledged(epoch, to),
         }
     }
 
@@ -288,7 +310,19 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         self.rsa_repairs.lock().keys_by_sites().clone()
     }
 
-    /// Shares that this node lacks and keys that are due for a refresh, when they were last counted.
+    /// Where the refresh of RSA keys stands.
+    ///
+    /// # Errors
+    /// When the store fails.
+    pub fn rsa_refresh<S: StateStore>(
+        &self,
+        now: UnixMillis,
+        state: &S,
+    ) -> Result<RsaRefreshProgress, StateStoreError> {
+        self.rsa_due.lock().progress(now, state)
+    }
+
+    /// Shares that this node lacks and Ed25519 keys that are due for a refresh, when they were last counted.
     #[must_use]
     pub fn missing_and_due(&self) -> (u64, u64) {
         (self.backlog.lock().missing(), self.due.lock().due())

@@ -399,7 +399,10 @@ fn the_nodes_own_key_generation_satisfies_the_registry() {
                     CeremonyEffect::Propose(command) => assert_eq!(stage.world.must(command), Applied::Done),
                     CeremonyEffect::SendRound2 { to, message } => network.push((to, message)),
                     CeremonyEffect::StorePending { shares, .. } => assert_eq!(shares.len(), 2),
-                    CeremonyEffect::SendRepair { .. } | CeremonyEffect::AskShares { .. } => {
+                    CeremonyEffect::SendRepair { .. }
+                    | CeremonyEffect::AskShares { .. }
+                    | CeremonyEffect::SendSeeds { .. }
+                    | CeremonyEffect::Erase(_) => {
                         panic!("nothing is repaired")
                     }
                 }

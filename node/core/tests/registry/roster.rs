@@ -41,7 +41,7 @@ fn growing() -> World {
 }
 
 /// Consensus does what the plan says.
-fn reach(world: &mut World) {
+pub(crate) fn reach(world: &mut World) {
     let plans = world.store.membership_plans().unwrap();
     change(&mut world.store, |state| membership_applied(state, &[plans.current.voters], &plans.current.nodes).unwrap());
 }

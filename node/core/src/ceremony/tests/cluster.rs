@@ -350,7 +350,9 @@ impl Cluster {
                 }
                 CeremonyEffect::SendRound2 { to, message } => self.network.push((to, Message::Round2(message))),
                 CeremonyEffect::SendRepair { to, message } => self.network.push((to, Message::Repair(message))),
-                CeremonyEffect::AskShares { .. } => panic!("there are no RSA keys here"),
+                CeremonyEffect::AskShares { .. } | CeremonyEffect::SendSeeds { .. } | CeremonyEffect::Erase(_) => {
+                    panic!("there are no RSA keys here")
+                }
                 CeremonyEffect::StorePending { shares, .. } => {
                     stored = true;
                     let stored = shares.into_iter().map(|share| ((share.credential, share.epoch), share));

@@ -7,3 +7,4 @@ pub(super) mod refreshes;
 pub(super) mod refreshes_due;
 pub(super) mod repairs;
 pub(super) mod rounds;
+pub(super) mod rsa_refresh;

@@ -1,5 +1,5 @@
-//! Refreshes as the log sees them: the same rounds as a key generation, then two epochs beside each other until all
-//! have the new one.
+//! Refreshes of Ed25519 keys as the log sees them: the same rounds as a key generation, then two epochs beside each
+//! other until all have the new one.
 //!
 //! A refresh is a key generation among the nodes that hold shares, with polynomials that have no constant: the key
 //! and the threshold stay. At least t + 1 take part.
@@ -17,10 +17,11 @@
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
-    Blob, CeremonyId, CredentialId, EpochReceipt, EpochRetired, NodeId, NodeSigned, NodeStatement, OrderId, Refusal,
+    Blob, CeremonyId, CredentialId, Effect, EpochReceipt, EpochRetired, NodeId, NodeSigned, NodeStatement, OrderId,
+    Refusal,
 };
 
-use super::rounds;
+use super::{rounds, rsa_refresh};
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::credentials;
 use crate::registry::nodes::check_signature;
@@ -34,7 +35,7 @@ use crate::registry::store::{Overlay, StateStore, StateStoreError};
 /// it has the new one.
 const SWITCH_DEADLINES: u64 = 3;
 
-/// Opens a refresh that an order names.
+/// Opens a refresh of the Ed25519 keys that an order names, and makes its RSA keys due.
 pub(in crate::registry) fn start<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
@@ -45,14 +46,38 @@ pub(in crate::registry) fn start<S: StateStore>(
     if state.ceremony(ceremony)?.is_some() {
         return Err(Refusal::OrderReplayed.into());
     }
-    open(state, context, (ceremony, None), ids, |_, record| {
+    check_named(ids)?;
+    let mut others = Vec::new();
+    for id in ids {
+        match state.credential(*id)?.filter(|record| record.needs_shares() && record.is_rsa()) {
+            Some(record) if Effect::RsaRefresh.is_in(context.version) => {
+                rsa_refresh::order(state, context, *id, &record)?;
+            }
+            Some(_) | None => others.push(*id),
+        }
+    }
+    if others.is_empty() {
+        return Ok(Applied::Done);
+    }
+    open(state, context, (ceremony, None), &others, |_, record| {
         let needs = match (record.needs_shares(), record.is_ed25519()) {
             (true, true) => return Ok(()),
-            (true, false) => "an Ed25519 key: the shares of RSA keys cannot be made anew yet",
+            (true, false) => "an Ed25519 key: RSA keys are refreshed once every site has been upgraded",
             (false, _) => "a key that is in use",
         };
         Err(Refusal::CredentialState { state: record.state.to_string(), needs: needs.to_owned() })
     })
+}
+
+/// The credentials of a refresh are 1 or more, ascending, and not too many.
+pub(super) fn check_named(ids: &[CredentialId]) -> Result<(), Refusal> {
+    if ids.is_empty() || ids.len() > CEREMONY_CREDENTIALS_MAX || !ids.is_sorted_by(|left, right| left < right) {
+        return Err(Refusal::TooLarge {
+            what: "credentials (1 or more, ascending)".to_owned(),
+            limit: CEREMONY_CREDENTIALS_MAX as u64,
+        });
+    }
+    Ok(())
 }
 
 /// Opens a refresh of credentials that are all held by the same nodes, at least t + 1, and that `check` lets through.
@@ -63,14 +88,7 @@ pub(in crate::registry) fn open<S: StateStore>(
     ids: &[CredentialId],
     check: impl Fn(CredentialId, &CredentialRecord) -> Result<(), Refusal>,
 ) -> Result<Applied, ApplyAbort> {
-    let ascending = ids.is_sorted_by(|left, right| left < right);
-    if ids.is_empty() || ids.len() > CEREMONY_CREDENTIALS_MAX || !ascending {
-        return Err(Refusal::TooLarge {
-            what: "credentials (1 or more, ascending)".to_owned(),
-            limit: CEREMONY_CREDENTIALS_MAX as u64,
-        }
-        .into());
-    }
+    check_named(ids)?;
     let stores = state.store_numbers()?;
     let mut holders = None;
     for id in ids {

@@ -7,17 +7,20 @@
 //! logs `RefreshStarted` for a batch, and every node checks that each key is due. At most two are open at once. *If
 //! the leader crashes, the next one finds what is still due.* The identifier of a removed node is refused until no
 //! epoch counts it any more.
+//!
+//! An RSA key is also due when a node has joined, or an order has named it. Its refresh gives every node of the roster
+//! shares, so it does not wait for repairs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_protocol::limits::DUE_REFRESHES_OPEN_MAX;
 use warifu_protocol::wire::Applied;
-use warifu_protocol::{NodeId, NodeSigned, RefreshStart, Refusal, UnixMillis};
+use warifu_protocol::{CredentialId, NodeId, NodeSigned, ObjectVersion, RefreshStart, Refusal, UnixMillis};
 
 use super::{refreshes, rounds};
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::nodes::check_signature;
-use crate::registry::reader::{Registry, decode, encode, key, table};
+use crate::registry::reader::{Registry, decode, encode, key, read, table};
 use crate::registry::records::{CredentialRecord, StoreNumbers};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
@@ -33,6 +36,10 @@ pub enum RefreshCause {
     Ordered,
     /// They are older than the policy allows.
     Age,
+    /// A node of the roster is not a member of the RSA key.
+    NodeJoined(NodeId),
+    /// An order named the RSA key.
+    Named,
 }
 
 /// What says of a credential whether it is due, as the state stands: read once, for many credentials.
@@ -41,6 +48,11 @@ pub struct RefreshRules {
     stores: StoreNumbers,
     /// Whether a node was ever removed or replaced.
     any_gone: bool,
+    /// The roster, ascending, and whether it was ever changed.
+    nodes: Vec<NodeId>,
+    is_roster_revised: bool,
+    /// Log index of the latest order that named an RSA key.
+    named: Option<u64>,
     /// Log index of the latest order for every key, or for those of a node.
     ordered: BTreeMap<Option<NodeId>, u64>,
     /// Log index of the order that admitted each node on its present store.
@@ -68,6 +80,9 @@ impl RefreshRules {
         Ok(Self {
             stores: StoreNumbers::of(&cluster),
             any_gone: !cluster.retired.is_empty(),
+            nodes: cluster.node_ids(),
+            is_roster_revised: cluster.roster_version > ObjectVersion(1),
+            named: read(state, &key(table::RSA_REFRESH_ORDERED, &[]))?,
             ordered,
             replaced,
             in_repair,
@@ -76,10 +91,16 @@ impl RefreshRules {
         })
     }
 
-    /// Whether no credential can be due, whatever it is.
+    /// Whether no Ed25519 key can be due.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         !self.any_gone && self.replaced.is_empty() && self.ordered.is_empty() && self.after_millis == 0
+    }
+
+    /// Whether no RSA key can be due.
+    #[must_use]
+    pub fn is_idle_for_rsa(&self) -> bool {
+        self.is_idle() && !self.is_roster_revised && self.named.is_none()
     }
 
     /// Whether an order since `before` may have made other keys due. Time does, too, but nobody waits for that.
@@ -87,7 +108,7 @@ impl RefreshRules {
     pub fn makes_others_due_than(&self, before: &Self) -> bool {
         let of =
             |rules: &Self| (rules.stores.clone(), rules.ordered.clone(), rules.replaced.clone(), rules.after_millis);
-        of(self) != of(before)
+        of(self) != of(before) || self.named != before.named
     }
 
     /// Whether a credential will be due as soon as a node that lost its store has a share of it again.
@@ -98,29 +119,56 @@ impl RefreshRules {
         record.needs_shares() && record.is_ed25519() && self.replaced.iter().any(was_lost)
     }
 
-    /// Why a credential is due, if it is.
+    /// Why an Ed25519 key is due, if it is.
     #[must_use]
     pub fn cause(&self, record: &CredentialRecord) -> Option<RefreshCause> {
-        if !record.needs_shares() || !record.is_ed25519() {
-            return None;
+        // Repairs go first: what is short of shares needs them more than what has them all needs others.
+        let holds_again = |node| self.stores.holds(&record.share_nodes, node) && !self.in_repair.contains(&node);
+        let cause = || self.exposure(record, holds_again).or_else(|| self.age(record));
+        (record.needs_shares() && record.is_ed25519()).then(cause).flatten()
+    }
+
+    /// Why an RSA key is due, if it is.
+    ///
+    /// # Errors
+    /// When the store fails.
+    pub fn rsa_cause<S: StateStore>(
+        &self,
+        state: &S,
+        id: CredentialId,
+        record: &CredentialRecord,
+    ) -> Result<Option<RefreshCause>, StateStoreError> {
+        if !record.needs_shares() || !record.is_rsa() {
+            return Ok(None);
         }
+        let joined = self.nodes.iter().find(|node| !record.epoch_made.given.contains(node));
+        let cause = self.exposure(record, |_| true).or(joined.copied().map(RefreshCause::NodeJoined));
+        let cause = cause.or_else(|| self.age(record));
+        if cause.is_some() || self.named.is_none() {
+            return Ok(cause);
+        }
+        Ok(state.get(&key(table::RSA_REFRESH_ORDERED, &[id.as_ref()]))?.map(|_| RefreshCause::Named))
+    }
+
+    /// Why shares of the current epoch may be in the wrong hands. A replaced store counts if `counts` says so.
+    fn exposure(&self, record: &CredentialRecord, counts: impl Fn(NodeId) -> bool) -> Option<RefreshCause> {
         let made = &record.epoch_made;
         if let Some(gone) = made.given.iter().find(|node| self.stores.holding(**node).is_none()) {
             return Some(RefreshCause::HolderRemoved(*gone));
         }
-        // Repairs go first: what is short of shares needs them more than what has them all needs others.
-        let replaced = self.replaced.iter().find(|(node, index)| {
-            let holds_again = self.stores.holds(&record.share_nodes, **node) && !self.in_repair.contains(node);
-            made.index < **index && made.given.contains(node) && holds_again
-        });
+        let replaced = self
+            .replaced
+            .iter()
+            .find(|(node, index)| made.index < **index && made.given.contains(node) && counts(**node));
         if let Some((node, _)) = replaced {
             return Some(RefreshCause::StoreReplaced(*node));
         }
         let is_meant = |of: &Option<NodeId>| of.is_none_or(|node| made.given.contains(&node));
-        if self.ordered.iter().any(|(of, index)| made.index < *index && is_meant(of)) {
-            return Some(RefreshCause::Ordered);
-        }
-        let is_old = self.after_millis > 0 && made.at.plus(self.after_millis) <= self.now;
+        self.ordered.iter().any(|(of, index)| made.index < *index && is_meant(of)).then_some(RefreshCause::Ordered)
+    }
+
+    fn age(&self, record: &CredentialRecord) -> Option<RefreshCause> {
+        let is_old = self.after_millis > 0 && record.epoch_made.at.plus(self.after_millis) <= self.now;
         is_old.then_some(RefreshCause::Age)
     }
 }

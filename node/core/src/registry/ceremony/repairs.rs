@@ -122,6 +122,9 @@ pub(in crate::registry) fn commitments<S: StateStore>(
     }
     record.committed.push(helper);
     record.committed.sort_unstable();
+    if record.committed == record.helpers {
+        context.renew(&mut record.deadline);
+    }
     state.put(repair_message_key(body.ceremony, helper), encode(message));
     write(state, body.ceremony, &record);
     Ok(Applied::Done)
@@ -438,7 +441,7 @@ fn next_attempt<S: StateStore>(
     }
     record.attempt += 1;
     record.committed.clear();
-    record.deadline = context.now.plus(context.cluster.policy.ceremony_millis_max);
+    record.deadline = context.step_deadline();
     let stores = state.store_numbers()?;
     let lot = |node: NodeId| sha256(&[id.as_ref(), &record.attempt.to_be_bytes(), &[node.get()]].concat());
     let mut ranked: Vec<(u32, [u8; 32], NodeId)> = record

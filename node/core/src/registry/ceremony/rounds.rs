@@ -26,7 +26,7 @@ pub(in crate::registry) fn start<S: StateStore>(
     credentials: Vec<CredentialId>,
     candidates: Vec<NodeId>,
 ) {
-    let deadline = context.now.plus(context.cluster.policy.ceremony_millis_max);
+    let deadline = context.step_deadline();
     let record = CeremonyRecord { opened_by, ..CeremonyRecord::opened(kind, credentials, candidates, deadline) };
     write(state, id, &record);
     state.put(key(table::CEREMONY_OPEN, &[id.as_ref()]), Vec::new());
@@ -45,6 +45,7 @@ pub(in crate::registry) fn round1<S: StateStore>(
         .put(ceremony_message_key(body.ceremony, body.attempt, CeremonyMessage::Round1, message.node), encode(message));
     if record.round1.len() == record.participants.len() {
         record.step = CeremonyStep::Round2;
+        context.renew(&mut record.deadline);
     }
     write(state, body.ceremony, &record);
     Ok(Applied::Done)
@@ -68,6 +69,7 @@ pub(in crate::registry) fn round2_hashes<S: StateStore>(
     );
     if record.round2.len() == record.participants.len() {
         record.step = CeremonyStep::Confirm;
+        context.renew(&mut record.deadline);
     }
     write(state, body.ceremony, &record);
     Ok(Applied::Done)
@@ -182,7 +184,7 @@ pub(in crate::registry) fn restart<S: StateStore>(
         record.participants.clone_from(&record.candidates);
     }
     record.attempt += 1;
-    record.deadline = context.now.plus(context.cluster.policy.ceremony_millis_max);
+    record.deadline = context.step_deadline();
     record.step = CeremonyStep::Round1;
     record.round1.clear();
     record.round2.clear();

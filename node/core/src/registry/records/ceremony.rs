@@ -39,7 +39,7 @@ pub struct CeremonyRecord {
     pub credentials: Vec<CredentialId>,
     /// Participants of this attempt, ascending.
     pub participants: Vec<NodeId>,
-    /// Entry time from which this attempt may be aborted.
+    /// Entry time from which the present step of this attempt is overdue.
     pub deadline: UnixMillis,
     /// Where it stands.
     pub step: CeremonyStep,

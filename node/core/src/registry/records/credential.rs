@@ -61,9 +61,10 @@ pub struct CredentialRecord {
 /// How an epoch of shares came to be.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct EpochMade {
-    /// Log index of the entry with which it came into use; 0 before there is a key.
+    /// Log index of the entry with which it came into use, or with which its refresh of an RSA key started; 0 before
+    /// there is a key.
     pub index: u64,
-    /// Time of that entry.
+    /// When it came into use.
     pub at: UnixMillis,
     /// Nodes that were ever given a share of it, ascending, whatever became of it there: as long as one of them is not
     /// in the roster any more, the key is due for a refresh.
@@ -338,8 +339,8 @@ impl CredentialRecord {
         matches!(self.suite(), Some(Suite::Rsa(_)))
     }
 
-    /// Whether a node can have shares of the current epoch: all can of an Ed25519 key, and of an RSA key those that it
-    /// was dealt to.
+    /// Whether a node can have shares of the current epoch: all can of an Ed25519 key, and of an RSA key the members of
+    /// that epoch.
     #[must_use]
     pub fn may_hold_share(&self, node: NodeId) -> bool {
         let key = self.key.as_ref().and_then(|key| GroupKey::decode(key.public_key_package.as_slice()).ok());
@@ -358,10 +359,9 @@ impl CredentialRecord {
         PublicPackage::decode(self.key.as_ref()?.public_key_package.as_slice()).ok()?.verifying_share(node.get())
     }
 
-    /// Whether shares of this epoch are worth nothing any more; those of an epoch that is still to come are of a
-    /// refresh under way.
+    /// Whether this epoch was in use and is no more. Of later epochs the record alone cannot tell.
     #[must_use]
-    pub fn is_over(&self, epoch: Epoch) -> bool {
+    pub(crate) fn is_over(&self, epoch: Epoch) -> bool {
         epoch < self.epoch && self.share_nodes_of(epoch).is_none()
     }
 

@@ -7,6 +7,7 @@ mod crl;
 mod dealing;
 mod due;
 mod plan;
+mod rsa_refresh;
 
 pub use access::*;
 pub use ceremony::*;
@@ -15,4 +16,5 @@ pub use crl::*;
 pub use dealing::*;
 pub(super) use due::Due;
 pub use plan::*;
+pub use rsa_refresh::*;
 pub use warifu_protocol::ClusterRecord;

@@ -1,0 +1,253 @@
+//! Refreshes of RSA keys: what starts them, and what they leave.
+
+use warifu_core::registry::{Registry as _, RsaRefreshStep, VoidCause, encode, table};
+use warifu_protocol::{
+    Blob, Command, CredentialId, Epoch, LogEntry, OrderCommand, RefreshStart, RsaRefresh, RsaRefreshFault,
+    RsaRefreshMessage as Message, Sha256,
+};
+use warifu_testkit::{HOUR, identity, node};
+
+use crate::roster::{new_keys, roster};
+use crate::rsa_sites::{DEALT, Sites, honest, in_messages, nodes};
+use crate::support::{Steps as _, policy};
+
+fn waits_for(all: &Sites) -> Vec<(u8, &'static str)> {
+    let progress = all.sites[&2].ceremonies.rsa_refresh(all.world.now, &all.world.store).unwrap();
+    progress.waits_for.into_iter().map(|(site, cause)| (site.get(), cause)).collect()
+}
+
+#[test]
+fn keys_follow_the_roster_and_sign_after_every_entry() {
+    let mut all = Sites::with_keys(2);
+    all.run_for(15_000);
+    assert_eq!(all.world.store.dealing_epoch().unwrap(), DEALT, "nothing is due");
+
+    all.add(6);
+    all.run_for(15_000);
+    assert_eq!((all.open(), waits_for(&all)), (None, vec![(6, "not-started")]));
+    all.start_new(6);
+    let (key, mut entries, mut both) = (all.keys[0], 0, 0);
+    all.run_until(|all| {
+        if std::mem::replace(&mut entries, all.world.entries.len()) != entries {
+            let record = all.world.credential(key);
+            all.assert_signs(key, record.epoch, &[3, 4, 5]);
+            if let Some(previous) = record.previous {
+                all.assert_signs(key, previous.epoch, &[1, 2, 5]);
+                both += 1;
+            }
+        }
+        all.is_refreshed(DEALT)
+    });
+    assert!(both > 0);
+    let joined = all.must_refresh(DEALT);
+
+    all.remove(1);
+    let left = all.must_refresh(joined);
+    all.replace(2);
+    all.replace(5);
+    all.must_refresh(left);
+    all.assert_signs(key, all.world.credential(key).epoch, &[2, 5, 6]);
+    assert_eq!(all.world.credential(key).epoch_made.given, nodes(&[2, 3, 4, 5, 6]));
+    all.run_for(15_000);
+    assert!(
+        all.sites.values().all(|site| site.ceremonies.rsa_refresh(all.world.now, &all.world.store).unwrap().due == 0)
+    );
+    assert_eq!(all.world.records_in(table::RSA_REFRESH), 0);
+}
+
+#[test]
+fn a_key_that_rests_on_t_sites_is_refreshed_once_all_sites_know_how() {
+    let mut all = Sites::with_keys(1);
+    for (new, old) in [(6, 1), (7, 2)] {
+        all.add(new);
+        all.start_new(new);
+        all.remove(old);
+    }
+    all.world.put(table::LOG_VERSION, &[], encode(&2_u16));
+    all.run_for(15_000);
+    assert_eq!(all.world.store.dealing_epoch().unwrap(), DEALT);
+    let order = OrderCommand::Refresh { credentials: all.keys.clone() };
+    all.world.refuses_order("in version 2", "credential-state", order);
+    all.world.upgrade();
+    all.run_to(|step| step == RsaRefreshStep::Keys);
+    assert_eq!(all.open().unwrap().dealers, nodes(&[3, 4, 5]));
+    all.must_refresh(DEALT);
+}
+
+#[test]
+fn an_order_or_age_makes_keys_due_and_an_order_after_the_start_is_served_again() {
+    let mut all = Sites::with_keys(2);
+    let [first, second] = all.keys[..] else { panic!("two keys") };
+    let epochs = |all: &Sites| [first, second].map(|id| all.world.credential(id).epoch.0);
+    all.order(OrderCommand::Refresh { credentials: vec![second] });
+    all.run_to(|step| step == RsaRefreshStep::Pieces);
+    all.order(OrderCommand::Refresh { credentials: vec![second] });
+    all.run_for(40_000);
+    assert_eq!(epochs(&all), [1, 3]);
+
+    all.refresh_all();
+    all.run_to(|step| step == RsaRefreshStep::Pieces);
+    all.refresh_all();
+    all.run_for(40_000);
+    assert_eq!(epochs(&all), [5, 5]);
+
+    all.order(policy(|policy| policy.refresh_after_millis = HOUR));
+    all.run_for(15_000);
+    assert_eq!(epochs(&all), [5, 5]);
+    let later = all.world.now.plus(HOUR);
+    all.world.pass_to(later);
+    assert_eq!(all.must_refresh(Epoch(5)), Epoch(6));
+}
+
+#[test]
+fn entries_out_of_place_are_refused_and_change_nothing() {
+    let mut all = Sites::with_keys(2);
+    let [first, second] = all.keys[..] else { panic!("two keys") };
+    let refuses = |all: &mut Sites, case, code, site, message| {
+        let command = all.message(site, message);
+        all.world.refuses(case, code, command);
+    };
+    let start = |credentials: &[CredentialId]| Message::Start { credentials: credentials.to_vec() };
+    refuses(&mut all, "without a cause", "refresh-not-due", 1, start(&[first]));
+    all.refresh_all();
+    refuses(&mut all, "no keys", "too-large", 1, start(&[]));
+    refuses(&mut all, "a key twice", "too-large", 1, start(&[first, first]));
+    refuses(&mut all, "descending", "too-large", 1, start(&[second, first]));
+    refuses(&mut all, "unknown", "credential-unknown", 1, start(&[CredentialId::new([0xff; 16])]));
+    refuses(&mut all, "before a start", "ceremony-step", 1, Message::Overdue);
+    let as_ed25519 = all.sites[&1].identity.sign(RefreshStart { credentials: vec![first] });
+    all.world.refuses("as an Ed25519 key", "refresh-not-due", Command::RefreshStarted(as_ed25519));
+    let whole = all.world.credential(second);
+    all.world.edit_credential(second, |record| record.share_nodes.truncate(2));
+    refuses(&mut all, "too few holders", "holders-too-few", 1, start(&[first, second]));
+    all.world.put_credential(second, &whole);
+
+    let started = all.message(4, start(&[first]));
+    all.world.must(started.clone());
+    let keys = |bytes: usize, hashes: usize| Message::Keys {
+        one_time_key: Blob(vec![1; bytes]),
+        seed_hashes: Blob(vec![1; 32 * hashes]),
+    };
+    let another = all.sites[&1].identity.sign(RsaRefresh { epoch: Epoch(3), message: start(&[second]) });
+    all.world.refuses("a second attempt", "too-large", Command::RsaRefresh(another));
+    let stranger = identity(all.world.cluster(), 9).sign(RsaRefresh { epoch: Epoch(2), message: keys(32, 0) });
+    all.world.refuses("of no site", "node-unknown", Command::RsaRefresh(stranger));
+    refuses(&mut all, "a dealer without hashes", "malformed", 1, keys(32, 0));
+    refuses(&mut all, "hashes of no dealer", "malformed", 4, keys(32, 10));
+    refuses(&mut all, "a long key", "malformed", 4, keys(2_000, 0));
+    refuses(&mut all, "pieces before the keys", "ceremony-step", 1, Message::Pieces(Vec::new()));
+    refuses(&mut all, "a receipt before the switch", "ceremony-step", 1, Message::Receipt);
+    refuses(&mut all, "overdue in time", "ceremony-not-overdue", 1, Message::Overdue);
+    refuses(&mut all, "a key wrong without pieces", "ceremony-step", 1, Message::Abort(RsaRefreshFault::Key(first)));
+    refuses(&mut all, "a stranger accused", "ceremony-participant", 1, Message::Abort(RsaRefreshFault::Site(node(9))));
+    all.step(4);
+    refuses(&mut all, "a second key", "ceremony-duplicate", 4, keys(32, 0));
+
+    all.run_to(|step| step == RsaRefreshStep::Pieces);
+    refuses(&mut all, "pieces of no dealer", "ceremony-participant", 4, Message::Pieces(vec![Blob::default()]));
+    refuses(&mut all, "no piece", "ceremony-packages", 1, Message::Pieces(Vec::new()));
+    refuses(&mut all, "a short piece", "malformed", 1, Message::Pieces(vec![Blob(vec![1; 148])]));
+    all.run_to(|step| matches!(step, RsaRefreshStep::Confirm { .. }));
+    refuses(&mut all, "another outcome", "malformed", 1, Message::Confirm { outcome: Sha256::new([1; 32]) });
+    refuses(&mut all, "a key of no attempt", "credential-unknown", 1, Message::Abort(RsaRefreshFault::Key(second)));
+    all.run_to(|step| step == RsaRefreshStep::Switch);
+    refuses(&mut all, "an abort after the switch", "ceremony-step", 1, Message::Abort(RsaRefreshFault::Own));
+    all.run_until(|all| all.open().is_none());
+    all.refresh_all();
+    all.world.refuses("a start once more", "ceremony-step", started);
+}
+
+#[test]
+fn every_set_of_dealers_has_its_turn_then_a_pause_follows_and_removing_the_absent_site_ends_it() {
+    let mut all = Sites::with_keys(1);
+    all.site(5).is_up = false;
+    all.refresh_all();
+    let mut turns = Vec::new();
+    for count in 1..=10 {
+        all.run_until(|all| all.open().is_some_and(|open| open.awaited == [node(5)]));
+        turns.push(all.open().unwrap().dealers);
+        all.world.now = all.open().unwrap().deadline;
+        all.run_until(|all| all.failures().is_some_and(|failures| failures.count == count));
+    }
+    assert!(turns.is_sorted_by(|one, next| one < next) && turns[0] == nodes(&[1, 2, 3]), "{turns:?}");
+    assert_eq!(waits_for(&all), [(5, "overdue")]);
+    let early = all.message(1, Message::Start { credentials: all.keys.clone() });
+    all.world.refuses("in the pause", "ceremony-not-overdue", early);
+    let paused_at = all.world.now;
+    all.run_to(|step| step == RsaRefreshStep::Keys);
+    assert!(all.world.now >= paused_at.plus(60_000));
+    assert_eq!(all.open().unwrap().dealers, turns[0]);
+
+    all.remove(5);
+    assert_eq!((all.open(), all.failures()), (None, None));
+    all.must_refresh(DEALT);
+}
+
+#[test]
+fn a_key_that_is_found_wrong_is_tried_alone_and_holds_no_other_back() {
+    let mut all = Sites::with_keys(2);
+    let [bad, good] = all.keys[..] else { panic!("two keys") };
+    all.mischief = in_messages(1, |mut message| {
+        if let Message::Pieces(pieces) = &mut message {
+            pieces[0].0[147] ^= 1;
+        }
+        Some(message)
+    });
+    all.refresh_all();
+    all.run_until(|all| all.failures().is_some());
+    assert_eq!(all.failures().unwrap().cause, VoidCause::WrongShares);
+    let together = all.message(1, Message::Start { credentials: vec![bad, good] });
+    all.world.refuses("with another key", "too-large", together);
+    all.mischief = honest();
+    all.must_refresh(DEALT);
+    assert_ne!(all.world.credential(bad).epoch, all.world.credential(good).epoch);
+    assert_eq!(all.world.records_in(table::RSA_REFRESH_ALONE), 0);
+}
+
+#[test]
+fn a_lost_store_or_a_destroyed_key_makes_an_attempt_void_but_undoes_no_switch() {
+    let mut all = Sites::with_keys(2);
+    all.refresh_all();
+    all.run_until(|all| all.sites[&1].disk.0.len() == 4);
+    all.replace(4);
+    assert_eq!((all.open(), all.world.credential(all.keys[0]).epoch), (None, DEALT));
+    all.run_to(|step| step == RsaRefreshStep::Pieces);
+    let credential = all.keys.pop().unwrap();
+    all.order(OrderCommand::Destroy { credential });
+    assert_eq!(all.open(), None);
+    all.sites.values_mut().for_each(|site| site.disk.0.retain(|(id, _), _| *id != credential));
+
+    all.mischief = in_messages(5, |message| (message != Message::Receipt).then_some(message));
+    all.run_until(|all| all.open().is_some_and(|open| open.step == RsaRefreshStep::Switch && open.awaited.len() == 1));
+    let switched = all.open().unwrap().epoch;
+    all.run_for(61_000);
+    assert_eq!(waits_for(&all), [(5, "no-receipt")]);
+    all.mischief = honest();
+    all.replace(5);
+    let record = all.world.credential(all.keys[0]);
+    assert_eq!((all.open(), record.epoch, record.previous), (None, switched, None));
+    all.must_refresh(switched);
+}
+
+#[test]
+fn a_roster_that_rsa_keys_do_not_fit_is_refused_while_there_are_any() {
+    let mut all = Sites::with_keys(1);
+    let mut cluster = all.world.store.cluster().unwrap();
+    cluster.threshold.0 = 5;
+    cluster.nodes.extend((6..=10).map(|number| new_keys(number, 1)));
+    all.world.put(table::CLUSTER, &[], encode(&cluster));
+    let mut plans = all.world.store.membership_plans().unwrap();
+    plans.current.voters.extend(cluster.node_ids());
+    all.world.put(table::MEMBERSHIP_PLAN, &[], encode(&plans));
+    let eleventh = roster(&all.world, |nodes| nodes.push(new_keys(11, 1)));
+    let order = all.approved(eleventh);
+    let refusal = all.world.refuses("5 of 11", "roster-refused", order.clone());
+    assert!(refusal.to_string().contains("330 shares"), "{refusal}");
+
+    let before = all.world.store.clone();
+    let released = LogEntry::new(all.world.now, order.clone()).in_version(2).encode().unwrap();
+    assert!(all.world.apply_bytes(released).verdict.outcome.is_ok(), "an entry of version 2 keeps its effect");
+    all.world.store = before;
+    all.order(OrderCommand::Destroy { credential: all.keys[0] });
+    all.world.must(order);
+}
