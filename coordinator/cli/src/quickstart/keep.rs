@@ -42,10 +42,10 @@ pub(super) fn text(told: &Told, agent: &TrialAgent, program: &Path) -> String {
          operations    {} {}\n\
          the agent     {agent_url}/ for people at the clinic\n\
          Sign a prescription as the clinic's software does, by the agent of its machine:\n  \
-         curl --fail-with-body -sS {agent_url}/v1/sign -H \"Authorization: Bearer $(cat {token})\" \
+         curl --fail-with-body -sS --noproxy '*' {agent_url}/v1/sign -H \"Authorization: Bearer $(cat {token})\" \
          -d \"{{\\\"holder\\\":\\\"{DOCTOR}\\\",\\\"id\\\":\\\"visit-1\\\",\\\"csv\\\":\\\"$(base64 < {data} | tr -d '\\n')\\\"}}\"\n  \
          {program} terminal sign {data} {signed_by_agent} --holder {DOCTOR} --agent {config}\n\
-         How it is:\n  {program} status {at_operations}\n  curl --cacert {ca} --cert {} --key {} {url}/v1/status\n\
+         How it is:\n  {program} status {at_operations}\n  curl --noproxy '*' --cacert {ca} --cert {} --key {} {url}/v1/status\n\
          Its credentials:\n  {program} credential list {at_operations}\n\
          Log in as the doctor, sign a prescription, log out:\n  {login}\n  \
          {program} terminal sign {} --session {session} --kind prescription --out {signed} {at_clinic}\n  \
