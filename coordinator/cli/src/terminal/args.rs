@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
+use warifu_api::ApiClient;
 use warifu_document::signature::check_prescription_inside;
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, SignaturePlace, XmlDocument, canonical_digest, to_utf8};
 use warifu_pki::{Certificate, TrustAnchor};
@@ -19,7 +20,7 @@ use super::error::TerminalError;
 use super::login::{LoginTerms, check_clock, close, open_session, prepare};
 use super::session_file::{Numbering, SessionFile, SessionSecret};
 use super::sessions::{SessionsArgs, sessions};
-use super::sign::Draft;
+use super::sign::{Draft, Prepared, SignedDocument};
 use crate::agent::{self, ServeArgs};
 use crate::card::CardArgs;
 use crate::clock::now;
@@ -28,7 +29,7 @@ use crate::console::Console;
 use crate::error::chain;
 use crate::files::{self, MODE_PUBLIC};
 use crate::keys::{KeyKind, LocalKey, TerminalKey};
-use crate::orders::{OrderArgs, load_cluster, load_genesis};
+use crate::orders::{OrderArgs, OrderError, load_cluster, load_genesis};
 
 /// The clinic's or pharmacy's machine
 #[derive(clap::Subcommand, Debug)]
@@ -158,7 +159,7 @@ pub struct SignArgs {
     #[arg(value_name = "OUT", conflicts_with = "out", required_unless_present = "out")]
     signed: Option<PathBuf>,
     /// Have this machine's agent sign it for the holder whom it calls so
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["session", "genesis", "roster", "intermediates"], requires = "agent")]
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["session", "intermediates"], requires = "agent")]
     pub(super) holder: Option<Name>,
     /// With --holder: the agent's configuration, agent.toml
     #[arg(long, value_name = "FILE", env = "WARIFU_AGENT")]
@@ -190,7 +191,7 @@ pub struct SignArgs {
     genesis: Option<PathBuf>,
     /// The orders that changed the cluster, as `warifu roster export` writes them; needed when pinned CAs have changed
     /// since the login
-    #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER", requires = "genesis")]
+    #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
     roster: Option<PathBuf>,
     /// CA certificate between the holder's and a pinned CA
     #[arg(long = "intermediate", value_name = "FILE")]
@@ -352,6 +353,10 @@ async fn sign(args: &SignArgs, console: Console) -> Result<(), TerminalError> {
     let (Some(kind), Some(session), out) = (args.kind, &args.session, args.out()) else {
         unreachable!("the parser asks for both")
     };
+    // Not left to the parser: with --holder, either may be in the environment and means nothing.
+    if args.roster.is_some() && args.genesis.is_none() {
+        return Err(OrderError::Unfit { reason: "--roster needs --genesis <FILE>".to_owned() }.into());
+    }
     let kind = kind.into();
     let xml = read_document(&args.document, console)?;
     let client = args.connection.client()?;
@@ -371,29 +376,8 @@ async fn sign(args: &SignArgs, console: Console) -> Result<(), TerminalError> {
         console.say(format!("Accepted as you say: {}.", chain(&problem)));
     }
     let draft = Draft { xml, kind, reference: args.reference.clone(), accept_unverified_prescription: is_unverified };
-    let (prepared, numbering) = file.prepare(draft, now())?;
+    let (prepared, signed) = send(&mut file, &draft, &client, (&anchors, &intermediates), console).await?;
     let Request { seq, signing_time, ref document_id, .. } = prepared.request.request;
-    match numbering {
-        Numbering::New => {}
-        Numbering::Again => {
-            console.say(format!("Number {seq} was sent at {signing_time} without a definite answer: the same request is sent again."))
-        }
-        Numbering::InPlaceOf { seq: earlier } => console.say(format!(
-            "Number {earlier} was sent for this document without a definite answer, and its signing time is too old to be sent again: \
-             it may have been signed. This is number {seq}."
-        )),
-    }
-    let signed = match prepared.sign_under(&client, &anchors, &intermediates).await {
-        Ok(signed) => signed,
-        Err(error) => {
-            if error.is_definite() {
-                file.settle(&prepared.request)?;
-            } else if matches!(error, TerminalError::Api(_) | TerminalError::Refused { .. }) {
-                console.say("No definite answer came. Run the same command again: the document is signed once, however often it is sent.");
-            }
-            return Err(error);
-        }
-    };
     files::write_new(out, signed.xml.as_bytes(), MODE_PUBLIC)?;
     // Only now: an answer that is not kept is no better than a lost one.
     file.settle(&prepared.request)?;
@@ -416,6 +400,50 @@ async fn sign(args: &SignArgs, console: Console) -> Result<(), TerminalError> {
         )
     });
     Ok(())
+}
+
+/// Sends the request for a document: its pending one, or a new one if it has none that the sites still take.
+async fn send(
+    file: &mut SessionFile,
+    draft: &Draft,
+    client: &ApiClient,
+    (anchors, intermediates): (&[TrustAnchor], &[Certificate]),
+    console: Console,
+) -> Result<(Prepared, SignedDocument), TerminalError> {
+    let say_too_old = |seq| {
+        console.say(format!(
+            "Number {seq} was sent for this document without a definite answer, and its signing time is too old to be sent again: \
+             it may have been signed. The document gets a new number."
+        ));
+    };
+    // At most twice: a settled request is not repeated.
+    loop {
+        let (prepared, numbering) = file.prepare(draft.clone(), now())?;
+        let Request { seq, signing_time, .. } = prepared.request.request;
+        match numbering {
+            Numbering::New => {}
+            Numbering::Again => console.say(format!(
+                "Number {seq} was sent at {signing_time} without a definite answer: the same request is sent again."
+            )),
+            Numbering::InPlaceOf { seq: earlier } => say_too_old(earlier),
+        }
+        let error = match prepared.sign_under(client, anchors, intermediates).await {
+            Ok(signed) => return Ok((prepared, signed)),
+            Err(error) => error,
+        };
+        if error.is_definite() {
+            file.settle(&prepared.request)?;
+            // Sites take a request for an RSA key for a shorter time than the policy says.
+            let is_skew = matches!(&error, TerminalError::Refused { problem } if problem.code() == "signing-time-skew");
+            if is_skew && numbering == Numbering::Again {
+                say_too_old(seq);
+                continue;
+            }
+        } else if matches!(error, TerminalError::Api(_) | TerminalError::Refused { .. }) {
+            console.say("No definite answer came. Run the same command again: the document is signed once, however often it is sent.");
+        }
+        return Err(error);
+    }
 }
 
 /// Reads a document as people save it.
