@@ -11,6 +11,7 @@ use clap::{CommandFactory as _, Parser, Subcommand};
 use rustix::process::{Resource, getrlimit};
 use tokio::sync::watch;
 use tracing_subscriber::EnvFilter;
+use warifu_core::printable;
 use warifu_protocol::NodeId;
 
 use crate::admin::{self, AdminReply, AdminRequest, RotationOutcome};
@@ -149,14 +150,19 @@ pub fn run_main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Ok(arguments) => arguments,
         Err(error) => {
             // A closed terminal cannot be told.
-            let _ = error.print();
+            let _ = if error.use_stderr() {
+                // It quotes the argument, which may be a file's name.
+                write!(std::io::stderr(), "{}", printable::lines(&error.to_string()))
+            } else {
+                error.print()
+            };
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2));
         }
     };
     match carry_out(arguments) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            let _ = writeln!(std::io::stderr(), "warifu-node: {error:#}");
+            let _ = writeln!(std::io::stderr(), "warifu-node: {}", printable::message(&format!("{error:#}")));
             ExitCode::FAILURE
         }
     }
@@ -221,7 +227,7 @@ async fn ask(socket: PathBuf, request: AdminCommand) -> anyhow::Result<()> {
 }
 
 fn print(value: &impl serde::Serialize) -> anyhow::Result<()> {
-    put(&serde_json::to_string_pretty(value)?)
+    put(&printable::json(&serde_json::to_string_pretty(value)?))
 }
 
 /// Writes to standard output. A reader that has read enough is no error.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{Registry as _, StateStore};
-use warifu_core::{describe, registry};
+use warifu_core::{describe, officer_reserve, registry};
 use warifu_protocol::{AuditEntry, AuditEvent, Consent, NodeSigned, Order, Refusal, UnixMillis};
 
 use crate::clock;
@@ -66,6 +66,8 @@ impl ConsentService {
         let mut lines = describe::order(&order.body);
         lines.push("against the cluster as this node knows it:".to_owned());
         lines.extend(view.cluster()?.describe_change(&order.body.command).into_iter().map(|line| format!("  {line}")));
+        let warnings = officer_reserve::warnings_after(&view.cluster()?, &order.body.command);
+        lines.extend(warnings.iter().map(|warning| format!("warning: {warning}")));
         lines.push(format!("approved so far by {}", approvers(order)));
         lines.push(format!("SHA-256 of what is consented to: {}", order.body.digest()));
         Ok(lines)

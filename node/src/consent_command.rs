@@ -5,6 +5,7 @@ use std::os::unix::fs::{MetadataExt as _, fchown};
 use std::path::Path;
 
 use anyhow::Context as _;
+use warifu_core::printable;
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
 use warifu_protocol::{Order, text};
 
@@ -26,7 +27,7 @@ pub(crate) async fn run(socket: &Path, path: &Path, yes: bool) -> anyhow::Result
     };
     let mut out = std::io::stderr();
     for line in lines {
-        writeln!(out, "{line}")?;
+        writeln!(out, "{}", printable::line(&line))?;
     }
     if !yes {
         write!(out, "Consent to this order for this site? [y/N] ")?;
@@ -48,7 +49,7 @@ pub(crate) async fn run(socket: &Path, path: &Path, yes: bool) -> anyhow::Result
         out,
         "node {node} consents; {} of the consents that are needed are in {}",
         order.consents.len(),
-        path.display()
+        printable::line(&path.to_string_lossy())
     );
     Ok(())
 }

@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tempfile::TempDir;
 use warifu::card::{CardAlgorithm, Pin, SoftwareCard};
-use warifu::credential::fetch_crls;
+use warifu::credential::{Web, fetch_crls};
 use warifu::keys::{KeyKind, LocalKey, OfficerKeyFile, Passphrase, TerminalKey};
 use warifu::orders::read_packets;
 use warifu::terminal::{SessionFile, SessionSecret};
@@ -98,7 +98,7 @@ pub(crate) fn backups() -> Vec<Vec<u8>> {
 /// Certificates and revocation lists, in PEM or DER.
 pub(crate) fn pki_file(bytes: &[u8]) -> bool {
     from_file(bytes, |path| {
-        let list = futures::executor::block_on(fetch_crls(path.to_str().expect("a path in Unicode")));
+        let list = futures::executor::block_on(fetch_crls(path.to_str().expect("a path in Unicode"), &Web::default()));
         load_anchors(&[path.to_owned()]).is_ok() || list.is_ok()
     })
 }

@@ -46,6 +46,8 @@ pub const CSR: &str = "/v1/credentials/{credential}/csr";
 pub const OBJECT_VERSION: &str = "/v1/objects/{kind}/{id}/version";
 /// `GET` (ca, operations, auditor): orders that changed the cluster since the genesis; query `after`, a revision.
 pub const ROSTER: &str = "/v1/roster";
+/// `GET` (ca, operations, auditor): the present officers, and the policy that says how many of them an order needs.
+pub const OFFICERS: &str = "/v1/officers";
 /// `GET` (ca, operations, auditor): a ceremony.
 pub const CEREMONY: &str = "/v1/ceremonies/{ceremony}";
 /// `GET` (any role; a platform for its own sessions): how far a stop is, and who obeys.

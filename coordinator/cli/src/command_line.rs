@@ -5,6 +5,7 @@ use std::io::Write as _;
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser};
+use warifu_core::printable;
 
 use crate::card_command::{self, CardCommand};
 use crate::completions::{self, CompletionsArgs};
@@ -115,11 +116,16 @@ pub fn run_main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Ok(arguments) => arguments,
         Err(error) => {
             // A closed terminal cannot be told.
-            let _ = error.print();
+            let _ = if error.use_stderr() {
+                // It quotes the argument, which may be a file's name.
+                write!(std::io::stderr(), "{}", printable::lines(&error.to_string()))
+            } else {
+                error.print()
+            };
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(Exit::Usage as u8));
         }
     };
-    match arguments.command {
+    let exit = match arguments.command {
         #[cfg(feature = "embedded")]
         Command::Node(daemon) => warifu_node::run_main(std::iter::once("warifu-node".into()).chain(daemon.arguments)),
         #[cfg(feature = "embedded")]
@@ -135,7 +141,9 @@ pub fn run_main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
             },
             Err(error) => fail(&chain(&error), error.exit()),
         },
-    }
+    };
+    crate::card::unload_modules();
+    exit
 }
 
 fn run_command(command: Command) -> Result<Exit, CommandError> {
@@ -159,6 +167,7 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
             Command::TrialCa(group) => trial_command::run(group.command, Console::new(group.json))?,
             Command::Status { json, connection } => {
                 let able = status::run(&connection, Console::new(json)).await?;
+                officer::warn_of_reserve(&connection.client()?, Console::new(json)).await;
                 return Ok(if able { Exit::Done } else { Exit::Unknown });
             }
             Command::Receipts(group) => {
@@ -174,7 +183,7 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
 }
 
 fn fail(text: &str, exit: Exit) -> ExitCode {
-    let _ = writeln!(std::io::stderr(), "error: {text}");
+    Console::new(false).complain(text);
     exit.into()
 }
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use warifu_api::{ApiClient, ApiClientConfig, ApiError};
+use warifu_api::{ApiClient, ApiClientConfig, ApiError, Proxy};
 
 use crate::files::{self, FileError};
 
@@ -26,6 +26,10 @@ pub struct ConnectionArgs {
     /// PEM file of the client's private key, readable by its owner only
     #[arg(long, value_name = "FILE", env = "WARIFU_KEY")]
     pub key: Option<PathBuf>,
+
+    /// HTTP proxy for the coordinator, or `none` [default: HTTPS_PROXY, unless NO_PROXY names the host]
+    #[arg(long, value_name = "URL", env = "WARIFU_PROXY", hide_env_values = true)]
+    pub proxy: Option<Proxy>,
 
     /// Seconds to wait for an answer
     #[arg(long, value_name = "SECONDS", default_value_t = DEADLINE_SECONDS, value_parser = clap::value_parser!(u64).range(1..=600))]
@@ -68,7 +72,7 @@ impl ConnectionArgs {
             key_pem: files::read_secret_text(key, "client key", PEM_BYTES_MAX)?.to_vec(),
             deadline: Duration::from_secs(self.timeout),
         };
-        Ok(ApiClient::new(&config)?)
+        Ok(ApiClient::with_proxy(&config, self.proxy.clone())?)
     }
 }
 

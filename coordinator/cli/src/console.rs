@@ -1,4 +1,6 @@
 //! Talking to the person: facts to standard output, questions and progress to standard error.
+//!
+//! Everything that leaves here is made [`printable`], so callers pass names and answers as they are.
 
 use std::io::{self, BufRead, IsTerminal, Write};
 use std::sync::OnceLock;
@@ -7,6 +9,7 @@ use comfy_table::presets::UTF8_FULL_CONDENSED;
 use comfy_table::{ContentArrangement, Table};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde::Serialize;
+use warifu_core::printable;
 
 /// Why nothing was done: the person did not agree.
 #[derive(Debug, thiserror::Error)]
@@ -41,18 +44,26 @@ impl Console {
         self.json
     }
 
-    /// Writes a line for people. A reader that has gone away is no error of the command.
+    /// Writes one line for people; a line break in it is escaped. A reader that has gone away is no error of the
+    /// command.
     pub fn say(self, text: impl AsRef<str>) {
-        let _ = if self.json {
-            writeln!(io::stderr(), "{}", text.as_ref())
-        } else {
-            writeln!(io::stdout(), "{}", text.as_ref())
-        };
+        let text = printable::line(text.as_ref());
+        let _ = if self.json { writeln!(io::stderr(), "{text}") } else { writeln!(io::stdout(), "{text}") };
+    }
+
+    /// As [`Self::say`], for a text whose line breaks are the program's own.
+    pub fn say_lines(self, text: impl AsRef<str>) {
+        text.as_ref().split('\n').for_each(|line| self.say(line));
+    }
+
+    /// Writes a warning of one line to standard error.
+    pub fn warn(self, text: impl AsRef<str>) {
+        let _ = writeln!(io::stderr(), "warning: {}", printable::line(text.as_ref()));
     }
 
     /// Writes what went wrong to standard error.
     pub fn complain(self, text: impl AsRef<str>) {
-        let _ = writeln!(io::stderr(), "error: {}", text.as_ref());
+        let _ = writeln!(io::stderr(), "error: {}", printable::message(text.as_ref()));
     }
 
     /// Writes the command's data: as JSON, or as `text` makes it for people.
@@ -61,9 +72,9 @@ impl Console {
     /// Never for this program's types: they hold no map with keys that are no text.
     pub fn data<T: Serialize>(self, data: &T, text: impl FnOnce() -> String) {
         let text = if self.json {
-            serde_json::to_string_pretty(data).expect("the program's types serialize to JSON")
+            printable::json(&serde_json::to_string_pretty(data).expect("the program's types serialize to JSON"))
         } else {
-            text()
+            printable::lines(&text())
         };
         put(format!("{text}\n").as_bytes());
     }
@@ -79,6 +90,7 @@ impl Console {
         if !io::stdin().is_terminal() {
             return Err(ConfirmError::NoTerminal);
         }
+        let question = printable::line(question);
         let _ = write!(io::stderr(), "{question} Type `yes`: ").and_then(|()| io::stderr().flush());
         let mut answer = String::new();
         io::stdin().lock().read_line(&mut answer).map_err(ConfirmError::Input)?;
@@ -90,7 +102,7 @@ impl Console {
     pub fn spinner(self, text: &str) -> ProgressBar {
         let bar = ProgressBar::new_spinner();
         bar.set_style(ProgressStyle::with_template("{spinner} {msg} ({elapsed})").expect("a valid template"));
-        bar.set_message(text.to_owned());
+        bar.set_message(printable::line(text));
         bar.enable_steady_tick(SPINNER_TICK);
         bar
     }
@@ -128,7 +140,7 @@ pub fn table<const N: usize>(header: [&str; N], rows: impl IntoIterator<Item = [
     let mut table = Table::new();
     table.load_style(UTF8_FULL_CONDENSED).set_content_arrangement(ContentArrangement::Dynamic).set_header(header);
     for row in rows {
-        table.add_row(row);
+        table.add_row(row.map(|cell| printable::line(&cell)));
     }
     table.to_string()
 }

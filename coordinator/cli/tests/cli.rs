@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::process::{Command, Output};
 
 use tempfile::TempDir;
+use warifu::local_cluster::NODE_COMMAND;
 use warifu_node::keys::NodeKeys;
 
 const CREDENTIAL: &str = "00112233445566778899aabbccddeeff";
@@ -448,4 +449,110 @@ fn a_trial_card_is_made_shown_and_locks() {
     desk.refuses(&new("--kind hpki_card --trial-ca hpki-auth"), 2, "--common-name");
     desk.refuses(&new(&format!("--kind hpki_card --trial-ca hpki {holder}")), 1, "trial CA of this kind");
     assert!(!desk.path("bind-wrong-pin.json").exists());
+}
+
+#[test]
+fn a_role_without_a_spare_officer_is_named_to_founders_and_before_each_change_that_leaves_it_so() {
+    const FINAL: &str =
+        "security officer has no reserve: 2 officers have it, and some orders need 2. If one key is lost, no officer";
+    let desk = Desk::founded();
+    desk.refuses(&NEW_GENESIS.replace("genesis.toml", "two.toml"), 0, FINAL);
+    desk.refuses(
+        "genesis show genesis.toml",
+        0,
+        "operator has no reserve: 2 officers have it, and some orders need 2. If one key is lost, such",
+    );
+    let mut spares = String::new();
+    for (id, role) in [("op-3", "operator"), ("so-3", "security-officer")] {
+        let new = format!("officer new-key --id {id} --role {role} --out {id}.key --passphrase-file passphrase");
+        desk.write(&format!("{id}.toml"), desk.must(&new));
+        spares.push_str(&format!(" --officer {id}.toml"));
+    }
+    fs::remove_file(desk.path("genesis.toml")).unwrap();
+    let founded = desk.run(&format!("{NEW_GENESIS}{spares}"));
+    assert!(founded.status.success() && founded.stderr.is_empty(), "{founded:?}");
+    for id in ["op-1", "op-2", "op-3", "so-1", "so-2", "so-3"] {
+        desk.must(&format!("{} --yes", sign_genesis(id)));
+    }
+
+    desk.write("roster.json", r#"{"orders":[]}"#);
+    let offline = "--genesis genesis.toml --roster roster.json --object-version 1 --order-out";
+    desk.refuses(&format!("roster remove-officer so-3 {offline} remove.json"), 0, FINAL);
+    desk.refuses(&approval("remove.json", "so-1"), 0, FINAL);
+    let entry = fs::read_to_string(desk.path("so-3.toml")).unwrap();
+    desk.write("auditor.toml", entry.replace("security-officer", "auditor"));
+    desk.refuses(&format!("roster put-officer auditor.toml {offline} role.json"), 0, FINAL);
+    desk.write("policy.toml", "[approvals.roster]\nrole = \"security-officer\"\ncount = 3\n");
+    desk.refuses(
+        &format!("policy set policy.toml {offline} policy.json"),
+        0,
+        "3 officers have it, and some orders need 3",
+    );
+}
+
+#[test]
+fn names_of_files_and_arguments_reach_the_terminal_as_text() {
+    const NAME: &str = "a\u{1b}[2K\u{9b}\u{202e}";
+    let desk = Desk::new();
+    desk.must("trial-ca new --kind jpki --dir jpki");
+    desk.write_secret("pin", "4711");
+    for words in [
+        format!("card new-trial --kind mnc --p384 --trial-ca jpki --pin-file pin --out {NAME}"),
+        format!("card show --card {NAME}"),
+        format!("card show --card {NAME} --json"),
+        format!("genesis show {NAME}"),
+        format!("verify {NAME}.xml"),
+        format!("status {NAME}"),
+        format!("{NODE_COMMAND} admin --socket {NAME} status"),
+    ] {
+        let output = desk.run(&words);
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(!said.contains(['\u{1b}', '\u{9b}', '\u{202e}']) && said.contains("202e"), "{words:?}: {said:?}");
+    }
+    let shown: serde_json::Value =
+        serde_json::from_str(&desk.must(&format!("card show --card {NAME} --json"))).unwrap();
+    assert!(shown["location"].as_str().unwrap().ends_with(NAME), "JSON keeps the value: {shown}");
+}
+
+#[test]
+fn signing_by_the_agent_ignores_the_variables_of_the_desk() {
+    for variable in ["WARIFU_GENESIS", "WARIFU_ROSTER"] {
+        let desk = Desk::new();
+        let mut sign = Command::new(env!("CARGO_BIN_EXE_warifu"));
+        sign.args("terminal sign in.csv out.xml --holder dr-1 --agent agent.toml".split(' '));
+        let output = sign.env_clear().env(variable, "file").current_dir(desk.directory.path()).output().unwrap();
+        assert_says(&String::from_utf8_lossy(&output.stderr), &["cannot read `in.csv`"]);
+    }
+}
+
+#[test]
+fn the_environments_proxy_is_used_and_a_setting_takes_its_place() {
+    use std::io::{BufRead as _, BufReader};
+
+    let desk = Desk::new();
+    write_client(&desk);
+    let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = format!("http://{}", proxy.local_addr().unwrap());
+    for (variable, more) in
+        [("https_proxy", ""), ("WARIFU_PROXY", ""), ("NO_SUCH_VARIABLE", &format!("--proxy {address}"))]
+    {
+        let words = format!(
+            "status --api https://coordinator.invalid --ca client.pem --cert client.pem --key client.key {more}"
+        );
+        let mut status = Command::new(env!("CARGO_BIN_EXE_warifu"));
+        status.args(words.split_whitespace()).env_clear().env(variable, &address).current_dir(desk.directory.path());
+        let mut child = status.spawn().unwrap();
+        proxy.set_nonblocking(true).unwrap();
+        let stream = loop {
+            match proxy.accept() {
+                Ok((stream, _)) => break stream,
+                Err(_) => assert!(child.try_wait().unwrap().is_none(), "{variable}: the proxy was not called"),
+            }
+            std::thread::sleep(std::time::Duration::from_millis(10));
+        };
+        let request = BufReader::new(&stream).lines().next().unwrap().unwrap();
+        child.kill().unwrap();
+        child.wait().unwrap();
+        assert_eq!(request, "CONNECT coordinator.invalid:443 HTTP/1.1", "{variable}");
+    }
 }

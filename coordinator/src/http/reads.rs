@@ -7,7 +7,7 @@ use axum::{Extension, Json};
 use warifu_api::limits::{CREDENTIALS_PAGE_DEFAULT, CREDENTIALS_PAGE_MAX};
 use warifu_api::{
     ApiVersion, CeremonyAnswer, CredentialAnswer, CredentialEvent, CredentialView, CredentialsAnswer, CredentialsQuery,
-    CrlsAnswer, CsrAnswer, HistoryAnswer, Problem, RosterAnswer, VersionAnswer,
+    CrlsAnswer, CsrAnswer, HistoryAnswer, OfficersAnswer, Problem, RosterAnswer, VersionAnswer,
 };
 use warifu_protocol::wire::{ObjectRef, Read, View};
 use warifu_protocol::{CeremonyId, CredentialId, Fault, ObjectVersion, Refusal};
@@ -160,6 +160,14 @@ pub(super) async fn roster(
         Some(View::RosterOrders(orders)) => Ok(Json(RosterAnswer { orders })),
         _ => Ok(Json(RosterAnswer { orders: Vec::new() })),
     }
+}
+
+/// The present officers and policy.
+#[utoipa::path(get, path = "/v1/officers", tag = "registry",
+    responses((status = 200, body = OfficersAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+pub(super) async fn officers(State(app): State<Arc<App>>, _: Caller<Reader>) -> Json<OfficersAnswer> {
+    let cluster = app.nodes.cluster();
+    Json(OfficersAnswer { officers: cluster.officers.clone(), policy: cluster.policy.clone() })
 }
 
 /// Where to begin.

@@ -81,6 +81,7 @@ fn described() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(crls::crl_details))
         .routes(routes!(crls::upload_crl_piece))
         .routes(routes!(reads::roster))
+        .routes(routes!(reads::officers))
         .routes(routes!(reads::credentials))
         .routes(routes!(reads::credential))
         .routes(routes!(reads::credential_history))
@@ -138,6 +139,7 @@ mod tests {
             paths::CRL_DETAILS,
             paths::CRL_PIECE,
             paths::ROSTER,
+            paths::OFFICERS,
             paths::CREDENTIALS,
             paths::CREDENTIAL,
             paths::HISTORY,

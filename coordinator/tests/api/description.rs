@@ -147,6 +147,7 @@ async fn what_is_served_is_as_the_description_says() {
         ("watch", paths::CRLS, paths::CRLS.to_owned()),
         ("watch", paths::CRL_DETAILS, paths::CRL_DETAILS.to_owned()),
         ("watch", paths::ROSTER, paths::ROSTER.to_owned()),
+        ("watch", paths::OFFICERS, paths::OFFICERS.to_owned()),
         ("watch", paths::STOP, stop),
         ("watch", paths::STATUS, paths::STATUS.to_owned()),
     ];

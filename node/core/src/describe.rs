@@ -2,10 +2,11 @@
 //! approving.
 
 use warifu_protocol::limits::INTERMEDIATES_MAX;
-use warifu_protocol::note::is_hidden;
 use warifu_protocol::{AuthenticatorKind, Blob, OrderBody, OrderCertificates};
 
 use warifu_pki::{Certificate, CertificateError, DistinguishedName};
+
+use crate::printable;
 
 /// The order in words, one fact a line: [`OrderBody::describe`] with the names, dates and roles of the certificates
 /// that it carries.
@@ -44,7 +45,7 @@ fn holder_certificate(der: &Blob) -> Vec<String> {
     };
     let roles = match certificate.hc_roles() {
         Ok(roles) if roles.is_empty() => "  NO hcRole: nothing could be signed with it".to_owned(),
-        Ok(roles) => format!("  hcRole: {}", plain(&roles.join(", "))),
+        Ok(roles) => format!("  hcRole: {}", printable::line(&roles.join(", "))),
         Err(error) => format!("  hcRole UNREADABLE: {error}"),
     };
     vec![format!("  of {}", name(certificate.subject())), roles, issued("the certificate", &certificate)]
@@ -101,38 +102,6 @@ fn issuers(intermediates: &[Blob]) -> Vec<String> {
 }
 
 fn name(name: &DistinguishedName) -> String {
-    let text = plain(&name.to_string());
+    let text = printable::line(&name.to_string());
     if text.is_empty() { "(no name)".to_owned() } else { text }
-}
-
-/// Escapes what a terminal would obey or show in another place than it stands.
-fn plain(text: &str) -> String {
-    let mut shown = String::with_capacity(text.len());
-    for character in text.chars() {
-        if is_hidden(character) {
-            shown.extend(character.escape_unicode());
-        } else {
-            shown.push(character);
-        }
-    }
-    shown
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn characters_that_rewrite_a_line_are_shown_as_what_they_are() {
-        let cases = [
-            ("CN=Hanako Iryo, C=JP", "CN=Hanako Iryo, C=JP"),
-            ("CN=医療 花子", "CN=医療 花子"),
-            ("a\nAPPROVED", "a\\u{a}APPROVED"),
-            ("\u{1b}[2K\rx", "\\u{1b}[2K\\u{d}x"),
-            ("a\u{202e}b\u{200b}", "a\\u{202e}b\\u{200b}"),
-        ];
-        for (text, expected) in cases {
-            assert_eq!(plain(text), expected);
-        }
-    }
 }

@@ -6,6 +6,8 @@ pub mod confirmation;
 pub mod describe;
 pub mod identity;
 pub mod import;
+pub mod officer_reserve;
+pub mod printable;
 pub mod registry;
 pub mod signer;
 pub mod site;

@@ -19,7 +19,8 @@ use crate::messages::{
     VersionAnswer,
 };
 use crate::{
-    ActiveCrl, CardShown, CredentialEvent, CredentialView, CrlDetailsAnswer, CrlPieceAnswer, HolderCredential, paths,
+    ActiveCrl, CardShown, CredentialEvent, CredentialView, CrlDetailsAnswer, CrlPieceAnswer, HolderCredential,
+    OfficersAnswer, paths,
 };
 
 /// # Errors
@@ -156,6 +157,11 @@ impl ApiClient {
             }
             orders.extend(answer.orders);
         }
+    }
+
+    /// Reads the present officers and policy. Coordinators before version 3 answer with status 404.
+    pub async fn officers(&self) -> Result<OfficersAnswer, ApiError> {
+        self.get(paths::OFFICERS).await
     }
 
     /// Reads a page of at most `limit` credentials after a given one.

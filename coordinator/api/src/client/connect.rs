@@ -2,34 +2,47 @@
 
 use std::io;
 use std::pin::Pin;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use http::Uri;
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
-use tower::util::{ServiceFn, service_fn};
+use tower::Service;
 use warifu_protocol::addresses::{describe, first_of, resolve};
+
+use super::proxy::Proxy;
 
 /// Time for one address. The call has a deadline of its own; within it others are tried, and what came of each can be
 /// told.
-const CONNECT_DEADLINE: Duration = Duration::from_secs(5);
+pub(super) const CONNECT_DEADLINE: Duration = Duration::from_secs(5);
 
+const PORT_OF_HTTP: u16 = 80;
 const PORT_OF_HTTPS: u16 = 443;
 
 type Connecting = Pin<Box<dyn Future<Output = io::Result<TokioIo<TcpStream>>> + Send>>;
 
 /// What opens connections.
-pub(super) type Connector = ServiceFn<fn(Uri) -> Connecting>;
+#[derive(Clone)]
+pub(super) struct Connector(pub(super) Proxy);
 
-pub(super) fn connector() -> Connector {
-    fn begin(uri: Uri) -> Connecting {
-        Box::pin(connect(uri))
+impl Service<Uri> for Connector {
+    type Response = TokioIo<TcpStream>;
+    type Error = io::Error;
+    type Future = Connecting;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
     }
-    service_fn(begin as fn(Uri) -> Connecting)
+
+    fn call(&mut self, uri: Uri) -> Connecting {
+        Box::pin(self.0.clone().connect(uri))
+    }
 }
 
-async fn connect(uri: Uri) -> io::Result<TokioIo<TcpStream>> {
-    let name = format!("{}:{}", uri.host().unwrap_or_default(), uri.port_u16().unwrap_or(PORT_OF_HTTPS));
+pub(super) async fn connect(uri: Uri) -> io::Result<TokioIo<TcpStream>> {
+    let usual_port = if uri.scheme_str() == Some("http") { PORT_OF_HTTP } else { PORT_OF_HTTPS };
+    let name = format!("{}:{}", uri.host().unwrap_or_default(), uri.port_u16().unwrap_or(usual_port));
     let addresses = resolve(&name).await.map_err(|error| io::Error::new(error.kind(), format!("{name}: {error}")))?;
     let connect = |address| async move {
         let stream = tokio::time::timeout(CONNECT_DEADLINE, TcpStream::connect(address));

@@ -51,6 +51,12 @@ pub enum ApiError {
 /// What the reason of a call begins with for which no connection came about.
 pub(super) const NOT_CONNECTED: &str = "no connection: ";
 
+/// An error with all its causes, in one line.
+pub(super) fn causes(error: &(dyn std::error::Error + 'static)) -> String {
+    let causes = std::iter::successors(Some(error), |error| error.source());
+    causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+}
+
 impl ApiError {
     /// Whether the call has certainly not been carried out, since nothing could be sent.
     #[must_use]

@@ -3,8 +3,10 @@
 mod calls;
 mod connect;
 mod error;
+mod proxy;
 mod tls;
 mod transport;
 
 pub use error::ApiError;
+pub use proxy::{Proxy, ProxyError};
 pub use transport::{ApiClient, ApiClientConfig};

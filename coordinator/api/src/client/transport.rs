@@ -13,8 +13,9 @@ use hyper_util::rt::TokioExecutor;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::connect::{Connector, connector};
-use super::error::{ApiError, NOT_CONNECTED};
+use super::connect::Connector;
+use super::error::{ApiError, NOT_CONNECTED, causes};
+use super::proxy::Proxy;
 use super::tls;
 use crate::limits::ANSWER_BYTES_MAX;
 use crate::{API_VERSION, API_VERSION_HEADER, lenient};
@@ -62,11 +63,19 @@ impl fmt::Debug for ApiClient {
 }
 
 impl ApiClient {
-    /// Reads the settings; nothing is sent.
+    /// Reads the settings; nothing is sent. Calls go through the [environment's proxy](Proxy::from_environment).
     ///
     /// # Errors
     /// [`ApiError::Url`], [`ApiError::Tls`].
     pub fn new(config: &ApiClientConfig) -> Result<Self, ApiError> {
+        Self::with_proxy(config, None)
+    }
+
+    /// As [`Self::new`], with a proxy that takes the place of the environment's.
+    ///
+    /// # Errors
+    /// [`ApiError::Url`], [`ApiError::Tls`].
+    pub fn with_proxy(config: &ApiClientConfig, proxy: Option<Proxy>) -> Result<Self, ApiError> {
         let bad_url = || ApiError::Url { url: config.base.clone() };
         let uri: Uri = config.base.parse().map_err(|_| bad_url())?;
         let is_base = uri.scheme_str() == Some("https")
@@ -80,7 +89,7 @@ impl ApiClient {
             .with_tls_config(tls::client_config(config)?)
             .https_only()
             .enable_http1()
-            .wrap_connector(connector());
+            .wrap_connector(Connector(proxy.unwrap_or_else(Proxy::from_environment)));
         Ok(Self {
             base: config.base.trim_end_matches('/').to_owned(),
             deadline: config.deadline,
@@ -154,9 +163,7 @@ impl ApiClient {
     }
 
     fn unreachable(&self, error: &(dyn std::error::Error + 'static)) -> ApiError {
-        let causes = std::iter::successors(Some(error), |error| error.source());
-        let reason = causes.map(ToString::to_string).collect::<Vec<_>>().join(": ");
-        ApiError::Unreachable { url: self.base.clone(), reason: reason.replace(CA_SHOWN, CA_SHOWN_IN_WORDS) }
+        ApiError::Unreachable { url: self.base.clone(), reason: causes(error).replace(CA_SHOWN, CA_SHOWN_IN_WORDS) }
     }
 }
 

@@ -58,6 +58,9 @@ pub struct CoordinatorsConfig {
     pub certificate: PathBuf,
     /// PEM of its key.
     pub key: PathBuf,
+    /// The HTTP proxy that leads to them, or `none`. Default: the environment's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proxy: Option<String>,
 }
 
 /// A physician, dentist or pharmacist.

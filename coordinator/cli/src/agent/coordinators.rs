@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use warifu_api::{ApiClient, ApiClientConfig, ApiError};
+use warifu_api::{ApiClient, ApiClientConfig, ApiError, Proxy};
 
 use super::config::CoordinatorsConfig;
 use super::error::AgentError;
@@ -22,15 +22,15 @@ impl Coordinators {
         let ca_pem = files::read_as_pem(&config.ca, "CA certificate", PEM_BYTES_MAX)?;
         let certificate_pem = files::read_as_pem(&config.certificate, "client certificate", PEM_BYTES_MAX)?;
         let key_pem = files::read_secret_text(&config.key, "client key", PEM_BYTES_MAX)?;
+        let proxy = config.proxy.as_deref().map(str::parse::<Proxy>).transpose();
+        let proxy =
+            proxy.map_err(|error| AgentError::Inconsistent { problem: format!("has a wrong `proxy`: {error}") })?;
         let client = |base: &String| {
             let (ca_pem, certificate_pem, key_pem) = (ca_pem.clone(), certificate_pem.clone(), key_pem.to_vec());
-            Coordinator::new(ApiClientConfig {
-                base: base.clone(),
-                ca_pem,
-                certificate_pem,
-                key_pem,
-                deadline: CALL_DEADLINE,
-            })
+            Coordinator::new(
+                ApiClientConfig { base: base.clone(), ca_pem, certificate_pem, key_pem, deadline: CALL_DEADLINE },
+                proxy.clone(),
+            )
         };
         Ok(Self { clients: config.urls.iter().map(client).collect::<Result<_, _>>()?, first: AtomicUsize::new(0) })
     }
@@ -73,12 +73,13 @@ impl Coordinators {
 #[derive(Debug)]
 struct Coordinator {
     config: ApiClientConfig,
+    proxy: Option<Proxy>,
     client: Mutex<ApiClient>,
 }
 
 impl Coordinator {
-    fn new(config: ApiClientConfig) -> Result<Self, ApiError> {
-        Ok(Self { client: Mutex::new(ApiClient::new(&config)?), config })
+    fn new(config: ApiClientConfig, proxy: Option<Proxy>) -> Result<Self, ApiError> {
+        Ok(Self { client: Mutex::new(ApiClient::with_proxy(&config, proxy.clone())?), config, proxy })
     }
 
     /// Makes a call. Kept connections die unnoticed when the machine sleeps or changes networks: the next call on one is
@@ -114,7 +115,7 @@ impl Coordinator {
     fn reconnect(&self) -> ApiClient {
         tracing::warn!(coordinator = self.config.base, "a connection is lost or silent; connecting again");
         let mut client = self.client.lock();
-        if let Ok(fresh) = ApiClient::new(&self.config) {
+        if let Ok(fresh) = ApiClient::with_proxy(&self.config, self.proxy.clone()) {
             *client = fresh;
         }
         client.clone()

@@ -57,6 +57,9 @@ impl Agent {
         let terminal = TerminalKey::load(&config.terminal_key)?;
         let coordinators = Coordinators::new(&config.coordinators)?;
         files::make_directory(&config.state)?;
+        if let Err(error) = files::restrict_directory(&config.state) {
+            tracing::warn!(error = crate::error::chain(&error), "other users of this machine may reach the state");
+        }
         let lock = files::try_lock_beside(&config.state.join("agent"))?.ok_or(AgentError::Running)?;
         let kept = Kept::open(config.state.join("documents"), now())?;
         let closings = Closings::open(config.state.join("logouts"))?;

@@ -1,5 +1,6 @@
 //! Running the agent.
 
+use std::fmt;
 use std::io::IsTerminal as _;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -9,6 +10,10 @@ use std::time::Duration;
 use axum::serve::ListenerExt as _;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
+use tracing::field::Field;
+use tracing_subscriber::field::MakeExt as _;
+use tracing_subscriber::fmt::format::{Writer, debug_fn};
+use warifu_core::printable;
 
 use super::config::AgentConfig;
 use super::desk::Agent;
@@ -92,6 +97,7 @@ pub async fn start(mut config: AgentConfig) -> Result<Serving, AgentError> {
 /// See [`AgentError`].
 pub async fn serve(args: &ServeArgs, console: Console) -> Result<(), AgentError> {
     let log = tracing_subscriber::fmt().with_writer(std::io::stderr).with_ansi(std::io::stderr().is_terminal());
+    let log = log.fmt_fields(debug_fn(write_field).delimited(" "));
     // Whoever runs it as a part of another program has a log already.
     let _ = log.with_max_level(tracing::Level::INFO).try_init();
     let config = AgentConfig::load(&args.config)?;
@@ -113,5 +119,11 @@ pub async fn serve(args: &ServeArgs, console: Console) -> Result<(), AgentError>
 
 /// How often logouts are sent again that the cluster has not confirmed.
 const CLOSING_PAUSE: Duration = Duration::from_secs(3);
+/// Writes a field of the log as text: paths and answers of coordinators may hold control characters.
+fn write_field(out: &mut Writer<'_>, field: &Field, value: &dyn fmt::Debug) -> fmt::Result {
+    let value = printable::line(&format!("{value:?}"));
+    if field.name() == "message" { out.write_str(&value) } else { write!(out, "{field}={value}") }
+}
+
 /// How often it is looked for what is due by itself.
 const UPKEEP_PAUSE: Duration = Duration::from_secs(30);

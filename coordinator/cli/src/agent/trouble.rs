@@ -7,7 +7,7 @@ use warifu_protocol::Fault;
 use warifu_protocol::limits::SIGN_BATCH_MAX;
 
 use super::causes::{self, Sentences};
-use crate::card::{CardError, TriesLeft};
+use crate::card::{CardError, PinShape, TriesLeft};
 use crate::error::chain;
 use crate::files::FileError;
 use crate::terminal::TerminalError;
@@ -339,9 +339,20 @@ impl Trouble {
             TriesLeft::Few => ("残りわずかです。".to_owned(), "Few tries are left.".to_owned()),
             TriesLeft::Unknown => Default::default(),
         };
+        Self::wrong_pin_with(&ja, &en)
+    }
+
+    /// A PIN that was kept from the card; `ja` and `en` say what the card's PIN looks like.
+    fn untried_pin(error: &CardError, ja: &str, en: &str) -> Self {
+        let ja = format!("このカードの暗証番号は{ja}です。カードには送っていないため、残り回数は減っていません。");
+        let en = format!("This card's PIN has {en}. It was not sent to the card, so no try was used.");
+        Self { detail: Some(chain(error)), ..Self::wrong_pin_with(&ja, &en) }
+    }
+
+    fn wrong_pin_with(ja: &str, en: &str) -> Self {
         let Row { ja: ja_text, en: en_text, .. } = Code::PinWrong.row();
         let put = |text: &str, tries: &str| text.replace("{n}", tries).trim_end().to_owned();
-        Self { ja: put(ja_text, &ja), en: put(en_text, &en), ..Self::new(Code::PinWrong) }
+        Self { ja: put(ja_text, ja), en: put(en_text, en), ..Self::new(Code::PinWrong) }
     }
 
     pub(super) fn is(&self, code: Code) -> bool {
@@ -365,6 +376,18 @@ impl From<&CardError> for Trouble {
             | CardError::Cancelled
             | CardError::File { .. }
             | CardError::Busy { .. } => Code::CardAbsent,
+            CardError::PinShape { shape: PinShape::FourDigits } => {
+                return Self::untried_pin(error, "数字4桁", "4 digits");
+            }
+            CardError::PinShape { shape: PinShape::Ascii } => {
+                return Self::untried_pin(error, "半角の英数字・記号", "Latin letters, digits and signs only");
+            }
+            CardError::PinLength { min, max } if min == max => {
+                return Self::untried_pin(error, &format!("{min}文字"), &format!("{min} characters"));
+            }
+            CardError::PinLength { min, max } if min < max => {
+                return Self::untried_pin(error, &format!("{min}～{max}文字"), &format!("{min} to {max} characters"));
+            }
             CardError::PinLength { .. } | CardError::Pin(_) => Code::PinWrong,
             _ => Code::CardRefused,
         };

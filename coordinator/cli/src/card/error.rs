@@ -4,13 +4,17 @@ use std::fmt;
 use std::io;
 use std::path::PathBuf;
 
-use super::pin::PinError;
+use super::pin::{PinError, PinShape};
 
 /// A failure at the card. The text is for the person at the terminal: whose fault it is and what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum CardError {
-    /// The PKCS#11 module is absent or no such module.
-    #[error("no PKCS#11 module at `{}`: check the path given with --pkcs11-module", path.display())]
+    /// The PKCS#11 module is missing, cannot be loaded or does not start. Whether a card is there is not known.
+    #[error(
+        "no PKCS#11 module {} at `{}`: install the card's software for this system, or check the path given with --pkcs11-module",
+        if path.exists() { "that can be loaded is" } else { "is installed" },
+        path.display()
+    )]
     NoModule {
         /// The path given.
         path: PathBuf,
@@ -83,6 +87,12 @@ pub enum CardError {
         min: usize,
         /// Longest PIN of this card.
         max: usize,
+    },
+    /// The PIN does not have the form of this kind of card's PINs; no try was used.
+    #[error("this card's PIN is {shape}; the PIN given was not tried")]
+    PinShape {
+        /// The form that it must have.
+        shape: PinShape,
     },
     /// The token says that the PIN must be set or changed before use.
     #[error("the card's PIN must be set or changed first, with the tool of whoever issued the card")]

@@ -25,7 +25,8 @@ pub trait Card: Send {
     /// one try of the PIN.
     ///
     /// # Errors
-    /// [`CardError::WrongPin`], [`CardError::Locked`], [`CardError::PinLength`] (which used no try) and whatever else
+    /// [`CardError::WrongPin`], [`CardError::Locked`], [`CardError::PinLength`] and [`CardError::PinShape`] (which
+    /// used no try) and whatever else
     /// keeps the card from signing.
     fn sign(&mut self, pin: &Pin, message: &[u8]) -> Result<Vec<u8>, CardError>;
 

@@ -16,6 +16,8 @@ pub use algorithm::{CardAlgorithm, CardPublicKey};
 pub use args::{CardArgs, HexBytes, PIN_ENVIRONMENT, open_card, readers_for};
 pub use error::{CardError, Remedy, TriesLeft};
 pub use interface::{CERTIFICATE_SIZE_MAX, Card, CardDescription, MESSAGE_SIZE_MAX, PinEntry, PinState};
-pub use pin::{PIN_LENGTH_MAX, Pin, PinError};
-pub use pkcs11::{ObjectSelector, Pkcs11Card, Pkcs11Options, TOKEN_LABEL_DEFAULT, TokenSelector, readers};
+pub use pin::{PIN_LENGTH_MAX, Pin, PinError, PinShape};
+pub use pkcs11::{
+    ObjectSelector, Pkcs11Card, Pkcs11Options, TOKEN_LABEL_DEFAULT, TokenSelector, readers, unload_modules,
+};
 pub use software::{PIN_TRIES, SoftwareCard, TRIAL_PIN_LENGTH_MAX, TRIAL_PIN_LENGTH_MIN};

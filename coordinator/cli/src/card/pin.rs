@@ -5,8 +5,12 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use der::Decode as _;
+use warifu_core::printable;
+use warifu_protocol::AuthenticatorKind;
 use zeroize::Zeroizing;
 
+use super::error::CardError;
 use crate::console::half_width;
 use crate::files::{self, owner_only};
 
@@ -73,7 +77,7 @@ impl Pin {
         if !io::IsTerminal::is_terminal(&io::stdin()) {
             return Err(PinError::NoTerminal);
         }
-        Self::new(rpassword::prompt_password(question).map_err(PinError::Prompt)?)
+        Self::new(rpassword::prompt_password(printable::line(question)).map_err(PinError::Prompt)?)
     }
 
     /// Reads it from a file that only its owner can read. Spaces, marks and empty lines around it do not count: a card
@@ -126,6 +130,53 @@ impl Pin {
     }
 }
 
+/// The form of a card's PIN. Three wrong tries lock a My Number Card, and modules pass on whatever they are given.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum PinShape {
+    /// The user-authentication PIN of a My Number Card.
+    FourDigits,
+    /// Any other card's.
+    Ascii,
+}
+
+impl PinShape {
+    pub(super) const fn of_kind(kind: AuthenticatorKind) -> Self {
+        match kind {
+            AuthenticatorKind::MyNumberCard => Self::FourDigits,
+            AuthenticatorKind::HpkiCard => Self::Ascii,
+        }
+    }
+
+    /// Goes by the issuer: tokens' labels differ from module to module, and one module reads several kinds of card.
+    pub(super) fn of_certificate(der: &[u8]) -> Self {
+        let issuer = x509_cert::Certificate::from_der(der).map(|parsed| parsed.tbs_certificate.issuer.to_string());
+        let is_jpki = issuer.is_ok_and(|issuer| issuer.split(',').any(|part| part == JPKI_AUTHENTICATION));
+        if is_jpki { Self::FourDigits } else { Self::Ascii }
+    }
+
+    /// Refuses a PIN that could only cost a try.
+    pub(super) fn check(self, pin: &Pin) -> Result<(), CardError> {
+        let text = pin.as_str();
+        let fits = match self {
+            Self::FourDigits => text.len() == 4 && text.bytes().all(|byte| byte.is_ascii_digit()),
+            Self::Ascii => text.is_ascii(),
+        };
+        if fits || pin.is_on_reader() { Ok(()) } else { Err(CardError::PinShape { shape: self }) }
+    }
+}
+
+impl fmt::Display for PinShape {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::FourDigits => "4 digits (the PIN for user authentication, not the signature password)",
+            Self::Ascii => "written in Latin letters, digits and signs",
+        })
+    }
+}
+
+/// Part of the name of every CA that issues user-authentication certificates of My Number Cards.
+const JPKI_AUTHENTICATION: &str = "OU=JPKI for user authentication";
+
 impl fmt::Debug for Pin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Pin(<redacted>)")
@@ -160,6 +211,25 @@ mod tests {
     #[test]
     fn a_pin_is_the_same_on_a_keyboard_that_is_set_to_japanese() {
         assert_eq!(Pin::new("４７１１Ａｂ".into()).expect("well-formed").as_str(), "4711Ab");
+    }
+
+    #[test]
+    fn a_my_number_card_is_known_by_its_issuer_and_takes_four_digits_only() {
+        let issued_by = |unit: &str| {
+            let mut params = rcgen::CertificateParams::default();
+            params.distinguished_name.push(rcgen::DnType::OrganizationalUnitName, unit);
+            PinShape::of_certificate(
+                params.self_signed(&rcgen::KeyPair::generate().expect("a key")).expect("made").der(),
+            )
+        };
+        let (jpki, other) = (issued_by("JPKI for user authentication"), issued_by("MEDIS HPKI CA"));
+        let table =
+            [("4711", true, true), ("ABC12345", false, true), ("47 1", false, true), ("あいうえ", false, false)];
+        for (text, fits_jpki, fits_other) in table {
+            let pin = Pin::new(text.into()).expect("well-formed");
+            assert_eq!((jpki.check(&pin).is_ok(), other.check(&pin).is_ok()), (fits_jpki, fits_other), "{text}");
+        }
+        assert!(jpki.check(&Pin::on_reader()).is_ok());
     }
 
     #[test]

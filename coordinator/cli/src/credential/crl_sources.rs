@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use futures::StreamExt as _;
-use warifu_api::{ApiClient, ApiError};
+use warifu_api::{ApiClient, ApiError, Proxy};
 use warifu_pki::{Certificate, Crl};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::CRL_ABANDONED_MILLIS;
@@ -14,6 +14,7 @@ use warifu_protocol::{Blob, Policy, Sha256, UnixMillis};
 use super::crls::{crl_command, set_command};
 use super::error::CredentialError;
 use super::fetch::{FetchedCrl, fetch_crls};
+use super::web::Web;
 use crate::clock::now;
 use crate::console::Console;
 use crate::error::chain;
@@ -35,6 +36,12 @@ pub struct SourceArgs {
     /// Where to keep the lists, for `officer submit --crl`; made if it is not there
     #[arg(long, value_name = "DIR", default_value = ".")]
     dir: PathBuf,
+    /// HTTP proxy for the sources, or `none` [default: --proxy, else HTTP_PROXY or HTTPS_PROXY]
+    #[arg(long, value_name = "URL")]
+    source_proxy: Option<Proxy>,
+    /// CA certificates that https:// sources must chain to [default: the public CAs that browsers trust]
+    #[arg(long, value_name = "FILE")]
+    source_ca: Vec<PathBuf>,
 }
 
 impl SourceArgs {
@@ -78,6 +85,7 @@ fn source_in(line: &str, separator: Option<char>) -> &str {
 /// Goes through all sources; one that fails does not keep the others back, but is told at the end.
 pub(super) async fn fetch(args: &SourceArgs, order: &OrderArgs, console: Console) -> Result<(), CredentialError> {
     let sources = args.all()?;
+    let web = Web::new(args.source_proxy.clone().or_else(|| order.connection.proxy.clone()), &args.source_ca)?;
     files::make_directory(&args.dir)?;
     let issuers =
         args.issuers.iter().map(|path| files::read_certificates(path)).collect::<Result<Vec<_>, _>>()?.concat();
@@ -86,8 +94,9 @@ pub(super) async fn fetch(args: &SourceArgs, order: &OrderArgs, console: Console
     let active = active(&client).await?;
     let (mut new, mut unchanged, mut failed) = (Vec::new(), 0_usize, Vec::new());
     let mut seen = BTreeSet::new();
-    let mut fetched =
-        futures::stream::iter(&sources).map(async |source| (source, fetch_crls(source).await)).buffered(FETCHES_MAX);
+    let mut fetched = futures::stream::iter(&sources)
+        .map(async |source| (source, fetch_crls(source, &web).await))
+        .buffered(FETCHES_MAX);
     while let Some((source, lists)) = fetched.next().await {
         let lists = lists.unwrap_or_else(|error| {
             tell_failure(console, source, error.into(), &mut failed);

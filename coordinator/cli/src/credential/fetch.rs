@@ -7,16 +7,13 @@ use bytes::Bytes;
 use http::header::LOCATION;
 use http::{Request, Uri};
 use http_body_util::{BodyExt as _, Empty};
-use hyper_rustls::HttpsConnectorBuilder;
-use hyper_util::client::legacy::Client;
-use hyper_util::rt::TokioExecutor;
-use rustls::crypto::aws_lc_rs;
 use tower::ServiceExt as _;
 use tower_http::follow_redirect::FollowRedirect;
 use tower_http::follow_redirect::policy::{Action, Attempt, Limited, PolicyExt as _, redirect_fn};
 use warifu_pki::{Crl, CrlError};
 use warifu_protocol::limits::CRL_BYTES_MAX;
 
+use super::web::Web;
 use crate::files::crls::crls_in;
 use crate::files::{self, FileError};
 
@@ -40,7 +37,10 @@ pub enum FetchError {
     #[error(transparent)]
     File(#[from] FileError),
     /// No answer, or one that broke off or is too large.
-    #[error("{address} cannot be fetched: {reason}")]
+    #[error(
+        "{address} cannot be fetched: {reason}{}",
+        if reason.contains("UnknownIssuer") { "; give the CA of the server's certificate with --source-ca" } else { "" }
+    )]
     Unreachable { address: String, reason: String },
     /// The list has moved, and not to where it can be fetched.
     #[error(
@@ -50,9 +50,11 @@ pub enum FetchError {
     )]
     Moved { address: String, to: String },
     /// An answer other than 200, after all redirects.
-    #[error("{address} answers {status}")]
+    #[error("{address} answers {status}{}", proxy.as_ref().map(|proxy| format!(" through the proxy {proxy}")).unwrap_or_default())]
     Status {
         address: String,
+        /// The proxy, whose own answer it may be.
+        proxy: Option<String>,
         /// HTTP status.
         status: u16,
     },
@@ -82,7 +84,7 @@ pub enum FetchError {
 ///
 /// # Errors
 /// See [`FetchError`].
-pub async fn fetch_crls(source_name: &str) -> Result<Vec<FetchedCrl>, FetchError> {
+pub async fn fetch_crls(source_name: &str, web: &Web) -> Result<Vec<FetchedCrl>, FetchError> {
     // As it is copied out of a table.
     let source_name = source_name.trim().trim_matches('"');
     let lists = if source_name.contains("://") {
@@ -91,8 +93,7 @@ pub async fn fetch_crls(source_name: &str) -> Result<Vec<FetchedCrl>, FetchError
         if !matches!(address.scheme_str(), Some("http" | "https")) || address.host().is_none() {
             return Err(FetchError::Address { source_name: source_name.to_owned() });
         }
-        let fetched = tokio::time::timeout(FETCH_DEADLINE, get(&address)).await;
-        let bytes = fetched.map_err(|_| FetchError::Deadline { address: address.to_string() })??;
+        let bytes = get_by_any_route(&address, web).await?;
         crls_in(&bytes).map_err(|reason| FetchError::NoCrl { source_name: source_name.to_owned(), reason })?
     } else {
         files::read_crls(Path::new(source_name))?
@@ -104,15 +105,28 @@ pub async fn fetch_crls(source_name: &str) -> Result<Vec<FetchedCrl>, FetchError
     lists.into_iter().map(read).collect()
 }
 
-async fn get(address: &Uri) -> Result<Vec<u8>, FetchError> {
+async fn get_by_any_route(address: &Uri, web: &Web) -> Result<Vec<u8>, FetchError> {
+    let in_time = async |web: Web| {
+        let fetched = tokio::time::timeout(FETCH_DEADLINE, get(address, web)).await;
+        fetched.map_err(|_| FetchError::Deadline { address: address.to_string() })?
+    };
+    match in_time(web.clone()).await {
+        // A proxy reports a host that it does not reach as it would report the host's own answer.
+        Err(error) if web.proxy.is_optional() && web.proxy.for_address(address).is_some() => {
+            in_time(web.direct()).await.map_err(|_| error)
+        }
+        outcome => outcome,
+    }
+}
+
+async fn get(address: &Uri, web: Web) -> Result<Vec<u8>, FetchError> {
     let unreachable = |reason: String| FetchError::Unreachable { address: address.to_string(), reason };
-    let connector = HttpsConnectorBuilder::new().with_provider_and_webpki_roots(aws_lc_rs::default_provider());
-    let connector = connector.map_err(|error| unreachable(error.to_string()))?.https_or_http().enable_http1().build();
+    let proxy = web.proxy.for_address(address).map(|via| via.uri().to_string());
     let spoken = redirect_fn(|attempt: &Attempt<'_>| {
         let is_fetched = matches!(attempt.location().scheme_str(), Some("http" | "https"));
-        Ok::<_, hyper_util::client::legacy::Error>(if is_fetched { Action::Follow } else { Action::Stop })
+        Ok::<_, std::io::Error>(if is_fetched { Action::Follow } else { Action::Stop })
     });
-    let client = Client::builder(TokioExecutor::new()).build::<_, Empty<Bytes>>(connector);
+    let client = tower::service_fn(move |request| web.clone().send(request));
     let client = FollowRedirect::with_policy(client, Limited::new(REDIRECTS_MAX).and::<_, Empty<Bytes>, _>(spoken));
     let request = Request::get(address.clone()).body(Empty::new()).map_err(|error| unreachable(error.to_string()))?;
     let response = client.oneshot(request).await.map_err(|error| unreachable(crate::error::chain(&error)))?;
@@ -124,7 +138,7 @@ async fn get(address: &Uri) -> Result<Vec<u8>, FetchError> {
     }
     let status = response.status().as_u16();
     if status != 200 {
-        return Err(FetchError::Status { address: address.to_string(), status });
+        return Err(FetchError::Status { address: address.to_string(), proxy, status });
     }
     let body = http_body_util::Limited::new(response.into_body(), FILE_BYTES_MAX)
         .collect()
@@ -181,6 +195,70 @@ mod tests {
     fn response(status: &str, body: &[u8]) -> Vec<u8> {
         let head = format!("HTTP/1.1 {status}\r\nContent-Length: {}\r\nConnection: close\r\n\r\n", body.len());
         [head.as_bytes(), body].concat()
+    }
+
+    async fn fetch_crls(source: &str) -> Result<Vec<FetchedCrl>, FetchError> {
+        super::fetch_crls(source, &Web::default()).await
+    }
+
+    #[tokio::test]
+    async fn a_proxy_is_asked_for_the_whole_address_and_named_when_it_refuses() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let proxy = format!("http://desk:secret@{}", listener.local_addr().expect("an address"));
+        let web = Web::new(Some(proxy.parse().expect("a proxy")), &[]).expect("no file is read");
+        let requests = tokio::spawn(async move {
+            let mut requests = Vec::new();
+            for answer in [response("200 OK", &list()), response("403 Forbidden", b""), response("403 Forbidden", b"")]
+            {
+                let (mut stream, _) = listener.accept().await.expect("a caller");
+                while !requests.ends_with(b"\r\n\r\n") {
+                    requests.push(stream.read_u8().await.expect("a whole request"));
+                }
+                requests.push(b'|');
+                stream.write_all(&answer).await.expect("answers");
+            }
+            String::from_utf8(requests).expect("text")
+        });
+        super::fetch_crls("http://ca.invalid/a.crl", &web).await.expect("a list");
+        for source in ["http://ca.invalid/b.crl", "https://ca.invalid/c.crl"] {
+            let said = super::fetch_crls(source, &web).await.err().expect("refused").to_string();
+            assert!(said.contains("through the proxy http://127.0.0.1:") && !said.contains("secret"), "{said}");
+        }
+        let requests = requests.await.expect("three requests");
+        for part in
+            ["GET http://ca.invalid/a.crl ", "host: ca.invalid", "Basic ZGVzazpzZWNyZXQ=", "|CONNECT ca.invalid:443"]
+        {
+            assert!(requests.contains(part), "{part}: {requests}");
+        }
+    }
+
+    #[tokio::test]
+    async fn an_https_source_under_a_private_ca_needs_its_file() {
+        use std::io::{Read as _, Write as _};
+
+        use rustls_pki_types::pem::PemObject as _;
+        use rustls_pki_types::{CertificateDer, PrivateKeyDer};
+
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let [ca, certificate, key] = ["ca", "certificate", "key"].map(|name| directory.path().join(name));
+        crate::trial_pki::create_https(&["127.0.0.1".to_owned()], &ca, &certificate, &key).expect("a certificate");
+        let config = rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(
+            vec![CertificateDer::from_pem_file(certificate).expect("PEM")],
+            PrivateKeyDer::from_pem_file(key).expect("PEM"),
+        );
+        let config = std::sync::Arc::new(config.expect("a server"));
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+        let source = format!("https://{}/list.crl", listener.local_addr().expect("an address"));
+        std::thread::spawn(move || {
+            for stream in listener.incoming().take(2).flatten() {
+                let connection = rustls::ServerConnection::new(config.clone()).expect("TLS");
+                let mut stream = rustls::StreamOwned::new(connection, stream);
+                let _ = stream.read(&mut [0; 1024]).and_then(|_| stream.write_all(&response("200 OK", &list())));
+            }
+        });
+        let said = fetch_crls(&source).await.err().expect("no public CA knows it").to_string();
+        assert!(said.contains("--source-ca"), "{said}");
+        super::fetch_crls(&source, &Web::new(None, &[ca]).expect("a CA")).await.expect("a list");
     }
 
     fn list() -> Vec<u8> {

@@ -16,6 +16,7 @@ mod renewal;
 mod rsa_keys;
 mod view;
 mod watch;
+mod web;
 
 pub use args::{CardKind, CredentialCommand, run};
 pub use binding::{agree, bind_command, with_notice};
@@ -26,3 +27,4 @@ pub use fetch::{FetchError, FetchedCrl, fetch_crls};
 pub use holders::{HolderList, LineFault, ListError, ListedHolder, read_holders};
 pub use import::{ImportArgs, ImportError};
 pub use rsa_keys::{KeyFault, KeyPassphraseError, KeyToImport, RsaKeyArgs, RsaKeyError, read_secret_keys};
+pub use web::Web;

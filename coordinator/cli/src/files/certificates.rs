@@ -28,6 +28,14 @@ pub fn read_certificates(path: &Path) -> Result<Vec<Certificate>, FileError> {
     found.map_err(|reason| malformed(path, WHAT, &reason))
 }
 
+/// As [`read_certificates`], without judging their content: for TLS, whose CAs use other algorithms than HPKI.
+///
+/// # Errors
+/// As [`read_certificates`].
+pub fn read_certificates_der(path: &Path) -> Result<Vec<Vec<u8>>, FileError> {
+    certificates(&read(path, WHAT, CERTIFICATES_BYTES_MAX)?).map_err(|reason| malformed(path, WHAT, &reason))
+}
+
 /// Reads a holder's certificate; certificates of CAs beside it are left out.
 ///
 /// # Errors

@@ -20,7 +20,8 @@ pub(crate) mod owner_only;
 pub(crate) mod pem;
 
 pub use certificates::{
-    CERTIFICATES_BYTES_MAX, read_as_pem, read_authority, read_certificates, read_holders_certificate,
+    CERTIFICATES_BYTES_MAX, read_as_pem, read_authority, read_certificates, read_certificates_der,
+    read_holders_certificate,
 };
 pub use crls::read_crls;
 pub(crate) use journal::Journal;
@@ -185,10 +186,10 @@ pub fn write_new(path: &Path, content: &[u8], mode: u32) -> Result<(), FileError
 /// [`FileError::System`].
 pub fn replace(path: &Path, content: &[u8], mode: u32) -> Result<(), FileError> {
     let write = || -> io::Result<()> {
-        // Mode 0600 from its start.
         let mut file = NamedTempFile::new_in(directory(path))?;
-        file.write_all(content)?;
+        // Before the content: on Windows a new file has the access list of its directory.
         owner_only::set_mode(file.as_file(), file.path(), mode)?;
+        file.write_all(content)?;
         file.as_file().sync_all()?;
         persist(file, path)?;
         sync_directory(path)
@@ -307,6 +308,14 @@ pub fn absolute(path: &Path) -> Result<PathBuf, FileError> {
 /// [`FileError::System`].
 pub fn make_directory(path: &Path) -> Result<(), FileError> {
     owner_only::make_directory(path).map_err(|source| system("create the directory", path, source))
+}
+
+/// Keeps others out of a directory that exists, whoever made it and however.
+///
+/// # Errors
+/// [`FileError::System`].
+pub fn restrict_directory(path: &Path) -> Result<(), FileError> {
+    owner_only::restrict_directory(path).map_err(|source| system("keep others out of", path, source))
 }
 
 /// The file is not what it should be.

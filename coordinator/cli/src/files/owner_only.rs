@@ -13,13 +13,18 @@ pub(super) fn create_new(path: &Path, mode: u32) -> io::Result<File> {
     let file = options.open(path)?;
     // Nothing is in it yet.
     #[cfg(windows)]
-    if is_secret(mode) {
-        windows::restrict(path)?;
+    if is_secret(mode)
+        && !windows::is_restricted(path.parent())
+        && let Err(error) = windows::restrict(path)
+    {
+        drop(file);
+        let _ = fs::remove_file(path);
+        return Err(error);
     }
     Ok(file)
 }
 
-/// Gives a file that nobody else could read so far its mode.
+/// Gives a new, empty file its mode.
 pub(super) fn set_mode(file: &File, path: &Path, mode: u32) -> io::Result<()> {
     #[cfg(unix)]
     {
@@ -61,6 +66,18 @@ pub(super) fn make_directory(path: &Path) -> io::Result<()> {
     builder.create(path)
 }
 
+/// Keeps others out of a directory that exists.
+pub(super) fn restrict_directory(path: &Path) -> io::Result<()> {
+    #[cfg(unix)]
+    {
+        fs::set_permissions(path, std::os::unix::fs::PermissionsExt::from_mode(0o700))
+    }
+    #[cfg(windows)]
+    {
+        windows::restrict_directory(path)
+    }
+}
+
 /// Makes the names in a directory durable, where the system lets programs do that.
 pub(crate) fn sync_directory(directory: &Path) -> io::Result<()> {
     #[cfg(unix)]
@@ -92,6 +109,10 @@ mod windows {
     /// Directories that this process has restricted, so that their files need no access list of their own.
     static RESTRICTED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
 
+    /// Everyone, Authenticated Users and Users, by their identifiers: their names depend on the language. A directory
+    /// that was copied or shared has entries of its own for them, which are not inherited ones.
+    const EVERYBODY: [&str; 3] = ["*S-1-1-0", "*S-1-5-11", "*S-1-5-32-545"];
+
     pub(super) fn is_restricted(directory: Option<&Path>) -> bool {
         let restricted = RESTRICTED.lock();
         directory.is_some_and(|directory| directory.ancestors().any(|above| restricted.contains(above)))
@@ -114,7 +135,8 @@ mod windows {
         let user = env::var("USERNAME").map_err(|_| missing("USERNAME"))?;
         let user = env::var("USERDOMAIN").map_or_else(|_| user.clone(), |domain| format!("{domain}\\{user}"));
         let mut command = Command::new(Path::new(&system).join("System32").join("icacls.exe"));
-        command.arg(path).args(["/inheritance:r", "/grant:r", &format!("{user}:{rights}"), "/q"]);
+        command.arg(path).args(["/inheritance:r", "/grant:r", &format!("{user}:{rights}")]);
+        command.arg("/remove:g").args(EVERYBODY).arg("/q");
         let status = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).status()?;
         if status.success() { Ok(()) } else { Err(io::Error::other("icacls cannot keep others from it")) }
     }

@@ -4,8 +4,9 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use warifu_core::officer_reserve;
 use warifu_protocol::genesis::GENESIS_BYTES_MAX;
-use warifu_protocol::{ClusterId, Genesis, GenesisDocument, Name, Policy, Threshold};
+use warifu_protocol::{ClusterId, Genesis, GenesisBody, GenesisDocument, Name, Policy, Threshold};
 
 use super::describe::describe;
 use super::draft::{AnchorArgument, Draft, liars_default};
@@ -20,7 +21,7 @@ use crate::keys::{OfficerKeyFile, PassphraseArgs};
 pub enum GenesisCommand {
     /// Put a genesis together from the members' public entries; it is not signed yet
     #[command(
-        after_help = "Example:\n  warifu genesis new --name hpki --threshold 3 --node n1.toml --node n2.toml --node n3.toml --node n4.toml --node n5.toml \\\n    --coordinator c1.toml --officer op-1.toml --officer op-2.toml --officer so-1.toml --officer so-2.toml \\\n    --anchor hpki-signing:1.2.392.100495.1.5.1.1.3.1:medis.pem --anchor jpki-user-authentication:1.2.392.200149.8.5.1.3.30:jpki.pem --out genesis.toml"
+        after_help = "Example:\n  warifu genesis new --name hpki --threshold 3 --node n1.toml --node n2.toml --node n3.toml --node n4.toml --node n5.toml \\\n    --coordinator c1.toml --officer op-1.toml --officer op-2.toml --officer op-3.toml \\\n    --officer so-1.toml --officer so-2.toml --officer so-3.toml \\\n    --anchor hpki-signing:1.2.392.100495.1.5.1.1.3.1:medis.pem --anchor jpki-user-authentication:1.2.392.200149.8.5.1.3.30:jpki.pem --out genesis.toml"
     )]
     New(Box<NewArgs>),
     /// Make a coordinator's identity and print its entry for the genesis (TOML)
@@ -131,6 +132,7 @@ pub fn run(command: GenesisCommand, console: Console) -> Result<(), GenesisComma
         GenesisCommand::Show { file } => {
             let document = load(&file)?;
             console.data(&document, || describe(&document));
+            warn_of_reserve(&document.genesis, console);
             Ok(())
         }
         GenesisCommand::Check { file } => {
@@ -180,7 +182,12 @@ fn new(args: &NewArgs, console: Console) -> Result<(), GenesisCommandError> {
         "written to {out}; every officer must sign it: warifu genesis sign --genesis {out} --officer-key KEY"
     ));
     console.data(&document, || format!("cluster {}", document.genesis.cluster()));
+    warn_of_reserve(&document.genesis, console);
     Ok(())
+}
+
+fn warn_of_reserve(genesis: &GenesisBody, console: Console) {
+    officer_reserve::warnings(&genesis.policy, &genesis.officers).iter().for_each(|warning| console.warn(warning));
 }
 
 fn sign(
@@ -201,7 +208,8 @@ fn sign(
     if document.signatures.iter().any(|signature| signature.officer == officer.id) {
         return Err(GenesisCommandError::SignedAlready { officer: officer.id.clone() });
     }
-    console.say(describe(&document));
+    console.say_lines(describe(&document));
+    warn_of_reserve(&document.genesis, console);
     console.confirm(&format!("Sign this genesis as {} ({})?", officer.id, officer.role), yes)?;
     let passphrase = passphrase.existing(&format!("officer {} ({})", officer.id, officer_key.display()))?;
     document.signatures.push(key_file.open(&passphrase)?.sign_genesis(&document.genesis)?);

@@ -5,6 +5,7 @@ use std::fmt;
 use std::io::{self, IsTerminal as _};
 use std::path::PathBuf;
 
+use warifu_core::printable;
 use zeroize::Zeroizing;
 
 use crate::files::{self, FileError};
@@ -133,7 +134,7 @@ fn prompt(question: &str) -> Result<Passphrase, PassphraseError> {
     if !io::stdin().is_terminal() {
         return Err(PassphraseError::NoTerminal);
     }
-    Passphrase::new(rpassword::prompt_password(question).map_err(PassphraseError::Prompt)?)
+    Passphrase::new(rpassword::prompt_password(printable::line(question)).map_err(PassphraseError::Prompt)?)
 }
 
 impl fmt::Debug for Passphrase {

@@ -30,6 +30,7 @@ impl LocalCluster {
                 ca: self.ca_file(),
                 certificate: client.certificate.clone(),
                 key: client.key.clone(),
+                proxy: None,
             },
             holders,
             folders: Vec::new(),

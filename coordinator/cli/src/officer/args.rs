@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 
 use serde::Serialize;
-use warifu_core::describe;
+use warifu_api::Proxy;
+use warifu_core::{describe, officer_reserve};
 use warifu_protocol::{ClusterRecord, Name, OfficerEntry, OfficerRole, Sha256};
 
 use crate::clock::now;
@@ -128,12 +129,16 @@ pub struct LookupArgs {
     /// PEM file of the client's private key; `--key` is the officer's
     #[arg(long, value_name = "FILE", env = "WARIFU_KEY")]
     client_key: Option<PathBuf>,
+
+    /// HTTP proxy for the coordinator, or `none` [default: HTTPS_PROXY, unless NO_PROXY names the host]
+    #[arg(long, value_name = "URL", env = "WARIFU_PROXY", hide_env_values = true)]
+    proxy: Option<Proxy>,
 }
 
 impl LookupArgs {
     fn connection(&self) -> ConnectionArgs {
-        let Self { api, ca, cert, client_key, .. } = self.clone();
-        ConnectionArgs { api, ca, cert, key: client_key, timeout: LOOKUP_SECONDS }
+        let Self { api, ca, cert, client_key, proxy, .. } = self.clone();
+        ConnectionArgs { api, ca, cert, key: client_key, proxy, timeout: LOOKUP_SECONDS }
     }
 }
 
@@ -247,6 +252,7 @@ async fn show(order: &OrderFile, cluster: &ClusterRecord, register: &Register, c
         console.say("against the cluster as it is known here:");
         changes.iter().for_each(|line| console.say(format!("  {line}")));
     }
+    officer_reserve::warnings_after(cluster, &body.command).iter().for_each(|warning| console.warn(warning));
     register.say(cluster, &body.command, console).await;
     console.say(format!("SHA-256 of what is approved: {}", body.digest()));
 }

@@ -196,10 +196,14 @@ fn say_claims(source: &str, claims: Vec<Claim>, console: Console) -> Vec<Claim> 
         return claims;
     }
     console.say(format!("  {source}:"));
-    let separator = if claims.len() == 1 { "\n      " } else { "; " };
     for Claim { named, words, details, .. } in &claims {
-        let details: String = details.iter().map(|detail| format!("{separator}{detail}")).collect();
-        console.say(format!("    {named} is {words}{details}"));
+        if claims.len() == 1 {
+            console.say(format!("    {named} is {words}"));
+            details.iter().for_each(|detail| console.say(format!("      {detail}")));
+        } else {
+            let details: String = details.iter().map(|detail| format!("; {detail}")).collect();
+            console.say(format!("    {named} is {words}{details}"));
+        }
     }
     claims
 }
@@ -215,8 +219,7 @@ async fn ask(client: &ApiClient, named: &[Named]) -> (Vec<Claim>, Option<String>
     for answer in answers {
         match answer {
             Ok(found) => claims.extend(found),
-            // It may say anything, also what looks like lines of this program.
-            Err(error) => failure = failure.or_else(|| Some(chain(&error).escape_debug().to_string())),
+            Err(error) => failure = failure.or_else(|| Some(chain(&error))),
         }
     }
     (claims, failure)

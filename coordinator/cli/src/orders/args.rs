@@ -240,7 +240,7 @@ impl OrderArgs {
             order.save_new(path)?;
         }
         if let Some(order) = orders.first() {
-            context.console.say(next_steps(&context.cluster, order, &paths));
+            context.console.say_lines(next_steps(&context.cluster, order, &paths));
         }
         let written = orders.iter().zip(paths).map(|(order, path)| Written {
             order: order.0.body.id,

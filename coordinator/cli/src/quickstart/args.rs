@@ -117,7 +117,7 @@ async fn stay(told: &mut Told, program: &Path, console: Console) -> Result<(), Q
     let unsigned = told.cluster.directory().join(keep::UNSIGNED_FILE);
     files::write_new(&unsigned, sample::new_prescription().as_bytes(), MODE_PUBLIC)?;
     let agent = start_agent(told).await?;
-    console.say(keep::text(told, &agent, program));
+    console.say_lines(keep::text(told, &agent, program));
     std::future::pending().await
 }
 

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use warifu_core::officer_reserve;
 use warifu_protocol::{
     ClusterRecord, CoordinatorEntry, Name, NodeEntry, NodeId, ObjectVersion, OfficerEntry, OrderCommand, Policy,
     RosterFile, Sha256, StoreId, verify_roster_chain,
@@ -197,6 +198,9 @@ pub async fn run(command: RosterCommand, console: Console) -> Result<(), OrderEr
         RosterCommand::Show { genesis, roster } => {
             let cluster = load_cluster(&load_genesis(&genesis)?, roster.as_deref())?;
             console.data(&cluster, || show::cluster(&cluster));
+            officer_reserve::warnings(&cluster.policy, &cluster.officers)
+                .iter()
+                .for_each(|warning| console.warn(warning));
             Ok(())
         }
         RosterCommand::AddNode { file, order } => {
@@ -295,6 +299,7 @@ async fn changed(
     cluster.revised(&draft.0.body).map_err(|refusal| unfit(refusal.to_string()))?;
     console.say("against the cluster as it stands:");
     cluster.describe_change(&command).iter().for_each(|line| console.say(format!("  {line}")));
+    officer_reserve::warnings_after(&cluster, &command).iter().for_each(|warning| console.warn(warning));
     context.cluster = cluster;
     order.dispatch(&context, command, None).await
 }

@@ -7,11 +7,13 @@ use std::process::ExitCode;
 
 use anyhow::Context as _;
 use jiff::Timestamp;
+use warifu_core::printable;
 use warifu_document::DOCUMENT_FILE_BYTES_MAX;
 use warifu_protocol::UnixMillis;
 
 use super::document::{VerifyOptions, verify};
 use super::trust::load_anchors;
+use crate::console::Console;
 
 /// Verify the signatures of an electronic prescription or dispensing.
 ///
@@ -45,12 +47,16 @@ pub fn run(args: &VerifyArgs) -> anyhow::Result<ExitCode> {
     let (xml, anchors) = match inputs {
         Ok(inputs) => inputs,
         Err(error) => {
-            writeln!(std::io::stderr(), "error: {error:#}")?;
+            Console::new(false).complain(format!("{error:#}"));
             return Ok(ExitCode::from(EXIT_UNREADABLE));
         }
     };
     let report = verify(&xml, &VerifyOptions { anchors, at: args.at });
-    let text = if args.json { serde_json::to_string_pretty(&report)? + "\n" } else { report.to_string() };
+    let text = if args.json {
+        printable::json(&serde_json::to_string_pretty(&report)?) + "\n"
+    } else {
+        printable::lines(&report.to_string())
+    };
     match std::io::stdout().write_all(text.as_bytes()) {
         // A reader that has read enough changes nothing of the verdict.
         Err(error) if error.kind() != ErrorKind::BrokenPipe => return Err(error.into()),

@@ -8,6 +8,7 @@ use warifu_document::SignaturePlace;
 use warifu_document::signature::instant;
 use warifu_pki::Certificate;
 use warifu_protocol::DocumentKind;
+use warifu_protocol::note::is_hidden;
 
 /// What came of a check, the worst last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -242,11 +243,7 @@ impl fmt::Display for Verdict {
 
 /// Replaces what could move a terminal's cursor or turn the direction of writing: the texts come from the document.
 fn harmless(text: &str) -> String {
-    let dangerous = |character: char| {
-        character.is_control()
-            || matches!(character, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-    };
-    text.chars().map(|character| if dangerous(character) { '\u{fffd}' } else { character }).collect()
+    text.chars().map(|character| if is_hidden(character) { '\u{fffd}' } else { character }).collect()
 }
 
 /// An error with its causes on one line.

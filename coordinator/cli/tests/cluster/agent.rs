@@ -67,7 +67,11 @@ impl Agent {
     fn kill_and_start(&mut self) -> anyhow::Result<()> {
         self.child.kill()?;
         self.child.wait()?;
+        // As a copy or a restore leaves it.
+        let state = self.config.with_file_name("state");
+        std::fs::set_permissions(&state, std::os::unix::fs::PermissionsExt::from_mode(0o755))?;
         *self = Self::start(&self.config.clone(), None)?;
+        ensure!(std::os::unix::fs::MetadataExt::mode(&state.metadata()?) & 0o077 == 0, "others can reach the state");
         Ok(())
     }
 
@@ -506,8 +510,6 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
     }
     ensure!(agent.next_number("dr-1")? == number, "nothing of it used a number");
 
-    try_the_guides_lines(&run, &agent)?;
-
     let (_, said) = agent.call("GET", "/v1/diagnostics", &Value::Null)?;
     let said = said.to_string();
     ensure!(
@@ -568,44 +570,58 @@ fn give_up(agent: &Agent) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Runs the lines of the guide for vendors in each language that is installed: at most ten, and all get the same
-/// document. When it is refused, each says why and leaves no file.
-#[expect(clippy::print_stdout, reason = "a skipped test must say so")]
-fn try_the_guides_lines(run: &Running, agent: &Agent) -> anyhow::Result<()> {
-    let guide = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../api/README.md"))?;
-    let mut documents = std::collections::BTreeSet::new();
-    // Only from version 10 on does .NET run a file without a project around it.
-    let version = |program| {
-        Command::new(program)
-            .arg("--version")
-            .output()
-            .map(|output| String::from_utf8_lossy(&output.stdout).into_owned())
-    };
-    let has_dotnet = version("dotnet")
-        .is_ok_and(|version| version.split('.').next().and_then(|major| major.parse().ok()) >= Some(10));
-    for (language, file, program) in [
-        ("python", "sign.py", &["python3"][..]),
-        ("csharp", "Sign.cs", &["dotnet", "run", "-p:PublishAot=false"]),
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs python3, java, node and curl"]
+async fn the_guides_examples_sign_past_a_proxy() -> anyhow::Result<()> {
+    try_the_guides_lines(&[
+        ("python", "sign.py", &["python3"]),
         ("java", "Sign.java", &["java"]),
         ("typescript", "sign.mjs", &["node"]),
         ("sh", "sign.sh", &["sh"]),
-    ] {
+    ])
+    .await
+}
+
+/// Only from version 10 on does .NET run a file without a project around it.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs .NET 10"]
+async fn the_guides_example_in_csharp_signs_past_a_proxy() -> anyhow::Result<()> {
+    try_the_guides_lines(&[("csharp", "Sign.cs", &["dotnet", "run", "-p:PublishAot=false"])]).await
+}
+
+/// Runs the lines of the guide for vendors in these languages, each with its file and program: at most ten, and all
+/// get the same document. When it is refused, each says why and leaves no file.
+async fn try_the_guides_lines(languages: &[(&'static str, &str, &[&str])]) -> anyhow::Result<()> {
+    let run = crate::running().await?;
+    let doctor = run.holder("dr-1", "Medical Doctor").await?;
+    let agent = Agent::start(&configure(&run, "machine", &run.clinic, &[(&doctor, true)])?, None)?;
+    ensure!(agent.log_in("dr-1")?.0 == 200);
+    let guide = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../api/README.md"))?;
+    let mut documents = std::collections::BTreeSet::new();
+    // A proxy that hangs up, named in each language's way.
+    let listener = std::net::TcpListener::bind("127.0.0.1:0")?;
+    let port = listener.local_addr()?.port();
+    std::thread::spawn(move || listener.incoming().for_each(drop));
+    let proxy = [
+        ("http_proxy", format!("http://127.0.0.1:{port}")),
+        ("NODE_USE_ENV_PROXY", "1".to_owned()),
+        ("JAVA_TOOL_OPTIONS", format!("-Dhttp.proxyHost=127.0.0.1 -Dhttp.proxyPort={port} -Dhttp.nonProxyHosts=")),
+    ];
+    for (language, file, program) in languages.iter().copied() {
         let lines = guide
             .split(&format!("```{language}\n"))
             .nth(1)
             .and_then(|rest| rest.split("```").next())
             .context(language)?;
         ensure!(lines.lines().count() <= 10, "{language}");
-        if version(program[0]).is_err() || (language == "csharp" && !has_dotnet) {
-            println!("skipped: no {language} for the guide's lines");
-            continue;
-        }
         let directory = run.directory.path().join(language);
         std::fs::create_dir_all(&directory)?;
         std::fs::write(directory.join(file), lines.replace("127.0.0.1:18750", &agent.address.to_string()))?;
         std::fs::write(directory.join("ehr.token"), &agent.token)?;
         let run = || -> anyhow::Result<_> {
-            let ended = Command::new(program[0]).args(&program[1..]).arg(file).current_dir(&directory).output()?;
+            let mut command = Command::new(program[0]);
+            command.envs(proxy.clone()).env_remove("no_proxy").env_remove("NO_PROXY");
+            let ended = command.args(&program[1..]).arg(file).current_dir(&directory).output()?;
             let said = [ended.stdout, ended.stderr].concat();
             Ok((ended.status, String::from_utf8_lossy(&said).into_owned()))
         };

@@ -9,6 +9,8 @@ use serde_json::Value;
 use warifu::card::CardAlgorithm;
 use warifu::keys::{KeyKind, TerminalKey};
 use warifu::local_cluster::{Holder, LocalCluster};
+use warifu::terminal::Draft;
+use warifu_protocol::limits::RSA_REQUEST_AGE_MILLIS_MAX;
 use warifu_protocol::{CredentialId, DocumentKind};
 
 use crate::commands::{Desk, Ended, words};
@@ -50,6 +52,21 @@ async fn signs(run: &Running, holder: &str) -> anyhow::Result<()> {
     run.cluster.bind(credential, &mut at_desk.card()?, &at_desk.pin()?).await?;
     let mut session = at_desk.log_in(&run.cluster, &directory.join("session.json"), KeyKind::Ed25519, 3).await?;
     session.sign(warifu_document::sample::new_prescription(), DocumentKind::Prescription).await?;
+
+    // A request without an answer, too old for an RSA key and not for the policy, is replaced within one command.
+    let (xml, document) = (warifu_document::sample::new_prescription(), directory.join("unanswered.xml"));
+    std::fs::write(&document, &xml)?;
+    let sent = warifu::clock::now().minus(RSA_REQUEST_AGE_MILLIS_MAX + 1_000);
+    session.file.prepare(Draft::new(xml, DocumentKind::Prescription), sent)?;
+    drop(session.file);
+    let mut sign = warifu(&run.cluster, platform);
+    sign.args(words("terminal sign --kind prescription --session")).args([
+        session.path,
+        document,
+        directory.join("out"),
+    ]);
+    let said = String::from_utf8(must_run(&mut sign)?)?;
+    anyhow::ensure!(said.contains("too old to be sent again") && said.contains("as number 3"), "{said}");
     Ok(())
 }
 
@@ -126,6 +143,9 @@ async fn a_new_rsa_key_is_made_dealt_and_forgotten_and_says_so() -> anyhow::Resu
     let said = String::from_utf8_lossy(&alone.stderr).into_owned();
     anyhow::ensure!(alone.status.code() == Some(1) && said.contains("--approve-with"), "{said}");
     must_run(approved(&run, &mut enrol(&run)))?;
+    let status = warifu(&run.cluster, LocalCluster::CLIENT_OPERATIONS).arg("status").output()?;
+    let said = String::from_utf8_lossy(&status.stderr).into_owned();
+    anyhow::ensure!(said.contains("warning: the role security officer has no reserve"), "{said}");
     let view = listed(&run, "dr-1")?;
     anyhow::ensure!(view["origin"]["dealt"]["officers"][0] == "security-1", "{view}");
     an_old_roster_deals_nothing(&run)?;

@@ -55,6 +55,7 @@ pub fn bodies() -> Vec<(&'static str, &'static str, Side, Vec<Value>)> {
         ("post", paths::DEALING, Side::Answer, of::<api::DealKeyAnswer>()),
         ("get", paths::CRLS, Side::Answer, of::<api::CrlsAnswer>()),
         ("get", paths::ROSTER, Side::Answer, of::<api::RosterAnswer>()),
+        ("get", paths::OFFICERS, Side::Answer, of::<api::OfficersAnswer>()),
         ("get", paths::CREDENTIALS, Side::Answer, of::<api::CredentialsAnswer>()),
         ("get", paths::CREDENTIAL, Side::Answer, of::<api::CredentialAnswer>()),
         ("get", paths::HISTORY, Side::Answer, of::<api::HistoryAnswer>()),

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use cryptoki::context::{CInitializeArgs, CInitializeFlags, Pkcs11};
 use cryptoki::error::{Error, RvError};
 use cryptoki::mechanism::Mechanism;
 use cryptoki::object::{Attribute, AttributeType, ObjectHandle};
@@ -13,12 +13,13 @@ use cryptoki::slot::Slot;
 use cryptoki::types::AuthPin;
 
 use super::classify::{Circumstances, TokenFlags, classify};
+use super::module::Module;
 use super::objects::{CardCertificate, choose_key, ids_of_public_key, private_keys};
 use super::select::{ObjectSelector, Pkcs11Options, SLOTS_MAX, TokenName, find_certificate, find_token};
 use crate::card::algorithm::{CardAlgorithm, CardPublicKey};
 use crate::card::error::CardError;
 use crate::card::interface::{Card, CardDescription, PinEntry, PinState, check_message};
-use crate::card::pin::Pin;
+use crate::card::pin::{Pin, PinShape};
 
 /// A card reached over PKCS#11.
 ///
@@ -29,8 +30,8 @@ use crate::card::pin::Pin;
 /// # Security
 /// The module is native code inside this process and sees the PIN.
 pub struct Pkcs11Card {
-    pkcs11: Pkcs11,
-    module: PathBuf,
+    module: Arc<Module>,
+    path: PathBuf,
     slot: Slot,
     token: TokenName,
     certificate: CardCertificate,
@@ -48,16 +49,19 @@ impl Pkcs11Card {
     /// [`CardError::NoModule`], [`CardError::NoToken`], [`CardError::SeveralTokens`], [`CardError::NoObject`],
     /// [`CardError::SeveralObjects`], [`CardError::UnsupportedKey`], or a failure of the module.
     pub fn open(options: &Pkcs11Options) -> Result<Self, CardError> {
-        let pkcs11 = start(&options.module)?;
-        let (slot, token) = find_token(&pkcs11, options)?;
-        let certificate = find_certificate(&pkcs11, slot, &token, options.certificate.as_ref())?;
+        let module = Module::load(&options.module)?;
+        let (slot, token, certificate) = module.search(|pkcs11| {
+            let (slot, token) = find_token(pkcs11, options)?;
+            let certificate = find_certificate(pkcs11, slot, &token, options.certificate.as_ref())?;
+            Ok((slot, token, certificate))
+        })?;
         let key = CardPublicKey::from_certificate(&certificate.der)?;
-        let (module, private_key) = (options.module.clone(), options.private_key.clone());
-        Ok(Self { pkcs11, module, slot, token, certificate, key, private_key, can_ask: options.can_ask })
+        let (path, private_key) = (options.module.clone(), options.private_key.clone());
+        Ok(Self { module, path, slot, token, certificate, key, private_key, can_ask: options.can_ask })
     }
 
     fn flags(&self) -> Result<TokenFlags, Error> {
-        self.pkcs11.get_token_info(self.slot).map(|info| TokenFlags::from(&info))
+        self.module.lock().get_token_info(self.slot).map(|info| TokenFlags::from(&info))
     }
 
     fn failed(&self, doing: &'static str, failure: Error) -> CardError {
@@ -121,7 +125,7 @@ impl Card for Pkcs11Card {
         let flags = self.flags().ok();
         CardDescription {
             name: format!("card {}", self.token),
-            location: self.module.display().to_string(),
+            location: self.path.display().to_string(),
             trial: false,
             kind: None,
             pin_state: flags.map_or(PinState::Unknown, TokenFlags::pin_state),
@@ -135,15 +139,18 @@ impl Card for Pkcs11Card {
 
     fn sign(&mut self, pin: &Pin, message: &[u8]) -> Result<Vec<u8>, CardError> {
         check_message(message)?;
-        let flags = self.flags().map_err(|e| self.failed("looking at the card", e))?;
-        flags.check_pin(pin)?;
-        let session =
-            self.pkcs11.open_ro_session(self.slot).map_err(|e| self.failed("opening a session with the card", e))?;
         let typed;
+        let pkcs11 = self.module.lock();
+        let flags = self.flags().map_err(|e| self.failed("looking at the card", e))?;
+        let check =
+            |pin| flags.check_pin(pin).and_then(|()| PinShape::of_certificate(&self.certificate.der).check(pin));
+        check(pin)?;
+        let session =
+            pkcs11.open_ro_session(self.slot).map_err(|e| self.failed("opening a session with the card", e))?;
         let pin = match self.log_in(&session, pin) {
             Err(CardError::ReaderEntry { .. }) if self.can_ask => {
                 typed = Pin::prompt(&format!("The reader did not take the PIN. PIN for {}: ", self.describe()))?;
-                flags.check_pin(&typed)?;
+                check(&typed)?;
                 self.log_in(&session, &typed)?;
                 &typed
             }
@@ -166,20 +173,10 @@ impl Card for Pkcs11Card {
 impl fmt::Debug for Pkcs11Card {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Pkcs11Card")
-            .field("module", &self.module)
+            .field("module", &self.path)
             .field("token", &self.token)
             .field("certificate", &hex::encode(&self.certificate.id))
             .finish_non_exhaustive()
-    }
-}
-
-/// Loads a module.
-fn start(module: &Path) -> Result<Pkcs11, CardError> {
-    let pkcs11 = Pkcs11::new(module).map_err(|source| CardError::NoModule { path: module.to_owned(), source })?;
-    match pkcs11.initialize(CInitializeArgs::new(CInitializeFlags::OS_LOCKING_OK)) {
-        // Another card of this process has loaded the same module; it is never finalized under that card's feet.
-        Ok(()) | Err(Error::Pkcs11(RvError::CryptokiAlreadyInitialized, _)) => Ok(pkcs11),
-        Err(source) => Err(CardError::Token { doing: "starting the module", source }),
     }
 }
 
@@ -188,10 +185,12 @@ fn start(module: &Path) -> Result<Pkcs11, CardError> {
 /// # Errors
 /// [`CardError::NoModule`], or a failure of the module.
 pub fn readers(module: &Path) -> Result<BTreeSet<String>, CardError> {
-    let pkcs11 = start(module)?;
-    let slots = pkcs11.get_all_slots().map_err(|source| CardError::Token { doing: "listing the readers", source })?;
-    let names = slots.into_iter().take(SLOTS_MAX).filter_map(|slot| pkcs11.get_slot_info(slot).ok());
-    Ok(names.map(|info| info.slot_description().trim().to_owned()).collect())
+    Module::load(module)?.search(|pkcs11| {
+        let slots =
+            pkcs11.get_all_slots().map_err(|source| CardError::Token { doing: "listing the readers", source })?;
+        let names = slots.into_iter().take(SLOTS_MAX).filter_map(|slot| pkcs11.get_slot_info(slot).ok());
+        Ok(names.map(|info| info.slot_description().trim().to_owned()).collect())
+    })
 }
 
 /// The PIN for the module, or nothing where the person types it on the reader.

@@ -7,8 +7,10 @@
 
 mod card;
 mod classify;
+mod module;
 mod objects;
 mod select;
 
 pub use card::{Pkcs11Card, readers};
+pub use module::unload_modules;
 pub use select::{ObjectSelector, Pkcs11Options, TOKEN_LABEL_DEFAULT, TokenSelector};

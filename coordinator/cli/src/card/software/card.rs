@@ -17,7 +17,7 @@ use super::storage::Storage;
 use crate::card::algorithm::{CardAlgorithm, CardPublicKey};
 use crate::card::error::{CardError, Remedy, TriesLeft};
 use crate::card::interface::{Card, CardDescription, PinEntry, PinState, check_message};
-use crate::card::pin::Pin;
+use crate::card::pin::{Pin, PinShape};
 
 /// A trial card: certificate, private key encrypted under the PIN, and a counter of tries, in one file.
 ///
@@ -89,9 +89,8 @@ impl SoftwareCard {
     /// # Errors
     /// As [`Card::sign`].
     pub fn export(&self, pin: &Pin) -> Result<Zeroizing<String>, CardError> {
-        check_pin_length(pin)?;
         let failed = || CardError::Crypto { doing: "encrypting the card's key" };
-        let (private_key, _) = self.spend_try()?.check(pin)?;
+        let (private_key, _) = self.unlock(pin)?;
         let (salt, iv) = (rand::random::<[u8; 16]>(), rand::random::<[u8; 16]>());
         let parameters =
             pbes2::Parameters::pbkdf2_sha256_aes256cbc(EXPORT_ITERATIONS, &salt, &iv).map_err(|_| failed())?;
@@ -111,6 +110,20 @@ impl SoftwareCard {
     #[must_use]
     pub fn path(&self) -> &Path {
         self.storage.path()
+    }
+
+    /// Tries a PIN, and yields the PKCS#8 private key.
+    fn unlock(&self, pin: &Pin) -> Result<(Zeroizing<Vec<u8>>, CardAlgorithm), CardError> {
+        check_pin_length(pin)?;
+        let envelope = self.storage.read()?;
+        // A trial card can be made with a PIN that no real card of its kind has, and that PIN must open it.
+        if let Err(error) = PinShape::of_kind(envelope.kind).check(pin)
+            && envelope.tries_left > 0
+            && envelope.unseal(pin).is_none()
+        {
+            return Err(error);
+        }
+        self.spend_try()?.check(pin)
     }
 
     /// Counts one try durably; from here on the try is spent whatever happens to this process.
@@ -151,8 +164,7 @@ impl Card for SoftwareCard {
 
     fn sign(&mut self, pin: &Pin, message: &[u8]) -> Result<Vec<u8>, CardError> {
         check_message(message)?;
-        check_pin_length(pin)?;
-        let (private_key, algorithm) = self.spend_try()?.check(pin)?;
+        let (private_key, algorithm) = self.unlock(pin)?;
         sign_with(&private_key, algorithm, message)
     }
 }
@@ -266,6 +278,20 @@ mod tests {
         let mut reopened = SoftwareCard::open(card.path()).expect("the file is whole");
         let refused = reopened.sign(&pin, b"statement");
         assert!(matches!(refused, Err(CardError::Locked { remedy: Remedy::NewTrialCard })));
+    }
+
+    #[test]
+    fn a_pin_of_another_form_costs_no_try_unless_the_card_was_made_with_it() {
+        let directory = tempfile::tempdir().expect("temporary directory");
+        let pin = |text: &str| Pin::new(text.into()).expect("well-formed");
+        let mut card = must_create(directory.path());
+        for text in ["ABC12345", "987654", "４７１ａ"] {
+            assert!(matches!(card.sign(&pin(text), b"statement"), Err(CardError::PinShape { .. })), "{text}");
+        }
+        assert_eq!(card.describe().pin_state, PinState::Tries(PIN_TRIES));
+        let (path, kind) = (directory.path().join("long.json"), AuthenticatorKind::MyNumberCard);
+        SoftwareCard::create(&path, kind, CardAlgorithm::EcdsaP384Sha384, &pin("123456")).expect("a card");
+        SoftwareCard::open(&path).expect("opens").sign(&pin("123456"), b"statement").expect("its own PIN");
     }
 
     #[test]

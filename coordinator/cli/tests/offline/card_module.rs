@@ -1,0 +1,41 @@
+//! The life of a PKCS#11 module in a process.
+#![cfg(unix)]
+
+use std::fs;
+use std::process::Command;
+
+use warifu::card::{CardError, Pkcs11Card, Pkcs11Options, readers, unload_modules};
+
+#[test]
+fn a_module_is_loaded_once_restarted_when_it_fails_and_finalized_before_it_goes() -> anyhow::Result<()> {
+    let directory = tempfile::tempdir()?;
+    let [module, events, broken] = ["module.so", "events", "broken"].map(|name| directory.path().join(name));
+    let options =
+        Pkcs11Options { module: module.clone(), token: None, certificate: None, private_key: None, can_ask: false };
+    let look = || Pkcs11Card::open(&options).expect_err("there is no reader");
+    assert!(look().to_string().contains("no PKCS#11 module is installed"), "{}", look());
+    fs::write(&module, "made for another system")?;
+    assert!(look().to_string().contains("no PKCS#11 module that can be loaded"), "{}", look());
+
+    let compiled = Command::new("cc")
+        .args(["-Wall", "-Werror", "-shared", "-fPIC", "-o"])
+        .arg(&module)
+        .args([format!("-DEVENTS={events:?}"), format!("-DBROKEN={broken:?}")])
+        .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/counting_module.c"))
+        .status()?;
+    assert!(compiled.success());
+    for _ in 0..3 {
+        assert!(matches!(look(), CardError::NoToken { .. }));
+        assert!(readers(&module)?.is_empty());
+    }
+    assert_eq!(fs::read_to_string(&events)?, "LI");
+    fs::write(&broken, "")?;
+    assert!(matches!(look(), CardError::NoToken { .. }));
+    unload_modules();
+    assert_eq!(fs::read_to_string(&events)?, "LIFIFU");
+
+    fs::remove_file(&events)?;
+    Command::new(env!("CARGO_BIN_EXE_warifu")).args(["card", "show", "--pkcs11-module"]).arg(&module).output()?;
+    assert_eq!(fs::read_to_string(&events)?, "LIFU");
+    Ok(())
+}
