@@ -175,7 +175,8 @@ pub async fn start(config: Config, cluster: ClusterRecord, calls: Arc<dyn CallNo
     let tasks = TaskTracker::new();
     let clients = Arc::new(Clients::new(&config.clients));
     let files = config.https.tls();
-    let tls = RustlsConfig::from_config(Arc::new(server_config(&files, Arc::clone(&clients))?));
+    let (tls, chain) = server_config(&files, Arc::clone(&clients))?;
+    let tls = RustlsConfig::from_config(Arc::new(tls));
     let shown = Shown { tls: tls.clone(), files, clients: Arc::clone(&clients) };
     let listener = listen(config.https.listen).await?;
     let https = local(&listener, config.https.listen)?;
@@ -185,6 +186,8 @@ pub async fn start(config: Config, cluster: ClusterRecord, calls: Arc<dyn CallNo
     let nodes = Nodes::start(cluster, config.name.clone(), calls, Arc::new(Metrics::new()), &background, &tasks);
     let stops = Stops::new(Arc::clone(&nodes), background.clone(), tasks.clone());
     let app = Arc::new(App::new(nodes, stops, clients, &config.limits));
+    app.set_https_chain(chain);
+    tasks.spawn(background.clone().run_until_cancelled_owned(Arc::clone(&app).log_readiness()));
 
     let (handle, lingering) = (Handle::new(), TaskTracker::new());
     let acceptor = RustlsAcceptor::new(tls)
@@ -215,7 +218,9 @@ impl Running {
     /// `TlsError` when they cannot be used; those from before stay.
     pub fn renew_certificate(&self) -> Result<(), TlsError> {
         let Shown { tls, files, clients } = &self.shown;
-        tls.reload_from_config(Arc::new(server_config(files, Arc::clone(clients))?));
+        let (config, chain) = server_config(files, Arc::clone(clients))?;
+        tls.reload_from_config(Arc::new(config));
+        self.stop.app.set_https_chain(chain);
         Ok(())
     }
 

@@ -19,6 +19,12 @@ pub const UPKEEP_EVERY: Duration = Duration::from_millis(100);
 pub const UPKEEP_EVERY_SILENT: Duration = Duration::from_millis(500);
 /// How often each node is asked for its status.
 pub const STATUS_EVERY: Duration = Duration::from_millis(1_000);
+/// How often readiness is decided for the log, which has a line for each change.
+pub const READINESS_LOGGED_EVERY: Duration = Duration::from_secs(2);
+/// Faulty keys that the status names; further ones are in the log and the metric only.
+pub const FAULTY_KEYS_MAX: usize = 8;
+/// How long the status names one after its last document: long enough for whoever the alert wakes.
+pub const FAULTY_KEY_SHOWN_MILLIS: u64 = 60 * 60 * 1_000;
 /// Items that wait for one node; a further one counts as a failure of that node, and another set is tried.
 pub const NODE_QUEUE_MAX: usize = 1_024;
 /// Calls with items to one node at the same time: one that is computed, one on the way, and two for bursts. More only

@@ -1,15 +1,17 @@
 //! What operators measure. Labels are node ids, routes, statuses and closed sets of words; nothing names a holder,
 //! session or document.
 
+use parking_lot::Mutex;
 use prometheus::{
     Encoder, Gauge, GaugeVec, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGaugeVec, Opts, Registry,
     TextEncoder,
 };
 use warifu_coordinator_core::{NodeView, SignFailure, Signed};
 use warifu_protocol::NodeId;
-use warifu_protocol::wire::{NodeStatus, SignAnswer};
+use warifu_protocol::wire::SignAnswer;
 
-use crate::nodes::Outlook;
+use crate::nodes::Report;
+use crate::readiness::Readiness;
 
 /// Upper bounds of latencies in seconds: fine where an idle cluster is, coarse up to the deadline.
 const LATENCY_BUCKETS: &[f64] =
@@ -33,6 +35,17 @@ pub(crate) struct Metrics {
     signers_ready: Gauge,
     signing_possible: Gauge,
     logins_possible: Gauge,
+    unproved: IntCounterVec,
+    key_faults: IntCounter,
+    node_clock_offset: GaugeVec,
+    node_lag: GaugeVec,
+    suite_possible: IntGaugeVec,
+    suite_reserve: IntGaugeVec,
+    suite_keys: IntGaugeVec,
+    suite_keys_unable: IntGaugeVec,
+    certificate_expiry: IntGaugeVec,
+    /// Held while gauges are set anew and read, so that no scrape misses a series.
+    exposing: Mutex<()>,
 }
 
 impl Metrics {
@@ -56,7 +69,11 @@ impl Metrics {
             pool: gauges("node_commitments", "Unused commitments, by node.", &["node"]),
             node_up: gauges("node_up", "1 if the node answers.", &["node"]),
             node_confirmed: gauges("node_confirmed", "1 if the node says that it is confirmed.", &["node"]),
-            node_excluded: gauges("node_excluded", "1 if the node is left out for a false share.", &["node"]),
+            node_excluded: gauges(
+                "node_excluded",
+                "1 if the node is left out for a false share or a missing proof.",
+                &["node"],
+            ),
             node_latency: GaugeVec::new(opts("node_latency_seconds", "Smoothed latency, by node."), &["node"])
                 .expect(VALID),
             signers_ready: Gauge::with_opts(opts("signers_ready", "Nodes that can be asked for a share now."))
@@ -71,13 +88,40 @@ impl Metrics {
                 "1 if a holder could log in now; /readyz says why not.",
             ))
             .expect(VALID),
+            unproved: counters("proofs_missing_total", "RSA parts that a node did not prove, by node.", &["node"]),
+            key_faults: IntCounter::with_opts(opts(
+                "key_faults_total",
+                "Documents for which proved parts made up no signature.",
+            ))
+            .expect(VALID),
+            node_clock_offset: GaugeVec::new(
+                opts("node_clock_offset_seconds", "How far a node's clock is ahead of the coordinator's."),
+                &["node"],
+            )
+            .expect(VALID),
+            node_lag: GaugeVec::new(opts("node_lag_seconds", "How long a node has lacked a log entry."), &["node"])
+                .expect(VALID),
+            suite_possible: gauges("suite_signing_possible", "1 if a key of the suite would sign now.", &["suite"]),
+            suite_reserve: gauges(
+                "suite_reserve_sites",
+                "Sites that can be lost before a key cannot sign.",
+                &["suite"],
+            ),
+            suite_keys: gauges("suite_keys", "Keys in use; absent while they are not counted.", &["suite"]),
+            suite_keys_unable: gauges("suite_keys_unable", "Keys that cannot sign now.", &["suite"]),
+            certificate_expiry: gauges(
+                "certificate_expiry_timestamp_seconds",
+                "End of the HTTPS certificate, its issuers and the pinned CAs.",
+                &["kind", "subject"],
+            ),
+            exposing: Mutex::default(),
         };
         metrics.register();
         metrics
     }
 
     fn register(&self) {
-        let collectors: [Box<dyn prometheus::core::Collector>; 17] = [
+        let collectors: [Box<dyn prometheus::core::Collector>; 26] = [
             Box::new(self.requests.clone()),
             Box::new(self.request_seconds.clone()),
             Box::new(self.signatures.clone()),
@@ -94,6 +138,15 @@ impl Metrics {
             Box::new(self.signers_ready.clone()),
             Box::new(self.signing_possible.clone()),
             Box::new(self.logins_possible.clone()),
+            Box::new(self.unproved.clone()),
+            Box::new(self.key_faults.clone()),
+            Box::new(self.node_clock_offset.clone()),
+            Box::new(self.node_lag.clone()),
+            Box::new(self.suite_possible.clone()),
+            Box::new(self.suite_reserve.clone()),
+            Box::new(self.suite_keys.clone()),
+            Box::new(self.suite_keys_unable.clone()),
+            Box::new(self.certificate_expiry.clone()),
             Box::new(version()),
         ];
         for collector in collectors {
@@ -102,10 +155,25 @@ impl Metrics {
     }
 
     /// The text exposition format.
-    pub(crate) fn expose(&self, outlook: &Outlook) -> String {
-        self.signers_ready.set(f64::from(u32::try_from(outlook.signers.len()).unwrap_or(u32::MAX)));
-        self.signing_possible.set(f64::from(u8::from(outlook.no_signature.is_empty())));
-        self.logins_possible.set(f64::from(u8::from(outlook.no_login.is_empty())));
+    pub(crate) fn expose(&self, readiness: &Readiness) -> String {
+        let _exposing = self.exposing.lock();
+        self.signers_ready.set(f64::from(u32::try_from(readiness.signers.len()).unwrap_or(u32::MAX)));
+        self.signing_possible.set(f64::from(u8::from(readiness.no_signature.is_empty())));
+        self.logins_possible.set(f64::from(u8::from(readiness.no_login.is_empty())));
+        self.suite_keys.reset();
+        for suite in &readiness.suites {
+            let label = [&suite.suite];
+            self.suite_possible.with_label_values(&label).set(i64::from(suite.reasons.is_empty()));
+            self.suite_reserve.with_label_values(&label).set(whole(suite.reserve));
+            self.suite_keys_unable.with_label_values(&label).set(whole(suite.keys_unable));
+            if let Some(keys) = suite.keys {
+                self.suite_keys.with_label_values(&label).set(whole(keys));
+            }
+        }
+        self.certificate_expiry.reset();
+        for ((kind, subject), end) in &readiness.expiries {
+            self.certificate_expiry.with_label_values(&[*kind, subject]).set(whole(end.as_secs()));
+        }
         let mut text = Vec::new();
         match TextEncoder::new().encode(&self.registry.gather(), &mut text) {
             Ok(()) => String::from_utf8_lossy(&text).into_owned(),
@@ -152,6 +220,14 @@ impl Metrics {
         self.culprits.with_label_values(&[node.to_string()]).inc();
     }
 
+    pub(crate) fn count_unproved(&self, node: NodeId) {
+        self.unproved.with_label_values(&[node.to_string()]).inc();
+    }
+
+    pub(crate) fn count_key_fault(&self) {
+        self.key_faults.inc();
+    }
+
     /// Drops what was measured of a node that has left, so that no alert on it stays.
     pub(crate) fn forget_node(&self, node: NodeId) {
         let node = node.to_string();
@@ -159,17 +235,27 @@ impl Metrics {
         for gauge in [&self.pool, &self.node_up, &self.node_confirmed, &self.node_excluded] {
             let _ = gauge.remove_label_values(&[&node]);
         }
-        let _ = self.node_latency.remove_label_values(&[&node]);
+        for gauge in [&self.node_latency, &self.node_clock_offset, &self.node_lag] {
+            let _ = gauge.remove_label_values(&[&node]);
+        }
+        let _ = self.unproved.remove_label_values(&[&node]);
         let _ = self.culprits.remove_label_values(&[&node]);
         for result in [SHARE, NOT_YET, REFUSED, FAILED] {
             let _ = self.answers.remove_label_values(&[node.as_str(), result]);
         }
     }
 
-    /// `status` is what the node has just said of itself, if it has. Commitments of one that is silent are worth
+    /// `report` is what the node has just said of itself, if it has. Commitments of one that is silent are worth
     /// nothing.
-    pub(crate) fn observe_node(&self, node: NodeId, view: &NodeView, status: Option<&NodeStatus>) {
-        let label = [node.to_string()];
+    pub(crate) fn observe_node(&self, node: NodeId, view: &NodeView, report: Option<&Report>) {
+        let (label, status) = ([node.to_string()], report.map(|report| &report.health.status));
+        self.node_lag.with_label_values(&label).set(report.map_or(0.0, |report| report.lag_millis as f64 / 1000.0));
+        match report {
+            Some(report) => {
+                self.node_clock_offset.with_label_values(&label).set(report.clock_offset_millis as f64 / 1000.0);
+            }
+            None => drop(self.node_clock_offset.remove_label_values(&label)),
+        }
         let commitments = status.map_or(0, |_| view.commitments);
         self.pool.with_label_values(&label).set(i64::try_from(commitments).unwrap_or(i64::MAX));
         self.node_up.with_label_values(&label).set(i64::from(status.is_some()));
@@ -188,6 +274,10 @@ const REFUSED: &str = "refused";
 const FAILED: &str = "failed";
 
 const VALID: &str = "metric names are valid";
+
+fn whole(value: u64) -> i64 {
+    i64::try_from(value).unwrap_or(i64::MAX)
+}
 
 fn opts(name: &str, help: &str) -> Opts {
     Opts::new(format!("warifu_coordinator_{name}"), help)

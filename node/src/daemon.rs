@@ -255,6 +255,9 @@ impl Node {
         tokio::spawn(Arc::new(Retention::new(self.context.clone())).run(self.stopping.subscribe()));
         tokio::spawn(membership::run(self.raft.clone(), Arc::clone(&self.context.current), self.stopping.subscribe()));
         tokio::spawn(stale_leader::run(self.raft.clone(), Arc::clone(&self.stale), self.stopping.subscribe()));
+        tokio::spawn(crate::background::census::run(self.context.state.clone(), self.stopping.subscribe()));
+        let (compared, context) = (Arc::clone(&self.orders.peer_watch), self.context.clone());
+        tokio::spawn(crate::cluster::peer_watch::run(compared, context, self.raft.clone(), self.stopping.subscribe()));
         if let Some(confirm) = self.confirm.lock().take() {
             tokio::spawn(confirm.run(self.replicated.progress(), self.stopping.subscribe()));
         }
@@ -359,6 +362,7 @@ fn open_stores(config: &NodeConfig, genesis: Arc<Genesis>, data: &Path) -> anyho
     if let Some(outdated) = warifu_core::registry::ProgramOutdated::look(&view).context("the state store")? {
         return Err(outdated).context("this node's program was replaced by an older one");
     }
+    state.begin_census().context("the state store")?;
     Ok((state, local))
 }
 

@@ -82,7 +82,7 @@ impl Pages {
         let status = self.orders.status();
         metrics.confirmed.set(i64::from(status.confirmed));
         metrics.stores_failed.set(gauge(self.orders.failed_stores().count() as u64));
-        metrics.alarm.set(i64::from(status.reasons.iter().any(|reason| reason.starts_with("ALARM"))));
+        metrics.alarm.set(i64::from(self.orders.has_alarm()));
         metrics.audit_entries.set(gauge(status.audit.size));
         if let Ok(count) = self.local.share_count() {
             metrics.shares_stored.set(gauge(count));

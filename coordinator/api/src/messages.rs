@@ -353,7 +353,7 @@ pub struct StatusAnswer {
     pub threshold: u8,
     /// Nodes that can be asked for a share now.
     pub signers_ready: u64,
-    /// Why signing is not possible; empty if it is.
+    /// Why signing is not possible; empty if it is. Once there are RSA keys, that is decided by them.
     pub reasons: Vec<String>,
     /// Why nobody can log in; empty if holders can. Since interface version 2.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -368,6 +368,12 @@ pub struct StatusAnswer {
     /// Whether every site takes requests that a session's key signed together. Since interface version 2.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tree_signatures: Option<bool>,
+    /// What a document of each suite would meet. Since interface version 3.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub suites: Option<Vec<crate::SuiteReport>>,
+    /// Conditions that need attention before they refuse anybody. Since interface version 3.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warnings: Option<Vec<String>>,
     /// Every node of the roster.
     pub nodes: Vec<NodeReport>,
 }
@@ -393,12 +399,18 @@ pub struct NodeReport {
     pub unreachable: Option<String>,
     /// Whether it may be asked for shares now.
     pub usable: bool,
-    /// Whether it is left out because it gave a false signature share.
+    /// Whether it is left out because it gave a false signature share, or no proof of one.
     pub excluded: bool,
     /// Its unused commitments here.
     pub commitments: u64,
     /// Its latency here in microseconds, once measured.
     pub latency_micros: Option<u64>,
+    /// Whether its clock is further off than the policy allows, if it answers. Since interface version 3.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock_wrong: Option<bool>,
+    /// How long it has lacked a log entry that others have applied, if it answers. Since interface version 3.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lag_millis: Option<u64>,
 }
 
 /// Query of a page of credentials.

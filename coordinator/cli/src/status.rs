@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use warifu_api::{NodeReport, RsaKeysAtSites, StatusAnswer};
+use warifu_protocol::health::LAG_MILLIS_MAX;
 
 use crate::connection::{ConnectionArgs, ConnectionError};
 use crate::console::{Console, table};
@@ -54,12 +55,13 @@ fn text(status: &StatusAnswer) -> String {
         reasons if *reasons == status.reasons => "LOGINS ARE NOT POSSIBLE, for the same reason".to_owned(),
         reasons => format!("LOGINS ARE NOT POSSIBLE: {}", reasons.join("; ")),
     }));
+    lines.extend(status.suites.iter().flatten().map(ToString::to_string));
+    lines.extend(status.warnings.iter().flatten().map(|text| format!("WARNING: {text}")));
     lines.extend(status.refused_to_some.iter().flatten().map(|text| format!("REFUSED TO SOME: {text}")));
     lines.extend(status.rsa_keys.iter().flatten().map(|at| rsa_keys(*at, status.threshold)));
     lines.join("\n")
 }
 
-/// Shares of RSA keys are not made anew when a site leaves.
 fn rsa_keys(at: RsaKeysAtSites, threshold: u8) -> String {
     let RsaKeysAtSites { sites, keys } = at;
     let few = match sites.cmp(&threshold) {
@@ -109,7 +111,9 @@ fn row(report: &NodeReport) -> [String; 11] {
         ];
     };
     let state = match (report.excluded, node.confirmed, report.usable) {
-        (true, _, _) => "EXCLUDED: gave a false signature share",
+        (true, _, _) => "EXCLUDED: gave a false signature share or no proof",
+        _ if report.clock_wrong == Some(true) => "WRONG CLOCK",
+        _ if report.lag_millis.is_some_and(|lag| lag >= LAG_MILLIS_MAX) => "LAGS BEHIND THE LOG",
         (false, true, true) => "ready",
         (false, true, false) => "confirmed, gives no signature share now",
         (false, false, _) => "NOT CONFIRMED",
@@ -165,6 +169,8 @@ mod tests {
                 excluded: false,
                 commitments: 16,
                 latency_micros: None,
+                clock_wrong: None,
+                lag_millis: None,
             }
         });
         StatusAnswer {
@@ -178,6 +184,8 @@ mod tests {
             refused_to_some: None,
             rsa_keys: None,
             tree_signatures: None,
+            suites: None,
+            warnings: None,
             nodes: nodes.collect(),
         }
     }
@@ -208,6 +216,37 @@ mod tests {
         assert_eq!(rests(4), "1000 RSA keys rest on 4 sites, 3 of which sign");
         assert_eq!(rests(3), "1000 RSA keys rest on 3 sites, 3 of which sign: none may be lost");
         assert!(rests(2).ends_with("TOO FEW, they sign no more"), "{}", rests(2));
+    }
+
+    #[test]
+    fn each_suite_has_a_line_and_a_site_that_lags_or_has_a_wrong_clock_is_not_called_ready() {
+        let suite = |suite: &str, keys_unable, reserve, reasons: &[&str]| warifu_api::SuiteReport {
+            suite: suite.to_owned(),
+            keys: Some(9),
+            keys_unable,
+            reserve,
+            reasons: reasons.iter().map(|&reason| reason.to_owned()).collect(),
+        };
+        let table = [
+            (suite("rsa", 9, 0, &["too few"]), "RSA keys (9 in use): CANNOT SIGN"),
+            (suite("rsa", 4, 0, &[]), "RSA keys (9 in use): 4 CANNOT SIGN"),
+            (suite("rsa", 0, 0, &[]), "RSA keys (9 in use): can sign; NO RESERVE, no further site may be lost"),
+            (suite("ed25519", 0, 2, &[]), "Ed25519 keys (9 in use): can sign; 2 more sites can be lost"),
+        ];
+        for (suite, line) in table {
+            let said = text(&StatusAnswer { suites: Some(vec![suite]), ..answer(&[], 0) });
+            assert!(said.lines().any(|said| said == line), "{said}");
+        }
+        let mut status = answer(&[], 0);
+        (status.nodes[0].clock_wrong, status.nodes[1].lag_millis) = (Some(true), Some(LAG_MILLIS_MAX));
+        let states = status.nodes.iter().take(3).map(|report| row(report)[1].clone());
+        assert_eq!(Vec::from_iter(states), ["WRONG CLOCK", "LAGS BEHIND THE LOG", "ready"]);
+        let now = UnixMillis(1_000);
+        status.nodes.iter_mut().take(3).for_each(|report| {
+            report.clock_wrong = Some(true);
+            report.status.iter_mut().for_each(|status| status.now = now.plus(120_000));
+        });
+        assert_eq!(crate::terminal::clock_ahead(&status, now), Some(1_000), "a terminal goes by the other sites");
     }
 
     #[test]

@@ -47,7 +47,7 @@ pub enum NodeNote {
     Slow,
     /// It gave a signature share, or commitments, that are false.
     Culprit,
-    /// Its part may have been false, and it did not prove it in time.
+    /// Its part may have been false, and it refused the proof or gave none in time.
     Unproved,
 }
 
@@ -65,9 +65,11 @@ pub struct TooFewSigners {
 pub struct NodeView {
     /// Whether its last call was answered.
     pub answering: bool,
-    /// Whether it may be chosen now.
+    /// Whether it may be chosen now for a suite without commitments.
+    pub may_sign: bool,
+    /// Whether it may be chosen now for any suite.
     pub usable: bool,
-    /// Whether it is left out for a false share.
+    /// Whether it is left out for a false share or a missing proof.
     pub excluded: bool,
     /// Unused commitments.
     pub commitments: usize,
@@ -222,6 +224,7 @@ impl Fleet {
     pub fn view(&self, node: NodeId, now: MonotonicMillis) -> Option<NodeView> {
         self.nodes.get(&node).map(|member| NodeView {
             answering: member.health.is_answering(),
+            may_sign: member.health.may_sign(now),
             usable: member.may_be_chosen(now),
             excluded: member.health.is_excluded(now),
             commitments: member.pool.available(now),

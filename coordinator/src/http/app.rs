@@ -2,18 +2,19 @@
 
 use std::num::NonZeroU32;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use governor::clock::Clock as _;
 use governor::{DefaultKeyedRateLimiter, Quota};
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use warifu_api::Problem;
 use warifu_protocol::{Fault, Name};
 
 use super::clients::Clients;
 use crate::config::Limits;
-use crate::limits::{BODIES_MAX, LOGINS_MAX, PARTS_PER_BODY};
-use crate::nodes::{Nodes, Outlook, Stops};
+use crate::limits::{BODIES_MAX, LOGINS_MAX, PARTS_PER_BODY, READINESS_LOGGED_EVERY};
+use crate::nodes::{Nodes, Stops};
+use crate::readiness::{Local, Readiness, Validity};
 use crate::signing::Views;
 
 pub(crate) struct App {
@@ -28,7 +29,7 @@ pub(crate) struct App {
     /// One permit for each body in memory.
     pub(crate) bodies: Arc<Semaphore>,
     rates: DefaultKeyedRateLimiter<Name>,
-    is_stopping: AtomicBool,
+    local: Mutex<Local>,
 }
 
 impl App {
@@ -47,7 +48,7 @@ impl App {
             logins: Semaphore::new(LOGINS_MAX),
             bodies: Arc::new(Semaphore::new(BODIES_MAX * PARTS_PER_BODY)),
             rates: DefaultKeyedRateLimiter::keyed(quota),
-            is_stopping: AtomicBool::new(false),
+            local: Mutex::default(),
         }
     }
 
@@ -67,17 +68,39 @@ impl App {
     }
 
     pub(crate) fn begin_stopping(&self) {
-        self.is_stopping.store(true, Ordering::Relaxed);
+        self.local.lock().is_stopping = true;
+    }
+
+    /// Notes the certificates that new connections are shown.
+    pub(crate) fn set_https_chain(&self, chain: Vec<Validity>) {
+        self.local.lock().https = chain;
     }
 
     /// What a document and a login would meet through this coordinator now.
-    pub(crate) fn outlook(&self) -> Outlook {
-        let mut outlook = self.nodes.outlook();
-        if self.is_stopping.load(Ordering::Relaxed) {
-            for reasons in [&mut outlook.no_signature, &mut outlook.no_login] {
-                reasons.insert(0, "this coordinator is stopping; use another one".to_owned());
+    pub(crate) fn readiness(&self) -> Readiness {
+        let local = self.local.lock().clone();
+        self.nodes.readiness(&local)
+    }
+
+    /// Logs the findings of one kind whenever their number changes; their texts have times that change on their own.
+    pub(crate) async fn log_readiness(self: Arc<Self>) {
+        let mut logged = [0; 4];
+        loop {
+            tokio::time::sleep(READINESS_LOGGED_EVERY).await;
+            let Readiness { no_signature, no_login, refused_to_some, warnings, .. } = self.readiness();
+            let kinds = [
+                (no_signature, "signing is not possible", "signing is possible"),
+                (no_login, "logins are not possible", "logins are possible"),
+                (refused_to_some, "some holders are refused", "no holders are refused any more"),
+                (warnings, "attention is needed", "no warnings are left"),
+            ];
+            for ((findings, present, absent), logged) in kinds.into_iter().zip(&mut logged) {
+                match (std::mem::replace(logged, findings.len()) != findings.len(), findings.is_empty()) {
+                    (true, true) => tracing::info!("{absent}"),
+                    (true, false) => tracing::warn!(reasons = ?findings, "{present}"),
+                    (false, _) => {}
+                }
             }
         }
-        outlook
     }
 }

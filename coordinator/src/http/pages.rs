@@ -3,13 +3,15 @@
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{Query, State};
 use axum::routing::get;
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
+use serde::Deserialize;
+use warifu_api::SuiteReport;
 
 use super::app::App;
-use crate::nodes::Outlook;
+use crate::readiness::Readiness;
 
 /// `/metrics`, `/healthz` and `/readyz`.
 pub(crate) fn pages(app: Arc<App>) -> Router {
@@ -21,7 +23,7 @@ pub(crate) fn pages(app: Arc<App>) -> Router {
 }
 
 async fn metrics(State(app): State<Arc<App>>) -> ([(http::HeaderName, &'static str); 1], String) {
-    ([(CONTENT_TYPE, "text/plain; version=0.0.4")], app.nodes.metrics.expose(&app.outlook()))
+    ([(CONTENT_TYPE, "text/plain; version=0.0.4")], app.nodes.metrics.expose(&app.readiness()))
 }
 
 /// The process runs; whether the cluster does is not its business.
@@ -29,9 +31,25 @@ async fn health() -> &'static str {
     "ok\n"
 }
 
-/// Ready is a coordinator through which documents are signed. What else holders would meet stands below.
-async fn ready(State(app): State<Arc<App>>) -> (StatusCode, String) {
-    let Outlook { no_signature, no_login, refused_to_some, .. } = app.outlook();
+#[derive(Deserialize)]
+struct ReadyQuery {
+    /// Decide for this suite alone.
+    suite: Option<String>,
+    /// Show every suite and the warnings, whatever the value.
+    verbose: Option<String>,
+}
+
+/// Ready is a coordinator through which documents are signed. What else holders would meet stands below. The page of
+/// a cluster that is well is the one word, unless more is asked for.
+async fn ready(State(app): State<Arc<App>>, Query(query): Query<ReadyQuery>) -> (StatusCode, String) {
+    let Readiness { no_signature, no_login, refused_to_some, warnings, suites, .. } = app.readiness();
+    let no_signature = match &query.suite {
+        None => no_signature,
+        Some(name) => match suites.iter().find(|suite| suite.suite == *name) {
+            Some(suite) => suite.reasons.clone(),
+            None => return (StatusCode::BAD_REQUEST, "`suite` must be `rsa` or `ed25519`\n".to_owned()),
+        },
+    };
     let (status, mut lines) = match no_signature.is_empty() {
         true => (StatusCode::OK, vec!["ready".to_owned()]),
         false => (StatusCode::SERVICE_UNAVAILABLE, no_signature.clone()),
@@ -43,5 +61,10 @@ async fn ready(State(app): State<Arc<App>>) -> (StatusCode, String) {
         lines.push("logins are possible".to_owned());
     }
     lines.extend(refused_to_some.iter().map(|text| format!("refused to some: {text}")));
+    let is_at_risk = |suite: &SuiteReport| suite.reserve == 0 && suite.keys.is_some_and(|keys| keys > 0);
+    if query.verbose.is_some() || lines.len() > 1 || suites.iter().any(is_at_risk) {
+        lines.extend(suites.iter().map(ToString::to_string));
+        lines.extend(warnings.iter().map(|text| format!("warning: {text}")));
+    }
     (status, lines.join("\n") + "\n")
 }

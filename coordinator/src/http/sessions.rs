@@ -54,6 +54,12 @@ pub(super) async fn open_session(
         Ok(_) => Some(proposed.index),
         // Sent again by us or by the caller, for whom the answer was lost.
         Err(Refusal::StatementUsed) if is_open(&app, session).await? => None,
+        // Only a majority can have a wrong time in the log.
+        Err(refusal @ Refusal::StatementTimes { .. }) => {
+            let all = app.nodes.cluster().node_ids();
+            let clocks = app.nodes.blame_clocks(&all, all.len() / 2 + 1, None);
+            return Err(clocks.unwrap_or_else(|| Problem::from(&refusal)).into());
+        }
         Err(refusal) => return Err(Problem::from(&refusal).into()),
     };
     app.views.remember(statement);

@@ -19,7 +19,8 @@ pub(super) async fn status(
     _: Caller<Anyone>,
     Extension(version): Extension<ApiVersion>,
 ) -> Result<Json<StatusAnswer>, ProblemAnswer> {
-    let outlook = app.outlook();
+    let readiness = app.readiness();
+    let is_v3 = version >= ApiVersion::V3;
     let facts = &app.nodes.facts;
     let now = app.nodes.clock.now();
     let probes = app.nodes.probes.lock().clone();
@@ -29,18 +30,21 @@ pub(super) async fn status(
     for node in &members {
         let view = app.nodes.fleet.lock().view(*node, now);
         let (status, unreachable) = match probes.get(node) {
-            Some(Probe::Answered(status)) => (Some(status.as_ref().clone()), None),
+            Some(Probe::Answered(report)) => (Some(report.health.status.clone()), None),
             Some(Probe::Failed(reason)) => (None, Some(reason.clone())),
             None => (None, Some("not asked yet".to_owned())),
         };
+        let report = probes.get(node).and_then(Probe::report).filter(|_| is_v3);
         nodes.push(NodeReport {
             node: *node,
             status,
             unreachable,
-            usable: outlook.signers.contains(node),
+            usable: readiness.signers.contains(node),
             excluded: view.as_ref().is_some_and(|view| view.excluded),
             commitments: view.as_ref().map_or(0, |view| view.commitments as u64),
             latency_micros: view.as_ref().and_then(|view| view.latency_micros),
+            clock_wrong: report.map(|_| readiness.wrong_clocks.contains(node)),
+            lag_millis: report.map(|report| report.lag_millis),
         });
     }
     Ok(Json(StatusAnswer {
@@ -48,14 +52,16 @@ pub(super) async fn status(
         coordinator: facts.coordinator.clone(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         threshold: facts.threshold.0,
-        signers_ready: outlook.signers.len() as u64,
-        reasons: outlook.no_signature,
-        login_reasons: (version >= ApiVersion::V2).then_some(outlook.no_login),
-        refused_to_some: (version >= ApiVersion::V2).then_some(outlook.refused_to_some),
+        signers_ready: readiness.signers.len() as u64,
+        reasons: readiness.no_signature,
+        login_reasons: (version >= ApiVersion::V2).then_some(readiness.no_login),
+        refused_to_some: (version >= ApiVersion::V2).then_some(readiness.refused_to_some),
         rsa_keys: rsa_keys
             .filter(|_| version >= ApiVersion::V2)
             .map(|keys| keys.into_iter().map(|(sites, keys)| RsaKeysAtSites { sites, keys }).collect()),
         tree_signatures: (version >= ApiVersion::V2).then_some(app.nodes.take_tree_signatures()),
+        suites: is_v3.then_some(readiness.suites),
+        warnings: is_v3.then_some(readiness.warnings),
         nodes,
     }))
 }

@@ -19,6 +19,7 @@ use webpki::RawPublicKeyEntity;
 
 use super::clients::Clients;
 use crate::config::TlsFiles;
+use crate::readiness::Validity;
 
 /// Server certificate or key that cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -48,9 +49,17 @@ pub enum TlsError {
     },
 }
 
-/// Reads the server's files.
-pub(crate) fn server_config(files: &TlsFiles, clients: Arc<Clients>) -> Result<ServerConfig, TlsError> {
+/// Reads the server's files. A certificate outside its validity period is taken, and makes the coordinator not ready.
+pub(crate) fn server_config(
+    files: &TlsFiles,
+    clients: Arc<Clients>,
+) -> Result<(ServerConfig, Vec<Validity>), TlsError> {
     let chain = certificates(&files.certificate)?;
+    // What the stricter parser here cannot read, clients may still take.
+    let validity = Validity::of_chain(chain.iter().map(AsRef::as_ref)).unwrap_or_else(|error| {
+        tracing::warn!(%error, "the dates of the HTTPS certificate cannot be read, so its expiry is not watched");
+        Vec::new()
+    });
     let mode = std::fs::metadata(&files.key).map_or(0, |metadata| metadata.permissions().mode() & 0o777);
     if mode & 0o077 != 0 {
         return Err(TlsError::Exposed { path: files.key.clone(), mode });
@@ -70,7 +79,7 @@ pub(crate) fn server_config(files: &TlsFiles, clients: Arc<Clients>) -> Result<S
     config.send_tls13_tickets = 0;
     config.session_storage = Arc::new(rustls::server::NoServerSessionStorage {});
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
-    Ok(config)
+    Ok((config, validity))
 }
 
 /// Lets the configured clients in, over TLS 1.2 too.

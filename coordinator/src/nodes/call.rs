@@ -10,7 +10,7 @@ use warifu_protocol::transport::{
     CallError, ClientError, PeerClient, PeerEntry, PeerId, PeerRoster, Role, TlsIdentity,
 };
 use warifu_protocol::versions::{PROTOCOL_VERSION_OLDEST, protocol_version};
-use warifu_protocol::wire::SignCall;
+use warifu_protocol::wire::{OrderCall, SignCall};
 use warifu_protocol::{ClusterRecord, NodeEntry, NodeId};
 
 use super::fleet::encode;
@@ -34,27 +34,36 @@ pub struct NodeRequest {
     pub older: Option<Older>,
 }
 
-/// A call for signature shares that is put into the form of the first version once a node asks for it.
+/// A request for nodes of an older version.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Older {
-    call: SignCall,
+    /// A call for signature shares is put into the form of the first version only once a node needs it.
+    call: Option<SignCall>,
     bytes: OnceLock<Vec<u8>>,
 }
 
 impl NodeRequest {
+    /// `call` for the nodes that know it, and `fallback` for the others.
+    pub(super) fn with_fallback(call: &OrderCall, fallback: &OrderCall) -> Self {
+        let older = Older { call: None, bytes: encode(fallback).into() };
+        Self { bytes: encode(call), since: call.since(), older: Some(older) }
+    }
+
     fn in_version(&self, version: u8) -> Option<&[u8]> {
         if version >= self.since {
             return Some(&self.bytes);
         }
-        let Older { call, bytes } = self.older.as_ref()?;
-        Some(bytes.get_or_init(|| encode(&call.clone().in_first_version())))
+        match self.older.as_ref()? {
+            Older { call: Some(call), bytes } => Some(bytes.get_or_init(|| encode(&call.clone().in_first_version()))),
+            Older { call: None, bytes } => bytes.get().map(Vec::as_slice),
+        }
     }
 }
 
 impl From<SignCall> for NodeRequest {
     fn from(call: SignCall) -> Self {
         let (bytes, since) = (encode(&call), call.since());
-        Self { bytes, since, older: Some(Older { call, bytes: OnceLock::new() }) }
+        Self { bytes, since, older: Some(Older { call: Some(call), bytes: OnceLock::new() }) }
     }
 }
 

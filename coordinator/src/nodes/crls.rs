@@ -6,8 +6,9 @@ use std::sync::Arc;
 use tokio::time::{Instant, timeout};
 use warifu_protocol::wire::{Read, View};
 
-use super::fleet::{Nodes, Probe};
+use super::{Nodes, Probe};
 use crate::limits::{CRLS_EVERY, CRLS_EVERY_STALE, CRLS_LOOKED_AT_EVERY};
+use crate::readiness::Local;
 
 /// Reads them when the log has gone on: seldom while all are fresh, since how they grow old is known here.
 pub(super) async fn keep_crls(nodes: Arc<Nodes>) {
@@ -17,7 +18,7 @@ pub(super) async fn keep_crls(nodes: Arc<Nodes>) {
     loop {
         let applied = nodes.applied();
         let is_due = last.is_none_or(|(before, at)| {
-            let pause = if nodes.outlook().lacks_crls { CRLS_EVERY_STALE } else { CRLS_EVERY };
+            let pause = if nodes.readiness(&Local::default()).lacks_crls { CRLS_EVERY_STALE } else { CRLS_EVERY };
             before != applied && (is_brought || at.elapsed() >= pause)
         });
         if is_due && let Ok(Some(View::Crls(crls))) = nodes.read(&Read::Crls).await {

@@ -97,7 +97,9 @@ impl Nodes {
         };
         let key = GroupKey::parse(state.as_slice(), self.facts.threshold).map_err(|error| unusable(&error))?;
         let line = KeyState::decode(state.as_slice()).map_err(|error| unusable(&error))?.test_line().into_bytes();
-        let signed = gather(self, Job::key_test(credential, line, epoch, Arc::new(key)), std::future::pending()).await;
+        let signed =
+            gather(self, credential, Job::key_test(credential, line, epoch, Arc::new(key)), std::future::pending())
+                .await;
         signed.map(|signed| Blob(signed.signature)).map_err(|failure| sign_problem(&failure))
     }
 

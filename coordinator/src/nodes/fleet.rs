@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::AtomicI64;
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
@@ -9,20 +10,20 @@ use serde::de::DeserializeOwned;
 use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use warifu_coordinator_core::{Fleet, Rules, StopRules};
+use warifu_coordinator_core::{Fleet, MonotonicMillis, Rules, StopRules};
 use warifu_protocol::since::TREE_SIGNATURES_SINCE;
 use warifu_protocol::transport::Role;
-use warifu_protocol::wire::{CrlView, NodeStatus, OrderCall, OrderReply};
-use warifu_protocol::{ClusterId, ClusterRecord, Name, NodeId, ReceiptQuorum, Threshold};
+use warifu_protocol::wire::{CrlView, OrderCall, OrderReply};
+use warifu_protocol::{ClusterId, ClusterRecord, CredentialId, Name, NodeId, ReceiptQuorum, Threshold};
 
 use super::background;
 use super::batches::{self, Queued};
 use super::call::{CallFailure, CallNode, NodeRequest};
 use super::crls::keep_crls;
-use super::outlook::{Outlook, Told};
+use super::probe::{Probe, keep_status};
 use super::roster::keep_roster;
 use super::rsa_keys::keep_rsa_keys;
-use crate::clock::{Clock, wall_now};
+use crate::clock::Clock;
 use crate::limits::{NODE_QUEUE_MAX, RSA_TURNS, RSA_TURNS_PER_CORE};
 use crate::metrics::Metrics;
 
@@ -46,22 +47,6 @@ impl ClusterFacts {
     }
 }
 
-/// What a node said of itself when it was last asked, or why it did not.
-#[derive(Clone, Debug)]
-pub(crate) enum Probe {
-    Answered(Box<NodeStatus>),
-    Failed(String),
-}
-
-impl Probe {
-    pub(crate) fn status(&self) -> Option<&NodeStatus> {
-        match self {
-            Self::Answered(status) => Some(status),
-            Self::Failed(_) => None,
-        }
-    }
-}
-
 pub(crate) struct Nodes {
     pub(crate) facts: ClusterFacts,
     pub(crate) clock: Clock,
@@ -78,6 +63,10 @@ pub(crate) struct Nodes {
     pub(crate) rsa_keys: Mutex<Option<BTreeMap<u8, u64>>>,
     /// Tells that a CRL was brought in here.
     pub(crate) crls_brought: Notify,
+    /// Keys whose shares made up no signature, with when that was last seen.
+    pub(super) faulty_keys: Mutex<BTreeMap<CredentialId, MonotonicMillis>>,
+    /// How far the signing time of the last signed document was ahead of this coordinator's clock.
+    pub(super) terminal_offset_millis: AtomicI64,
     calls: Arc<dyn CallNode>,
     cluster: RwLock<Arc<ClusterRecord>>,
     queues: Mutex<BTreeMap<NodeId, Worked>>,
@@ -114,6 +103,8 @@ impl Nodes {
             crls: Mutex::default(),
             rsa_keys: Mutex::default(),
             crls_brought: Notify::new(),
+            faulty_keys: Mutex::default(),
+            terminal_offset_millis: AtomicI64::new(0),
             calls,
             cluster: RwLock::new(Arc::new(cluster)),
             queues: Mutex::default(),
@@ -130,17 +121,6 @@ impl Nodes {
     /// The newest cluster that is known.
     pub(crate) fn cluster(&self) -> Arc<ClusterRecord> {
         Arc::clone(&self.cluster.read())
-    }
-
-    /// What a document and a login would meet now.
-    pub(crate) fn outlook(&self) -> Outlook {
-        let (cluster, now) = (self.cluster(), self.clock.now());
-        let views = {
-            let fleet = self.fleet.lock();
-            cluster.node_ids().into_iter().filter_map(|node| Some((node, fleet.view(node, now)?))).collect()
-        };
-        let (probes, crls) = (self.probes.lock().clone(), self.crls.lock());
-        Outlook::of(&Told { cluster: &cluster, probes: &probes, views: &views, crls: crls.as_deref(), now: wall_now() })
     }
 
     /// Whether every site takes requests that were signed together. One that was never reached may not.
@@ -197,7 +177,7 @@ impl Nodes {
             let stop = self.stop.child_token();
             self.tasks.spawn(stop.clone().run_until_cancelled_owned(batches::serve(Arc::clone(self), node, receiver)));
             self.tasks.spawn(stop.clone().run_until_cancelled_owned(background::keep_pool(Arc::clone(self), node)));
-            self.tasks.spawn(stop.clone().run_until_cancelled_owned(background::keep_status(Arc::clone(self), node)));
+            self.tasks.spawn(stop.clone().run_until_cancelled_owned(keep_status(Arc::clone(self), node)));
             queues.insert(node, Worked { queue, stop });
         }
     }
@@ -242,6 +222,7 @@ pub(super) fn encode<T: serde::Serialize>(call: &T) -> Vec<u8> {
 mod tests {
     use super::*;
     use crate::nodes::testing::{Away, cluster};
+    use crate::readiness::Readiness;
 
     #[tokio::test]
     async fn a_node_that_left_is_in_no_metric() {
@@ -254,10 +235,11 @@ mod tests {
             metrics.observe_node(id, &view, None);
             metrics.count_failure(id);
             metrics.count_culprit(id);
+            metrics.count_unproved(id);
         }
-        let named = |id: NodeId| metrics.expose(&Outlook::default()).matches(&format!("node=\"{id}\"")).count();
-        assert_eq!(ids.map(named), [7; 4]);
+        let named = |id: NodeId| metrics.expose(&Readiness::default()).matches(&format!("node=\"{id}\"")).count();
+        assert_eq!(ids.map(named), [9; 4]);
         nodes.follow(cluster(3));
-        assert_eq!(ids.map(named), [7, 7, 7, 0]);
+        assert_eq!(ids.map(named), [9, 9, 9, 0]);
     }
 }

@@ -11,7 +11,7 @@ use warifu_protocol::wire::{Applied, OrderCall, OrderReply, Verdict};
 use warifu_protocol::{Command, Fault, LogEntry, NodeId, Refusal, UnixMillis};
 
 use super::call::CallFailure;
-use super::fleet::{Nodes, Probe};
+use super::{Nodes, Probe};
 use crate::limits::{PROPOSE_CALL_DEADLINE, PROPOSE_CALLS_MAX, PROPOSE_DEADLINE, PROPOSE_HEDGE, PROPOSE_PAUSE};
 
 /// A command's verdict.
@@ -99,13 +99,12 @@ impl Nodes {
 
     fn proposal_order(&self) -> Vec<NodeId> {
         let mut order = self.fleet.lock().by_health(self.clock.now());
+        // A node with a wrong clock would refuse a login by it.
+        let clocks = self.clocks();
         let probes = self.probes.lock();
-        let leader = order.iter().find_map(|node| match probes.get(node) {
-            Some(Probe::Answered(status)) => status.leader,
-            Some(Probe::Failed(_)) | None => None,
-        });
+        let leader = order.iter().find_map(|node| probes.get(node)?.status()?.leader);
         let is_down = |node: &NodeId| matches!(probes.get(node), Some(Probe::Failed(_)));
-        order.sort_by_key(|node| (is_down(node), Some(*node) != leader));
+        order.sort_by_key(|node| (is_down(node), clocks.why_wrong(*node, None).is_some(), Some(*node) != leader));
         order
     }
 }
@@ -119,6 +118,7 @@ fn verdict(node: NodeId, answer: Result<OrderReply, CallFailure>) -> Result<Verd
         Ok(
             OrderReply::View(_)
             | OrderReply::Status(_)
+            | OrderReply::Health(_)
             | OrderReply::Stop(_)
             | OrderReply::Receipts(_)
             | OrderReply::ImportPacket(_),

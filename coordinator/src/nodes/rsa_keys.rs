@@ -1,4 +1,4 @@
-//! Keeps known how many RSA keys rest on how many sites: their shares are not made anew when a site leaves.
+//! Keeps known how many RSA keys rest on how many sites, which nodes and clients of version 2 go by.
 
 use std::sync::Arc;
 

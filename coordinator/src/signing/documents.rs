@@ -6,8 +6,10 @@ use std::sync::Arc;
 use warifu_api::{CsrAnswer, DocumentToSign, Problem, SignResult};
 use warifu_coordinator_core::{DocumentJob, Job, SignFailure, Signed};
 use warifu_pki::{Certificate, CertificateKey, assemble_csr, render_csr};
+use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::limits::SIGNATURE_BYTES_MAX;
 use warifu_protocol::{AnchorKind, Blob, ClusterRecord, CredentialId, DocumentKind, Fault, Name, Refusal, Request};
+use warifu_threshold::Suite;
 
 use super::gather::gather;
 use super::problems::{document_problem, job_problem, prescription_problem, sign_problem};
@@ -51,6 +53,7 @@ pub(crate) async fn sign_document(
             Ok((job, rendered))
         })
         .await?;
+        nodes.note_signing_time(request.request.signing_time);
         Ok((embedding.signed(&rendered.signature_element(&signed.signature)), signed))
     };
     match outcome.await {
@@ -95,18 +98,37 @@ async fn gather_with_view<T>(
         let (job, rest) = make(&view)?;
         let outdated =
             async { if views_left > 0 { views.until_more_holders(credential, &view).await } else { pending().await } };
-        match gather(nodes, job, outdated).await {
+        match gather(nodes, credential, job, outdated).await {
             Ok(signed) => return Ok((rest, signed)),
             Err(failure) => {
                 if failure == SignFailure::ViewStale {
                     views.forget(credential);
                 }
                 if failure != SignFailure::ViewStale || views_left == 0 {
-                    return Err(sign_problem(&failure));
+                    return Err(
+                        blame_clocks(nodes, &failure, view.key.suite()).unwrap_or_else(|| sign_problem(&failure))
+                    );
                 }
             }
         }
     }
+}
+
+/// The problem to answer with if only nodes with wrong clocks refuse, and for a reason that depends on the time.
+fn blame_clocks(nodes: &Nodes, failure: &SignFailure, suite: Suite) -> Option<Problem> {
+    let SignFailure::Refused {
+        refusal:
+            Refusal::SigningTimeSkew { .. }
+            | Refusal::SessionNotValid
+            | Refusal::CertificateNotValid
+            | Refusal::CrlStale { .. },
+        nodes: refusing,
+    } = failure
+    else {
+        return None;
+    };
+    let algorithm = if suite == Suite::Ed25519 { KeyAlgorithm::Ed25519 } else { KeyAlgorithm::Rsa };
+    nodes.blame_clocks(refusing, refusing.len(), Some(algorithm))
 }
 
 /// Checks that the document is the one that the request asks for and can take its signature; and, given the cluster

@@ -7,7 +7,7 @@ use tokio::sync::{SemaphorePermit, mpsc};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep_until, timeout};
 use warifu_coordinator_core::{Effect, Job, NodeNote, SignFailure, Signed, Signing, limits::ATTEMPTS_MAX};
-use warifu_protocol::NodeId;
+use warifu_protocol::{CredentialId, NodeId};
 
 use crate::limits::{RSA_LINE_DEADLINE, RSA_TURN_MAX};
 use crate::nodes::{Answered, Nodes, Queued};
@@ -22,11 +22,12 @@ const NO_TURN: &str = "more RSA documents wait at this coordinator than the site
 /// on only while there are too few signers; when it ends, the job's view is stale.
 pub(crate) async fn gather(
     nodes: &Arc<Nodes>,
+    credential: CredentialId,
     job: Job,
     outdated: impl Future<Output = ()>,
 ) -> Result<Signed, SignFailure> {
     let started = Instant::now();
-    let outcome = run(nodes, job, outdated).await;
+    let outcome = run(nodes, credential, job, outdated).await;
     nodes.metrics.observe_signing(outcome.as_ref(), started.elapsed().as_secs_f64());
     outcome
 }
@@ -41,7 +42,12 @@ async fn rsa_turn(nodes: &Nodes) -> Result<SemaphorePermit<'_>, SignFailure> {
     })
 }
 
-async fn run(nodes: &Arc<Nodes>, job: Job, outdated: impl Future<Output = ()>) -> Result<Signed, SignFailure> {
+async fn run(
+    nodes: &Arc<Nodes>,
+    credential: CredentialId,
+    job: Job,
+    outdated: impl Future<Output = ()>,
+) -> Result<Signed, SignFailure> {
     let mut outdated = pin!(outdated);
     let mut turn = if job.is_costly() { Some(rsa_turn(nodes).await?) } else { None };
     let turn_ends = Instant::now() + RSA_TURN_MAX;
@@ -72,12 +78,18 @@ async fn run(nodes: &Arc<Nodes>, job: Job, outdated: impl Future<Output = ()>) -
                             tracing::warn!(%node, "a node gave a false signature share or false commitments; it is left out for a while");
                         }
                         NodeNote::Unproved => {
-                            tracing::warn!(%node, "a node did not prove its part of a signature in time; it is left out for a while")
+                            nodes.metrics.count_unproved(node);
+                            tracing::warn!(%node, "a node gave no proof of its part of a wrong signature; it is left out for a while");
                         }
                         NodeNote::Unready { .. } | NodeNote::CommitmentsGone | NodeNote::Slow => {}
                     }
                 }
-                Effect::Done(outcome) => return outcome,
+                Effect::Done(outcome) => {
+                    if signing.is_key_faulty() {
+                        nodes.note_faulty_key(credential);
+                    }
+                    return outcome;
+                }
             }
         }
         if signing.wants_signers(now) {
@@ -115,7 +127,7 @@ mod tests {
     use rand::rngs::StdRng;
     use warifu_coordinator_core::GroupKey;
     use warifu_coordinator_core::limits::SIGNING_DEADLINE_MILLIS;
-    use warifu_protocol::{CredentialId, Epoch, Threshold};
+    use warifu_protocol::{Epoch, Threshold};
     use warifu_threshold::rsa::{KeySize, Members, SecretKey, SiteSet};
 
     use super::*;
@@ -127,13 +139,14 @@ mod tests {
         let members = Members::new(2, SiteSet::new(&[1, 2, 3]).expect("sites")).expect("members");
         let state = SecretKey::generate(KeySize::Rsa2048, &mut rng).deal(members, &mut rng).order.check(1);
         let key = GroupKey::parse(&state.expect("a dealing").encode(), Threshold(2)).expect("a key");
-        let job = Job::key_test(CredentialId::new([1; 16]), b"a line".to_vec(), Epoch(1), Arc::new(key));
+        let credential = CredentialId::new([1; 16]);
+        let job = Job::key_test(credential, b"a line".to_vec(), Epoch(1), Arc::new(key));
         // With so many turns free: how many signatures never had one, when the last was given up, and how many were
         // asked of no site.
         let with_turns = async |away: Away, free: usize, jobs: u64| {
             let (nodes, started) = (away.sites(3), Instant::now());
             nodes.rsa_turns.forget_permits(nodes.rsa_turns.available_permits() - free);
-            let outcomes = join_all((0..jobs).map(|_| gather(&nodes, job.clone(), pending()))).await;
+            let outcomes = join_all((0..jobs).map(|_| gather(&nodes, credential, job.clone(), pending()))).await;
             let in_line = outcomes
                 .iter()
                 .filter(|end| matches!(end, Err(SignFailure::Unavailable { refusals, .. }) if refusals == &[NO_TURN]));

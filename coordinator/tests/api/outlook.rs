@@ -3,12 +3,15 @@
 use std::time::{Duration, Instant};
 
 use warifu_api::StatusAnswer;
-use warifu_protocol::UnixMillis;
+use warifu_protocol::OrderCommand;
+use warifu_testkit::{HOUR, node, set_validity};
 
-use super::support::{CARDS, DOCTORS, Fault, Fixture, crl, failed, must_fixture_with_session, must_sign, sign_one};
+use super::support::{
+    CARDS, DOCTORS, Fault, Fixture, crl, failed, must_fixture_with_session, must_sign, now, order, sign_one,
+};
 
 /// How soon a change is told.
-const TOLD: Duration = Duration::from_secs(10);
+const TOLD: Duration = Duration::from_secs(30);
 
 /// One answer of each who is asked.
 #[derive(Debug)]
@@ -60,7 +63,11 @@ async fn status_page_and_metrics_say_what_a_document_meets() {
     assert_eq!((well.status.signers_ready, well.ready.1.ends_with("\r\n\r\nready\n")), (5, true), "{well:?}");
     must_sign(&fixture, &fixture.document(1)).await;
 
-    fixture.sites.said.lock().now = UnixMillis(60_001);
+    fixture.sites.said.lock().crls = [DOCTORS, CARDS].map(|name| crl(name, now().minus(1_000))).into();
+    // A CRL that comes through this coordinator has it read all of them at once.
+    let announced = order(&fixture, 1, OrderCommand::update_crl(&[1], 1, None));
+    fixture.client("authority").order(&announced).await.unwrap();
+    fixture.client("authority").upload_crl(announced.body.id, vec![1]).await.unwrap();
     let stale = must_all_say(&fixture, false, false).await;
     for text in [stale.status.reasons.concat(), stale.ready.1] {
         assert!(
@@ -70,7 +77,7 @@ async fn status_page_and_metrics_say_what_a_document_meets() {
     }
     assert_eq!(stale.status.signers_ready, 5, "the sites themselves are well");
     assert_eq!(failed(&sign_one(&fixture, fixture.document(2)).await), ("crl-stale", 503));
-    fixture.sites.said.lock().crls = [DOCTORS, CARDS].map(|name| crl(name, UnixMillis(90_000))).into();
+    fixture.sites.said.lock().crls = [DOCTORS, CARDS].map(|name| crl(name, now().plus(HOUR))).into();
     // A list that another coordinator brought in is found when the log has gone on.
     fixture.sites.advance();
     must_all_say(&fixture, true, true).await;
@@ -89,4 +96,44 @@ async fn status_page_and_metrics_say_what_a_document_meets() {
     assert!(few.ready.1.contains("a signature needs 3") && few.ready.1.contains("node 2 does not answer"), "{few:?}");
     assert!(few.metrics.contains("warifu_coordinator_node_up{node=\"2\"} 0"), "{}", few.metrics);
     assert_eq!(failed(&sign_one(&fixture, fixture.document(5)).await), ("signers-unavailable", 503));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn status_page_and_metrics_name_rsa_keys_wrong_clocks_and_an_expired_certificate() {
+    let mut fixture = must_fixture_with_session().await;
+    fixture.sites.said.lock().rsa_holders = Some([1, 2, 3].map(node).into());
+    fixture.sites.fault(3, Some(Fault::Down));
+    must_all_say(&fixture, false, true).await;
+    let rsa = Said::by(&fixture).await;
+    assert!(rsa.status.reasons[0].starts_with("RSA keys cannot sign"), "{rsa:?}");
+    assert!(rsa.ready.1.contains("RSA keys (1 in use): CANNOT SIGN"), "{rsa:?}");
+    assert!(rsa.has_metric("suite_signing_possible{suite=\"rsa\"}", false), "{}", rsa.metrics);
+    assert!(rsa.has_metric("suite_keys_unable{suite=\"rsa\"}", true), "{}", rsa.metrics);
+    for (query, status) in [("suite=rsa", 503), ("suite=ed25519&verbose", 200), ("suite=RSA", 400)] {
+        assert_eq!(fixture.page(&format!("/readyz?{query}")).await.0, status, "{query}");
+    }
+    fixture.sites.fault(3, None);
+    let bare = must_all_say(&fixture, true, true).await;
+    assert!(bare.ready.1.contains("RSA keys (1 in use): can sign; NO RESERVE"), "{bare:?}");
+
+    fixture.sites.said.lock().fast = [1, 2, 3].into();
+    let fast = must_all_say(&fixture, false, false).await;
+    assert!(fast.ready.1.contains("node 2 has a clock 120 s ahead"), "{fast:?}");
+    assert_eq!(Vec::from_iter(fast.status.nodes.iter().map(|node| node.clock_wrong))[2..4], [Some(true), Some(false)]);
+    let refused = sign_one(&fixture, fixture.document(1)).await;
+    assert_eq!(failed(&refused), ("signers-unavailable", 503), "the terminal's clock is not at fault");
+    assert!(format!("{refused:?}").contains("node 1 has a clock 120 s ahead"), "{refused:?}");
+    fixture.sites.said.lock().fast.clear();
+    must_all_say(&fixture, true, true).await;
+
+    let key = rcgen::KeyPair::generate().unwrap();
+    for (end, status) in [(now().minus(HOUR), 503), (now().plus(HOUR), 200)] {
+        let mut params = rcgen::CertificateParams::new(vec!["localhost".to_owned()]).unwrap();
+        set_validity(&mut params, now().minus(2 * HOUR), end);
+        assert!(fixture.renew(&params.self_signed(&key).unwrap().pem(), &key.serialize_pem()));
+        let (page, metrics) = (fixture.page("/readyz?verbose").await, fixture.page("/metrics").await.1);
+        assert!(page.0 == status && page.1.contains("the HTTPS certificate expire"), "{page:?}");
+        let end = format!(" {}", end.as_secs());
+        assert!(metrics.lines().any(|line| line.contains("kind=\"https\"") && line.ends_with(&end)), "{metrics}");
+    }
 }

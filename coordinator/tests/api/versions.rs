@@ -28,10 +28,14 @@ async fn new_fields_go_only_to_callers_that_ask_for_them() {
     let first = status("1").await;
     assert_eq!(fields(&first), FIRST_STATUS);
     assert!(first.head.contains(&format!("{API_VERSION_HEADER}: 1")), "{}", first.head);
-    for asked in ["2", "3", "4000000000"] {
+    for (asked, given) in [("2", 2), ("3", 3), ("4000000000", newest)] {
         let answer = status(asked).await;
         assert!(fields(&answer).contains(&"login_reasons".to_owned()), "{answer:?}");
-        assert!(answer.head.contains(&format!("{API_VERSION_HEADER}: {newest}")), "{}", answer.head);
+        assert!(answer.head.contains(&format!("{API_VERSION_HEADER}: {given}")), "{}", answer.head);
+        let body = String::from_utf8_lossy(&answer.body);
+        for field in ["suites", "warnings", "clock_wrong", "lag_millis"] {
+            assert_eq!(body.contains(field), given >= 3, "{field} in version {given}");
+        }
     }
     for asked in ["", "0", "two", "2.0"] {
         let problem = status(asked).await.must_problem();

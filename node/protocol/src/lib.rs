@@ -14,6 +14,7 @@ pub mod crl_set;
 pub mod dealing;
 pub mod document;
 pub mod genesis;
+pub mod health;
 pub mod history;
 pub mod ids;
 pub mod import;

@@ -132,6 +132,7 @@ impl OrderCall {
             Self::Propose(command) => in_frames(command.since()),
             Self::Stop(stop) => in_frames(stop.since()),
             Self::Read(read) => read.since(),
+            Self::Health => 3,
             Self::KeyPacket(_) => 2,
             Self::Status | Self::Receipts(_) | Self::ImportPacket(_) => 1,
         }

@@ -162,6 +162,8 @@ pub enum OrderCall {
     ImportPacket(Box<ImportPacket>),
     /// The node's seeds of a key that is dealt, sealed for it. The reply is [`OrderReply::ImportPacket`].
     KeyPacket(Box<KeyPacket>),
+    /// As [`Self::Status`], with typed reasons and the holders of keys.
+    Health,
 }
 
 /// Reads of applied state; the answer is the node's word, not a proof.
@@ -254,6 +256,8 @@ pub enum OrderReply {
     Receipts(Option<Box<StopReceipts>>),
     /// Answer to a packet.
     ImportPacket(PacketAnswer),
+    /// Answer to a call for the node's health.
+    Health(Box<crate::health::NodeHealth>),
 }
 
 /// What a node makes of a packet.

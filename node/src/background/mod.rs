@@ -1,6 +1,7 @@
 //! What is done beside signing, and how much of the machine it may take.
 
 pub mod bulk;
+pub(crate) mod census;
 pub mod destroy;
 pub mod pace;
 pub mod retention;

@@ -4,6 +4,7 @@ pub mod admission;
 pub mod current;
 pub mod leader_news;
 pub mod membership;
+pub mod peer_watch;
 pub mod replacement;
 pub mod stale_leader;
 

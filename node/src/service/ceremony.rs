@@ -301,6 +301,7 @@ impl CeremonyService {
             OrderReply::Unknown { reason } => tracing::warn!(kind, reason, "ceremony step not logged yet"),
             OrderReply::View(_)
             | OrderReply::Status(_)
+            | OrderReply::Health(_)
             | OrderReply::Stop(_)
             | OrderReply::Receipts(_)
             | OrderReply::ImportPacket(_) => {}

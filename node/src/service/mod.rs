@@ -7,6 +7,7 @@ mod ceremony;
 mod confirm;
 mod context;
 mod crls;
+mod health;
 mod order;
 mod refusals;
 mod rpc;

@@ -1,16 +1,14 @@
-//! `warifu-order/1`: commands on their way into the log, reads of applied state, and status.
+//! `warifu-order/1`: commands on their way into the log, and reads of applied state.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tokio::task::JoinError;
 use warifu_core::registry::{self, CrlRecord, Overlay, Registry as _, StateStoreError, crl_number, crls_after};
-use warifu_protocol::limits::{CRLS_MAX, CRLS_PER_REPLY_MAX, LOG_AHEAD_MILLIS_MAX, ROSTER_ORDERS_PER_REPLY_MAX};
+use warifu_protocol::limits::{CRLS_MAX, CRLS_PER_REPLY_MAX, ROSTER_ORDERS_PER_REPLY_MAX};
 use warifu_protocol::transport::RpcRefusal;
-use warifu_protocol::wire::{CeremonyView, CrlDetails, CrlPlace, CrlView, NodeStatus, OrderReply, Read, Verdict, View};
+use warifu_protocol::wire::{CeremonyView, CrlDetails, CrlPlace, CrlView, OrderReply, Read, Verdict, View};
 use warifu_protocol::{
     CardClosing, CeremonyId, Command, LogEntry, LogEntryError, Name, NodeId, OrderId, PeerId, Refusal, SessionClosing,
-    Sha256,
 };
 
 use super::context::NodeContext;
@@ -20,10 +18,10 @@ use crate::background::bulk::BulkThread;
 use crate::background::work::Work;
 use crate::budget::Budgets;
 use crate::clock;
+use crate::cluster::peer_watch::PeerWatch;
 use crate::raft::Proposed;
 use crate::replicated::NodeRaft;
 use crate::state::StateView;
-use crate::store::StoreHealth;
 
 /// How long a command may wait for a leader and its commit: several elections.
 pub(super) const PROPOSE_DEADLINE: Duration = Duration::from_secs(8);
@@ -32,20 +30,29 @@ const PAGE_MAX: u16 = 1000;
 
 /// Takes commands and answers questions.
 pub struct OrderService {
-    context: NodeContext,
-    raft: NodeRaft,
+    pub(super) context: NodeContext,
+    pub(super) raft: NodeRaft,
     refusals: Arc<Refusals>,
     /// What each coordinator may bring into the log by this node.
     budgets: Budgets<Name>,
     /// What the status says of the active CRLs.
     pub crls: KnownCrls,
+    /// How this node's log and clock compare with its peers'.
+    pub peer_watch: Arc<PeerWatch>,
 }
 
 impl OrderService {
     /// Puts the parts together.
     #[must_use]
     pub fn new(context: NodeContext, raft: NodeRaft, refusals: Arc<Refusals>) -> Self {
-        Self { context, raft, refusals, budgets: Budgets::default(), crls: KnownCrls::default() }
+        Self {
+            context,
+            raft,
+            refusals,
+            budgets: Budgets::default(),
+            crls: KnownCrls::default(),
+            peer_watch: Arc::default(),
+        }
     }
 
     /// Reads applied state.
@@ -162,97 +169,11 @@ impl OrderService {
         }
     }
 
-    /// How this node is, for callers that run async code.
-    ///
-    /// # Errors
-    /// When the look is cut off, as the process ends.
-    pub async fn ask_status(self: &Arc<Self>) -> Result<NodeStatus, JoinError> {
-        let service = Arc::clone(self);
-        crate::blocking::run(move || service.status()).await
-    }
-
-    /// Why this node is not ready, for callers that run async code.
-    pub async fn ask_reasons(self: &Arc<Self>) -> Vec<String> {
-        let service = Arc::clone(self);
-        crate::blocking::run(move || service.reasons()).await.unwrap_or_else(|_| vec!["shutting down".to_owned()])
-    }
-
-    /// How this node is. Reads the stores.
-    #[must_use]
-    pub fn status(&self) -> NodeStatus {
-        let raft = self.raft.status();
-        NodeStatus {
-            node: self.context.identity.node(),
-            cluster: self.context.current.cluster().cluster,
-            boot: self.context.gate.boot(),
-            confirmed: self.context.gate.is_open(),
-            reasons: self.reasons(),
-            leader: raft.leader,
-            term: raft.term,
-            applied: raft.applied.map_or(0, |position| position.index),
-            last_log: raft.last_log_index.unwrap_or(0),
-            now: clock::now(),
-            audit: self
-                .context
-                .local
-                .checkpoint()
-                .unwrap_or(warifu_protocol::Checkpoint { size: 0, root: Sha256::new([0; 32]) }),
-            shares_given: self.context.metrics.shares_given.get(),
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-        }
-    }
-
-    /// The stores that take no more writes, and why.
-    pub fn failed_stores(&self) -> impl Iterator<Item = (&'static str, String)> {
-        let health = [
-            ("the local store has failed", self.context.local.health()),
-            ("the state store has failed", self.context.state.health()),
-            ("the raft log has failed", self.raft.status().store),
-        ];
-        health.into_iter().filter_map(|(what, health)| match health {
-            StoreHealth::Failed { reason } => Some((what, reason)),
-            StoreHealth::Sound => None,
-        })
-    }
-
-    /// Why this node is not ready; empty when it is. Reads the stores.
-    #[must_use]
-    pub fn reasons(&self) -> Vec<String> {
-        let mut reasons = self.context.gate.reasons();
-        reasons.extend(self.raft.status().leaderless().map(str::to_owned));
-        let unwritable = |reason| {
-            format!(
-                "the key-encryption key cannot be written to, so no key can be rotated or destroyed; signing is not affected: {reason}"
-            )
-        };
-        reasons.extend(self.context.local.kek_unwritable().map(unwritable));
-        let failed = self.failed_stores();
-        reasons.extend(failed.map(|(what, reason)| format!("{what} ({reason}); free or replace the disk and restart")));
-        if let Some(reason) = self.raft.status().failed {
-            reasons.push(format!("consensus has stopped ({reason}); restart the node"));
-        }
-        if let Ok(view) = self.context.state.view() {
-            let now = clock::now();
-            // By less it only puts documents off.
-            if view.time().is_ok_and(|time| now.plus(LOG_AHEAD_MILLIS_MAX) < time) {
-                reasons.push("this machine's clock is behind the log".to_owned());
-            }
-            let policy = &self.context.current.cluster().policy;
-            let known = self.crls.look(&view).unwrap_or_default();
-            reasons.extend(known.iter().filter_map(|of_ca| of_ca.trouble(policy, now)));
-            for issuer in registry::crls_missing(&view).unwrap_or_default() {
-                reasons.push(format!(
-                    "there is no CRL of {issuer}; sessions with its certificates are refused until one is brought in"
-                ));
-            }
-        }
-        reasons
-    }
-
     /// What need not be logged: a refusal that holds now, if this node has applied all of its log, and a closing that
     /// changes nothing.
     fn try_out(&self, command: &Command, bytes: &[u8]) -> Option<Trial> {
-        if !self.context.gate.is_open() {
+        // By a wrong clock every login would be refused, and the clinic told to set its own.
+        if !self.context.gate.is_open() || self.peer_watch.is_clock_wrong() {
             return None;
         }
         let raft = self.raft.status();

@@ -56,6 +56,9 @@ impl NodeRpc {
             OrderCall::Propose(command) => {
                 self.orders.propose_for(&coordinator, *command, self.ceremonies.bulk_thread()).await?
             }
+            OrderCall::Health => OrderReply::Health(Box::new(
+                self.orders.ask_health().await.map_err(|error| RpcRefusal::failed(error.to_string()))?,
+            )),
             OrderCall::Read(read) => self.orders.read(read).await,
             OrderCall::Status => OrderReply::Status(Box::new(
                 self.orders.ask_status().await.map_err(|error| RpcRefusal::failed(error.to_string()))?,
@@ -99,6 +102,7 @@ impl RpcHandler for NodeRpc {
                 ))),
                 OrderCall::Propose(_)
                 | OrderCall::Read(_)
+                | OrderCall::Health
                 | OrderCall::Stop(_)
                 | OrderCall::Receipts(_)
                 | OrderCall::ImportPacket(_)

@@ -1,5 +1,6 @@
 //! The replicated registry on this node's disk.
 
+mod census;
 mod snapshot;
 mod store;
 
@@ -10,13 +11,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use redb::TableDefinition;
 use warifu_core::registry::{
     self, ApplyError, EntryOutcome, Overlay, PlanMember, Registry as _, StateStoreError, VerifiedCard, state_root,
 };
 use warifu_core::site::MapItems as _;
+use warifu_protocol::health::KeyGroup;
 use warifu_protocol::{AuditEvent, Genesis, NodeId, Sha256, canonical};
 
+use self::census::{Census, Counts};
 use crate::service::AllCores;
 use crate::store::{Database, DatabaseOptions, StoreError, StoreHealth};
 
@@ -61,6 +65,8 @@ pub type Members = (Vec<BTreeSet<NodeId>>, BTreeMap<NodeId, PlanMember>);
 /// The registry's store. Cheap to clone.
 #[derive(Clone)]
 pub struct StateDatabase {
+    /// `None` until [`Self::begin_census`].
+    census: Arc<Mutex<Option<Census<StateView>>>>,
     database: Database,
     genesis: Arc<Genesis>,
 }
@@ -90,7 +96,7 @@ impl StateDatabase {
                 }
             }
         })?;
-        Ok(Self { database, genesis })
+        Ok(Self { census: Arc::default(), database, genesis })
     }
 
     /// A view for reading.
@@ -99,6 +105,30 @@ impl StateDatabase {
     /// When the store fails.
     pub fn view(&self) -> Result<StateView, StoreError> {
         StateView::open(&self.database)
+    }
+
+    /// Begins to count keys. No entry may be applied during the call.
+    ///
+    /// # Errors
+    /// When the store fails.
+    pub fn begin_census(&self) -> Result<(), StoreError> {
+        *self.census.lock() = Some(Census::begin(self.view()?).map_err(corrupt)?);
+        Ok(())
+    }
+
+    /// Counts a page of keys. Returns whether more are left.
+    ///
+    /// # Errors
+    /// When the store fails.
+    pub fn continue_census(&self) -> Result<bool, StoreError> {
+        self.census.lock().as_mut().map_or(Ok(false), Census::read_page).map_err(corrupt)
+    }
+
+    /// The keys in use, by the nodes that hold their shares; `None` until all are counted.
+    #[must_use]
+    pub fn key_groups(&self) -> Option<Vec<KeyGroup>> {
+        let stores = self.view().ok()?.store_numbers().ok()?;
+        self.census.lock().as_ref()?.groups(&stores)
     }
 
     /// Whether the store takes writes.
@@ -163,7 +193,8 @@ impl StateDatabase {
     /// # Errors
     /// When the store fails: then none of them is applied.
     pub async fn apply(&self, entries: Vec<EntryBytes>) -> Result<Vec<Option<EntryOutcome>>, StoreError> {
-        self.database
+        let (outcomes, difference) = self
+            .database
             .write(move |transaction| {
                 let view = store::WriteView::open(transaction)?;
                 let mut overlay = Overlay::new(&view);
@@ -199,13 +230,18 @@ impl StateDatabase {
                     outcomes.push(outcome);
                 }
                 let changes = overlay.into_changes();
+                let difference = Counts::difference(&view, &changes).map_err(corrupt)?;
                 view.write(&changes)?;
                 if let Some(last) = entries.last() {
                     transaction.open_table(POSITION)?.insert(APPLIED, last.position.as_slice())?;
                 }
-                Ok(outcomes)
+                Ok((outcomes, difference))
             })
-            .await
+            .await?;
+        if let Some(census) = &mut *self.census.lock() {
+            census.add(difference);
+        }
+        Ok(outcomes)
     }
 }
 

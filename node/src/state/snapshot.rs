@@ -195,7 +195,11 @@ impl StateDatabase {
             transaction.open_table(MARKS)?.insert(index, mark(&position, root).as_bytes().as_slice())?;
             Ok(())
         });
-        Ok(result?)
+        result?;
+        if self.census.lock().take().is_some() {
+            self.begin_census()?;
+        }
+        Ok(())
     }
 }
 

@@ -3,6 +3,7 @@
 use anyhow::Context as _;
 use rand_core::OsRng;
 use warifu_pki::{CertificateKey, assemble_csr, render_csr, verify_csr};
+use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::wire::{
     CredentialState, CredentialView, OrderCall, OrderReply, PacketAnswer, Read, SignAnswer, SignItem, SignWork,
     SignerCommitments, View,
@@ -15,6 +16,7 @@ use warifu_testkit::{eventually, until_some};
 use warifu_threshold::PublicKeyBytes;
 use warifu_threshold::rsa::{Gathering, KeySize, KeyState, Members, Part, SecretKey, SiteSet};
 
+use crate::health::until_counted;
 use crate::roster::lose_and_replace;
 use crate::signing::{CREDENTIAL, answer, until_credential};
 use crate::support::{TestCluster, name, node_id};
@@ -160,5 +162,6 @@ async fn a_dealt_key_is_in_use_once_it_has_signed_and_is_refreshed_after_a_site_
     lose_and_replace(&mut cluster, node_id(4), 1).await?;
     let is_refreshed = |later: &CredentialView| later.epoch > view.epoch && later.holders == view.holders;
     let refreshed = until_credential(&cluster, node_id(2), "refreshed", is_refreshed).await?;
+    until_counted(&cluster, node_id(4), KeyAlgorithm::Rsa, &[1, 2, 3, 4, 5]).await?;
     sign_csr(&cluster, &refreshed, [1, 4, 5]).await
 }

@@ -7,6 +7,7 @@ mod dealings;
 mod destruction;
 mod failing_disk;
 mod flooding;
+mod health;
 mod imports;
 mod kek;
 mod lost_shares;

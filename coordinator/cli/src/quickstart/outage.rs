@@ -160,6 +160,8 @@ mod tests {
             excluded: false,
             commitments: 0,
             latency_micros: None,
+            clock_wrong: None,
+            lag_millis: None,
         }
     }
 
@@ -177,6 +179,8 @@ mod tests {
             refused_to_some: None,
             rsa_keys: None,
             tree_signatures: None,
+            suites: None,
+            warnings: None,
             nodes,
         }
     }

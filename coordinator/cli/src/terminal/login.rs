@@ -77,6 +77,7 @@ pub fn clock_ahead(status: &StatusAnswer, now: UnixMillis) -> Option<i64> {
     let mut ahead: Vec<i64> = status
         .nodes
         .iter()
+        .filter(|node| node.clock_wrong != Some(true))
         .filter_map(|node| Some(signed(now).saturating_sub(signed(node.status.as_ref()?.now))))
         .collect();
     ahead.sort_unstable();

@@ -17,9 +17,9 @@ use warifu_protocol::{
     AnchorKind, ClusterRecord, CredentialId, DocumentKind, Genesis, PublicKey, Request, SessionClosing, SessionOpening,
     SignedRequest, SpkiHash, Statement, UnixMillis, closing_message,
 };
-use warifu_testkit::{Ca, Officers, name, statement, until};
+use warifu_testkit::{Ca, HOUR, Officers, name, set_validity, statement, until};
 
-use super::sites::{CARDS, DOCTORS};
+use super::sites::{CARDS, DOCTORS, now};
 use super::{Caller, Link, Sites};
 
 pub const CREDENTIAL: CredentialId = CredentialId::new([0xcd; 16]);
@@ -63,8 +63,14 @@ pub async fn must_fixture_with_session() -> Fixture {
 pub async fn must_fixture_with_liars(liars: u8, extra: &str) -> Fixture {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path();
-    let anchors = [(AnchorKind::HpkiSigning, DOCTORS), (AnchorKind::JpkiUserAuthentication, CARDS)]
-        .map(|(kind, name)| Ca::named(kind, name).anchor());
+    let anchors =
+        [(AnchorKind::HpkiSigning, DOCTORS), (AnchorKind::JpkiUserAuthentication, CARDS)].map(|(kind, name)| {
+            let valid = |params: &mut rcgen::CertificateParams| {
+                params.distinguished_name.remove(rcgen::DnType::CountryName);
+                set_validity(params, now().minus(HOUR), now().plus(10_000 * HOUR));
+            };
+            Ca::with(kind, name, valid).anchor()
+        });
     let genesis = Officers::default().found(|body| (body.liars, body.anchors) = (liars, anchors.into()));
     let sites = Sites::new(genesis.cluster());
 

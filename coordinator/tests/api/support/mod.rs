@@ -14,4 +14,4 @@ pub use fixture::{
     CREDENTIAL, Fixture, must_client, must_fixture_with_liars, must_fixture_with_session, must_signing_fixture,
 };
 pub use schema::{Description, Side};
-pub use sites::{CARDS, DOCTORS, Fault, Link, Sites, crl};
+pub use sites::{CARDS, DOCTORS, Fault, Link, Sites, crl, now};

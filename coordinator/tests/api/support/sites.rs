@@ -17,6 +17,7 @@ use rand::rngs::OsRng;
 use warifu_coordinator::{CallFailure, CallNode};
 use warifu_pki::{CertificateKey, render_csr};
 use warifu_prescription::{SignatureFields, render};
+use warifu_protocol::health::{KeyAlgorithm, KeyGroup, NodeHealth};
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{
     Applied, AuthenticatorView, CredentialState, CredentialView, CrlDetails, CrlView, FreshCommitments, HolderView,
@@ -92,22 +93,30 @@ pub const DOCTORS: &str = "Doctors";
 /// Common name of the CA of the cards.
 pub const CARDS: &str = "Cards";
 /// For how long a CRL is good, unless a test says otherwise.
-const CRL_MILLIS: u64 = 60_000;
+const CRL_MILLIS: u64 = 3_600_000;
 
-/// The list of a CA, made at the beginning of time.
+/// The time of day.
+pub fn now() -> UnixMillis {
+    UnixMillis(u64::try_from(UNIX_EPOCH.elapsed().expect("after 1970").as_millis()).expect("in range"))
+}
+
+/// The list of a CA, made a minute ago.
 pub fn crl(name: &str, next_update: UnixMillis) -> CrlView {
     CrlView {
         issuer: format!("CN={name}"),
         number: "1".to_owned(),
-        this_update: UnixMillis(0),
+        this_update: now().minus(60_000),
         next_update,
         revoked: 0,
     }
 }
 
-/// What every site says of the time, the leader and the CRLs.
+/// What every site says of the time, the leader, the keys and the CRLs.
 pub struct Said {
-    pub now: UnixMillis,
+    /// Sites whose clock is two minutes ahead.
+    pub fast: BTreeSet<u8>,
+    /// The holders of one RSA key; `None` for sites of version 2, which do not tell them.
+    pub rsa_holders: Option<Vec<NodeId>>,
     /// Sites that follow site 1.
     pub followers: BTreeSet<u8>,
     pub crls: Vec<CrlView>,
@@ -150,8 +159,9 @@ impl Sites {
             origin: Origin::Generated,
         };
         let registry = Registry { index: 100, credential: Some(view), ..Registry::default() };
-        let crls = [DOCTORS, CARDS].map(|name| crl(name, UnixMillis(CRL_MILLIS))).into();
-        let said = Mutex::new(Said { now: UnixMillis(0), followers: (1..=NODES).collect(), crls });
+        let crls = [DOCTORS, CARDS].map(|name| crl(name, now().plus(CRL_MILLIS))).into();
+        let said =
+            Mutex::new(Said { fast: BTreeSet::new(), rsa_holders: None, followers: (1..=NODES).collect(), crls });
         Arc::new(Self {
             cluster,
             said,
@@ -276,7 +286,7 @@ impl Sites {
     }
 
     fn sign(&self, node: NodeId, item: &SignItem) -> SignAnswer {
-        let message = match self.message(item) {
+        let message = match self.message(node, item) {
             Ok(message) => message,
             Err(refusal) => return SignAnswer::Refused(refusal),
         };
@@ -300,7 +310,7 @@ impl Sites {
         SignAnswer::Share(share.serialize().try_into().expect("32 bytes"))
     }
 
-    fn message(&self, item: &SignItem) -> Result<Vec<u8>, Refusal> {
+    fn message(&self, node: NodeId, item: &SignItem) -> Result<Vec<u8>, Refusal> {
         let mut registry = self.registry.lock();
         let view = registry.credential.clone().expect("a credential");
         match &item.work {
@@ -315,7 +325,10 @@ impl Sites {
                     return Err(Refusal::SessionClosed);
                 }
                 let said = self.said.lock();
-                if let Some(stale) = said.crls.iter().find(|crl| crl.next_update < said.now) {
+                if said.fast.contains(&node.get()) {
+                    return Err(Refusal::SigningTimeSkew { limit_millis: 30_000 });
+                }
+                if let Some(stale) = said.crls.iter().find(|crl| crl.next_update < now()) {
                     return Err(Refusal::CrlStale { issuer: stale.issuer.clone() });
                 }
                 drop(said);
@@ -367,6 +380,12 @@ impl Sites {
             }),
             OrderCall::KeyPacket(_) => OrderReply::ImportPacket(PacketAnswer::NotYet),
             OrderCall::Status => OrderReply::Status(Box::new(self.status(node, fault))),
+            OrderCall::Health => {
+                let (status, holders) = (self.status(node, fault), self.said.lock().rsa_holders.clone());
+                let Some(holders) = holders else { return OrderReply::Status(Box::new(status)) };
+                let keys = Some(vec![KeyGroup { algorithm: KeyAlgorithm::Rsa, holders, keys: 1 }]);
+                OrderReply::Health(Box::new(NodeHealth { status, reasons: Vec::new(), keys }))
+            }
             OrderCall::Read(read) => {
                 let mut view = self.read(&read);
                 if matches!(read, Read::Credential(_)) {
@@ -419,8 +438,7 @@ impl Sites {
             return receipt;
         }
         let (object, kind) = stop.target().expect("a stop");
-        let held_since =
-            UnixMillis(u64::try_from(UNIX_EPOCH.elapsed().expect("after 1970").as_millis()).expect("in range"));
+        let held_since = now();
         let (store, boot) = (StoreId::new([1; 16]), BootId::new([1; 16]));
         let body = Receipt { stop: stop.id(), object, kind, held_since, store, boot };
         let message = NodeSigned::<Receipt>::message(self.cluster, node, &body);
@@ -494,7 +512,7 @@ impl Sites {
             term: 1,
             applied: index,
             last_log: index,
-            now: said.now,
+            now: now().plus(if said.fast.contains(&node.get()) { 120_000 } else { 0 }),
             audit: Checkpoint { size: 0, root: Sha256::new([0; 32]) },
             shares_given: 0,
             version: "test".to_owned(),

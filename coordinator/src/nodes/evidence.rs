@@ -1,0 +1,81 @@
+//! Gathers the inputs of [`Readiness`], among them what documents have shown about keys and clocks.
+
+use std::sync::atomic::Ordering;
+
+use warifu_api::Problem;
+use warifu_protocol::health::{KeyAlgorithm, clock_offset_millis};
+use warifu_protocol::{CredentialId, Fault, NodeId, UnixMillis};
+
+use super::fleet::Nodes;
+use crate::clock::wall_now;
+use crate::limits::{FAULTY_KEY_SHOWN_MILLIS, FAULTY_KEYS_MAX};
+use crate::readiness::{Clocks, Inputs, Local, Readiness};
+
+impl Nodes {
+    /// What a document and a login would meet now.
+    pub(crate) fn readiness(&self, local: &Local) -> Readiness {
+        let (cluster, now) = (self.cluster(), self.clock.now());
+        let views = {
+            let fleet = self.fleet.lock();
+            cluster.node_ids().into_iter().filter_map(|node| Some((node, fleet.view(node, now)?))).collect()
+        };
+        let faulty_keys: Vec<CredentialId> = {
+            let mut faulty = self.faulty_keys.lock();
+            faulty.retain(|_, seen| now.since(*seen) < FAULTY_KEY_SHOWN_MILLIS);
+            faulty.keys().copied().collect()
+        };
+        let clocks = self.clocks();
+        let probes = self.probes.lock().clone();
+        let rsa_keys = self.rsa_keys.lock().clone();
+        Readiness::of(&Inputs {
+            cluster: &cluster,
+            probes: &probes,
+            views: &views,
+            clocks: &clocks,
+            crls: self.crls.lock().as_deref(),
+            rsa_keys: rsa_keys.as_ref(),
+            faulty_keys: &faulty_keys,
+            local,
+            now: wall_now(),
+        })
+    }
+
+    /// The nodes' clocks at their last answers.
+    pub(crate) fn clocks(&self) -> Clocks {
+        let skew_millis = self.cluster().policy.clock_skew_millis_max;
+        Clocks::of(&self.probes.lock(), self.terminal_offset_millis.load(Ordering::Relaxed), skew_millis)
+    }
+
+    /// Notes the signing time of a document that was signed.
+    pub(crate) fn note_signing_time(&self, signing_time: UnixMillis) {
+        let now = wall_now();
+        self.terminal_offset_millis.store(clock_offset_millis(signing_time, now, now), Ordering::Relaxed);
+    }
+
+    /// Raises the alarm about a key whose shares do not make up a signature.
+    pub(crate) fn note_faulty_key(&self, credential: CredentialId) {
+        self.metrics.count_key_fault();
+        tracing::error!(%credential, "ALARM: every node proved its part, but the shares of this key do not make up a signature");
+        let mut faulty = self.faulty_keys.lock();
+        if faulty.len() < FAULTY_KEYS_MAX || faulty.contains_key(&credential) {
+            faulty.insert(credential, self.clock.now());
+        }
+    }
+
+    /// The answer in place of a refusal for the time, if at least `enough` of the `refusing` nodes have wrong clocks. The
+    /// clinic is then not told to set its own.
+    pub(crate) fn blame_clocks(
+        &self,
+        refusing: &[NodeId],
+        enough: usize,
+        algorithm: Option<KeyAlgorithm>,
+    ) -> Option<Problem> {
+        let clocks = self.clocks();
+        let why = |node: &NodeId| Some(format!("node {node} {}", clocks.why_wrong(*node, algorithm)?));
+        let wrong: Vec<String> = refusing.iter().filter_map(why).collect();
+        (wrong.len() >= enough).then(|| {
+            let detail = format!("{}: whoever runs the sites must correct the time; try again later", wrong.join(", "));
+            Problem::new(503, "signers-unavailable", Fault::Cluster, detail)
+        })
+    }
+}

@@ -1,0 +1,119 @@
+//! Asks each node for its health once a second, and measures its clock and its lag.
+
+use std::sync::Arc;
+
+use tokio::time::{Instant, MissedTickBehavior, interval};
+use warifu_coordinator_core::NodeNote;
+use warifu_protocol::NodeId;
+use warifu_protocol::health::{LagMeter, NodeHealth, attested_index, clock_offset_millis};
+use warifu_protocol::transport::Role;
+use warifu_protocol::wire::{NodeStatus, OrderCall, OrderReply};
+
+use super::call::NodeRequest;
+use super::fleet::Nodes;
+use crate::clock::{micros_since, wall_now};
+use crate::limits::{STATUS_EVERY, UPKEEP_CALL_DEADLINE};
+
+/// A node's last answer to a call for its health, or why it gave none.
+#[derive(Clone, Debug)]
+pub(crate) enum Probe {
+    Answered(Arc<Report>),
+    Failed(String),
+}
+
+/// A node's health, with what was measured of it here.
+#[derive(Clone, Debug)]
+pub(crate) struct Report {
+    pub(crate) health: NodeHealth,
+    /// How far its clock is ahead of this coordinator's.
+    pub(crate) clock_offset_millis: i64,
+    /// How long it has lacked an entry that other nodes have applied.
+    pub(crate) lag_millis: u64,
+    /// How long an entry of its own log has waited to be applied.
+    pub(crate) stalled_millis: u64,
+}
+
+impl Probe {
+    pub(crate) fn report(&self) -> Option<&Report> {
+        match self {
+            Self::Answered(report) => Some(report),
+            Self::Failed(_) => None,
+        }
+    }
+
+    pub(crate) fn status(&self) -> Option<&NodeStatus> {
+        self.report().map(|report| &report.health.status)
+    }
+}
+
+pub(super) async fn keep_status(nodes: Arc<Nodes>, node: NodeId) {
+    let mut every = interval(STATUS_EVERY);
+    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let (mut lag, mut stall) = (LagMeter::default(), LagMeter::default());
+    loop {
+        every.tick().await;
+        let (started, sent) = (Instant::now(), wall_now());
+        let probe = ask_health(&nodes, node).await.map_or_else(Probe::Failed, |health| {
+            let (status, now) = (&health.status, nodes.clock.now().0);
+            let probes = nodes.probes.lock();
+            let applied = probes.values().filter_map(Probe::status).map(|status| status.applied);
+            if let Some(index) = attested_index(applied, nodes.facts.liars) {
+                lag.expect(index, now);
+            }
+            stall.expect(status.last_log, now);
+            Probe::Answered(Arc::new(Report {
+                clock_offset_millis: clock_offset_millis(status.now, sent, wall_now()),
+                lag_millis: lag.lag_millis(status.applied, now),
+                stalled_millis: stall.lag_millis(status.applied, now),
+                health,
+            }))
+        });
+        {
+            let mut fleet = nodes.fleet.lock();
+            if matches!(probe, Probe::Answered(_)) {
+                fleet.status_answered(node, micros_since(started));
+            }
+            match probe.status() {
+                Some(status) if status.confirmed => fleet.ready(node),
+                Some(_) => {
+                    let millis = 2 * u64::try_from(STATUS_EVERY.as_millis()).unwrap_or(u64::MAX);
+                    fleet.note(node, nodes.clock.now(), NodeNote::Unready { millis });
+                }
+                // It is asked for signature shares only where nobody else can give them.
+                None => fleet.note(node, nodes.clock.now(), NodeNote::Slow),
+            }
+            if let Some(view) = fleet.view(node, nodes.clock.now()) {
+                nodes.metrics.observe_node(node, &view, probe.report());
+            }
+        }
+        let before = nodes.probes.lock().insert(node, probe.clone());
+        log_change(node, before.as_ref().and_then(Probe::status), &probe);
+    }
+}
+
+async fn ask_health(nodes: &Nodes, node: NodeId) -> Result<NodeHealth, String> {
+    let request = NodeRequest::with_fallback(&OrderCall::Health, &OrderCall::Status);
+    let health = match nodes.exchange(node, Role::Order, request, UPKEEP_CALL_DEADLINE).await {
+        Ok(OrderReply::Health(health)) => *health,
+        Ok(OrderReply::Status(status)) => NodeHealth::from_released(*status),
+        Ok(_) => return Err("it answered something else than its status".to_owned()),
+        Err(failure) => return Err(failure.reason),
+    };
+    if health.status.node != node || health.status.cluster != nodes.facts.cluster {
+        return Err("it says that it is another node, or of another cluster".to_owned());
+    }
+    Ok(health)
+}
+
+fn log_change(node: NodeId, before: Option<&NodeStatus>, now: &Probe) {
+    match (before, now.status(), now) {
+        (Some(_), _, Probe::Failed(reason)) => tracing::warn!(%node, reason, "a node stopped answering"),
+        (None, Some(status), _) => {
+            tracing::info!(%node, confirmed = status.confirmed, boot = %status.boot, "a node answers");
+        }
+        (Some(before), Some(status), _) if before.confirmed != status.confirmed => {
+            tracing::info!(%node, confirmed = status.confirmed, reasons = ?status.reasons, "a node changed");
+        }
+        _ => {}
+    }
+}

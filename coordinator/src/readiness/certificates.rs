@@ -1,0 +1,108 @@
+//! Judges the validity periods of the HTTPS certificate and of the pinned CAs.
+//!
+//! The dates of clients' and nodes' TLS certificates do not matter: those are known by their keys.
+
+use std::collections::BTreeMap;
+
+use warifu_pki::Certificate;
+use warifu_protocol::{AnchorKind, ClusterRecord, UnixMillis};
+use x509_cert::der::Decode as _;
+use x509_cert::time::Time;
+
+use super::decide::Readiness;
+
+/// A certificate's end is announced this long before, as by the alert. Certificates of 90 days are usually renewed 30
+/// days before their end.
+const NOTICE_MILLIS: u64 = 21 * 24 * 60 * 60 * 1000;
+
+/// The validity period of a certificate.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Validity {
+    subject: String,
+    not_before: UnixMillis,
+    not_after: UnixMillis,
+}
+
+impl Validity {
+    /// The certificates of a server's chain (DER, its own first) that clients check: its own, and its issuers below the
+    /// root, of which clients have their own copy. Of several for one issuer the one that ends last counts.
+    pub(crate) fn of_chain<'a>(chain: impl IntoIterator<Item = &'a [u8]>) -> Result<Vec<Self>, x509_cert::der::Error> {
+        let mut chain =
+            chain.into_iter().map(|der| x509_cert::Certificate::from_der(der).map(|whole| whole.tbs_certificate));
+        let mut next = chain.next().transpose()?;
+        let mut issuers: Vec<_> = chain.flatten().filter(|issuer| issuer.subject != issuer.issuer).collect();
+        let millis = |time: Time| UnixMillis(time.to_unix_duration().as_secs().saturating_mul(1000));
+        let mut path = Vec::new();
+        while let Some(certificate) = next {
+            let candidates = issuers.extract_if(.., |issuer| issuer.subject == certificate.issuer);
+            next = candidates.max_by_key(|issuer| millis(issuer.validity.not_after));
+            path.push(Self {
+                subject: certificate.subject.to_string(),
+                not_before: millis(certificate.validity.not_before),
+                not_after: millis(certificate.validity.not_after),
+            });
+        }
+        Ok(path)
+    }
+
+    fn why_invalid(&self, now: UnixMillis) -> Option<String> {
+        if now < self.not_before {
+            return Some(format!("is not valid before {}", self.not_before));
+        }
+        (now > self.not_after).then(|| format!("expired at {}", self.not_after))
+    }
+
+    fn ends_soon(&self, now: UnixMillis) -> bool {
+        now.plus(NOTICE_MILLIS) > self.not_after
+    }
+}
+
+pub(super) fn judge_https(chain: &[Validity], now: UnixMillis, readiness: &mut Readiness) {
+    const REMEDY: &str = "replace the file and send the coordinator SIGHUP";
+    for (place, validity) in chain.iter().enumerate() {
+        let what = match place {
+            0 => "the HTTPS certificate".to_owned(),
+            _ => format!("the HTTPS certificate's issuer {}", validity.subject),
+        };
+        readiness.expiries.insert(("https", validity.subject.clone()), validity.not_after);
+        if let Some(why) = validity.why_invalid(now) {
+            readiness.no_signature.push(format!("{what} {why}, so no client can connect: {REMEDY}"));
+        } else if validity.ends_soon(now) {
+            readiness.warnings.push(format!("{what} expires at {}: {REMEDY}", validity.not_after));
+        }
+    }
+}
+
+/// A login checks the card's CA. A document does not check the CA of the holder's certificate, but its verifiers do.
+pub(super) fn judge_anchors(cluster: &ClusterRecord, now: UnixMillis, readiness: &mut Readiness) {
+    // A renewed certificate of a CA stands in for the old one.
+    let mut best = BTreeMap::<(bool, String), Validity>::new();
+    for anchor in &cluster.anchors {
+        // Every node has parsed it before it was pinned.
+        let Ok(certificate) = Certificate::parse(anchor.certificate.as_slice()) else { continue };
+        let (subject, not_after) = (certificate.subject().to_string(), certificate.not_after());
+        let validity = Validity { subject: subject.clone(), not_before: certificate.not_before(), not_after };
+        let rank = |validity: &Validity| (validity.why_invalid(now).is_none(), validity.not_after);
+        let end = readiness.expiries.entry(("pinned-ca", subject.clone())).or_default();
+        *end = not_after.max(*end);
+        let known = best.entry((anchor.kind != AnchorKind::HpkiSigning, subject)).or_insert_with(|| validity.clone());
+        if rank(&validity) > rank(known) {
+            *known = validity;
+        }
+    }
+    let is_any_card_taken = best.iter().any(|((of_cards, _), ca)| *of_cards && ca.why_invalid(now).is_none());
+    for ((of_cards, subject), ca) in &best {
+        let what = format!("the certificate of the pinned CA {subject}");
+        match (ca.why_invalid(now), of_cards) {
+            (Some(why), true) => {
+                let list = if is_any_card_taken { &mut readiness.refused_to_some } else { &mut readiness.no_login };
+                list.push(format!("{what} {why}: logins with its cards are refused"));
+            }
+            (Some(why), false) => {
+                readiness.refused_to_some.push(format!("{what} {why}: verifiers refuse its holders' signatures"));
+            }
+            (None, _) if ca.ends_soon(now) => readiness.warnings.push(format!("{what} expires at {}", ca.not_after)),
+            (None, _) => {}
+        }
+    }
+}

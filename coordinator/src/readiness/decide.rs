@@ -1,0 +1,122 @@
+//! Puts the findings about sites, suites, CRLs and certificates together.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use warifu_api::SuiteReport;
+use warifu_coordinator_core::NodeView;
+use warifu_protocol::health::KeyAlgorithm;
+use warifu_protocol::wire::CrlView;
+use warifu_protocol::{ClusterRecord, CredentialId, NodeId, UnixMillis};
+
+use super::certificates::{self, Validity};
+use super::clocks::Clocks;
+use super::{crls, sites, suites};
+use crate::nodes::{Probe, Report};
+
+/// The latest that is known of the cluster.
+pub(crate) struct Inputs<'a> {
+    pub(crate) cluster: &'a ClusterRecord,
+    /// Each node's last status.
+    pub(crate) probes: &'a BTreeMap<NodeId, Probe>,
+    /// Each node's record of answering other calls.
+    pub(crate) views: &'a BTreeMap<NodeId, NodeView>,
+    pub(crate) clocks: &'a Clocks,
+    /// The active CRLs, if enough nodes have agreed on them.
+    pub(crate) crls: Option<&'a [CrlView]>,
+    /// RSA keys by the number of their holders, which is all that nodes of version 2 tell.
+    pub(crate) rsa_keys: Option<&'a BTreeMap<u8, u64>>,
+    /// Keys whose shares recently made up no signature.
+    pub(crate) faulty_keys: &'a [CredentialId],
+    pub(crate) local: &'a Local,
+    /// This coordinator's time of day.
+    pub(crate) now: UnixMillis,
+}
+
+/// The state of this coordinator itself.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Local {
+    pub(crate) is_stopping: bool,
+    /// The certificates that HTTPS clients check.
+    pub(crate) https: Vec<Validity>,
+}
+
+/// The result.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Readiness {
+    /// Nodes that can be counted on for signature shares, in new sessions too.
+    pub(crate) signers: BTreeSet<NodeId>,
+    /// Why this coordinator is not ready; empty if documents are signed.
+    pub(crate) no_signature: Vec<String>,
+    /// Why nobody can log in; empty if holders can.
+    pub(crate) no_login: Vec<String>,
+    /// Refusals that affect some holders while others are served.
+    pub(crate) refused_to_some: Vec<String>,
+    /// Conditions that refuse nobody yet.
+    pub(crate) warnings: Vec<String>,
+    /// RSA, then Ed25519.
+    pub(crate) suites: Vec<SuiteReport>,
+    /// Nodes whose clock is further off than the policy allows.
+    pub(crate) wrong_clocks: BTreeSet<NodeId>,
+    /// The end of each certificate that the service depends on, by kind and subject.
+    pub(crate) expiries: BTreeMap<(&'static str, String), UnixMillis>,
+    /// Whether a new CRL may change the result.
+    pub(crate) lacks_crls: bool,
+}
+
+impl Inputs<'_> {
+    pub(super) fn report(&self, node: NodeId) -> Option<&Report> {
+        self.probes.get(&node)?.report()
+    }
+
+    pub(super) fn threshold(&self) -> usize {
+        self.cluster.threshold.0.into()
+    }
+}
+
+impl Readiness {
+    pub(crate) fn of(inputs: &Inputs<'_>) -> Self {
+        let [rsa, ed25519] = [KeyAlgorithm::Rsa, KeyAlgorithm::Ed25519].map(|of| sites::Signers::of(inputs, of));
+        let now = time_of_signers(inputs, &ed25519.giving);
+        let mut readiness = Self { signers: ed25519.current.clone(), ..Self::default() };
+
+        // First the causes that stop logins and every suite alike.
+        if inputs.local.is_stopping {
+            readiness.no_signature.push("this coordinator is stopping; use another one".to_owned());
+        }
+        certificates::judge_https(&inputs.local.https, inputs.clocks.time(inputs.now), &mut readiness);
+        if let Some(crls) = inputs.crls {
+            let crls::Refused { to_all, to_some } = crls::refused(inputs.cluster, crls, now);
+            readiness.lacks_crls = !to_all.is_empty() || !to_some.is_empty();
+            readiness.no_signature.extend(to_all);
+            readiness.refused_to_some = to_some;
+        }
+        readiness.no_login = readiness.no_signature.clone();
+        readiness.no_login.extend(sites::why_nothing_is_ordered(inputs));
+        certificates::judge_anchors(inputs.cluster, now, &mut readiness);
+
+        if rsa.giving.union(&ed25519.giving).count() < inputs.threshold() {
+            readiness.no_signature.push(ed25519.shortage(inputs, &inputs.cluster.node_ids()));
+        }
+        suites::judge(inputs, &rsa, &ed25519, &mut readiness);
+        readiness.refused_to_some.extend(inputs.faulty_keys.iter().map(|credential| {
+            format!("ALARM: the shares of the key of credential {credential} do not make up a signature")
+        }));
+        for node in inputs.cluster.node_ids() {
+            if inputs.clocks.why_wrong(node, None).is_some() {
+                readiness.wrong_clocks.insert(node);
+            }
+            let clock = inputs.clocks.why_wrong(node, Some(KeyAlgorithm::Rsa));
+            let troubles = clock.into_iter().chain(inputs.report(node).and_then(sites::lag));
+            readiness.warnings.extend(troubles.map(|trouble| format!("node {node} {trouble}")));
+        }
+        readiness
+    }
+}
+
+/// A CRL counts as long as t nodes say that it is fresh, each by its own clock.
+fn time_of_signers(inputs: &Inputs<'_>, signers: &BTreeSet<NodeId>) -> UnixMillis {
+    let mut clocks: Vec<UnixMillis> =
+        signers.iter().filter_map(|node| Some(inputs.report(*node)?.health.status.now)).collect();
+    clocks.sort_unstable();
+    clocks.get(inputs.threshold().saturating_sub(1)).or_else(|| clocks.last()).copied().unwrap_or(inputs.now)
+}

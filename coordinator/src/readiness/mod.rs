@@ -1,0 +1,18 @@
+//! Decides what a document of each suite and a login would meet now. `/v1/status`, `/readyz`, the metrics and the log
+//! all show this one result, which is a function of its arguments.
+//!
+//! A key signs while t of the nodes that hold its shares can, without a leader. A login needs a majority that keeps up
+//! with one leader. Both need fresh CRLs, right clocks, and an HTTPS certificate that clients accept.
+
+mod certificates;
+mod clocks;
+mod crls;
+mod decide;
+mod sites;
+mod suites;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use certificates::Validity;
+pub(crate) use clocks::Clocks;
+pub(crate) use decide::{Inputs, Local, Readiness};

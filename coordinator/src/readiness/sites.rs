@@ -1,0 +1,113 @@
+//! Finds the nodes that would give a signature share, and those that would commit a login.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use warifu_protocol::NodeId;
+use warifu_protocol::health::{Cause, KeyAlgorithm, LAG_MILLIS_MAX};
+
+use super::decide::Inputs;
+use crate::nodes::{Probe, Report};
+
+/// The nodes as signers for one algorithm, whichever keys they hold.
+pub(super) struct Signers {
+    pub(super) algorithm: KeyAlgorithm,
+    /// Nodes that give shares in the sessions that they know.
+    pub(super) giving: BTreeSet<NodeId>,
+    /// Those of them that keep up with the log, and so know new sessions.
+    pub(super) current: BTreeSet<NodeId>,
+    /// Why each other node gives none.
+    absent: BTreeMap<NodeId, String>,
+}
+
+impl Signers {
+    pub(super) fn of(inputs: &Inputs<'_>, algorithm: KeyAlgorithm) -> Self {
+        let mut signers =
+            Self { algorithm, giving: BTreeSet::new(), current: BTreeSet::new(), absent: BTreeMap::new() };
+        for node in inputs.cluster.node_ids() {
+            if let Some(why) = why_absent(inputs, node, algorithm) {
+                signers.absent.insert(node, why);
+                continue;
+            }
+            signers.giving.insert(node);
+            if inputs.report(node).and_then(why_behind).is_none() {
+                signers.current.insert(node);
+            }
+        }
+        signers
+    }
+
+    /// Says why too few of these holders of a key sign.
+    pub(super) fn shortage(&self, inputs: &Inputs<'_>, holders: &[NodeId]) -> String {
+        let why = |node: NodeId| match holders.contains(&node) {
+            true => Some(format!("node {node} {}", self.absent.get(&node)?)),
+            false => Some(format!("node {node} holds no share")),
+        };
+        let absent: Vec<String> = inputs.cluster.node_ids().into_iter().filter_map(why).collect();
+        let (nodes, threshold) = (inputs.cluster.nodes.len(), inputs.threshold());
+        let ready = nodes - absent.len();
+        format!("{ready} of {nodes} nodes are ready to sign; a signature needs {threshold}: {}", absent.join(", "))
+    }
+}
+
+fn why_absent(inputs: &Inputs<'_>, node: NodeId, algorithm: KeyAlgorithm) -> Option<String> {
+    let health = match inputs.probes.get(&node) {
+        None => return Some("has not been asked yet".to_owned()),
+        Some(Probe::Failed(_)) => return Some("does not answer".to_owned()),
+        Some(Probe::Answered(report)) => &report.health,
+    };
+    if let Some(why) = inputs.clocks.why_wrong(node, Some(algorithm)) {
+        return Some(why);
+    }
+    if !health.status.confirmed {
+        return Some("is not confirmed".to_owned());
+    }
+    if let Some(reason) = health.reason(Cause::LocalStoreFailed).or_else(|| health.reason(Cause::ClockBehindLog)) {
+        return Some(format!("says: {reason}"));
+    }
+    let why = match inputs.views.get(&node) {
+        Some(view) if view.excluded => "gave a false signature share, or no proof of one",
+        Some(view) if !view.answering || !view.may_sign => "takes no signing requests",
+        Some(view) if view.usable || algorithm == KeyAlgorithm::Rsa => return None,
+        Some(_) | None => "has given no commitments",
+    };
+    Some(why.to_owned())
+}
+
+/// Says how long the node has lagged, if that is too long.
+pub(super) fn lag(report: &Report) -> Option<String> {
+    (report.lag_millis >= LAG_MILLIS_MAX).then(|| format!("lags {} s behind the log", report.lag_millis / 1000))
+}
+
+/// Why the node does not have new log entries.
+pub(super) fn why_behind(report: &Report) -> Option<String> {
+    report.health.reason(Cause::LogStopped).map(|reason| format!("says: {reason}")).or_else(|| lag(report))
+}
+
+/// A leader commits when a majority takes its entries. Its own status is no proof: it may be cut off.
+pub(super) fn why_nothing_is_ordered(inputs: &Inputs<'_>) -> Option<String> {
+    const CONSEQUENCE: &str = "nobody can log in and nothing can be ordered";
+    let (mut followers, mut unable) = (BTreeMap::<NodeId, usize>::new(), String::new());
+    for node in inputs.cluster.node_ids() {
+        let Some(report) = inputs.report(node) else { continue };
+        match (inputs.clocks.why_wrong(node, None).or_else(|| why_behind(report)), report.health.status.leader) {
+            (Some(why), _) => unable += &format!("; node {node} {why}"),
+            (None, Some(leader)) => *followers.entry(leader).or_default() += 1,
+            (None, None) => {}
+        }
+    }
+    let nodes = inputs.cluster.nodes.len();
+    let needed = nodes / 2 + 1;
+    match followers.into_iter().max_by_key(|(_, followers)| *followers) {
+        Some((leader, followers)) if followers >= needed => {
+            let stalled = inputs.report(leader)?.stalled_millis;
+            (stalled >= LAG_MILLIS_MAX).then(|| {
+                let seconds = stalled / 1000;
+                format!("an entry has waited {seconds} s at the leader, node {leader}: {CONSEQUENCE}{unable}")
+            })
+        }
+        most => {
+            let most = most.map_or(0, |(_, followers)| followers);
+            Some(format!("{most} of {nodes} nodes follow one leader and {needed} must: {CONSEQUENCE}{unable}"))
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! Judges the keys of each suite by the nodes that hold their shares.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use warifu_api::SuiteReport;
+use warifu_protocol::NodeId;
+use warifu_protocol::health::{KeyAlgorithm, KeyGroup};
+
+use super::decide::{Inputs, Readiness};
+use super::sites::{Signers, why_behind};
+
+/// The keys of one suite by one count of them.
+struct Tally {
+    /// `None` if they are not counted.
+    keys: Option<u64>,
+    /// Keys with fewer than t holders that give shares.
+    unable: u64,
+    /// The holders of the keys that are worst off; all nodes where there are no keys.
+    weakest: Vec<NodeId>,
+    /// How many of these keep up with the log and give shares.
+    current: usize,
+    /// Whether no key signs; without keys, whether one that all nodes held would not.
+    is_stopped: bool,
+}
+
+/// Adds a report for each suite. `readiness.no_signature` must have the causes that stop all suites.
+///
+/// The national service takes only RSA, so that suite decides whether the coordinator is ready once there are RSA keys.
+pub(super) fn judge(inputs: &Inputs<'_>, rsa: &Signers, ed25519: &Signers, readiness: &mut Readiness) {
+    let common = readiness.no_signature.clone();
+    let tallies = [rsa, ed25519].map(|signers| (signers, tally(inputs, signers)));
+    let has_rsa_keys = tallies[0].1.keys.is_some_and(|keys| keys > 0);
+    let deciding = if has_rsa_keys { KeyAlgorithm::Rsa } else { KeyAlgorithm::Ed25519 };
+    for (signers, Tally { keys, unable, weakest, current, is_stopped }) in tallies {
+        let (algorithm, threshold) = (signers.algorithm, inputs.threshold());
+        let mut reasons = common.clone();
+        let shortage = || signers.shortage(inputs, &weakest);
+        if common.is_empty() {
+            if is_stopped {
+                reasons.push(shortage());
+                let text = format!("{algorithm} keys cannot sign: {}", shortage());
+                if algorithm == deciding {
+                    readiness.no_signature.push(text);
+                } else if keys != Some(0) {
+                    readiness.refused_to_some.push(text);
+                }
+            } else if let (Some(keys), 1..) = (keys, unable) {
+                readiness
+                    .refused_to_some
+                    .push(format!("{unable} of {keys} {algorithm} keys cannot sign: {}", shortage()));
+            } else if current < threshold && (algorithm == deciding || keys != Some(0)) {
+                readiness.refused_to_some.push(format!(
+                    "{algorithm} keys may fail, at least in new sessions: {current} of their holders are known to be \
+                     ready and to keep up with the log; a signature needs {threshold}"
+                ));
+            }
+        }
+        readiness.suites.push(SuiteReport {
+            suite: algorithm.label().to_owned(),
+            keys,
+            keys_unable: if reasons.is_empty() { unable } else { keys.unwrap_or(0) },
+            reserve: if reasons.is_empty() { current.saturating_sub(threshold) as u64 } else { 0 },
+            reasons,
+        });
+    }
+}
+
+/// Takes the worst count after the f worst, so that liars can neither hide trouble nor invent it.
+fn tally(inputs: &Inputs<'_>, signers: &Signers) -> Tally {
+    let reports = inputs.cluster.node_ids().into_iter().filter_map(|node| inputs.report(node));
+    let fresh = reports.filter(|report| report.health.status.confirmed && why_behind(report).is_none());
+    let mut tallies: Vec<Tally> =
+        fresh.filter_map(|report| Some(by_groups(inputs, signers, report.health.keys.as_ref()?))).collect();
+    tallies.sort_by_key(|tally| (tally.is_stopped, tally.unable, Reverse(tally.current), tally.keys));
+    tallies.into_iter().nth_back(inputs.cluster.liars.into()).unwrap_or_else(|| by_numbers(inputs, signers))
+}
+
+fn by_groups(inputs: &Inputs<'_>, signers: &Signers, groups: &[KeyGroup]) -> Tally {
+    let among =
+        |nodes: &BTreeSet<NodeId>, holders: &[NodeId]| nodes.iter().filter(|node| holders.contains(node)).count();
+    let signs = |holders: &[NodeId]| among(&signers.giving, holders) >= inputs.threshold();
+    let groups = || groups.iter().filter(|group| group.algorithm == signers.algorithm && group.keys > 0);
+    let sum = |keys: u64, group: &KeyGroup| keys.saturating_add(group.keys);
+    let weakest = groups().min_by_key(|group| (signs(&group.holders), among(&signers.current, &group.holders)));
+    let weakest = weakest.map_or_else(|| inputs.cluster.node_ids(), |group| group.holders.clone());
+    Tally {
+        keys: Some(groups().fold(0, sum)),
+        unable: groups().filter(|group| !signs(&group.holders)).fold(0, sum),
+        current: among(&signers.current, &weakest),
+        is_stopped: !signs(&weakest) && !groups().any(|group| signs(&group.holders)),
+        weakest,
+    }
+}
+
+/// Nodes of version 2 tell only how many nodes hold each RSA key, and those of version 1 nothing. The reserve then
+/// assumes that every absent node is a holder, and a suite is called stopped only when that is certain.
+fn by_numbers(inputs: &Inputs<'_>, signers: &Signers) -> Tally {
+    let mut tally = Tally { keys: None, ..by_groups(inputs, signers, &[]) };
+    if let Some(counts) = inputs.rsa_keys.filter(|_| signers.algorithm == KeyAlgorithm::Rsa) {
+        let fewest = counts.keys().next().map_or(tally.weakest.len(), |holders| usize::from(*holders));
+        tally.keys = Some(counts.values().fold(0, |sum, keys| keys.saturating_add(sum)));
+        tally.current = tally.current.saturating_sub(tally.weakest.len().saturating_sub(fewest));
+    }
+    tally
+}

@@ -1,0 +1,444 @@
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use warifu_coordinator_core::NodeView;
+use warifu_protocol::health::{KeyAlgorithm, KeyGroup, LAG_MILLIS_MAX, NodeHealth};
+use warifu_protocol::wire::{CrlView, NodeStatus};
+use warifu_protocol::{
+    AnchorKind, BootId, Checkpoint, ClusterId, ClusterRecord, CredentialId, NodeId, Policy, Sha256, UnixMillis,
+};
+use warifu_testkit::{Ca, HOUR, NOW, cluster_record, node, set_validity};
+
+use super::crls::NAMED_MAX;
+use super::*;
+use crate::nodes::{Probe, Report};
+
+const DAY: u64 = 24 * HOUR;
+const ALL: &[u8] = &[1, 2, 3, 4, 5];
+
+fn cluster() -> ClusterRecord {
+    let anchors = vec![
+        Ca::named(AnchorKind::HpkiSigning, "Doctors").anchor(),
+        Ca::named(AnchorKind::HpkiAuthentication, "Old cards").anchor(),
+        Ca::named(AnchorKind::JpkiUserAuthentication, "Cards").anchor(),
+    ];
+    ClusterRecord { anchors, ..cluster_record(ClusterId::new([1; 32])) }
+}
+
+fn status(number: u8) -> NodeStatus {
+    NodeStatus {
+        node: node(number),
+        cluster: ClusterId::new([1; 32]),
+        boot: BootId::new([1; 16]),
+        confirmed: true,
+        reasons: Vec::new(),
+        leader: Some(node(2)),
+        term: 1,
+        applied: 9,
+        last_log: 9,
+        now: NOW,
+        audit: Checkpoint { size: 0, root: Sha256::new([0; 32]) },
+        shares_given: 0,
+        version: "test".to_owned(),
+    }
+}
+
+fn crl(issuer: &str, next_update: UnixMillis) -> CrlView {
+    CrlView {
+        issuer: format!("CN={issuer}"),
+        number: "1".to_owned(),
+        this_update: NOW.minus(HOUR),
+        next_update,
+        revoked: 0,
+    }
+}
+
+/// Five nodes, three of which sign and one of which may lie.
+struct Scenario {
+    cluster: ClusterRecord,
+    /// A node without a report does not answer.
+    reports: BTreeMap<NodeId, Report>,
+    views: BTreeMap<NodeId, NodeView>,
+    crls: Vec<CrlView>,
+    rsa_keys: Option<BTreeMap<u8, u64>>,
+    faulty_keys: Vec<CredentialId>,
+    terminal_offset: i64,
+    local: Local,
+}
+
+impl Scenario {
+    fn edit(&mut self, numbers: &[u8], change: impl Fn(&mut Report)) {
+        self.reports
+            .iter_mut()
+            .filter(|(node, _)| numbers.contains(&node.get()))
+            .for_each(|(_, report)| change(report));
+    }
+
+    fn stop(&mut self, numbers: &[u8]) {
+        self.reports.retain(|node, _| !numbers.contains(&node.get()));
+    }
+
+    fn set_clocks(&mut self, numbers: &[u8], seconds: i64) {
+        self.edit(numbers, |report| {
+            report.clock_offset_millis = seconds * 1000;
+            report.health.status.now = UnixMillis(NOW.0.saturating_add_signed(seconds * 1000));
+        });
+    }
+
+    /// These nodes are of a released version, and give this reason.
+    fn say(&mut self, numbers: &[u8], reason: &str) {
+        self.edit(numbers, |report| {
+            let status = NodeStatus { reasons: vec![reason.to_owned()], ..report.health.status.clone() };
+            report.health = NodeHealth::from_released(status);
+        });
+    }
+
+    /// These nodes count ten keys for each set of holders.
+    fn count(&mut self, numbers: &[u8], rsa: &[&[u8]], ed25519: &[&[u8]]) {
+        let group = |algorithm, holders: &[u8]| KeyGroup {
+            algorithm,
+            holders: holders.iter().copied().map(node).collect(),
+            keys: 10,
+        };
+        let rsa = rsa.iter().map(|holders| group(KeyAlgorithm::Rsa, holders));
+        let groups = Vec::from_iter(rsa.chain(ed25519.iter().map(|holders| group(KeyAlgorithm::Ed25519, holders))));
+        self.edit(numbers, |report| report.health.keys = Some(groups.clone()));
+    }
+}
+
+/// The readiness of a cluster that is well, with keys of both suites, but for what `change` does.
+fn readiness(change: impl FnOnce(&mut Scenario)) -> Readiness {
+    let view = NodeView {
+        answering: true,
+        may_sign: true,
+        usable: true,
+        excluded: false,
+        commitments: 16,
+        latency_micros: None,
+    };
+    let report = |number| Report {
+        health: NodeHealth::from_released(status(number)),
+        clock_offset_millis: 0,
+        lag_millis: 0,
+        stalled_millis: 0,
+    };
+    let mut scenario = Scenario {
+        cluster: cluster(),
+        reports: (1..=5).map(|number| (node(number), report(number))).collect(),
+        views: (1..=5).map(|number| (node(number), view.clone())).collect(),
+        crls: ["Doctors", "Old cards", "Cards"].map(|issuer| crl(issuer, NOW.plus(HOUR))).to_vec(),
+        rsa_keys: None,
+        faulty_keys: Vec::new(),
+        terminal_offset: 0,
+        local: Local::default(),
+    };
+    scenario.count(ALL, &[ALL], &[ALL]);
+    change(&mut scenario);
+    let Scenario { cluster, mut reports, views, crls, rsa_keys, faulty_keys, terminal_offset, local } = scenario;
+    let mut probe =
+        |node| reports.remove(&node).map(Arc::new).map_or(Probe::Failed("timed out".to_owned()), Probe::Answered);
+    let probes = cluster.node_ids().into_iter().map(|node| (node, probe(node))).collect();
+    Readiness::of(&Inputs {
+        cluster: &cluster,
+        probes: &probes,
+        views: &views,
+        clocks: &Clocks::of(&probes, terminal_offset, cluster.policy.clock_skew_millis_max),
+        crls: Some(&crls),
+        rsa_keys: rsa_keys.as_ref(),
+        faulty_keys: &faulty_keys,
+        local: &local,
+        now: NOW,
+    })
+}
+
+/// The numbers of reasons against signatures, against logins, and against some holders.
+fn counts(readiness: &Readiness) -> (usize, usize, usize) {
+    (readiness.no_signature.len(), readiness.no_login.len(), readiness.refused_to_some.len())
+}
+
+/// The reserves of RSA and Ed25519; `None` for a suite that cannot sign.
+fn reserves(readiness: &Readiness) -> [Option<u64>; 2] {
+    [0, 1]
+        .map(|place| Some(&readiness.suites[place]).filter(|suite| suite.reasons.is_empty()).map(|suite| suite.reserve))
+}
+
+#[track_caller]
+fn assert_says(texts: &[String], wanted: &str) {
+    assert!(texts.iter().any(|text| text.contains(wanted)), "`{wanted}` is not in {texts:?}");
+}
+
+#[test]
+fn five_nodes_that_are_well_sign_let_holders_log_in_and_can_lose_two() {
+    let well = readiness(|_| {});
+    assert_eq!((counts(&well), reserves(&well), well.signers.len()), ((0, 0, 0), [Some(2); 2], 5), "{well:?}");
+    assert_eq!(well.warnings, Vec::<String>::new());
+}
+
+#[test]
+fn signing_ends_when_fewer_than_the_threshold_would_give_a_share_and_each_absent_node_has_its_reason() {
+    type Change = fn(&mut Scenario);
+    let table: [(Change, &str); 6] = [
+        (|it| it.stop(&[1, 2, 3]), "2 of 5 nodes are ready to sign; a signature needs 3: node 1 does not answer"),
+        (|it| it.edit(&[1, 2, 3], |report| report.health.status.confirmed = false), "node 2 is not confirmed"),
+        (
+            |it| it.say(&[1, 2, 3], "the local store has failed (full)"),
+            "node 2 says: the local store has failed (full)",
+        ),
+        (|it| it.say(&[1, 2, 3], "this machine's clock is behind the log"), "node 2 says: this machine's clock"),
+        (|it| it.views.values_mut().for_each(|view| view.may_sign = false), "node 2 takes no signing requests"),
+        (|it| it.views.values_mut().for_each(|view| view.excluded = true), "node 2 gave a false signature share"),
+    ];
+    for (change, wanted) in table {
+        let stopped = readiness(change);
+        assert_says(&stopped.no_signature, wanted);
+        assert_eq!((stopped.no_signature.len(), reserves(&stopped)), (1, [None; 2]), "{stopped:?}");
+    }
+}
+
+#[test]
+fn each_suite_goes_by_the_sites_that_hold_its_keys() {
+    const OLD: &[u8] = &[1, 2, 3];
+    type Case = (&'static [&'static [u8]], &'static [&'static [u8]], &'static [u8]);
+    // The holders of RSA and of Ed25519 keys, and the sites that are down.
+    let table: [(Case, _, _); 8] = [
+        ((&[OLD], &[ALL], &[]), [Some(0), Some(2)], (0, 0, 0)),
+        ((&[OLD], &[ALL], &[4, 5]), [Some(0), Some(0)], (0, 0, 0)),
+        ((&[OLD], &[ALL], &[3]), [None, Some(1)], (1, 0, 0)),
+        ((&[OLD, ALL], &[ALL], &[3]), [Some(0), Some(1)], (0, 0, 1)),
+        ((&[&[1, 2, 3, 4], &[2, 3, 4, 5]], &[], &[]), [Some(1), Some(2)], (0, 0, 0)),
+        ((&[ALL], &[OLD], &[3]), [Some(1), None], (0, 0, 1)),
+        ((&[], &[OLD], &[3]), [Some(1), None], (1, 0, 0)),
+        ((&[], &[], &[3]), [Some(1), Some(1)], (0, 0, 0)),
+    ];
+    let judged = |(rsa, ed25519, down): Case| {
+        readiness(|it| {
+            it.count(ALL, rsa, ed25519);
+            it.stop(down);
+        })
+    };
+    for (case, reserve, reasons) in table {
+        let found = judged(case);
+        assert_eq!((reserves(&found), counts(&found)), (reserve, reasons), "{case:?}: {found:?}");
+    }
+    assert_eq!(
+        judged((&[OLD], &[ALL], &[3])).no_signature,
+        [
+            "RSA keys cannot sign: 2 of 5 nodes are ready to sign; a signature needs 3: node 3 does not answer, node 4 holds \
+          no share, node 5 holds no share"
+        ]
+    );
+    let some = judged((&[OLD, ALL], &[ALL], &[3]));
+    assert_says(&some.refused_to_some, "10 of 20 RSA keys cannot sign");
+    assert_eq!(some.suites[0].keys_unable, 10);
+}
+
+#[test]
+fn rsa_needs_no_commitments() {
+    let found = readiness(|it| it.views.values_mut().for_each(|view| view.usable = false));
+    assert_eq!((reserves(&found), counts(&found)), ([Some(2), None], (0, 0, 1)), "{found:?}");
+    assert_says(&found.refused_to_some, "node 2 has given no commitments");
+}
+
+#[test]
+fn one_liar_can_neither_invent_trouble_with_keys_nor_hide_it() {
+    let invented = readiness(|it| it.count(&[4], &[&[]], &[]));
+    assert_eq!((reserves(&invented), invented.suites[0].keys), ([Some(2); 2], Some(10)));
+    let hidden = readiness(|it| {
+        it.count(&[1, 2, 5], &[&[1, 2, 3]], &[]);
+        it.stop(&[3]);
+    });
+    assert_eq!(reserves(&hidden)[0], None);
+}
+
+#[test]
+fn with_nodes_that_do_not_name_the_holders_the_reserve_assumes_the_worst() {
+    let judged = |holders: u8, down: &[u8]| {
+        let found = readiness(|it| {
+            it.edit(ALL, |report| report.health.keys = None);
+            it.rsa_keys = Some([(holders, 10)].into());
+            it.stop(down);
+        });
+        (reserves(&found), counts(&found))
+    };
+    assert_eq!(judged(5, &[5]), ([Some(1), Some(1)], (0, 0, 0)));
+    assert_eq!(judged(4, &[5]), ([Some(0), Some(1)], (0, 0, 0)));
+    assert_eq!(judged(3, &[5]), ([Some(0), Some(1)], (0, 0, 1)));
+}
+
+#[test]
+fn a_node_whose_disk_is_full_is_no_signer_to_count_on_though_open_sessions_may_go_on() {
+    for (reason, would_sign) in [
+        ("the raft log has failed (No space left on device); free it", true),
+        ("the state store has failed (No space left on device); free it", true),
+        ("consensus has stopped (panicked); restart the node", true),
+        ("the local store has failed (No space left on device); free it", false),
+    ] {
+        let found = readiness(|it| it.say(&[1, 2, 3], reason));
+        assert_eq!(found.signers, [4, 5].map(node).into(), "{reason}");
+        assert_eq!(found.no_signature.is_empty(), would_sign, "{reason}: {found:?}");
+    }
+}
+
+#[test]
+fn logins_end_and_signing_goes_on_when_most_nodes_follow_no_leader_whatever_the_leader_says() {
+    let without_leader =
+        |numbers| counts(&readiness(|it| it.edit(numbers, |report| report.health.status.leader = None)));
+    assert_eq!((without_leader(&[1, 4, 5]), without_leader(&[4, 5])), ((0, 1, 0), (0, 0, 0)));
+}
+
+#[test]
+fn a_node_that_lags_counts_neither_for_logins_nor_as_a_reserve() {
+    let lagging = |millis, down: &[u8]| {
+        readiness(|it| {
+            it.edit(&[5], |report| report.lag_millis = millis);
+            it.stop(down);
+        })
+    };
+    assert_eq!(counts(&lagging(LAG_MILLIS_MAX - 1, &[3, 4])), (0, 0, 0));
+    let alone = lagging(LAG_MILLIS_MAX, &[]);
+    assert_eq!((counts(&alone), reserves(&alone), alone.signers.len()), ((0, 0, 0), [Some(1); 2], 4));
+    let needed = lagging(LAG_MILLIS_MAX, &[3, 4]);
+    assert_says(&needed.no_login, "node 5 lags 5 s behind the log");
+    assert_says(&needed.refused_to_some, "RSA keys may fail, at least in new sessions");
+    let stalled = |number| readiness(|it| it.edit(&[number], |report| report.stalled_millis = LAG_MILLIS_MAX)).no_login;
+    assert_says(&stalled(2), "an entry has waited 5 s at the leader, node 2");
+    assert_eq!(stalled(3), Vec::<String>::new());
+}
+
+#[test]
+fn each_suite_goes_by_its_own_window_for_clocks() {
+    let table: [(&[u8], i64, _, _); 8] = [
+        (&[1, 2, 3], 120, [None, None], (1, 1, 0)),
+        (&[1, 2, 3], -120, [None, None], (1, 1, 0)),
+        (&[1, 2, 3], 18, [Some(2), Some(2)], (0, 0, 0)),
+        (&[1, 2, 3], 19, [None, Some(2)], (1, 0, 0)),
+        (&[1, 2, 3], -10, [Some(2), Some(2)], (0, 0, 0)),
+        (&[1, 2, 3], -11, [None, Some(2)], (1, 0, 0)),
+        (&[2], 7_200, [Some(1), Some(1)], (0, 0, 0)),
+        (ALL, 120, [None, None], (1, 1, 0)),
+    ];
+    for (numbers, seconds, reserve, reasons) in table {
+        let found = readiness(|it| it.set_clocks(numbers, seconds));
+        assert_eq!((reserves(&found), counts(&found)), (reserve, reasons), "{numbers:?} by {seconds}: {found:?}");
+    }
+    let ahead = readiness(|it| it.set_clocks(&[1, 2, 3], 120));
+    assert_says(&ahead.no_signature, "node 3 has a clock 120 s ahead of this coordinator's");
+    assert_eq!(ahead.wrong_clocks, [1, 2, 3].map(node).into());
+}
+
+#[test]
+fn a_coordinator_whose_clock_neither_sites_nor_terminals_share_goes_by_the_sites() {
+    let judged = |numbers| {
+        counts(&readiness(|it| {
+            it.set_clocks(numbers, 120);
+            it.terminal_offset = 118_000;
+        }))
+    };
+    assert_eq!((judged(ALL), judged(&[1, 2, 3])), ((0, 0, 0), (1, 1, 0)));
+}
+
+#[test]
+fn a_faulty_key_is_named() {
+    let credential = CredentialId::new([7; 16]);
+    let found = readiness(|it| it.faulty_keys.push(credential));
+    assert_says(&found.refused_to_some, &format!("ALARM: the shares of the key of credential {credential}"));
+}
+
+/// A CA whose certificate is valid between these days from now.
+fn ca(issuer: Option<&Ca>, name: &str, from: i64, to: i64) -> Ca {
+    let day = |days: i64| UnixMillis(NOW.0.saturating_add_signed(days * DAY.cast_signed()));
+    let edit = |params: &mut rcgen::CertificateParams| {
+        params.distinguished_name.remove(rcgen::DnType::CountryName);
+        set_validity(params, day(from), day(to));
+    };
+    issuer
+        .map_or_else(|| Ca::with(AnchorKind::JpkiUserAuthentication, name, edit), |issuer| issuer.under(1, name, edit))
+}
+
+#[test]
+fn the_https_certificate_and_the_issuers_that_clients_check_must_be_valid() {
+    let root = ca(None, "Root", -99, -1);
+    let [issuer, ended_issuer] = [99, -1].map(|to| ca(Some(&root), "Issuer", -99, to));
+    let server = |from, to| ca(Some(&issuer), "Server", from, to);
+    let (good, ended, early, ending) = (server(-1, 22), server(-9, -1), server(1, 99), server(-1, 20));
+    let table: [(&[&Ca], &str, usize); 7] = [
+        (&[&good, &issuer, &root], "", 0),
+        (&[&good, &ended, &ended_issuer, &issuer], "", 0),
+        (&[&ending], "", 1),
+        (&[&ended, &issuer], "the HTTPS certificate expired at", 0),
+        (&[&early], "the HTTPS certificate is not valid before", 0),
+        (&[&good, &ended_issuer], "the HTTPS certificate's issuer CN=Issuer expired at", 0),
+        (&[&root], "the HTTPS certificate expired at", 0),
+    ];
+    for (chain, reason, warnings) in table {
+        let chain = Vec::from_iter(chain.iter().map(|ca| ca.anchor().certificate));
+        let https = Validity::of_chain(chain.iter().map(|der| der.as_slice())).expect("certificates");
+        let found = readiness(|it| it.local.https = https);
+        let stops = usize::from(!reason.is_empty());
+        assert_eq!((counts(&found), found.warnings.len()), ((stops, stops, 0), warnings), "{found:?}");
+        assert!(found.no_signature.iter().all(|text| text.starts_with(reason)), "{found:?}");
+    }
+}
+
+#[test]
+fn an_expired_ca_of_cards_stops_its_logins_unless_its_renewal_is_pinned() {
+    let judged = |cas: &[(&str, i64)]| {
+        let found = readiness(|it| {
+            it.cluster.anchors.truncate(1);
+            it.cluster.anchors.extend(cas.iter().map(|(name, to)| ca(None, name, -99, *to).anchor()));
+        });
+        (counts(&found), found.warnings.len())
+    };
+    assert_eq!(judged(&[("Cards", -1)]), ((0, 1, 0), 0));
+    assert_eq!(judged(&[("Cards", 20), ("Old cards", -1)]), ((0, 0, 1), 1));
+    assert_eq!(judged(&[("Cards", 99), ("Cards", -1)]), ((0, 0, 0), 0));
+}
+
+#[test]
+fn a_stale_or_missing_list_stops_everybody_where_no_other_ca_serves_the_purpose() {
+    let table = [
+        ("Doctors", Some(NOW.minus(1)), (1, 1, 0)),
+        ("Doctors", None, (1, 1, 0)),
+        ("Doctors", Some(NOW), (0, 0, 0)),
+        ("Cards", Some(NOW.minus(1)), (0, 0, 1)),
+        ("Cards", None, (0, 0, 1)),
+    ];
+    for (issuer, next_update, reasons) in table {
+        let found = readiness(|Scenario { crls, .. }| {
+            crls.retain(|crl| crl.issuer != format!("CN={issuer}"));
+            crls.extend(next_update.map(|at| crl(issuer, at)));
+        });
+        assert_eq!(counts(&found), reasons, "{issuer} until {next_update:?}: {found:?}");
+        let texts = [found.no_signature, found.refused_to_some].concat();
+        assert!(texts.iter().all(|text| text.contains(&format!("CN={issuer}"))), "{texts:?}");
+    }
+    let by_age =
+        readiness(|Scenario { crls, .. }| crls[0].this_update = NOW.minus(Policy::default().crl_age_millis_max + 1));
+    assert!(by_age.no_signature[0].contains("CN=Doctors is stale since"), "{by_age:?}");
+}
+
+#[test]
+fn some_stale_lists_of_a_ca_with_many_are_counted_and_many_cas_are_not_all_named() {
+    let some = readiness(|Scenario { crls, .. }| {
+        crls.extend((0..1_740).map(|number| crl("Cards", if number < 30 { NOW.minus(1) } else { NOW.plus(1) })))
+    });
+    assert_eq!((some.no_signature.len(), some.refused_to_some.len()), (0, 1), "{some:?}");
+    assert!(some.refused_to_some[0].starts_with("30 of 1741 CRLs of CN=Cards"), "{some:?}");
+    let below = readiness(|Scenario { crls, .. }| {
+        crls.extend((0..40).map(|number| crl(&format!("Below {number}"), NOW.minus(1))))
+    });
+    assert_eq!((below.no_signature.len(), below.refused_to_some.len()), (0, NAMED_MAX + 1), "{below:?}");
+    assert!(below.refused_to_some[NAMED_MAX].contains("36 more"), "{below:?}");
+}
+
+#[test]
+fn a_list_is_fresh_while_as_many_nodes_as_sign_say_so_by_their_clocks() {
+    let signs = |fast| {
+        let found = readiness(|it| {
+            it.crls[0].next_update = NOW.plus(1_000);
+            it.set_clocks(fast, 5);
+        });
+        found.no_signature.is_empty()
+    };
+    assert_eq!((signs(&[1, 2]), signs(&[1, 2, 3])), (true, false));
+}

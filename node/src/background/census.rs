@@ -1,0 +1,33 @@
+//! Drives the count of keys after a start and after a snapshot was installed.
+
+use std::time::Duration;
+
+use tokio::sync::watch;
+
+use crate::state::StateDatabase;
+
+/// Rest between two pages, which leaves the disk to signing. 800,000 credentials take about a minute.
+const PAGE_REST: Duration = Duration::from_millis(10);
+/// Rest while there is nothing to count.
+const IDLE_REST: Duration = Duration::from_secs(1);
+/// Rest after a failure of the store, which other parts report with more effect.
+const FAILURE_REST: Duration = Duration::from_secs(60);
+
+/// Works until `stop` says so.
+pub(crate) async fn run(state: StateDatabase, mut stop: watch::Receiver<bool>) {
+    loop {
+        let counting = state.clone();
+        let rest = match crate::blocking::run(move || counting.continue_census()).await {
+            Ok(Ok(true)) => PAGE_REST,
+            Ok(Ok(false)) | Err(_) => IDLE_REST,
+            Ok(Err(error)) => {
+                tracing::error!(error = &error as &dyn std::error::Error, "keys cannot be counted");
+                FAILURE_REST
+            }
+        };
+        tokio::select! {
+            () = tokio::time::sleep(rest) => {}
+            _ = stop.wait_for(|stop| *stop) => return,
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! Compares this node's log and clock with those of its peers.
+//!
+//! Raft tells a follower neither: one that gets only heartbeats over a slow link has a leader and looks well. A leader
+//! whose clock is wrong dates entries that no follower takes, so it hands over to a node whose clock is right.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use parking_lot::Mutex;
+use tokio::sync::watch;
+use warifu_protocol::NodeId;
+use warifu_protocol::health::{LAG_MILLIS_MAX, LagMeter, attested_index, clock_offset_millis};
+use warifu_protocol::transport::Role;
+use warifu_protocol::wire::{OrderCall, OrderReply};
+
+use crate::clock;
+use crate::replicated::NodeRaft;
+use crate::service::NodeContext;
+
+/// Pause between two comparisons, and the time for a peer to answer.
+const INTERVAL: Duration = Duration::from_secs(2);
+
+/// The result of the comparisons.
+#[derive(Debug, Default)]
+pub struct PeerWatch {
+    lag: Mutex<LagMeter>,
+    /// Milliseconds by which the clocks of a majority are ahead of this one, if that is more than the policy allows.
+    majority_offset: Mutex<Option<i64>>,
+}
+
+/// One peer's answer.
+#[derive(Clone, Copy, Debug)]
+struct Peer {
+    node: NodeId,
+    applied: u64,
+    clock_offset_millis: i64,
+}
+
+impl PeerWatch {
+    /// Whether this node's clock differs from those of a majority.
+    #[must_use]
+    pub fn is_clock_wrong(&self) -> bool {
+        self.majority_offset.lock().is_some()
+    }
+
+    /// The reasons why a node that has applied this index is not ready.
+    #[must_use]
+    pub fn reasons(&self, applied: u64) -> Vec<String> {
+        let lag = self.lag.lock().lag_millis(applied, clock::boot_millis().0);
+        let lag = (lag >= LAG_MILLIS_MAX).then(|| {
+            format!(
+                "this node lags {} s behind the log and does not know new sessions; check its network link, disk and clock",
+                lag / 1000
+            )
+        });
+        let clock = self.majority_offset.lock().map(|offset| {
+            let (seconds, side) = (offset.unsigned_abs() / 1000, if offset > 0 { "behind" } else { "ahead of" });
+            format!("this machine's clock is {seconds} s {side} those of most other nodes; check the time sources")
+        });
+        lag.into_iter().chain(clock).collect()
+    }
+}
+
+/// Works until `stop` says so.
+pub(crate) async fn run(watch: Arc<PeerWatch>, context: NodeContext, raft: NodeRaft, mut stop: watch::Receiver<bool>) {
+    let work = async {
+        let mut reported = 0;
+        loop {
+            tokio::time::sleep(INTERVAL).await;
+            compare(&watch, &context, &raft).await;
+            let reasons = watch.reasons(raft.status().applied.map_or(0, |position| position.index));
+            match (std::mem::replace(&mut reported, reasons.len()) != reasons.len(), reasons.is_empty()) {
+                (true, true) => tracing::info!("this node's log and clock agree with its peers' again"),
+                (true, false) => tracing::warn!("{}", reasons.join("; ")),
+                (false, _) => {}
+            }
+        }
+    };
+    tokio::select! {
+        _ = stop.wait_for(|stop| *stop) => {}
+        () = work => {}
+    }
+}
+
+async fn compare(watch: &PeerWatch, context: &NodeContext, raft: &NodeRaft) {
+    let cluster = context.current.cluster();
+    let others = cluster.node_ids().into_iter().filter(|node| *node != context.identity.node());
+    let peers: Vec<Peer> = join_all(others.map(|node| ask(context, node))).await.into_iter().flatten().collect();
+    if let Some(index) = attested_index(peers.iter().map(|peer| peer.applied), cluster.liars) {
+        watch.lag.lock().expect(index, clock::boot_millis().0);
+    }
+    let majority = differing_majority(&peers, cluster.nodes.len(), cluster.policy.clock_skew_millis_max);
+    *watch.majority_offset.lock() = majority.map(|peer| peer.clock_offset_millis);
+    if let Some(successor) = majority.filter(|_| raft.status().is_leader) {
+        tracing::warn!(to = %successor.node, "this node's clock differs from the majority's: it hands over leadership");
+        raft.transfer_leadership(successor.node).await;
+    }
+}
+
+async fn ask(context: &NodeContext, node: NodeId) -> Option<Peer> {
+    let (request, sent) = (postcard::to_stdvec(&OrderCall::Status).ok()?, clock::now());
+    let reply = context.peers.call(node, Role::Order, &request, INTERVAL).await.ok()?;
+    let OrderReply::Status(status) = postcard::from_bytes(&reply).ok()? else { return None };
+    let clock_offset_millis = clock_offset_millis(status.now, sent, clock::now());
+    Some(Peer { node, applied: status.applied, clock_offset_millis })
+}
+
+/// If the clocks of a majority of all `nodes` agree with each other and not with this one: the member of that majority
+/// with the longest log.
+fn differing_majority(peers: &[Peer], nodes: usize, skew_millis: u64) -> Option<Peer> {
+    let differing = || peers.iter().filter(|peer| peer.clock_offset_millis.unsigned_abs() > skew_millis);
+    let is_in_majority = |peer: &&Peer| {
+        let agrees = |other: &&Peer| other.clock_offset_millis.abs_diff(peer.clock_offset_millis) <= skew_millis;
+        differing().filter(agrees).count() > nodes / 2
+    };
+    differing().filter(is_in_majority).max_by_key(|peer| peer.applied).copied()
+}
+
+#[cfg(test)]
+mod tests {
+    use warifu_testkit::node;
+
+    use super::*;
+
+    #[test]
+    fn a_clock_is_wrong_only_against_a_majority_that_agrees() {
+        let table: [(&[i64], Option<u8>); 6] = [
+            (&[0, 0, 0, 0], None),
+            (&[0, 0, 120, 120], None),
+            (&[120, 120], None),
+            (&[120, -120, 600, 7_200], None),
+            (&[30, 30, 30, 30], None),
+            (&[-7_200, -7_201, -7_200, 600], Some(3)),
+        ];
+        for (seconds, successor) in table {
+            let peer = |(number, seconds): (u8, &i64)| Peer {
+                node: node(number),
+                applied: number.into(),
+                clock_offset_millis: seconds * 1000,
+            };
+            let peers: Vec<Peer> = (1..).zip(seconds).map(peer).collect();
+            assert_eq!(differing_majority(&peers, 5, 30_000).map(|peer| peer.node.get()), successor, "{seconds:?}");
+        }
+    }
+}

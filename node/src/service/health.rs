@@ -1,0 +1,126 @@
+//! The node's status, and the reasons why it is not ready.
+
+use std::sync::Arc;
+
+use tokio::task::JoinError;
+use warifu_core::registry::{self, Registry as _};
+use warifu_protocol::health::{
+    CLOCK_BEHIND_LOG, CONSENSUS_STOPPED, Cause, LOCAL_STORE_FAILED, NodeHealth, RAFT_LOG_FAILED, Reason,
+    STATE_STORE_FAILED,
+};
+use warifu_protocol::limits::LOG_AHEAD_MILLIS_MAX;
+use warifu_protocol::wire::NodeStatus;
+use warifu_protocol::{Checkpoint, Sha256};
+
+use super::OrderService;
+use crate::clock;
+use crate::store::StoreHealth;
+
+impl OrderService {
+    /// The status, for callers that run async code.
+    ///
+    /// # Errors
+    /// When the process ends meanwhile.
+    pub async fn ask_status(self: &Arc<Self>) -> Result<NodeStatus, JoinError> {
+        let service = Arc::clone(self);
+        crate::blocking::run(move || service.status()).await
+    }
+
+    /// The status with typed reasons and the holders of keys.
+    ///
+    /// # Errors
+    /// When the process ends meanwhile.
+    pub async fn ask_health(self: &Arc<Self>) -> Result<NodeHealth, JoinError> {
+        let service = Arc::clone(self);
+        crate::blocking::run(move || {
+            let reasons = service.reasons();
+            NodeHealth { status: service.status_with(&reasons), reasons, keys: service.context.state.key_groups() }
+        })
+        .await
+    }
+
+    /// The reasons why this node is not ready; empty when it is.
+    pub async fn ask_reasons(self: &Arc<Self>) -> Vec<String> {
+        self.ask_status().await.map_or_else(|_| vec!["shutting down".to_owned()], |status| status.reasons)
+    }
+
+    /// The status. Reads the stores.
+    #[must_use]
+    pub fn status(&self) -> NodeStatus {
+        self.status_with(&self.reasons())
+    }
+
+    /// Whether the node has raised an alarm.
+    #[must_use]
+    pub fn has_alarm(&self) -> bool {
+        self.context.gate.alarm().is_some()
+    }
+
+    /// One reason for each store that takes no more writes.
+    pub fn failed_stores(&self) -> impl Iterator<Item = Reason> {
+        let stores = [
+            (LOCAL_STORE_FAILED, Cause::LocalStoreFailed, self.context.local.health()),
+            (STATE_STORE_FAILED, Cause::LogStopped, self.context.state.health()),
+            (RAFT_LOG_FAILED, Cause::LogStopped, self.raft.status().store),
+        ];
+        stores.into_iter().filter_map(|(what, cause, health)| match health {
+            StoreHealth::Failed { reason } => {
+                Some(Reason { cause, text: format!("{what} ({reason}); free or replace the disk and restart") })
+            }
+            StoreHealth::Sound => None,
+        })
+    }
+
+    fn status_with(&self, reasons: &[Reason]) -> NodeStatus {
+        let raft = self.raft.status();
+        NodeStatus {
+            node: self.context.identity.node(),
+            cluster: self.context.current.cluster().cluster,
+            boot: self.context.gate.boot(),
+            confirmed: self.context.gate.is_open(),
+            reasons: reasons.iter().map(|reason| reason.text.clone()).collect(),
+            leader: raft.leader,
+            term: raft.term,
+            applied: raft.applied.map_or(0, |position| position.index),
+            last_log: raft.last_log_index.unwrap_or(0),
+            now: clock::now(),
+            audit: self.context.local.checkpoint().unwrap_or(Checkpoint { size: 0, root: Sha256::new([0; 32]) }),
+            shares_given: self.context.metrics.shares_given.get(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+        }
+    }
+
+    fn reasons(&self) -> Vec<Reason> {
+        let (raft, other) = (self.raft.status(), |text| Reason { cause: Cause::Other, text });
+        let mut reasons: Vec<Reason> = self.context.gate.reasons().into_iter().map(other).collect();
+        reasons.extend(raft.leaderless().map(str::to_owned).map(other));
+        reasons.extend(self.context.local.kek_unwritable().map(|reason| {
+            other(format!(
+                "the key-encryption key cannot be written to, so no key can be rotated or destroyed; signing is not affected: {reason}"
+            ))
+        }));
+        reasons.extend(self.failed_stores());
+        if let Some(reason) = raft.failed {
+            let text = format!("{CONSENSUS_STOPPED} ({reason}); restart the node");
+            reasons.push(Reason { cause: Cause::LogStopped, text });
+        }
+        let applied = raft.applied.map_or(0, |position| position.index);
+        reasons.extend(self.peer_watch.reasons(applied).into_iter().map(other));
+        if let Ok(view) = self.context.state.view() {
+            let now = clock::now();
+            // By less it only puts documents off.
+            if view.time().is_ok_and(|time| now.plus(LOG_AHEAD_MILLIS_MAX) < time) {
+                reasons.push(Reason { cause: Cause::ClockBehindLog, text: CLOCK_BEHIND_LOG.to_owned() });
+            }
+            let policy = &self.context.current.cluster().policy;
+            let known = self.crls.look(&view).unwrap_or_default();
+            reasons.extend(known.iter().filter_map(|of_ca| of_ca.trouble(policy, now)).map(other));
+            for issuer in registry::crls_missing(&view).unwrap_or_default() {
+                reasons.push(other(format!(
+                    "there is no CRL of {issuer}; sessions with its certificates are refused until one is brought in"
+                )));
+            }
+        }
+        reasons
+    }
+}

@@ -1,0 +1,51 @@
+//! A node's report on its keys, and its readiness when it falls behind.
+
+use anyhow::bail;
+use warifu_protocol::NodeId;
+use warifu_protocol::health::{KeyAlgorithm, KeyGroup};
+use warifu_protocol::wire::{OrderCall, OrderReply};
+use warifu_testkit::until;
+
+use crate::roster::admin_status;
+use crate::signing::{enrolled, until_generated_at};
+use crate::support::{TestCluster, node_id};
+
+/// Waits until the node counts exactly one key, of this algorithm and with these holders.
+pub(crate) async fn until_counted(
+    cluster: &TestCluster,
+    node: NodeId,
+    algorithm: KeyAlgorithm,
+    holders: &[u8],
+) -> anyhow::Result<()> {
+    let expected = vec![KeyGroup { algorithm, holders: holders.iter().copied().map(node_id).collect(), keys: 1 }];
+    until("the key is counted", async || match cluster.call(node, &OrderCall::Health).await? {
+        OrderReply::Health(health) => Ok(health.keys.as_ref() == Some(&expected)),
+        other => bail!("{other:?}"),
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_the_log_does_not_reach_says_that_it_lags_until_it_has_caught_up() -> anyhow::Result<()> {
+    let (mut cluster, _) = enrolled(3, 2).await?;
+    let (first, lagging) = (node_id(1), node_id(3));
+    until_generated_at(&cluster, &[first, node_id(2), lagging]).await?;
+    until_counted(&cluster, first, KeyAlgorithm::Ed25519, &[1, 2, 3]).await?;
+    cluster.stop_node(lagging).await?;
+    cluster.write(first, 1).await?;
+
+    // On another port it can call its peers, and they cannot call it.
+    let (listen, socket) = (cluster.config(lagging).listen.quic, cluster.config(lagging).admin_socket());
+    cluster.config_mut(lagging).listen.quic.set_port(0);
+    cluster.start_node(lagging, false);
+    let lags =
+        async || admin_status(&socket).await.is_ok_and(|status| status.reasons.concat().contains("this node lags"));
+    until("it says that it lags", async || Ok(lags().await)).await?;
+
+    cluster.stop_node(lagging).await?;
+    cluster.config_mut(lagging).listen.quic = listen;
+    cluster.start_node(lagging, false);
+    cluster.until_confirmed(&[lagging]).await?;
+    assert!(!lags().await);
+    until_counted(&cluster, lagging, KeyAlgorithm::Ed25519, &[1, 2, 3]).await
+}
