@@ -54,8 +54,24 @@ groups:
         for: 15s
         labels: { severity: page }
         annotations:
-          summary: "No document would be signed through {{ $labels.instance }} now; its /readyz says why."
+          summary: "No document, or none with an RSA key, would be signed through {{ $labels.instance }} now; its /readyz says why."
           runbook: "deploy/runbooks/README.md"
+
+      - alert: WarifuKeysCannotSign
+        expr: max by (suite) (warifu_coordinator_suite_keys_unable) > 0
+        for: 15s
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $value }} keys of the suite {{ $labels.suite }} cannot sign now; `warifu status` says why."
+          runbook: "deploy/runbooks/keys-cannot-sign.md"
+
+      - alert: WarifuKeysNoReserve
+        expr: min by (suite) (warifu_coordinator_suite_reserve_sites and warifu_coordinator_suite_keys > 0 and warifu_coordinator_suite_keys_unable == 0) == 0
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "Keys of the suite {{ $labels.suite }} sign, but the loss of one more site can stop them."
+          runbook: "deploy/runbooks/keys-cannot-sign.md"
 
       - alert: WarifuLoginsImpossible
         expr: warifu_coordinator_logins_possible == 0
@@ -78,8 +94,39 @@ groups:
         expr: max by (node) (warifu_coordinator_node_excluded) == 1
         labels: { severity: page }
         annotations:
-          summary: "Node {{ $labels.node }} gave a false signature share or false commitments and is left out for ten minutes."
+          summary: "Node {{ $labels.node }} gave a false signature share, false commitments or no proof, and is left out for up to ten minutes."
           runbook: "deploy/runbooks/culprit-named.md"
+
+      - alert: WarifuProofMissing
+        expr: >-
+          increase(warifu_coordinator_proofs_missing_total[10m]) > 0
+          or (warifu_coordinator_proofs_missing_total unless warifu_coordinator_proofs_missing_total offset 10m and on (job, instance) (up offset 10m == 1)) > 0
+        labels: { severity: page }
+        annotations:
+          summary: "An RSA signature was wrong, and node {{ $labels.node }} gave no proof of its part."
+          runbook: "deploy/runbooks/culprit-named.md"
+
+      - alert: WarifuKeyFaulty
+        expr: increase(warifu_coordinator_key_faults_total[10m]) > 0
+        labels: { severity: page }
+        annotations:
+          summary: "The shares of an RSA key do not make up a signature; the log of {{ $labels.instance }} names the credential."
+          runbook: "deploy/runbooks/culprit-named.md"
+
+      - alert: WarifuCertificateExpiring
+        expr: min by (kind, subject) (warifu_coordinator_certificate_expiry_timestamp_seconds) - time() < 21 * 86400
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The certificate {{ $labels.subject }} ({{ $labels.kind }}) ends in less than three weeks, or has ended."
+          runbook: "deploy/runbooks/certificate-expiry.md"
+
+      - alert: WarifuHttpsCertificateExpired
+        expr: min by (instance) (warifu_coordinator_certificate_expiry_timestamp_seconds{kind="https"}) < time()
+        labels: { severity: page }
+        annotations:
+          summary: "The HTTPS certificate of {{ $labels.instance }} has expired: no client can connect."
+          runbook: "deploy/runbooks/certificate-expiry.md"
 
   - name: warifu-nodes
     rules:
@@ -210,6 +257,14 @@ groups:
           summary: "The clock of site {{ $labels.site }} is behind the log; the node refuses to sign."
           runbook: "deploy/runbooks/clock-behind.md"
 
+      - alert: WarifuClockOffset
+        expr: max by (node) (abs(warifu_coordinator_node_clock_offset_seconds)) > 5
+        for: 2m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The clock of node {{ $labels.node }} differs from a coordinator's by more than 5 s; from 10 s on it may refuse RSA documents."
+          runbook: "deploy/runbooks/clock-behind.md"
+
       - alert: WarifuNoncesDropped
         expr: increase(warifu_node_nonces_dropped_total[10m]) > 0
         labels: { severity: ticket }
@@ -254,6 +309,14 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "The node of site {{ $labels.site }} does not keep up with the log; it answers `not yet` for new sessions."
+          runbook: "deploy/runbooks/no-leader.md"
+
+      - alert: WarifuNodeLagging
+        expr: max by (node) (warifu_coordinator_node_lag_seconds) >= 5
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Node {{ $labels.node }} lags behind the log: it counts neither for logins nor for new sessions."
           runbook: "deploy/runbooks/no-leader.md"
 
       - alert: WarifuBindingPending

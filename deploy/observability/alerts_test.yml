@@ -383,3 +383,118 @@ tests:
             exp_annotations:
               summary: "The node of site 1 cannot write to its key-encryption key: no rotation ends, and no destroyed key is put out of reach."
               runbook: "deploy/runbooks/kek.md"
+
+  - name: RSA keys that lose their reserve and then cannot sign, beside a suite without keys
+    interval: 1m
+    input_series:
+      - series: 'warifu_coordinator_suite_keys{suite="rsa"}'
+        values: "7x9"
+      - series: 'warifu_coordinator_suite_reserve_sites{suite="rsa"}'
+        values: "1 0x8"
+      - series: 'warifu_coordinator_suite_keys_unable{suite="rsa"}'
+        values: "0x5 7x3"
+      - series: 'warifu_coordinator_suite_keys{suite="ed25519"}'
+        values: "0x9"
+      - series: 'warifu_coordinator_suite_reserve_sites{suite="ed25519"}'
+        values: "0x9"
+      - series: 'warifu_coordinator_suite_keys_unable{suite="ed25519"}'
+        values: "0x9"
+    alert_rule_test:
+      - { eval_time: 2m, alertname: WarifuKeysNoReserve }
+      - eval_time: 4m
+        alertname: WarifuKeysNoReserve
+        exp_alerts:
+          - exp_labels: { severity: page, suite: "rsa" }
+            exp_annotations:
+              summary: "Keys of the suite rsa sign, but the loss of one more site can stop them."
+              runbook: "deploy/runbooks/keys-cannot-sign.md"
+      - { eval_time: 5m, alertname: WarifuKeysCannotSign }
+      - eval_time: 7m
+        alertname: WarifuKeysCannotSign
+        exp_alerts:
+          - exp_labels: { severity: page, suite: "rsa" }
+            exp_annotations:
+              summary: "7 keys of the suite rsa cannot sign now; `warifu status` says why."
+              runbook: "deploy/runbooks/keys-cannot-sign.md"
+      - { eval_time: 7m, alertname: WarifuKeysNoReserve }
+
+  - name: the first missing proof of a node, and a faulty key
+    interval: 1m
+    input_series:
+      - series: 'up{job="warifu-coordinator",instance="c1"}'
+        values: "1x30"
+      - series: 'warifu_coordinator_proofs_missing_total{job="warifu-coordinator",instance="c1",node="5"}'
+        values: "_x12 1x18"
+      - series: 'warifu_coordinator_key_faults_total{instance="c1"}'
+        values: "0x11 1x18"
+    alert_rule_test:
+      - { eval_time: 11m, alertname: WarifuProofMissing }
+      - { eval_time: 11m, alertname: WarifuKeyFaulty }
+      - eval_time: 13m
+        alertname: WarifuProofMissing
+        exp_alerts:
+          - exp_labels: { severity: page, job: "warifu-coordinator", instance: "c1", node: "5" }
+            exp_annotations:
+              summary: "An RSA signature was wrong, and node 5 gave no proof of its part."
+              runbook: "deploy/runbooks/culprit-named.md"
+      - eval_time: 13m
+        alertname: WarifuKeyFaulty
+        exp_alerts:
+          - exp_labels: { severity: page, instance: "c1" }
+            exp_annotations:
+              summary: "The shares of an RSA key do not make up a signature; the log of c1 names the credential."
+              runbook: "deploy/runbooks/culprit-named.md"
+      - { eval_time: 25m, alertname: WarifuProofMissing }
+      - { eval_time: 25m, alertname: WarifuKeyFaulty }
+
+  - name: an HTTPS certificate that ends after ten minutes, and a CA that ends after 22 days
+    interval: 1m
+    input_series:
+      - series: 'warifu_coordinator_certificate_expiry_timestamp_seconds{instance="c1",kind="https",subject="CN=c1"}'
+        values: "600x12"
+      - series: 'warifu_coordinator_certificate_expiry_timestamp_seconds{instance="c1",kind="pinned-ca",subject="CN=Cards"}'
+        values: "1900800x12"
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: WarifuCertificateExpiring
+        exp_alerts:
+          - exp_labels: { severity: ticket, kind: "https", subject: "CN=c1" }
+            exp_annotations:
+              summary: "The certificate CN=c1 (https) ends in less than three weeks, or has ended."
+              runbook: "deploy/runbooks/certificate-expiry.md"
+      - { eval_time: 9m, alertname: WarifuHttpsCertificateExpired }
+      - eval_time: 11m
+        alertname: WarifuHttpsCertificateExpired
+        exp_alerts:
+          - exp_labels: { severity: page, instance: "c1" }
+            exp_annotations:
+              summary: "The HTTPS certificate of c1 has expired: no client can connect."
+              runbook: "deploy/runbooks/certificate-expiry.md"
+
+  - name: a clock that is behind and a node that lags, beside ones that are a little off
+    interval: 1m
+    input_series:
+      - series: 'warifu_coordinator_node_clock_offset_seconds{node="1"}'
+        values: "-6x7"
+      - series: 'warifu_coordinator_node_clock_offset_seconds{node="2"}'
+        values: "4x7"
+      - series: 'warifu_coordinator_node_lag_seconds{node="1"}'
+        values: "5+60x7"
+      - series: 'warifu_coordinator_node_lag_seconds{node="2"}'
+        values: "9 9 1x5"
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: WarifuClockOffset
+        exp_alerts:
+          - exp_labels: { severity: ticket, node: "1" }
+            exp_annotations:
+              summary: "The clock of node 1 differs from a coordinator's by more than 5 s; from 10 s on it may refuse RSA documents."
+              runbook: "deploy/runbooks/clock-behind.md"
+      - { eval_time: 4m, alertname: WarifuNodeLagging }
+      - eval_time: 6m
+        alertname: WarifuNodeLagging
+        exp_alerts:
+          - exp_labels: { severity: ticket, node: "1" }
+            exp_annotations:
+              summary: "Node 1 lags behind the log: it counts neither for logins nor for new sessions."
+              runbook: "deploy/runbooks/no-leader.md"
