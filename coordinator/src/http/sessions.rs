@@ -43,6 +43,14 @@ pub(super) async fn open_session(
         let detail = format!("facility {} is not one of the caller's", statement.facility);
         return Err(Problem::new(403, "facility-not-yours", Fault::Request, detail).into());
     }
+    let cluster = app.nodes.cluster();
+    let majority_clocks = || app.nodes.blame_clocks(&cluster.node_ids(), cluster.nodes.len() / 2 + 1, None);
+    // Such a majority might open the session, but would sign nothing for a terminal that has this coordinator's time.
+    if statement.not_before.distance(wall_now()) <= cluster.policy.clock_skew_millis_max
+        && let Some(problem) = majority_clocks()
+    {
+        return Err(problem.into());
+    }
     let session = statement.session();
     let Ok(turn) = timeout(PROPOSE_DEADLINE, app.logins.acquire()).await else {
         let detail = "more logins wait than the sites take now; this one was not made: send the same again";
@@ -54,11 +62,8 @@ pub(super) async fn open_session(
         Ok(_) => Some(proposed.index),
         // Sent again by us or by the caller, for whom the answer was lost.
         Err(Refusal::StatementUsed) if is_open(&app, session).await? => None,
-        // Only a majority can have a wrong time in the log.
         Err(refusal @ Refusal::StatementTimes { .. }) => {
-            let all = app.nodes.cluster().node_ids();
-            let clocks = app.nodes.blame_clocks(&all, all.len() / 2 + 1, None);
-            return Err(clocks.unwrap_or_else(|| Problem::from(&refusal)).into());
+            return Err(majority_clocks().unwrap_or_else(|| Problem::from(&refusal)).into());
         }
         Err(refusal) => return Err(Problem::from(&refusal).into()),
     };

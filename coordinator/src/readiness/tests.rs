@@ -135,8 +135,9 @@ fn readiness(change: impl FnOnce(&mut Scenario)) -> Readiness {
     scenario.count(ALL, &[ALL], &[ALL]);
     change(&mut scenario);
     let Scenario { cluster, mut reports, views, crls, rsa_keys, faulty_keys, terminal_offset, local } = scenario;
-    let mut probe =
-        |node| reports.remove(&node).map(Arc::new).map_or(Probe::Failed("timed out".to_owned()), Probe::Answered);
+    let mut probe = |node| {
+        reports.remove(&node).map(Arc::new).map_or_else(|| Probe::Failed("timed out".to_owned()), Probe::Answered)
+    };
     let probes = cluster.node_ids().into_iter().map(|node| (node, probe(node))).collect();
     Readiness::of(&Inputs {
         cluster: &cluster,

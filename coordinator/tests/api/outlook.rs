@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use warifu_api::StatusAnswer;
-use warifu_protocol::OrderCommand;
+use warifu_protocol::{OrderCommand, Statement};
 use warifu_testkit::{HOUR, node, set_validity};
 
 use super::support::{
@@ -123,6 +123,9 @@ async fn status_page_and_metrics_name_rsa_keys_wrong_clocks_and_an_expired_certi
     let refused = sign_one(&fixture, fixture.document(1)).await;
     assert_eq!(failed(&refused), ("signers-unavailable", 503), "the terminal's clock is not at fault");
     assert!(format!("{refused:?}").contains("node 1 has a clock 120 s ahead"), "{refused:?}");
+    let opening = fixture.opening(&Statement { not_before: now(), ..fixture.statement.clone() });
+    let login = fixture.client("clinic").open_session(&opening).await.unwrap_err().to_string();
+    assert!(login.contains("node 1 has a clock 120 s ahead"), "{login}");
     fixture.sites.said.lock().fast.clear();
     must_all_say(&fixture, true, true).await;
 
