@@ -1,5 +1,7 @@
 //! The channel between nodes and coordinators: who gets in, and what becomes of everything else.
 
+mod bad_links;
+
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::ops::Range;

@@ -2,25 +2,26 @@
 
 use std::collections::HashMap;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
-use quinn::{Connection, ConnectionError, Endpoint, ReadExactError, ReadToEndError, RecvStream, SendStream};
+use quinn::{Connection, ConnectionError, Endpoint};
 use tokio::io::{AsyncRead, AsyncReadExt};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::dial::{Dialer, Resolver};
-use super::directory::PeerDirectory;
-use super::frame::{
-    HEADER_LEN, KIND_STREAMED, KIND_UNARY, RpcRefusal, STATUS_OK, STATUS_REFUSED, close_code, header, parse_header,
-};
+use super::directory::{PeerDirectory, PeerEntry};
+use super::exchange::{Exchange, Request};
+use super::frame::{KIND_STREAMED, KIND_UNARY, RpcRefusal, close_code, header};
 use super::identity::TlsIdentity;
 use super::limits::{
-    CLOSE_DEADLINE, RECONNECT_BACKOFF_MAX, RECONNECT_BACKOFF_MIN, REFUSAL_FRAME_MAX, SILENCE_MAX, STREAM_CHUNK,
-    STREAM_HEAD_MAX,
+    CLOSE_DEADLINE, RECONNECT_BACKOFF_MAX, RECONNECT_BACKOFF_MIN, SILENCE_MAX, STREAM_CHUNK, STREAM_HEAD_MAX,
+    UNREACHABLE_PROBE_PAUSE,
 };
+use super::progress::{Progress, Stalled};
+use super::reachability::Reachability;
 use super::role::{PeerId, Role};
-use super::streams::read_rest;
 use crate::addresses::resolve;
 use crate::versions::{PROTOCOL_VERSION_OLDEST, protocol_version, speaks};
 use crate::{NodeId, SpkiHash};
@@ -67,7 +68,7 @@ pub enum CallError {
         /// What happened.
         reason: String,
     },
-    /// No answer within the deadline.
+    /// No answer within the deadline, or a transfer that stalled for as long.
     #[error("node {node} did not answer within {deadline:?}")]
     Deadline {
         node: NodeId,
@@ -130,6 +131,8 @@ pub struct PeerClient {
 struct Inner {
     dialer: Dialer,
     slots: Mutex<HashMap<(NodeId, Role), Arc<Slot>>>,
+    reachability: Reachability,
+    is_shut_down: AtomicBool,
 }
 
 /// The connection to one node for one role.
@@ -188,6 +191,8 @@ impl PeerClient {
             inner: Arc::new(Inner {
                 dialer: Dialer { endpoint, identity: identity.clone(), directory, resolver },
                 slots: Mutex::default(),
+                reachability: Reachability::default(),
+                is_shut_down: AtomicBool::new(false),
             }),
         })
     }
@@ -210,6 +215,9 @@ impl PeerClient {
 
     /// Sends a request and waits for the answer. The node is proved to hold the key that the roster gives for exactly
     /// this id.
+    ///
+    /// `deadline` is the time for a call with a small request and answer. Larger ones get their
+    /// [`transfer_time`](super::transfer_time) on top, as long as they never stall for longer than `deadline`.
     ///
     /// # Errors
     /// [`CallError`]. Only [`CallError::Refused`] is an answer of the node.
@@ -255,24 +263,17 @@ impl PeerClient {
         request: &impl Fn(u8) -> Option<&'a [u8]>,
         deadline: Duration,
     ) -> Result<Vec<u8>, CallError> {
-        self.attempt(node, role, deadline, async |version, mut send, recv| {
+        self.attempt(node, role, deadline, async |version, mut exchange| {
             let newest = protocol_version();
             let oldest = (version..=newest).find(|version| request(*version).is_some()).unwrap_or(newest);
             let request = request(version).ok_or(CallError::WrongVersion { node, theirs: version, oldest, newest })?;
-            let sent = async {
-                send.write_all(&header(version, KIND_UNARY)).await?;
-                send.write_all(request).await
-            };
-            // A server that refuses early stops reading; its answer says why.
-            if sent.await.is_ok() {
-                let _ = send.finish();
-            }
-            read_reply(node, role, recv).await
+            exchange.write(&[&header(version, KIND_UNARY), request]).await?;
+            exchange.reply().await
         })
         .await
     }
 
-    /// Sends a head of at most 64 KiB and then all of `body`, and waits for the answer.
+    /// Sends a head of at most 64 KiB and then all of `body`, and waits for the answer. `deadline` is as in [`Self::call`].
     ///
     /// # Errors
     /// [`CallError`]. One that a node of an older version refuses for the version is not sent again: the body is spent.
@@ -287,30 +288,25 @@ impl PeerClient {
     ) -> Result<Vec<u8>, CallError> {
         let len = u32::try_from(head.len()).ok().filter(|_| head.len() <= STREAM_HEAD_MAX);
         let Some(len) = len else { return Err(CallError::TooLarge { role, size: head.len(), limit: STREAM_HEAD_MAX }) };
-        self.attempt(node, role, deadline, async |version, mut send, recv| {
-            let sent = async {
-                send.write_all(&header(version, KIND_STREAMED)).await?;
-                send.write_all(&len.to_be_bytes()).await?;
-                send.write_all(head).await
-            };
-            let mut open = sent.await.is_ok();
+        self.attempt(node, role, deadline, async |version, mut exchange| {
+            let mut open = exchange.write(&[&header(version, KIND_STREAMED), &len.to_be_bytes(), head]).await?;
             let mut chunk = vec![0; STREAM_CHUNK];
             while open {
                 let read =
                     body.read(&mut chunk).await.map_err(|error| CallError::Body { reason: error.to_string() })?;
                 if read == 0 {
-                    let _ = send.finish();
                     break;
                 }
-                open = send.write_all(&chunk[..read]).await.is_ok();
+                open = exchange.write(&[&chunk[..read]]).await?;
             }
-            read_reply(node, role, recv).await
+            exchange.reply().await
         })
         .await
     }
 
     /// Closes every connection.
     pub async fn shutdown(&self) {
+        self.inner.is_shut_down.store(true, Ordering::Relaxed);
         self.inner.dialer.endpoint.close(close_code::DONE.into(), b"stopping");
         // A peer that does not hear of it finds out by silence.
         let _ = timeout(CLOSE_DEADLINE, self.inner.dialer.endpoint.wait_idle()).await;
@@ -318,24 +314,25 @@ impl PeerClient {
 
     async fn attempt<F>(&self, node: NodeId, role: Role, deadline: Duration, exchange: F) -> Result<Vec<u8>, CallError>
     where
-        F: AsyncFnOnce(u8, SendStream, RecvStream) -> Result<Vec<u8>, CallError>,
+        F: AsyncFnOnce(u8, Exchange) -> Result<Vec<u8>, CallError>,
     {
         let slot = self.slot(node, role);
-        let started = Instant::now();
-        let connection = match timeout(deadline, self.connection(&slot, node, role)).await {
+        let progress = Progress::start(deadline);
+        let connection = match progress.wait(self.connection(&slot, node, role)).await {
             Ok(connection) => connection?,
-            Err(_) => {
+            Err(Stalled) => {
                 return Err(CallError::Unreachable { node, reason: format!("no connection within {deadline:?}") });
             }
         };
         let version = slot.version(&connection);
-        let call = async {
-            let (send, recv) = connection.open_bi().await.map_err(|error| lost(node, role, &error))?;
-            exchange(version, send, recv).await
+        let outcome = match progress.wait(connection.open_bi()).await {
+            Ok(Ok((send, recv))) => {
+                let (connection, request) = (connection.clone(), Request::new(send));
+                exchange(version, Exchange { node, role, connection, progress, request, recv }).await
+            }
+            Ok(Err(error)) => Err(lost(node, role, &error)),
+            Err(Stalled) => Err(CallError::Deadline { node, deadline }),
         };
-        let outcome = timeout(deadline.saturating_sub(started.elapsed()), call)
-            .await
-            .unwrap_or(Err(CallError::Deadline { node, deadline }));
         // A stream broken by the end of its connection is reported by the reason of that end.
         let outcome = match (outcome, connection.close_reason()) {
             (Err(CallError::Lost { .. }), Some(reason)) => Err(lost(node, role, &reason)),
@@ -361,8 +358,7 @@ impl PeerClient {
     }
 
     async fn connection(&self, slot: &Arc<Slot>, node: NodeId, role: Role) -> Result<Connection, CallError> {
-        let entry = self.inner.dialer.directory.entry(&PeerId::Node(node)).filter(|entry| !entry.address.is_empty());
-        let entry = entry.ok_or(CallError::UnknownPeer { node })?;
+        let entry = self.inner.entry(node).ok_or(CallError::UnknownPeer { node })?;
         if let Some(connection) = slot.live(entry.spki) {
             return Ok(connection);
         }
@@ -378,8 +374,10 @@ impl PeerClient {
         // In a task of its own: the handshake must go on although a caller with a short deadline gives up.
         let (inner, slot) = (Arc::clone(&self.inner), Arc::clone(slot));
         let task = tokio::spawn(async move {
+            let started = Instant::now();
             match inner.dialer.connect(node, role, entry.spki, &entry.address).await {
                 Ok(connection) => {
+                    inner.reachability.reached(node, &entry.address);
                     *attempts = Attempts::default();
                     slot.set_live(Live {
                         connection: connection.clone(),
@@ -390,6 +388,11 @@ impl PeerClient {
                     Ok(connection)
                 }
                 Err(error) => {
+                    if !inner.is_shut_down.load(Ordering::Relaxed)
+                        && inner.reachability.failed(node, &entry.address, started, &error)
+                    {
+                        tokio::spawn(probe_until_reachable(Arc::downgrade(&inner), node, role));
+                    }
                     attempts.failed = attempts.failed.saturating_add(1);
                     attempts.last = Some((Instant::now(), error.clone()));
                     Err(error)
@@ -399,6 +402,25 @@ impl PeerClient {
         task.await.unwrap_or_else(|error| {
             Err(CallError::Unreachable { node, reason: format!("the attempt was broken off: {error}") })
         })
+    }
+}
+
+impl Inner {
+    fn entry(&self, node: NodeId) -> Option<PeerEntry> {
+        self.dialer.directory.entry(&PeerId::Node(node)).filter(|entry| !entry.address.is_empty())
+    }
+}
+
+/// Followers seldom call each other: without this their logs would never say that a peer is back.
+async fn probe_until_reachable(client: Weak<Inner>, node: NodeId, role: Role) {
+    loop {
+        sleep(UNREACHABLE_PROBE_PAUSE).await;
+        let Some(inner) = client.upgrade().filter(|inner| inner.reachability.is_unreachable(node)) else { return };
+        let Some(entry) = inner.entry(node) else { return inner.reachability.forget(node) };
+        if let Ok(connection) = inner.dialer.connect(node, role, entry.spki, &entry.address).await {
+            connection.close(close_code::DONE.into(), b"probe");
+            return inner.reachability.reached(node, &entry.address);
+        }
     }
 }
 
@@ -459,37 +481,6 @@ impl Slot {
             }
             _ => live.failing = Some((received, Instant::now())),
         }
-    }
-}
-
-async fn read_reply(node: NodeId, role: Role, mut recv: RecvStream) -> Result<Vec<u8>, CallError> {
-    let bad = |detail: String| CallError::BadReply { node, detail };
-    let mut bytes = [0; HEADER_LEN];
-    recv.read_exact(&mut bytes).await.map_err(|error| match error {
-        ReadExactError::FinishedEarly(read) => bad(format!("it ends after {read} bytes")),
-        ReadExactError::ReadError(error) => CallError::Lost { node, reason: error.to_string() },
-    })?;
-    let status = match (parse_header(bytes), bytes) {
-        (Ok((_, status)), _) => Ok(status),
-        // Said in a version that is not spoken here: that of the version itself is written alike in all.
-        (Err(_), [_, _, STATUS_REFUSED]) => Ok(STATUS_REFUSED),
-        (Err((version, suite)), _) => Err(bad(format!("protocol version {version}, suite {suite}"))),
-    }?;
-    let limit = match status {
-        STATUS_OK => role.frame_max(),
-        STATUS_REFUSED => REFUSAL_FRAME_MAX,
-        other => return Err(bad(format!("status {other}"))),
-    };
-    let body = read_rest(&mut recv, limit).await.map_err(|error| match error {
-        ReadToEndError::TooLong => bad(format!("it is larger than {limit} bytes")),
-        ReadToEndError::Read(error) => CallError::Lost { node, reason: error.to_string() },
-    })?;
-    if status == STATUS_OK {
-        return Ok(body);
-    }
-    match postcard::from_bytes(&body) {
-        Ok(refusal) => Err(CallError::Refused { node, refusal }),
-        Err(error) => Err(bad(format!("a refusal that cannot be read: {error}"))),
     }
 }
 

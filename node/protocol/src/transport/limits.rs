@@ -27,9 +27,17 @@ pub const HANDSHAKES_BEFORE_RETRY: usize = 16;
 /// [`IDLE_MAX`]. One more closes the oldest, so a peer can only shut out itself.
 pub const CONNECTIONS_PER_PEER: usize = 8;
 
-/// Time for a whole request frame, and for each chunk of a streamed body, to arrive. After it the stream is refused as
-/// too slow.
+/// Longest pause in an incoming request, and the time for all of a small one. After it the stream is refused as too
+/// slow.
 pub const REQUEST_READ_DEADLINE: Duration = Duration::from_secs(10);
+
+/// Largest message, in bytes, that has to make do with its deadline: QUIC sends this much without waiting for an
+/// acknowledgement.
+pub const SMALL_MESSAGE_MAX: usize = 12_000;
+
+/// Slowest average rate of a larger message, in bytes per second: a link of 1 Mbit/s that 14 peers share. A slower
+/// transfer is given up, so that a peer cannot hold a stream by trickling.
+pub const BYTES_PER_SECOND_MIN: u64 = 8_000;
 
 /// Largest head of a streamed request, in bytes.
 pub const STREAM_HEAD_MAX: usize = 64 * 1024;
@@ -50,6 +58,9 @@ pub const RECONNECT_BACKOFF_MIN: Duration = Duration::from_millis(50);
 
 /// Longest pause between connection attempts: a returning node is in use again within a second.
 pub const RECONNECT_BACKOFF_MAX: Duration = Duration::from_secs(1);
+
+/// Pause between attempts to connect to an unreachable peer that nobody calls, so that the log says when it is back.
+pub const UNREACHABLE_PROBE_PAUSE: Duration = Duration::from_secs(2);
 
 /// Time without any packet from a peer, while calls to it fail, after which its connection is replaced. A peer that was
 /// killed cannot say goodbye, and [`IDLE_MAX`] is too long to wait for it.

@@ -18,9 +18,10 @@ use super::frame::{RpcRefusal, STATUS_OK, STATUS_REFUSED, close_code, header};
 use super::identity::TlsIdentity;
 use super::limits::{
     CLOSE_DEADLINE, CONNECTIONS_PER_PEER, HANDSHAKE_DEADLINE, HANDSHAKES_BEFORE_RETRY, HANDSHAKES_MAX,
+    SMALL_MESSAGE_MAX,
 };
 use super::role::{PeerId, Role};
-use super::streams::{BodyStream, Incoming, read_request};
+use super::streams::{ABANDONED, BodyStream, Incoming, read_request};
 use super::{tls, verify};
 use crate::SpkiHash;
 
@@ -265,19 +266,18 @@ async fn reply(
         }
         other => other,
     };
-    match outcome {
-        Ok(answer) => {
-            send.write_all(&header(version, STATUS_OK)).await?;
-            send.write_all(&answer).await?;
-        }
-        Err(refusal) => {
-            let bytes = postcard::to_stdvec(&refusal).expect("a refusal has no map and no float");
-            send.write_all(&header(version, STATUS_REFUSED)).await?;
-            send.write_all(&bytes).await?;
-        }
-    }
+    let (status, body) = match outcome {
+        Ok(answer) => (STATUS_OK, answer),
+        Err(refusal) => (STATUS_REFUSED, postcard::to_stdvec(&refusal).expect("a refusal has no map and no float")),
+    };
+    send.write_all(&header(version, status)).await?;
+    send.write_all(&body).await?;
     // Fails only if the stream was closed, and then nobody is waiting.
     let _ = send.finish();
+    // QUIC would send the rest of a large answer even after its caller has given up.
+    if body.len() > SMALL_MESSAGE_MAX && matches!(send.stopped().await, Ok(Some(_))) {
+        let _ = send.reset(ABANDONED);
+    }
     Ok(())
 }
 

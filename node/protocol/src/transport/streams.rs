@@ -1,22 +1,26 @@
 //! Reading and writing frames on QUIC streams.
 
 use bytes::Bytes;
-use quinn::{ReadExactError, ReadToEndError, RecvStream};
-use tokio::time::timeout;
+use quinn::{ReadError, ReadExactError, RecvStream, VarInt};
 
 use super::frame::{HEADER_LEN, KIND_STREAMED, KIND_UNARY, RpcRefusal, SUITE_FROST_ED25519_SHA512, parse_header};
 use super::limits::{REQUEST_READ_DEADLINE, STREAM_CHUNK, STREAM_HEAD_MAX};
+use super::progress::{Progress, Stalled};
 use super::role::Role;
 use crate::versions::protocol_version;
 
 /// Bytes of the length that stands before the head of a streamed request.
 const HEAD_SIZE_LEN: usize = size_of::<u32>();
 
+/// The code of a stream that is reset because nobody waits for it any more.
+pub(super) const ABANDONED: VarInt = VarInt::from_u32(0);
+
 /// The body of a streamed request, read by the handler at its own pace.
 #[derive(Debug)]
 pub struct BodyStream {
     recv: RecvStream,
     remaining: u64,
+    progress: Progress,
 }
 
 /// A body that ended wrongly.
@@ -25,7 +29,7 @@ pub enum BodyError {
     /// The sender went on past what the handler allows.
     #[error("the body is larger than allowed")]
     TooLarge,
-    /// No chunk arrived in time.
+    /// The body stalled, or came slower than [`BYTES_PER_SECOND_MIN`](super::BYTES_PER_SECOND_MIN).
     #[error("the body stopped arriving")]
     TooSlow,
     /// The connection or the sender broke off.
@@ -44,10 +48,10 @@ impl BodyStream {
     /// # Errors
     /// [`BodyError`]; the body is then useless.
     pub async fn next(&mut self) -> Result<Option<Bytes>, BodyError> {
-        let chunk = timeout(REQUEST_READ_DEADLINE, self.recv.read_chunk(STREAM_CHUNK, true))
-            .await
-            .map_err(|_| BodyError::TooSlow)?;
+        let chunk =
+            self.progress.wait(self.recv.read_chunk(STREAM_CHUNK, true)).await.map_err(|Stalled| BodyError::TooSlow)?;
         let Some(chunk) = chunk.map_err(|_| BodyError::BrokenOff)? else { return Ok(None) };
+        self.progress.count(chunk.bytes.len());
         let len = chunk.bytes.len() as u64;
         self.remaining = self.remaining.checked_sub(len).ok_or(BodyError::TooLarge)?;
         Ok(Some(chunk.bytes))
@@ -91,16 +95,15 @@ pub(super) enum Incoming {
     Streamed { head: Bytes, body: BodyStream },
 }
 
-/// Reads one request; gives the version that its answer is to have. The deadline covers all of it but a streamed body.
+/// Reads one request; gives the version that its answer is to have.
 pub(super) async fn read_request(recv: RecvStream, role: Role) -> (u8, Result<Incoming, RpcRefusal>) {
     let mut version = protocol_version();
-    let request =
-        timeout(REQUEST_READ_DEADLINE, read_parts(recv, role, &mut version)).await.unwrap_or(Err(RpcRefusal::TooSlow));
+    let request = read_parts(recv, role, &mut version).await;
     (version, request)
 }
 
 async fn read_parts(mut recv: RecvStream, role: Role, version: &mut u8) -> Result<Incoming, RpcRefusal> {
-    let mut before = Vec::new();
+    let (mut before, mut progress) = (Vec::new(), Progress::start(REQUEST_READ_DEADLINE));
     loop {
         let missing = missing_before_body(&before, version)?;
         if missing == 0 {
@@ -108,32 +111,49 @@ async fn read_parts(mut recv: RecvStream, role: Role, version: &mut u8) -> Resul
         }
         let read = before.len();
         before.resize(read + missing, 0);
-        recv.read_exact(&mut before[read..]).await.map_err(|error| broken_header(&error))?;
+        let filled =
+            progress.wait(recv.read_exact(&mut before[read..])).await.map_err(|Stalled| RpcRefusal::TooSlow)?;
+        filled.map_err(|error| broken_header(&error))?;
+        progress.count(missing);
     }
     if before.len() > HEADER_LEN {
         let head = Bytes::from(before).slice(HEADER_LEN + HEAD_SIZE_LEN..);
-        return Ok(Incoming::Streamed { head, body: BodyStream { recv, remaining: 0 } });
+        return Ok(Incoming::Streamed { head, body: BodyStream { recv, remaining: 0, progress } });
     }
-    match read_rest(&mut recv, role.frame_max()).await {
+    match read_rest(&mut recv, role.frame_max(), &mut progress).await {
         Ok(body) => Ok(Incoming::Unary(body.into())),
-        Err(ReadToEndError::TooLong) => Err(RpcRefusal::TooLarge { limit: role.frame_max() as u64 }),
-        Err(ReadToEndError::Read(_)) => Err(broken_off()),
+        Err(ReadFailure::TooLong) => Err(RpcRefusal::TooLarge { limit: role.frame_max() as u64 }),
+        Err(ReadFailure::Stalled) => Err(RpcRefusal::TooSlow),
+        Err(ReadFailure::Lost(_)) => Err(broken_off()),
     }
+}
+
+/// Why a stream was not read to its end.
+pub(super) enum ReadFailure {
+    TooLong,
+    Stalled,
+    Lost(ReadError),
 }
 
 /// Reads a stream, whose beginning was read already, to its end.
 ///
 /// In order, as the beginning was: bytes that were sent again may wait in the stream twice, and a change to reading out
 /// of order (as [`RecvStream::read_to_end`] does it) then gives the beginning a second time and never comes to the end.
-pub(super) async fn read_rest(recv: &mut RecvStream, limit: usize) -> Result<Vec<u8>, ReadToEndError> {
+pub(super) async fn read_rest(
+    recv: &mut RecvStream,
+    limit: usize,
+    progress: &mut Progress,
+) -> Result<Vec<u8>, ReadFailure> {
     let mut rest = Vec::new();
-    while let Some(chunk) = recv.read_chunk(STREAM_CHUNK, true).await.map_err(ReadToEndError::Read)? {
+    loop {
+        let chunk = progress.wait(recv.read_chunk(STREAM_CHUNK, true)).await.map_err(|Stalled| ReadFailure::Stalled)?;
+        let Some(chunk) = chunk.map_err(ReadFailure::Lost)? else { return Ok(rest) };
         if chunk.bytes.len() > limit - rest.len() {
-            return Err(ReadToEndError::TooLong);
+            return Err(ReadFailure::TooLong);
         }
+        progress.count(chunk.bytes.len());
         rest.extend_from_slice(&chunk.bytes);
     }
-    Ok(rest)
 }
 
 /// What the caller sent may have been right: it took it back, or the line went.

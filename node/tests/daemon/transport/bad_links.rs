@@ -1,0 +1,109 @@
+//! Calls over links that are slow or down.
+
+use std::io;
+use std::sync::atomic::AtomicBool;
+
+use tokio::sync::mpsc;
+use tokio::time::{sleep_until, timeout};
+use warifu_protocol::transport::{REQUEST_READ_DEADLINE, Resolver};
+
+use super::*;
+
+/// 1 Mbit/s.
+const BYTES_PER_SECOND: u32 = 125_000;
+
+/// One direction of a slow link. It loses what does not fit its queue.
+fn bottleneck(socket: Arc<UdpSocket>, bytes_per_second: u32) -> mpsc::Sender<(Vec<u8>, SocketAddr)> {
+    let (sender, mut queue) = mpsc::channel::<(Vec<u8>, SocketAddr)>(32);
+    tokio::spawn(async move {
+        let mut due = tokio::time::Instant::now();
+        while let Some((datagram, to)) = queue.recv().await {
+            // Timers are coarser than datagrams, so a little of the time that has passed may be made up for.
+            due = due.max(tokio::time::Instant::now() - Duration::from_millis(10));
+            due += Duration::from_secs(datagram.len() as u64) / bytes_per_second;
+            sleep_until(due).await;
+            socket.send_to(&datagram, to).await.unwrap();
+        }
+    });
+    sender
+}
+
+/// A connected client whose requests travel at 1 Mbit/s, and their answers at 4 Mbit/s.
+async fn slow_client(world: &World) -> PeerClient {
+    let (socket, server) = (Arc::new(UdpSocket::bind("127.0.0.1:0").await.unwrap()), world.server.local_addr());
+    world.set_address(1, socket.local_addr().unwrap().to_string());
+    let [up, down] = [1, 4].map(|megabits| bottleneck(Arc::clone(&socket), megabits * BYTES_PER_SECOND));
+    tokio::spawn(async move {
+        let (mut buffer, mut client) = (vec![0; 65_536], server);
+        while let Ok((len, from)) = socket.recv_from(&mut buffer).await {
+            let (queue, to) = if from == server { (&down, client) } else { (&up, server) };
+            client = if from == server { client } else { from };
+            let _ = queue.try_send((buffer[..len].to_vec(), to));
+        }
+    });
+    let client = world.client(&world.node);
+    hello(&client).await.unwrap();
+    client
+}
+
+#[tokio::test]
+async fn a_request_and_an_answer_that_keep_arriving_outlast_the_deadlines_of_both_ends() {
+    let world = World::start();
+    let client = slow_client(&world).await;
+    let large = vec![7; (REQUEST_READ_DEADLINE.as_secs_f64() * 1.02 * f64::from(BYTES_PER_SECOND)) as usize];
+    let answer = client.call(node(1), Role::Raft, &large, Duration::from_secs(2)).await.unwrap();
+    assert!(answer.ends_with(&large));
+}
+
+#[tokio::test]
+async fn a_large_request_that_is_abandoned_stops_occupying_the_link() {
+    let world = World::start();
+    let client = slow_client(&world).await;
+    let large = vec![7; 2_000_000];
+    timeout(Duration::from_millis(300), client.call(node(1), Role::Raft, &large, PATIENCE)).await.unwrap_err();
+    assert_eq!(world.refused(1).await[0].3, RpcRefusal::failed("the stream broke off"));
+    assert_eq!(world.asked(), 1, "only the greeting was carried out");
+}
+
+#[tokio::test]
+async fn a_large_request_to_a_silent_peer_fails_at_its_deadline() {
+    let world = World::start();
+    let (client, target) = world.relayed(NOTHING_KEPT).await;
+    *target.lock().unwrap() = None;
+    let answer = client.call(node(1), Role::Raft, &vec![7; 2_000_000], Duration::from_millis(300)).await;
+    // Without a deadline it would be lost with the connection, much later.
+    assert!(matches!(answer, Err(CallError::Deadline { .. })), "{answer:?}");
+}
+
+#[tokio::test]
+async fn an_unreachable_peer_is_logged_once_with_its_address_and_again_when_it_is_back() {
+    const ADDRESS: &str = "site-that-is-down.invalid:7400";
+    let log = tempfile::NamedTempFile::new().unwrap();
+    tracing_subscriber::fmt().with_ansi(false).with_writer(Mutex::new(log.reopen().unwrap())).init();
+    let lines = || -> Vec<String> {
+        let text = std::fs::read_to_string(log.path()).unwrap();
+        text.lines().filter(|line| line.contains(ADDRESS)).map(str::to_owned).collect()
+    };
+    let world = World::start();
+    world.set_address(1, ADDRESS.to_owned());
+    let (is_up, server) = (Arc::new(AtomicBool::new(false)), world.server.local_addr());
+    let resolves = Arc::clone(&is_up);
+    let resolver: Box<Resolver> = Box::new(move |_| {
+        let found = resolves.load(Ordering::SeqCst).then(|| vec![server]);
+        Box::pin(async move { found.ok_or_else(|| io::Error::other("no such name")) })
+    });
+    let client = PeerClient::with_resolver(&world.node, Arc::clone(&world.roster) as _, resolver).unwrap();
+    for role in [Role::Raft, Role::Ceremony, Role::Order] {
+        client.call(node(1), role, b"hello", PATIENCE).await.unwrap_err();
+    }
+    assert!(
+        matches!(&lines()[..], [line] if line.contains("is unreachable") && line.contains("peer=1")),
+        "{:?}",
+        lines()
+    );
+
+    is_up.store(true, Ordering::SeqCst);
+    until("it is found without a call", async || Ok(lines().len() > 1)).await.unwrap();
+    hello(&client).await.unwrap();
+    assert!(matches!(&lines()[..], [_, line] if line.contains("reachable again")), "{:?}", lines());
+}
