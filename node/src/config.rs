@@ -141,7 +141,7 @@ pub enum KekSource {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct RaftSection {
-    /// How often the leader shows itself. Default 150 ms. Should be several round trips between the furthest sites.
+    /// How often the leader shows itself. Default 150 ms. A round trip between sites may be longer.
     #[serde(with = "humantime_serde")]
     pub heartbeat: Duration,
     /// Shortest silence after which a follower stands for election. Default 600 ms.

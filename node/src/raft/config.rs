@@ -16,20 +16,21 @@ pub const ENTRY_BYTES_MAX: usize = 1024 * 1024;
 /// Entries in one append request.
 pub(super) const ENTRIES_PER_APPEND_MAX: usize = 256;
 
-/// Bytes of entries in one append request; at least one entry goes however large it is.
-pub(super) const APPEND_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Bytes of entries in one append request; at least one entry goes however large it is. A link of 1 Mbit/s carries it in
+/// two seconds, so a broken connection costs little, and a follower of version 2, which allows a request 10 s, gets it.
+pub(super) const APPEND_BYTES_MAX: usize = 256 * 1024;
 
 const _: () = assert!(APPEND_BYTES_MAX + 2 * ENTRY_BYTES_MAX < Role::Raft.frame_max());
 
-/// Time for a follower to make a batch of entries durable. Longer than a heartbeat, because a slow fsync is no lost
-/// peer; heartbeats have their own deadline.
+/// Time for a follower to answer a heartbeat, or a batch of entries once it has arrived. Longer than the pause between
+/// heartbeats, because neither a slow fsync nor a full queue on the link is a lost peer.
 pub(super) const APPEND_DEADLINE: Duration = Duration::from_secs(2);
 
-/// Time for a whole snapshot to be sent and installed: some gigabytes over 100 Mbit/s.
+/// Time for a follower to check and install a snapshot once it has arrived.
 pub(super) const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(600);
 
 /// Largest snapshot that is accepted, in bytes: more than twice what a million credentials need. It is also what one
-/// lying member can make a node store for [`SNAPSHOT_DEADLINE`].
+/// lying member can make a node store.
 pub(super) const SNAPSHOT_BYTES_MAX: u64 = 4 * 1024 * 1024 * 1024;
 
 /// How far ahead of its own term a node follows, or believes an answer. Elections raise terms one by one, about one a

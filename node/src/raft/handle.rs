@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::error::{InitializeError, RaftError};
 use openraft::{ChangeMembers, Instant as _, Raft};
+use tokio::task::JoinSet;
 use warifu_protocol::NodeId;
 use warifu_protocol::transport::PeerClient;
 
-use super::append_queue::AppendQueue;
 use super::config::RaftConfig;
 use super::inspect::InspectEntries;
 use super::log_store::RaftLog;
@@ -18,6 +18,7 @@ use super::network::Network;
 use super::propose::{self, ProposeError, Proposed};
 use super::pulse::Pulse;
 use super::service::RaftService;
+use super::slow_leader::{self, SlowAppends};
 use super::snapshot::SnapshotDirectory;
 use super::state::{LogPosition, MembershipView, ReplicatedState, node_id};
 use super::state_machine::StateMachine;
@@ -33,13 +34,15 @@ struct Inner<S: ReplicatedState, I> {
     me: NodeId,
     raft: Raft<TypeConfig, StateMachine<S>>,
     log: RaftLog,
-    proposals: propose::Proposals,
+    proposals: Arc<propose::Proposals>,
     inspector: Arc<I>,
     client: PeerClient,
     snapshots: Arc<SnapshotDirectory>,
     state: Arc<S>,
     pulse: Arc<Pulse>,
     silence_max: Duration,
+    /// Ends with the last handle.
+    _background: JoinSet<()>,
 }
 
 /// A raft that does not start.
@@ -128,24 +131,28 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
         };
         let (log, snapshots) = crate::blocking::run(open).await.map_err(|error| raft_error(&error))??;
         let machine = StateMachine { state: Arc::clone(&state), snapshots: Arc::clone(&snapshots) };
-        let network = Network { me: config.node, client: client.clone() };
+        let slow_appends = Arc::new(SlowAppends::default());
+        let network = Network { me: config.node, client: client.clone(), slow_appends: Arc::clone(&slow_appends) };
         let me = u64::from(config.node.get());
         let (silence_max, pulse) = (config.silence_max(), Arc::new(Pulse::new(config.silence_max(), config.probe())));
         let raft = Raft::new(me, Arc::new(settings), network, log.clone(), machine)
             .await
             .map_err(|error| raft_error(&error))?;
+        let mut background = JoinSet::new();
+        background.spawn(slow_leader::hand_over_when_slow(raft.clone(), slow_appends));
         let handle = Self {
             inner: Arc::new(Inner {
                 me: config.node,
                 raft,
                 log,
-                proposals: AppendQueue::new(),
+                proposals: Arc::new(propose::Proposals::new()),
                 inspector,
                 client,
                 snapshots,
                 state,
                 pulse,
                 silence_max,
+                _background: background,
             }),
         };
         if let Some(members) = config.bootstrap {
@@ -179,7 +186,8 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
     }
 
     /// Has a command logged, committed and applied, by whichever node leads. Tries again through elections, so a
-    /// command may come into the log more than once: applying it a second time must change nothing.
+    /// command may come into the log more than once: applying it a second time must change nothing. No attempt begins
+    /// after `deadline`; one for a large command may last longer by its transfer time.
     ///
     /// # Errors
     /// [`ProposeError`].

@@ -34,7 +34,7 @@ pub(super) type TransferLeaderReply = TransferLeaderResponse<TypeConfig>;
 pub(super) type SnapshotReply = SnapshotResponse<TypeConfig>;
 
 /// What became of a proposal.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) enum ProposeReply {
     /// Committed and applied.
     Done { position: LogPosition, response: Vec<u8> },

@@ -9,6 +9,7 @@
 mod append_queue;
 mod config;
 mod handle;
+mod heartbeats;
 mod inspect;
 mod log_store;
 mod messages;
@@ -18,6 +19,7 @@ mod propose;
 mod pulse;
 mod reread;
 mod service;
+mod slow_leader;
 mod snapshot;
 mod state;
 mod state_machine;

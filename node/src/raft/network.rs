@@ -1,7 +1,7 @@
 //! The calling side: openraft's requests to other nodes.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use openraft::alias::{SnapshotOf, VoteOf};
 use openraft::error::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
@@ -13,16 +13,19 @@ use warifu_protocol::transport::{CallError, PeerClient, Role};
 use warifu_protocol::{NodeId, SpkiHash};
 
 use super::config::{APPEND_DEADLINE, SNAPSHOT_DEADLINE, TERM_LEAD_MAX};
+use super::heartbeats::Heartbeats;
 use super::messages::{self, AppendReply, RaftRequest, SnapshotHead, SnapshotReply, TransferLeaderReply, VoteReply};
+use super::slow_leader::SlowAppends;
 use super::snapshot::SnapshotFile;
 use super::state::node_id;
-use super::types::{LeaderId, RosterNode, TypeConfig, Vote};
+use super::types::{LeaderId, LogId, RosterNode, TypeConfig, Vote};
 
 /// Makes the callers of all nodes. Addresses come from the client's directory; of what the log says of a node only its
 /// key is used.
 pub(super) struct Network {
     pub(super) me: NodeId,
     pub(super) client: PeerClient,
+    pub(super) slow_appends: Arc<SlowAppends>,
 }
 
 /// Calls one node.
@@ -31,13 +34,22 @@ pub(super) struct PeerCaller {
     target: u64,
     spki: SpkiHash,
     client: PeerClient,
+    heartbeats: Heartbeats<(Vote, Option<LogId>), Result<Vec<u8>, CallError>>,
+    slow_appends: Arc<SlowAppends>,
 }
 
 impl RaftNetworkFactory<TypeConfig> for Network {
     type Network = PeerCaller;
 
     async fn new_client(&mut self, target: u64, node: &RosterNode) -> PeerCaller {
-        PeerCaller { me: self.me, target, spki: node.spki, client: self.client.clone() }
+        PeerCaller {
+            me: self.me,
+            target,
+            spki: node.spki,
+            client: self.client.clone(),
+            heartbeats: Heartbeats::default(),
+            slow_appends: Arc::clone(&self.slow_appends),
+        }
     }
 }
 
@@ -107,11 +119,20 @@ impl RaftNetworkV2<TypeConfig> for PeerCaller {
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<AppendReply, RPCError<TypeConfig>> {
-        let deadline = if rpc.entries.is_empty() { option.hard_ttl() } else { option.hard_ttl().max(APPEND_DEADLINE) };
-        let asked = rpc.vote;
-        let reply = self.call(RPCTypes::AppendEntries, &RaftRequest::Append(rpc), deadline).await?;
+        let (target, asked, previous, is_heartbeat) =
+            (self.target()?, rpc.vote, rpc.prev_log_id, rpc.entries.is_empty());
+        let (client, request) = (self.client.clone(), messages::encode(&RaftRequest::Append(rpc)));
+        let (bytes, started) = (request.len(), Instant::now());
+        let call = async move { client.call(target, Role::Raft, &request, APPEND_DEADLINE).await };
+        let reply = if is_heartbeat {
+            let reply = self.heartbeats.send((asked, previous), call).await;
+            reply.unwrap_or(Err(CallError::Deadline { node: target, deadline: APPEND_DEADLINE }))
+        } else {
+            call.await.inspect(|_| self.slow_appends.note(self.target, bytes, started.elapsed()))
+        };
+        let reply = self.read(reply.map_err(|error| self.translate(RPCTypes::AppendEntries, &error))?)?;
         if let AppendReply::HigherVote(vote) = &reply {
             self.check_vote(&asked, vote)?;
         }

@@ -1,5 +1,6 @@
 //! Bringing a command into the log, from any node.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,10 +8,12 @@ use futures::StreamExt as _;
 use openraft::Raft;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::error::ClientWriteError;
-use tokio::sync::oneshot;
+use parking_lot::Mutex;
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use warifu_protocol::NodeId;
-use warifu_protocol::transport::{CallError, PeerClient, Role, RpcRefusal};
+use warifu_protocol::canonical::sha256;
+use warifu_protocol::transport::{CallError, PeerClient, Role, RpcRefusal, SMALL_MESSAGE_MAX, transfer_time};
 
 use super::append_queue::AppendQueue;
 use super::config::ENTRY_BYTES_MAX;
@@ -20,7 +23,8 @@ use super::state::{LogPosition, ReplicatedState, node_id};
 use super::state_machine::StateMachine;
 use super::types::{LogPayload, TypeConfig};
 
-/// Time for one leader to carry a proposal out. After it another attempt is made, perhaps at another leader.
+/// Time for one leader to carry a proposal out, on top of its [`transfer_time`] to the followers. After it another
+/// attempt is made, perhaps at another leader.
 pub(super) const ATTEMPT_DEADLINE: Duration = Duration::from_secs(3);
 
 /// Pause between attempts while there is no leader: a fraction of an election.
@@ -65,8 +69,46 @@ pub enum ProposeError {
 }
 
 /// An admitted command, and who waits for it.
-type Proposal = (LogPayload, oneshot::Sender<ProposeReply>);
-pub(super) type Proposals = Arc<AppendQueue<Proposal>>;
+type Proposal = (LogPayload, watch::Sender<Option<ProposeReply>>);
+/// Closes without a value if the outcome is unknown.
+type Outcome = watch::Receiver<Option<ProposeReply>>;
+
+/// The commands that a leader is logging.
+pub(super) struct Proposals {
+    queue: Arc<AppendQueue<Proposal>>,
+    /// Large commands by their hash. A repetition waits for the first: on a slow link each further copy in the log
+    /// would delay the answer, and so cause the next copy.
+    large: Mutex<HashMap<[u8; 32], Outcome>>,
+}
+
+impl Proposals {
+    pub(super) fn new() -> Self {
+        Self { queue: AppendQueue::new(), large: Mutex::default() }
+    }
+
+    /// Queues a command, unless a large one with this hash is waiting for its commit.
+    fn push<S: ReplicatedState>(
+        &self,
+        raft: &Raft<TypeConfig, StateMachine<S>>,
+        hash: Option<[u8; 32]>,
+        command: Vec<u8>,
+    ) -> Outcome {
+        let ((answer, outcome), raft) = (watch::channel(None), raft.clone());
+        if let Some(hash) = hash {
+            let mut large = self.large.lock();
+            large.retain(|_, outcome| outcome.has_changed().is_ok() && outcome.borrow().is_none());
+            if let Some(first) = large.get(&hash) {
+                return first.clone();
+            }
+            large.insert(hash, outcome.clone());
+        }
+        self.queue.push((LogPayload(command), answer), async move |batch| {
+            let bytes = batch.iter().map(|(command, _)| command.0.len()).sum();
+            _ = timeout(ATTEMPT_DEADLINE + transfer_time(bytes), append(&raft, batch)).await;
+        });
+        outcome
+    }
+}
 
 /// One attempt at this node, for a proposal of `from`.
 pub(super) async fn at_leader<S: ReplicatedState, I: InspectEntries>(
@@ -83,6 +125,8 @@ pub(super) async fn at_leader<S: ReplicatedState, I: InspectEntries>(
     if leader != Some(*raft.node_id()) {
         return ProposeReply::NotLeader { leader };
     }
+    // Before the inspector dates it.
+    let hash = (command.len() > SMALL_MESSAGE_MAX).then(|| sha256(&command));
     let command = match inspector.admit(from, command) {
         Ok(command) if command.len() <= ENTRY_BYTES_MAX => command,
         Ok(command) => {
@@ -90,11 +134,9 @@ pub(super) async fn at_leader<S: ReplicatedState, I: InspectEntries>(
         }
         Err(refusal) => return ProposeReply::Refused { reason: refusal.reason },
     };
-    let ((answer, reply), raft) = (oneshot::channel(), raft.clone());
-    proposals.push((LogPayload(command), answer), async move |batch| {
-        _ = timeout(ATTEMPT_DEADLINE, append(&raft, batch)).await
-    });
-    reply.await.unwrap_or(ProposeReply::NotLeader { leader: None })
+    let mut outcome = proposals.push(raft, hash, command);
+    let reply = outcome.wait_for(Option::is_some).await.ok().and_then(|reply| reply.clone());
+    reply.unwrap_or(ProposeReply::NotLeader { leader: None })
 }
 
 /// Logs commands by one append. Whoever gets no answer does not know what became of theirs.
@@ -113,7 +155,7 @@ async fn append<S: ReplicatedState>(raft: &Raft<TypeConfig, StateMachine<S>>, ba
             Some(Err(_)) | None => return,
         };
         // A proposer that has gone away does not want it.
-        let _ = answer.send(reply);
+        let _ = answer.send(Some(reply));
     }
 }
 
@@ -130,7 +172,7 @@ pub(super) async fn anywhere<S: ReplicatedState, I: InspectEntries>(
     if command.len() > ENTRY_BYTES_MAX {
         return Err(ProposeError::TooLarge { size: command.len() });
     }
-    let end = Instant::now() + deadline;
+    let (end, transfer) = (Instant::now() + deadline, transfer_time(command.len()));
     let (mut last, mut after_unknown) = ("no leader".to_owned(), false);
     loop {
         let remaining = end.saturating_duration_since(Instant::now());
@@ -139,13 +181,13 @@ pub(super) async fn anywhere<S: ReplicatedState, I: InspectEntries>(
         }
         // Whoever does not lead when it is asked did nothing; one that did may have.
         let mut may_be_done = raft.metrics().borrow_watched().current_leader == Some(u64::from(me.get()));
-        let here = timeout(remaining, at_leader(raft, proposals, inspector, me, command.clone())).await;
+        let here = timeout(remaining + transfer, at_leader(raft, proposals, inspector, me, command.clone())).await;
         let reply = match here {
             Ok(ProposeReply::NotLeader { leader: Some(leader) }) if leader != u64::from(me.get()) => {
                 let remaining = end.saturating_duration_since(Instant::now());
                 after_unknown |= std::mem::replace(&mut may_be_done, true);
                 tokio::select! {
-                    reply = forward(client, leader, &command, remaining.min(ATTEMPT_DEADLINE)) => reply,
+                    reply = forward(client, leader, &command, remaining.min(ATTEMPT_DEADLINE) + transfer) => reply,
                     // One that has lost the others says nothing, and would be waited for.
                     () = led_by_another_than(raft, leader) => Err(Failure::Passing(format!("node {leader} leads no more"))),
                 }

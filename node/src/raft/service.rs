@@ -12,7 +12,7 @@ use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeader
 use warifu_protocol::NodeId;
 use warifu_protocol::transport::{BodyError, BodyStream, RpcRefusal};
 
-use super::config::{SNAPSHOT_BYTES_MAX, SNAPSHOT_DEADLINE, TERM_LEAD_MAX};
+use super::config::{SNAPSHOT_BYTES_MAX, TERM_LEAD_MAX};
 use super::inspect::{InspectEntries, InspectRefusal, InspectedEntry, InspectedPayload, examine};
 use super::messages::{self, ProposeReply, RaftRequest, SnapshotHead};
 use super::propose;
@@ -28,7 +28,7 @@ use super::types::{Entry, LeaderId, Membership, TypeConfig, Vote};
 pub struct RaftService<S: ReplicatedState, I> {
     pub(super) me: NodeId,
     pub(super) raft: Raft<TypeConfig, StateMachine<S>>,
-    pub(super) proposals: propose::Proposals,
+    pub(super) proposals: Arc<propose::Proposals>,
     pub(super) inspector: Arc<I>,
     pub(super) snapshots: Arc<SnapshotDirectory>,
     pub(super) state: Arc<S>,
@@ -112,8 +112,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftService<S, I> {
             return Err(RpcRefusal::denied("a snapshot of this sender is being received already"));
         };
         body.allow(head.bytes);
-        let received = tokio::time::timeout(SNAPSHOT_DEADLINE, self.receive(&head, body));
-        let snapshot = received.await.map_err(|_| RpcRefusal::denied("the snapshot took too long"))??;
+        let snapshot = self.receive(&head, body).await?;
         let (stated, content) = snapshot.open().map_err(|error| RpcRefusal::malformed(error.to_string()))?;
         if stated != head.meta {
             return Err(RpcRefusal::malformed("the snapshot's file is of another position than was announced"));

@@ -222,14 +222,25 @@ pub(super) const fn roster_hash() -> Sha256 {
 /// Which nodes hear which. A request, or the answer to one, that is lost keeps its caller waiting for longer than any
 /// call of raft does.
 #[derive(Default)]
-pub(super) struct Lines(Mutex<BTreeSet<(NodeId, NodeId)>>);
+pub(super) struct Lines {
+    cut: Mutex<BTreeSet<(NodeId, NodeId)>>,
+    delay: Mutex<Option<Delay>>,
+}
+
+/// How long a request of so many bytes from this node takes to arrive.
+type Delay = Box<dyn Fn(NodeId, usize) -> Duration + Send>;
 
 impl Lines {
     const LOST: Duration = Duration::from_secs(4);
 
     /// What the first sends does not reach the second any more.
     pub(super) fn cut(&self, from: NodeId, to: NodeId) {
-        self.0.lock().insert((from, to));
+        self.cut.lock().insert((from, to));
+    }
+
+    /// Delays every request from now on.
+    pub(super) fn delay(&self, delay: impl Fn(NodeId, usize) -> Duration + Send + 'static) {
+        *self.delay.lock() = Some(Box::new(delay));
     }
 
     /// Only these pairs hear each other.
@@ -244,11 +255,11 @@ impl Lines {
 
     /// All hear all.
     pub(super) fn mend(&self) {
-        self.0.lock().clear();
+        self.cut.lock().clear();
     }
 
     async fn carry(&self, from: NodeId, to: NodeId) -> Result<(), RpcRefusal> {
-        let is_cut = self.0.lock().contains(&(from, to));
+        let is_cut = self.cut.lock().contains(&(from, to));
         if is_cut {
             sleep(Self::LOST).await;
             return Err(RpcRefusal::failed("lost on its way"));
@@ -273,6 +284,10 @@ impl Handler {
 impl RpcHandler for Handler {
     async fn handle(&self, peer: PeerId, _: Role, _: u8, request: Bytes) -> Result<Vec<u8>, RpcRefusal> {
         let (from, service) = self.parts(&peer)?;
+        let delay = self.lines.delay.lock().as_ref().map(|delay| delay(from, request.len()));
+        if let Some(delay) = delay {
+            sleep(delay).await;
+        }
         self.lines.carry(from, self.me).await?;
         let reply = service.handle(from, request).await;
         self.lines.carry(self.me, from).await?;

@@ -7,6 +7,7 @@ mod frames;
 mod harness;
 mod partitions;
 mod production;
+mod slow_links;
 
 use std::sync::Arc;
 
@@ -76,7 +77,7 @@ async fn a_batch_for_replication_is_bounded_in_bytes_but_never_empty() {
     use openraft::storage::{RaftLogReader, RaftLogStorageExt};
     let dir = TempDir::new().unwrap();
     let mut log = open_log(&dir).await;
-    log.blocking_append((0..8).map(|index| normal(1, index, 1024 * 1024))).await.unwrap();
+    log.blocking_append((0..8).map(|index| normal(1, index, super::config::APPEND_BYTES_MAX / 4))).await.unwrap();
     assert_eq!(log.limited_get_log_entries(0, 8).await.unwrap().len(), 3);
     log.blocking_append([normal(1, 8, super::config::APPEND_BYTES_MAX * 2)]).await.unwrap();
     assert_eq!(log.limited_get_log_entries(8, 9).await.unwrap().len(), 1);

@@ -1,0 +1,41 @@
+//! Links that deliver everything, but late.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::harness::{Cluster, keep_leader};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_round_trip_longer_than_the_heartbeat_costs_no_leader_and_a_repeated_large_command_is_logged_once() {
+    let cluster = Cluster::start(keep_leader).await;
+    let leader = cluster.leader().await;
+    let term = cluster.status(leader).term;
+    cluster.lines.delay(|_, bytes| Duration::from_millis(if bytes > 10_000 { 1_200 } else { 250 }));
+    // Longer than the leader's lease, which only answered heartbeats renew.
+    sleep(Duration::from_millis(3_500)).await;
+    let command = vec![0; 20_000];
+    let [one, other] = cluster.followers_of(leader);
+    let (first, second) = tokio::join!(cluster.must_propose(one, &command), cluster.must_propose(other, &command));
+    assert_eq!(first.position, second.position);
+    assert_eq!(first.position.term, term);
+    cluster.must_agree_on(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_that_reaches_everybody_slowly_hands_over() {
+    let cluster = Cluster::start(keep_leader).await;
+    let slow = cluster.leader().await;
+    cluster.lines.delay(move |from, bytes| Duration::from_micros(if from == slow { 17 * bytes as u64 } else { 0 }));
+    for number in 0.. {
+        if cluster.status(slow).leader.is_some_and(|leader| leader != slow) {
+            break;
+        }
+        assert!(number < 20, "the slow node still leads");
+        let mut command = vec![0; 50_000];
+        command[0] = number;
+        cluster.must_propose(slow, &command).await;
+    }
+    cluster.must_propose(slow, b"after").await;
+    cluster.must_agree_and_have(&[b"after"]).await;
+}
