@@ -41,19 +41,18 @@ impl Coordinators {
     where
         F: Future<Output = Result<T, ApiError>>,
     {
-        self.ask_for(0, call).await
+        self.ask_for(Duration::ZERO, call).await
     }
 
-    /// As [`Self::ask`], for a call that has so many documents signed and takes longer for each.
-    pub(super) async fn ask_for<T, F>(&self, documents: usize, call: impl Fn(ApiClient) -> F) -> Result<T, ApiError>
+    /// As [`Self::ask`], for a call whose `work` takes time of its own.
+    pub(super) async fn ask_for<T, F>(&self, work: Duration, call: impl Fn(ApiClient) -> F) -> Result<T, ApiError>
     where
         F: Future<Output = Result<T, ApiError>>,
     {
-        let patience = SILENCE + SILENCE_PER_DOCUMENT * u32::try_from(documents).unwrap_or(u32::MAX);
         let (first, count) = (self.first.load(Ordering::Relaxed), self.clients.len());
         let mut worst: Option<ApiError> = None;
         for place in (0..count).map(|step| (first + step) % count) {
-            match self.clients[place].call(patience, &call).await {
+            match self.clients[place].call(SILENCE + work, &call).await {
                 Err(error) if may_pass(&error) => {
                     if worst.as_ref().is_none_or(ApiError::was_never_sent) {
                         worst = Some(error);
@@ -136,7 +135,5 @@ fn may_pass(error: &ApiError) -> bool {
 const CALL_DEADLINE: Duration = Duration::from_secs(15);
 /// A healthy coordinator answers in a fraction of this, and the status page waits longer.
 const SILENCE: Duration = Duration::from_secs(3);
-/// Keeps a busy cluster from getting each batch twice: a full one may take 9 s.
-const SILENCE_PER_DOCUMENT: Duration = Duration::from_millis(50);
 /// Largest PEM file; a chain of real certificates has under 10 KiB.
 const PEM_BYTES_MAX: usize = 256 * 1024;

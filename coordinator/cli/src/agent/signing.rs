@@ -379,7 +379,7 @@ impl Agent {
         let mut was_sent = false;
         loop {
             let batch: Vec<&Prepared> = open.iter().map(|place| &documents[*place].1).collect();
-            let answered = self.coordinators.ask_for(batch.len(), |client| {
+            let answered = self.coordinators.ask_for(time_for(&batch), |client| {
                 let batch = &batch;
                 async move {
                     match sign_all(&client, batch, &session.anchors, &[]).await {
@@ -417,6 +417,12 @@ impl Agent {
     }
 }
 
+/// How long these documents may take on a slow link to a busy cluster, neither of which must get them twice for that.
+fn time_for(documents: &[&Prepared]) -> Duration {
+    let kibibytes = |document: &Prepared| u32::try_from(document.xml.len() / 1024).unwrap_or(u32::MAX);
+    documents.iter().map(|document| TIME_PER_DOCUMENT + TIME_PER_KIBIBYTE * kibibytes(document)).sum()
+}
+
 fn unknown(error: &ApiError) -> Trouble {
     Trouble::because(Code::OutcomeUnknown, crate::error::chain(error))
 }
@@ -440,6 +446,10 @@ fn parts(documents: &[(usize, Prepared)]) -> Vec<&[(usize, Prepared)]> {
 /// How long the agent tries by itself: the clinic's software waits meanwhile, and the signing time has to stay
 /// acceptable.
 const DELIVERY_TIME: Duration = Duration::from_secs(15);
+/// Several times what a signature takes.
+const TIME_PER_DOCUMENT: Duration = Duration::from_millis(50);
+/// There and back at 1 Mbit/s.
+const TIME_PER_KIBIBYTE: Duration = Duration::from_millis(16);
 /// Between two rounds.
 const DELIVERY_PAUSE: Duration = Duration::from_millis(500);
 /// Half of what a coordinator takes, since JSON needs room for escapes.
