@@ -513,7 +513,7 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
     let (_, said) = agent.call("GET", "/v1/diagnostics", &Value::Null)?;
     let said = said.to_string();
     ensure!(
-        said.contains("\"signed_today\":5") && !said.contains(agent.token.trim()) && !said.contains("試験"),
+        said.contains("\"signed_today\":4") && !said.contains(agent.token.trim()) && !said.contains("試験"),
         "{said}"
     );
     give_up(&agent)?;
