@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use rand_core::OsRng;
 use tokio::sync::{Notify, watch};
-use tokio::task::JoinSet;
+use tokio::task::{AbortHandle, JoinSet};
 use warifu_core::ceremony::{CeremonyEffect, CeremonyError, SystemKeys};
 use warifu_core::registry::{Registry as _, RsaRefreshReads as _};
 use warifu_core::site::gate::Gate;
@@ -18,6 +18,7 @@ use warifu_protocol::{Blob, Command, CredentialId, Epoch, ImportPacket, KeyPacke
 use super::asking::Asking;
 use super::background::Sweep;
 use super::context::NodeContext;
+use super::in_flight::InFlight;
 use super::order::OrderService;
 use super::refusals::Call;
 use crate::background::Bulk;
@@ -49,6 +50,9 @@ pub struct CeremonyService {
     /// last that a ceremony waits for, or there is more to read.
     again: Notify,
     asking: Asking,
+    in_flight: InFlight,
+    /// The latest request for lost shares. Only its answer counts, so an earlier one is cancelled to free the link.
+    shares_request: Mutex<Option<AbortHandle>>,
 }
 
 /// What one step says.
@@ -68,7 +72,18 @@ impl CeremonyService {
         let ceremonies =
             Ceremonies::new(context.identity.clone(), context.gate.boot(), sealing, SystemKeys, SHARES_REST_MILLIS);
         let (sweep, again, asking) = (Mutex::default(), Notify::new(), Asking::default());
-        Self { context, orders, bulk, ceremonies, batch, sweep, again, asking }
+        Self {
+            context,
+            orders,
+            bulk,
+            ceremonies,
+            batch,
+            sweep,
+            again,
+            asking,
+            in_flight: InFlight::default(),
+            shares_request: Mutex::default(),
+        }
     }
 
     /// The thread that ceremonies compute on.
@@ -277,7 +292,10 @@ impl CeremonyService {
                     }
                 },
                 CeremonyEffect::AskShares { of, keys, sealing } => {
-                    drop(tokio::spawn(Arc::clone(self).ask_shares(of, keys, sealing)));
+                    let request = tokio::spawn(Arc::clone(self).ask_shares(of, keys, sealing));
+                    if let Some(earlier) = self.shares_request.lock().replace(request.abort_handle()) {
+                        earlier.abort();
+                    }
                 }
             }
         }
@@ -285,6 +303,7 @@ impl CeremonyService {
 
     /// Has a command logged, before which so many shares were stored.
     async fn propose(self: &Arc<Self>, command: Command, stored: u64) {
+        let Some(_in_flight) = self.in_flight.begin(&command) else { return };
         let kind = command.kind();
         match self.orders.propose_bulk(command.clone(), &self.bulk.thread).await {
             OrderReply::Verdict(verdict) => {
@@ -310,6 +329,7 @@ impl CeremonyService {
 
     /// Brings secret parts of a ceremony to another node.
     async fn send(self: Arc<Self>, to: NodeId, call: CeremonyCall) {
+        let Some(_in_flight) = self.in_flight.begin(&(to, &call)) else { return };
         let what = Call::from(&call).what;
         let (Some(parcel), Ok(request)) = (Parcel::of(&call), postcard::to_stdvec(&call).map(zeroize::Zeroizing::new))
         else {

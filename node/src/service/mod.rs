@@ -8,6 +8,7 @@ mod confirm;
 mod context;
 mod crls;
 mod health;
+mod in_flight;
 mod order;
 mod refusals;
 mod rpc;

@@ -47,6 +47,8 @@ pub struct RsaRepairs<M: OneTimeKeys = SystemKeys> {
     asked: Option<Asked<M::Key>>,
     /// Raised with each question, so that all holders have their turn.
     turn: usize,
+    /// Keys in the next question: halved when an answer does not come in time, as on a slow link, and doubled when it does.
+    keys_asked: usize,
     said_at: Option<UnixMillis>,
     /// Keys in use by the number of sites that have their shares: of this pass, and of the last one.
     counting: BTreeMap<u8, u64>,
@@ -78,6 +80,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
             partial: BTreeMap::new(),
             asked: None,
             turn: 0,
+            keys_asked: SHARES_ASKED_MAX,
             said_at: None,
             counting: BTreeMap::new(),
             counted: BTreeMap::new(),
@@ -162,6 +165,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
         state: &S,
     ) -> Result<(), CeremonyError> {
         let Some(asked) = self.asked.take_if(|asked| asked.from == from) else { return Ok(()) };
+        self.keys_asked = (self.keys_asked * 2).min(SHARES_ASKED_MAX);
         let own = self.identity.node();
         for (key, sealed) in asked.keys.iter().zip(reply) {
             let record = state.credential(key.0)?;
@@ -266,10 +270,17 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
         let waits = self.asked.as_ref().is_some_and(|asked| now.distance(asked.at) < ANSWER_MILLIS);
         let holders =
             lacking.first().map(|(_, holders)| holders.clone()).filter(|holders| !waits && !holders.is_empty())?;
+        if self.asked.is_some() {
+            self.keys_asked = self.keys_asked.div_ceil(2);
+        }
         self.turn = self.turn.wrapping_add(1);
         let from = *holders.get(self.turn % holders.len())?;
-        let keys: Vec<Key> =
-            lacking.into_iter().filter(|(_, holders)| holders.contains(&from)).map(|(key, _)| key).collect();
+        let keys: Vec<Key> = lacking
+            .into_iter()
+            .filter(|(_, holders)| holders.contains(&from))
+            .map(|(key, _)| key)
+            .take(self.keys_asked)
+            .collect();
         let (key, sealing) = self.maker.make().ok()?;
         self.asked = Some(Asked { from, keys: keys.clone(), key, at: now });
         Some(CeremonyEffect::AskShares { of: from, keys, sealing })
