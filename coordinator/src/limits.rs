@@ -65,6 +65,8 @@ pub const READ_SETTLE_PAUSE: Duration = Duration::from_millis(30);
 /// Pause before a document that is short of signers looks whether its credential has more holders now. Pools that are
 /// only empty are full again sooner.
 pub const HOLDERS_LOOK_PAUSE: Duration = Duration::from_millis(100);
+/// Longest wait for large answers that are still arriving over slow links, while too few nodes agree.
+pub const READ_TRANSFER_DEADLINE: Duration = Duration::from_secs(10);
 /// Once enough nodes agree and most have answered, the others are waited for this long: they may know something newer.
 pub const READ_GRACE: Duration = Duration::from_millis(50);
 
@@ -75,6 +77,9 @@ pub const PROPOSE_CALL_DEADLINE: Duration = Duration::from_millis(4_000);
 /// A command that one node has had for this long is given to another one too: longer than an election, and than a
 /// healthy log takes.
 pub const PROPOSE_HEDGE: Duration = Duration::from_millis(1_500);
+/// A large command is given to another node later, by its transfer time divided by this: what it takes a leader to send
+/// it to four followers over 1 Mbit/s.
+pub const PROPOSE_HEDGE_DIVISOR: u32 = 4;
 /// Logins on their way into the log, which appends them together. Further ones wait for up to [`PROPOSE_DEADLINE`], so
 /// that in a rush stops and reads still find a stream to the leader.
 pub const LOGINS_MAX: usize = Role::Order.streams_max() as usize - 8;

@@ -7,12 +7,16 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout_at};
 use warifu_api::Problem;
+use warifu_protocol::transport::transfer_time;
 use warifu_protocol::wire::{Applied, OrderCall, OrderReply, Verdict};
 use warifu_protocol::{Command, Fault, LogEntry, NodeId, Refusal, UnixMillis};
 
 use super::call::CallFailure;
+use super::fleet::encode;
 use super::{Nodes, Probe};
-use crate::limits::{PROPOSE_CALL_DEADLINE, PROPOSE_CALLS_MAX, PROPOSE_DEADLINE, PROPOSE_HEDGE, PROPOSE_PAUSE};
+use crate::limits::{
+    PROPOSE_CALL_DEADLINE, PROPOSE_CALLS_MAX, PROPOSE_DEADLINE, PROPOSE_HEDGE, PROPOSE_HEDGE_DIVISOR, PROPOSE_PAUSE,
+};
 
 /// A command's verdict.
 #[derive(Debug, PartialEq, Eq)]
@@ -59,7 +63,11 @@ impl Nodes {
     /// disk, holds a command until its call ends.
     pub(crate) async fn propose(self: &Arc<Self>, command: Command) -> Result<Proposed, ProposeError> {
         let call = OrderCall::Propose(Box::new(command));
-        let end = Instant::now() + PROPOSE_DEADLINE;
+        // A large command, such as a piece of a CRL, may have to cross slow links to the leader and on to a majority.
+        let transfer = transfer_time(encode(&call).len());
+        let (call_deadline, hedge) =
+            (PROPOSE_CALL_DEADLINE + transfer, PROPOSE_HEDGE + transfer / PROPOSE_HEDGE_DIVISOR);
+        let end = Instant::now() + PROPOSE_DEADLINE + transfer;
         let (mut after_unknown, mut reason) = (false, "no node answers".to_owned());
         let (mut calls, mut asked, mut next) = (FuturesUnordered::new(), BTreeSet::new(), VecDeque::new());
         loop {
@@ -77,11 +85,11 @@ impl Nodes {
                 // Two may be applied, and the verdict be that of the second.
                 after_unknown |= !calls.is_empty();
                 asked.insert(node);
-                let deadline = PROPOSE_CALL_DEADLINE.min(end - now);
+                let deadline = call_deadline.min(end - now);
                 let answer = self.ask(node, &call, deadline);
                 calls.push(async move { (node, answer.await) });
             }
-            let wait = if calls.len() < PROPOSE_CALLS_MAX { PROPOSE_HEDGE } else { PROPOSE_CALL_DEADLINE };
+            let wait = if calls.len() < PROPOSE_CALLS_MAX { hedge } else { call_deadline };
             let Ok(answered) = timeout_at(end.min(now + wait), calls.next()).await else { continue };
             if let Some((node, answer)) = answered {
                 asked.remove(&node);

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use warifu_protocol::wire::{OrderCall, OrderReply, Read, View};
 
 use super::fleet::{Nodes, encode};
-use crate::limits::{READ_CALL_DEADLINE, READ_GRACE, READ_SETTLE, READ_SETTLE_PAUSE};
+use crate::limits::{READ_CALL_DEADLINE, READ_GRACE, READ_SETTLE, READ_SETTLE_PAUSE, READ_TRANSFER_DEADLINE};
 
 /// Why there is no reading.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -66,7 +66,8 @@ impl Nodes {
             })
             .collect();
         let mut round = Round { groups: BTreeMap::new(), answered: 0, failure: None };
-        let mut until = Instant::now() + READ_CALL_DEADLINE;
+        let started = Instant::now();
+        let mut until = started + READ_TRANSFER_DEADLINE;
         while let Ok(Some(reply)) = timeout_at(until, asked.next()).await {
             let view = match reply {
                 Ok(OrderReply::View(view)) => view,
@@ -80,6 +81,9 @@ impl Nodes {
             let group = round.groups.entry(encode(&view)).or_insert((view, 0));
             group.1 += 1;
             let is_agreed = round.groups.values().any(|(_, size)| *size >= self.facts.honest_quorum());
+            if is_agreed {
+                until = until.min(started + READ_CALL_DEADLINE);
+            }
             // Fewer may all be nodes that an entry has not reached.
             if is_agreed && round.answered >= majority {
                 until = until.min(Instant::now() + READ_GRACE);

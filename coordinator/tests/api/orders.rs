@@ -1,6 +1,6 @@
 //! Orders, their CRLs and packets, and stops, on their way to the sites.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use warifu_api::{PacketState, Problem, StopReportState};
 use warifu_coordinator::limits::PROPOSE_CALL_DEADLINE;
@@ -57,6 +57,19 @@ async fn a_crl_travels_in_pieces_after_its_order() {
     fixture.sites.fault(1, None);
     let again = fixture.client("authority").upload_crl(announced.body.id, vec![0]).await.unwrap_err();
     assert_eq!(code(&again), ("crl-chunk-unexpected", 409));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_piece_of_a_crl_that_is_long_on_its_way_is_waited_for_and_logged_once() {
+    let fixture = must_signing_fixture("").await;
+    let crl = vec![7; CRL_CHUNK_BYTES];
+    let announced = order(&fixture, 3, OrderCommand::update_crl(&crl, 1, None));
+    let client = fixture.client("authority");
+    client.order(&announced).await.unwrap();
+    let before = fixture.sites.index();
+    *fixture.sites.delay.lock() = PROPOSE_CALL_DEADLINE + Duration::from_millis(100);
+    assert_eq!(client.upload_crl(announced.body.id, crl).await.unwrap().applied, Applied::CrlActive);
+    assert_eq!(fixture.sites.index() - before, 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,8 +1,10 @@
 //! The calls.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use http::Method;
-use warifu_protocol::limits::CRLS_MAX;
+use warifu_protocol::limits::{CRL_CHUNK_BYTES, CRL_UPLOAD_MILLIS_MAX, CRLS_MAX};
 use warifu_protocol::wire::{CeremonyView, ObjectRef, SessionView};
 use warifu_protocol::{
     CardClosing, CeremonyId, CredentialId, DealingView, ImportPacket, Name, ObjectVersion, OpenSession, Order, OrderId,
@@ -86,15 +88,18 @@ impl ApiClient {
         self.post(paths::ORDERS, order).await
     }
 
-    /// Sends the CRL, in DER, that an applied order announced.
+    /// Sends the CRL, in DER, that an applied order announced. The deadline applies to each 256 KiB of it, up to ten
+    /// minutes in all: the answer comes when every piece has reached a majority of the sites, over links that may be slow.
     pub async fn upload_crl(&self, order: OrderId, der: Vec<u8>) -> Result<OrderAnswer, ApiError> {
-        self.call(
-            Method::POST,
-            &fill(paths::CRL, &[order.to_string()]),
-            Some("application/octet-stream"),
-            Bytes::from(der),
-        )
-        .await
+        let client = self.for_steps(der.len().div_ceil(CRL_CHUNK_BYTES), Duration::from_millis(CRL_UPLOAD_MILLIS_MAX));
+        client
+            .call(
+                Method::POST,
+                &fill(paths::CRL, &[order.to_string()]),
+                Some("application/octet-stream"),
+                Bytes::from(der),
+            )
+            .await
     }
 
     /// Sends a piece of the set of CRLs that an applied order announced; see [`warifu_protocol::CrlSet`]. May be

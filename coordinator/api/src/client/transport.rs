@@ -97,6 +97,12 @@ impl ApiClient {
         })
     }
 
+    /// The same client for a call that the cluster carries out in so many steps, each of which has the deadline.
+    pub(super) fn for_steps(&self, steps: usize, longest: Duration) -> Self {
+        let deadline = self.deadline.saturating_mul(u32::try_from(steps).unwrap_or(u32::MAX));
+        Self { deadline: deadline.min(longest).max(self.deadline), ..self.clone() }
+    }
+
     pub(super) async fn get<A: DeserializeOwned>(&self, path: &str) -> Result<A, ApiError> {
         self.call(Method::GET, path, None, Bytes::new()).await
     }
