@@ -18,6 +18,7 @@ mod scene;
 pub mod sign_latency;
 pub mod simulate;
 mod site;
+pub mod slow_links;
 pub mod state_size;
 mod story;
 pub mod torment;

@@ -7,10 +7,13 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use tokio::time::Instant;
+use warifu::clock::now;
+use warifu::credential::crl_command;
 use warifu::local_cluster::{LocalCluster, NODE_COMMAND, NewHolder, Process};
 use warifu_api::limits::CREDENTIALS_PAGE_MAX;
 use warifu_api::{ApiClient, ApiError, CredentialView};
 use warifu_node::admin::AdminReply;
+use warifu_pki::CertificateSerial;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Enrolment, Epoch, NodeId, OfficerRole, OrderCommand, SubjectFields};
 
@@ -138,6 +141,18 @@ impl Bulk<'_> {
     fn client(&self) -> anyhow::Result<ApiClient> {
         Ok(self.cluster.client(LocalCluster::CLIENT_CA, ANSWER_DEADLINE)?)
     }
+}
+
+/// Brings in a CRL of the cards' CA that has about this size and revokes no card in use.
+pub(crate) async fn bring_large_crl(cluster: &LocalCluster, bytes: u32) -> anyhow::Result<()> {
+    const ENTRY_BYTES: u32 = 35;
+    const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
+    let serial = |card: u32| CertificateSerial::new(&(1 << 120 | u128::from(card)).to_be_bytes());
+    let revoked = (0..bytes / ENTRY_BYTES).map(serial).collect::<Result<Vec<_>, _>>()?;
+    // The time is a number above that of every earlier CRL.
+    let der = cluster.jpki.crl(now().0, &revoked, now().minus(60_000), now().plus(DAY_MILLIS))?;
+    cluster.order(crl_command(&der, None)?, Some(&der)).await?;
+    Ok(())
 }
 
 /// Kills a node and takes its disk and keys away. Where they are is returned.

@@ -47,6 +47,8 @@ impl Faults {
     /// A bad line between continents: 75 ms each way, so 150 ms for a round trip, and 5 of 100 datagrams lost.
     pub const WIDE_AREA: Self =
         Self { loss_permille: 50, delay: Duration::from_millis(75), jitter: Duration::from_millis(10), ..Self::CLEAR };
+    /// The worst long link that a site may have: 100 ms each way, and 2 of 100 datagrams lost.
+    pub const LOSSY: Self = Self { loss_permille: 20, delay: Duration::from_millis(100), ..Self::CLEAR };
     /// A line that loses, doubles and reorders, as none should.
     pub const UNTIDY: Self = Self {
         loss_permille: 20,

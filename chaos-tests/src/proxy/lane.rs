@@ -57,7 +57,11 @@ impl Lane {
             self.weather.counts.lock().lost += 1;
             return Sent::Kept;
         }
-        let mut delay = faults.delay + self.part_of(faults.jitter);
+        let Some(queued) = self.weather.queue(self.from, self.to, datagram.len(), now) else {
+            self.weather.counts.lock().overflowed += 1;
+            return Sent::Kept;
+        };
+        let mut delay = queued + faults.delay + self.part_of(faults.jitter);
         if self.dice.permille(faults.reorder_permille) {
             self.weather.counts.lock().held += 1;
             delay += faults.hold;
@@ -192,6 +196,21 @@ mod tests {
         assert_eq!(lane.take(b"later", now), Sent::Kept);
         assert_eq!(weather.injected().cut, 2);
         assert!(!weather.between(TO, FROM, now).cut);
+    }
+
+    #[test]
+    fn a_slow_link_spaces_datagrams_by_their_size_and_loses_what_its_queue_cannot_hold() {
+        let (mut lane, weather, now) = lane(Faults::CLEAR);
+        weather.throttle(TO, 1_000_000);
+        for _ in 0..100 {
+            assert_eq!(lane.take(&[0; 1_250], now), Sent::Kept);
+        }
+        assert_eq!((lane.next_due(), lane.waiting.len()), (Some(now + Duration::from_millis(10)), 26));
+        assert_eq!(weather.injected().overflowed, 74);
+        assert_eq!(weather.queue(Party::Coordinator(0), TO, 1, now), None, "all senders share it");
+        assert_eq!(weather.queue(TO, FROM, 1_250, now), Some(Duration::from_millis(10)), "the other direction is free");
+        weather.clear();
+        assert_eq!(lane.take(b"x", now), Sent::Now);
     }
 
     #[test]

@@ -4,12 +4,14 @@
 //! (`[peers]`, `[node_addresses]`), so that a datagram's sender and receiver are known without looking into it. A
 //! connection has both directions in one link; faults go by who sends and who receives, whoever began the connection.
 
+mod bottleneck;
 mod faults;
 mod lane;
 mod link;
 mod mesh;
 mod weather;
 
+pub use bottleneck::SLOW_BITS_PER_SECOND;
 pub use faults::{Faults, Flapping};
 pub use lane::{Lane, Sent};
 pub use link::{Link, Route};

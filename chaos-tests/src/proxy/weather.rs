@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 use serde::Serialize;
 use tokio::time::Instant;
 use warifu_protocol::NodeId;
 
+use super::bottleneck::Bottleneck;
 use super::faults::Faults;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -30,6 +32,8 @@ impl fmt::Display for Party {
 #[derive(Debug, Default)]
 pub struct Weather {
     pairs: RwLock<BTreeMap<(Party, Party), Front>>,
+    /// The slow links of parties: for what each sends, and for what it receives.
+    bottlenecks: Mutex<BTreeMap<Party, [Bottleneck; 2]>>,
     pub(super) counts: Mutex<Injected>,
 }
 
@@ -66,7 +70,24 @@ impl Weather {
         self.set(other, one, faults);
     }
 
+    /// Puts a party behind a link of this capacity in each direction, which all its connections share.
+    pub fn throttle(&self, party: Party, bits_per_second: u32) {
+        self.bottlenecks.lock().insert(party, [Bottleneck::new(bits_per_second); 2]);
+    }
+
+    /// How long a datagram takes through the slow links of its sender and receiver; `None` if a queue is full.
+    pub(super) fn queue(&self, from: Party, to: Party, bytes: usize, now: Instant) -> Option<Duration> {
+        let (mut bottlenecks, mut at) = (self.bottlenecks.lock(), now);
+        for (direction, party) in [from, to].iter().enumerate() {
+            if let Some(link) = bottlenecks.get_mut(party) {
+                at = link[direction].pass(bytes, at)?;
+            }
+        }
+        Some(at - now)
+    }
+
     pub fn clear(&self) {
+        self.bottlenecks.lock().clear();
         self.pairs.write().clear();
     }
 

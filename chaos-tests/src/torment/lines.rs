@@ -15,7 +15,7 @@ use crate::scene::append;
 
 /// Opens the proxies of a founded cluster and names them in the configurations, before anything is started; with
 /// namespaces, each node listens in its own and nowhere else.
-pub(super) async fn lay(
+pub(crate) async fn lay(
     cluster: &mut LocalCluster,
     coordinators: u8,
     namespaces: Option<&Namespaces>,

@@ -4,7 +4,7 @@
 mod checker;
 mod desk;
 mod lines;
-mod namespaces;
+pub(crate) mod namespaces;
 mod nemesis;
 mod options;
 mod oracle;
@@ -17,6 +17,7 @@ mod taken;
 mod writers;
 
 pub use checker::Checked;
+pub(crate) use lines::lay;
 pub use nemesis::Nemesis;
 pub use options::Options;
 pub(crate) use plan::{Planned, plan};

@@ -62,6 +62,8 @@ pub enum Nemesis {
     SlowSites,
     /// The same on every line.
     WideArea,
+    /// One site, often the leader, has a link of 1 Mbit/s while a large CRL is brought in.
+    SlowLink,
     /// Loss, duplicates and reordering on every line.
     Untidy,
     /// Each directed pair of lines has faults of its own, some are cut.
@@ -200,6 +202,7 @@ impl Nemesis {
             Self::Deaf => network::deaf(stage).await,
             Self::Flapping => network::flapping(stage).await,
             Self::SlowSites => network::slow_sites(stage).await,
+            Self::SlowLink => network::slow_link(stage).await,
             Self::WideArea => network::everywhere(stage, Faults::WIDE_AREA).await,
             Self::Untidy => network::everywhere(stage, Faults::UNTIDY).await,
             Self::Storm => network::storm(stage).await,

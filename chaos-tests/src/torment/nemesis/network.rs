@@ -7,8 +7,8 @@ use tokio::time::{Instant, sleep};
 use warifu_protocol::NodeId;
 
 use super::{Injection, named};
-use crate::proxy::{Faults, Flapping, Party};
-use crate::site::metric;
+use crate::proxy::{Faults, Flapping, Party, SLOW_BITS_PER_SECOND};
+use crate::site::{bring_large_crl, metric};
 use crate::torment::stage::Stage;
 
 /// How long a flapping line is up and down.
@@ -16,6 +16,8 @@ const UP: Duration = Duration::from_millis(700);
 const DOWN: Duration = Duration::from_millis(400);
 /// Time for a majority to replace a leader: some elections on a busy machine.
 const LEADER_DEADLINE: Duration = Duration::from_secs(60);
+/// Size of the CRL that crosses a slow link: five seconds of it.
+const CRL_BYTES: u32 = 600_000;
 /// How often nodes are asked who leads.
 const POLL: Duration = Duration::from_millis(100);
 
@@ -91,6 +93,20 @@ pub(super) async fn slow_sites(stage: &mut Stage) -> anyhow::Result<Injection> {
     let nodes = stage.draw(stage.taken.spare(), None);
     stage.among(&Stage::parties(&nodes), &stage.mesh.parties(), Faults::WIDE_AREA);
     over(stage, named(&nodes)).await
+}
+
+/// One site has the slowest link that the manual allows, and a CRL has to cross it.
+pub(super) async fn slow_link(stage: &mut Stage) -> anyhow::Result<Injection> {
+    let node = if stage.dice.permille(500) { stage.leader().await? } else { stage.draw_one()? };
+    stage.mesh.weather().throttle(Party::Node(node), SLOW_BITS_PER_SECOND);
+    let since = Instant::now();
+    let outcome = match bring_large_crl(&stage.scene.cluster, CRL_BYTES).await {
+        Ok(()) => format!("a CRL came in within {:.1} s", since.elapsed().as_secs_f64()),
+        // Earlier faults may not have healed.
+        Err(error) if stage.is_restless => format!("a CRL did not come in: {error}"),
+        Err(error) => return Err(error.context(format!("a CRL, with node {node} on a slow link"))),
+    };
+    over(stage, format!("node {node}; {outcome}")).await
 }
 
 /// Each directed pair has faults of its own, and some are cut: nobody promises that enough sites hear each other
