@@ -81,6 +81,8 @@ pub struct RaftStatus {
     pub last_log_index: Option<u64>,
     /// Last entry that is known here to be committed.
     pub committed: Option<LogPosition>,
+    /// Whether the leader has committed entries that have not arrived here yet.
+    pub is_behind: bool,
     /// Last entry applied here.
     pub applied: Option<LogPosition>,
     /// Last entry in the kept snapshot.
@@ -312,6 +314,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
             term: metrics.current_term,
             last_log_index: metrics.last_log_index,
             committed: metrics.local_committed.as_ref().map(LogPosition::of),
+            is_behind: metrics.cluster_committed.map(|id| id.index) > metrics.last_log_index,
             applied: metrics.last_applied.as_ref().map(LogPosition::of),
             snapshot: metrics.snapshot.as_ref().map(LogPosition::of),
             purged: metrics.purged.as_ref().map(LogPosition::of),

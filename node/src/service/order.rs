@@ -186,12 +186,14 @@ impl OrderService {
             }
             _ => false,
         };
-        let up_to_date = raft.leader.is_some() && applied == raft.last_log_index;
+        let up_to_date = raft.leader.is_some() && !raft.is_behind && applied == raft.last_log_index;
         if !up_to_date && !is_closed {
             return None;
         }
         let outcome = registry::apply(&mut Overlay::new(&view), u64::MAX, bytes).ok()?;
         match outcome.verdict.outcome {
+            // The piece before it may be on its way here over a slow link; only the leader knows.
+            Err(Refusal::CrlChunkUnexpected { index, next: Some(next) }) if next < index && !raft.is_leader => None,
             Err(refusal) => (up_to_date && !outcome.ends_something).then_some(Trial::Refused(refusal)),
             done @ Ok(_) => is_closed.then_some(Trial::Done(Verdict { index: applied?, outcome: done })),
         }
