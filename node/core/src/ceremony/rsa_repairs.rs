@@ -307,3 +307,24 @@ impl<M: OneTimeKeys> fmt::Debug for RsaRepairs<M> {
         write!(f, "RsaRepairs(node {}, {} keys, <redacted>)", self.identity.node(), self.partial.len())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ceremony::tests::{START, identity, node};
+    use crate::registry::MemoryStore;
+
+    #[test]
+    fn fewer_keys_are_asked_for_while_answers_come_too_late() {
+        let mut repairs = RsaRepairs::new(identity(1), SystemKeys);
+        let ask = |repairs: &mut RsaRepairs, turn: u64| {
+            let lacking = (0..16).map(|id| ((CredentialId::new([id; 16]), Epoch(1)), vec![node(2)])).collect();
+            let asked = repairs.ask(START.plus(turn * ANSWER_MILLIS), lacking);
+            let Some(CeremonyEffect::AskShares { keys, .. }) = asked else { panic!("nobody is asked") };
+            keys.len()
+        };
+        assert_eq!([0, 1, 2, 3, 4, 5].map(|turn| ask(&mut repairs, turn)), [16, 8, 4, 2, 1, 1]);
+        repairs.answered(node(2), &[], &MemoryStore::default()).expect("the store works");
+        assert_eq!(ask(&mut repairs, 6), 2);
+    }
+}
