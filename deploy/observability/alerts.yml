@@ -199,6 +199,34 @@ groups:
           summary: "{{ $value }} keys are due for a refresh and have been for a day."
           runbook: "deploy/runbooks/refresh-due.md"
 
+      # Attempts in between may name other sites, or none.
+      - alert: WarifuRsaRefreshStalled
+        expr: max by (peer) (max_over_time(warifu_node_rsa_refresh_waits_for[3m])) == 1
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The refresh of RSA keys waits for site {{ $labels.peer }}; old shares stay valid, and new sites have none."
+          runbook: "deploy/runbooks/rsa-refresh-stalled.md"
+
+      # The counter appears with its first entry, which increase() does not see.
+      - alert: WarifuRsaRefreshForeignKey
+        expr: >-
+          max(increase(warifu_node_entries_applied_total{kind="rsa-refresh-foreign-key",outcome="applied"}[1h]) > 0
+          or (warifu_node_entries_applied_total{kind="rsa-refresh-foreign-key",outcome="applied"}
+          unless warifu_node_entries_applied_total{kind="rsa-refresh-foreign-key",outcome="applied"} offset 1h))
+        labels: { severity: page }
+        annotations:
+          summary: "A site found a one-time key in its name that it did not make; its keys may be stolen."
+          runbook: "deploy/runbooks/rsa-refresh-stalled.md"
+
+      - alert: WarifuBackupMissing
+        expr: warifu_node_backup_missing == 1
+        for: 1h
+        labels: { severity: ticket }
+        annotations:
+          summary: "Site {{ $labels.site }} has no backup under its current key-encryption key."
+          runbook: "deploy/runbooks/restore.md"
+
       - alert: WarifuMembersChanging
         expr: min(warifu_node_members_changing) == 1
         for: 15m

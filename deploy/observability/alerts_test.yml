@@ -367,6 +367,51 @@ tests:
               summary: "No node leads: nothing can be ordered and no session opened. Open sessions go on signing."
               runbook: "deploy/runbooks/no-leader.md"
 
+  - name: a refresh of RSA keys that waits for one site, and named another once
+    interval: 1m
+    input_series:
+      - series: 'warifu_node_rsa_refresh_waits_for{job="warifu-node",instance="s1:7500",site="1",peer="5",cause="overdue"}'
+        values: "1x30"
+      - series: 'warifu_node_rsa_refresh_waits_for{job="warifu-node",instance="s1:7500",site="1",peer="2",cause="aborted"}'
+        values: "1 1 stale"
+      - series: 'warifu_node_entries_applied_total{job="warifu-node",instance="s1:7500",site="1",kind="rsa-refresh-foreign-key",outcome="applied"}'
+        values: "_x10 1x120"
+    alert_rule_test:
+      - { eval_time: 9m, alertname: WarifuRsaRefreshStalled }
+      - eval_time: 11m
+        alertname: WarifuRsaRefreshStalled
+        exp_alerts:
+          - exp_labels: { severity: ticket, peer: "5" }
+            exp_annotations:
+              summary: "The refresh of RSA keys waits for site 5; old shares stay valid, and new sites have none."
+              runbook: "deploy/runbooks/rsa-refresh-stalled.md"
+      - { eval_time: 9m, alertname: WarifuRsaRefreshForeignKey }
+      - eval_time: 11m
+        alertname: WarifuRsaRefreshForeignKey
+        exp_alerts:
+          - exp_labels: { severity: page }
+            exp_annotations:
+              summary: "A site found a one-time key in its name that it did not make; its keys may be stolen."
+              runbook: "deploy/runbooks/rsa-refresh-stalled.md"
+      - { eval_time: 80m, alertname: WarifuRsaRefreshForeignKey }
+
+  - name: a rotation that no backup follows
+    interval: 1m
+    input_series:
+      - series: 'warifu_node_backup_missing{job="warifu-node",instance="s1:7500",site="1"}'
+        values: "0x5 1x70"
+      - series: 'warifu_node_backup_missing{job="warifu-node",instance="s2:7500",site="2"}'
+        values: "0x5 1x20 0x50"
+    alert_rule_test:
+      - { eval_time: 60m, alertname: WarifuBackupMissing }
+      - eval_time: 70m
+        alertname: WarifuBackupMissing
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: "warifu-node", instance: "s1:7500", site: "1" }
+            exp_annotations:
+              summary: "Site 1 has no backup under its current key-encryption key."
+              runbook: "deploy/runbooks/restore.md"
+
   - name: a key-encryption key that cannot be written to
     interval: 1m
     input_series:

@@ -65,7 +65,7 @@ impl ConsentService {
         check(&view, &self.identity, order, clock::now())?;
         let mut lines = describe::order(&order.body);
         lines.push("against the cluster as this node knows it:".to_owned());
-        lines.extend(view.cluster()?.describe_change(&order.body.command).into_iter().map(|line| format!("  {line}")));
+        lines.extend(describe::change(&view.cluster()?, &order.body).into_iter().map(|line| format!("  {line}")));
         let warnings = officer_reserve::warnings_after(&view.cluster()?, &order.body.command);
         lines.extend(warnings.iter().map(|warning| format!("warning: {warning}")));
         lines.push(format!("approved so far by {}", approvers(order)));
@@ -117,7 +117,7 @@ fn check<S: StateStore>(
         Err(refusal) => return Err(refusal.into()),
     }
     cluster.verify_consents(order)?;
-    cluster.revised(body)?;
+    registry::check_rsa_fits(state, &cluster.revised(body)?)??;
     if order.consents.iter().any(|consent| consent.node == identity.node()) {
         return Err(ConsentError::GivenAlready);
     }

@@ -15,6 +15,7 @@ use crate::background::Bulk;
 use crate::background::destroy::DestroyService;
 use crate::background::pace::Pace;
 use crate::background::retention::Retention;
+use crate::background::shred::ShredService;
 use crate::clock::{self, ClockWatch};
 use crate::cluster::current::{CurrentCluster, OwnKeys};
 use crate::cluster::leader_news::LeaderNews;
@@ -252,6 +253,8 @@ impl Node {
         tokio::spawn(Arc::clone(&self.ceremonies).run(self.replicated.progress(), self.stopping.subscribe()));
         tokio::spawn(Arc::clone(&self.stops).run(self.stopping.subscribe()));
         tokio::spawn(Arc::new(DestroyService::new(self.context.clone())).run(self.stopping.subscribe()));
+        let shred = ShredService::new(self.context.clone(), Arc::clone(&self.custodian));
+        tokio::spawn(Arc::new(shred).run(self.stopping.subscribe()));
         tokio::spawn(Arc::new(Retention::new(self.context.clone())).run(self.stopping.subscribe()));
         tokio::spawn(membership::run(self.raft.clone(), Arc::clone(&self.context.current), self.stopping.subscribe()));
         tokio::spawn(stale_leader::run(self.raft.clone(), Arc::clone(&self.stale), self.stopping.subscribe()));

@@ -90,6 +90,9 @@ impl Pages {
         if let Ok(damaged) = self.local.damaged_shares() {
             metrics.shares_damaged.set(gauge(damaged.len() as u64));
         }
+        if let Ok(lacks_backup) = self.local.lacks_backup() {
+            metrics.backup_missing.set(lacks_backup.into());
+        }
         if let Ok(kek) = self.local.kek_status() {
             metrics.kek_unlocked.set(i64::from(kek.unlocked));
             metrics.kek_writable.set(i64::from(kek.unlocked && kek.unwritable.is_none()));

@@ -9,6 +9,7 @@ use prometheus::{
     TextEncoder,
 };
 use warifu_core::ceremony::RsaRefreshProgress;
+use warifu_protocol::health::RefreshProgress;
 
 /// All metrics of a node.
 #[derive(Clone)]
@@ -66,6 +67,8 @@ pub struct NodeMetrics {
     pub kek_records_left: IntGauge,
     /// KEK generations that are retired and not destroyed yet.
     pub kek_retired: IntGauge,
+    /// 1 when there are shares and no backup under the current KEK generation.
+    pub backup_missing: IntGauge,
     /// Stops that this node was sent and obeyed, by outcome.
     pub stops: IntCounterVec,
     /// Stops that this node obeys and the log does not have.
@@ -152,10 +155,12 @@ impl NodeMetrics {
         *last = progress;
     }
 
-    /// Where the refresh of RSA keys stands.
+    /// Where the refreshes stand, for the node's health.
     #[must_use]
-    pub fn rsa_refresh(&self) -> RsaRefreshProgress {
-        self.rsa_refresh.lock().clone()
+    pub fn refresh_progress(&self) -> RefreshProgress {
+        let rsa = self.rsa_refresh.lock();
+        let waits_for = rsa.waits_for.iter().map(|(site, _)| *site).collect();
+        RefreshProgress { due: u64::try_from(self.refreshes_due.get()).unwrap_or(0), rsa_due: rsa.due, waits_for }
     }
 
     /// Registers all metrics.
@@ -253,6 +258,10 @@ impl NodeMetrics {
                 "warifu_node_kek_retired_generations",
                 "KEK generations that are retired and not destroyed yet",
             )?,
+            backup_missing: gauge(
+                "warifu_node_backup_missing",
+                "1 when this node has shares and no backup was made under the current key-encryption key",
+            )?,
             stops: counters(
                 "warifu_node_stops_total",
                 "Stops obeyed directly, by whether a receipt was given",
@@ -291,7 +300,7 @@ impl NodeMetrics {
             rsa_refresh_waits_for: gauges(
                 "warifu_node_rsa_refresh_waits_for",
                 "1 for each site that holds up the refresh of RSA keys, by cause",
-                &["site", "cause"],
+                &["peer", "cause"],
             )?,
             rsa_refresh: Arc::default(),
             members_changing: gauge(

@@ -374,12 +374,14 @@ pub struct StatusAnswer {
     /// Conditions that need attention before they refuse anybody. Since interface version 3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warnings: Option<Vec<String>>,
+    /// The refreshes in the background, if enough nodes report them. Since interface version 3.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refresh: Option<warifu_protocol::health::RefreshProgress>,
     /// Every node of the roster.
     pub nodes: Vec<NodeReport>,
 }
 
-/// RSA keys whose shares so many sites have. These shares are not renewed: when a site leaves, its keys rest on the
-/// others.
+/// RSA keys whose shares so many sites have. After a change of sites that is fewer than all, until the keys are refreshed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct RsaKeysAtSites {
     /// Sites that have the shares.

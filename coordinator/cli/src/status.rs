@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use warifu_api::{NodeReport, RsaKeysAtSites, StatusAnswer};
-use warifu_protocol::health::LAG_MILLIS_MAX;
+use warifu_protocol::health::{LAG_MILLIS_MAX, RefreshProgress};
 
 use crate::connection::{ConnectionArgs, ConnectionError};
 use crate::console::{Console, table};
@@ -59,7 +59,21 @@ fn text(status: &StatusAnswer) -> String {
     lines.extend(status.warnings.iter().flatten().map(|text| format!("WARNING: {text}")));
     lines.extend(status.refused_to_some.iter().flatten().map(|text| format!("REFUSED TO SOME: {text}")));
     lines.extend(status.rsa_keys.iter().flatten().map(|at| rsa_keys(*at, status.threshold)));
+    lines.extend(status.refresh.iter().flat_map(refresh));
     lines.join("\n")
+}
+
+fn refresh(RefreshProgress { due, rsa_due, waits_for }: &RefreshProgress) -> Vec<String> {
+    let mut lines = Vec::new();
+    if *due > 0 {
+        lines.push(format!("{due} keys are due for a refresh, {rsa_due} of them RSA keys"));
+    }
+    if !waits_for.is_empty() {
+        let sites: Vec<String> = waits_for.iter().map(ToString::to_string).collect();
+        let sites = sites.join(", ");
+        lines.push(format!("THE REFRESH OF RSA KEYS WAITS FOR site {sites}: see the runbook rsa-refresh-stalled"));
+    }
+    lines
 }
 
 fn rsa_keys(at: RsaKeysAtSites, threshold: u8) -> String {
@@ -185,6 +199,7 @@ mod tests {
             rsa_keys: None,
             tree_signatures: None,
             suites: None,
+            refresh: None,
             warnings: None,
             nodes: nodes.collect(),
         }
@@ -205,6 +220,19 @@ mod tests {
             said.contains("SIGNING IS NOT POSSIBLE: no leader") && said.contains("NOT POSSIBLE, for the same reason"),
             "{said}"
         );
+    }
+
+    #[test]
+    fn it_says_how_many_keys_are_due_and_whom_their_refresh_waits_for() {
+        let said = |due, waits_for| {
+            text(&StatusAnswer {
+                refresh: Some(RefreshProgress { due, rsa_due: due / 2, waits_for }),
+                ..answer(&[], 0)
+            })
+        };
+        assert!(!said(0, Vec::new()).to_lowercase().contains("refresh"));
+        assert!(said(8, Vec::new()).ends_with("8 keys are due for a refresh, 4 of them RSA keys"));
+        assert!(said(8, Vec::from_iter(NodeId::new(5))).contains("THE REFRESH OF RSA KEYS WAITS FOR site 5:"));
     }
 
     #[test]

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::{Extension, Json};
 use warifu_api::{ApiVersion, NodeReport, Problem, RsaKeysAtSites, StatusAnswer};
+use warifu_protocol::health::RefreshProgress;
 
 use super::answer::ProblemAnswer;
 use super::app::App;
@@ -47,6 +48,7 @@ pub(super) async fn status(
             lag_millis: report.map(|report| report.lag_millis),
         });
     }
+    let refreshes = members.iter().filter_map(|node| probes.get(node)?.report()?.health.refresh.as_ref());
     Ok(Json(StatusAnswer {
         cluster: facts.cluster,
         coordinator: facts.coordinator.clone(),
@@ -62,6 +64,7 @@ pub(super) async fn status(
         tree_signatures: (version >= ApiVersion::V2).then_some(app.nodes.take_tree_signatures()),
         suites: is_v3.then_some(readiness.suites),
         warnings: is_v3.then_some(readiness.warnings),
+        refresh: RefreshProgress::attested(refreshes, facts.liars).filter(|_| is_v3).cloned(),
         nodes,
     }))
 }

@@ -2,11 +2,12 @@
 //! approving.
 
 use warifu_protocol::limits::INTERMEDIATES_MAX;
-use warifu_protocol::{AuthenticatorKind, Blob, OrderBody, OrderCertificates};
+use warifu_protocol::{AuthenticatorKind, Blob, ClusterRecord, OrderBody, OrderCertificates};
 
 use warifu_pki::{Certificate, CertificateError, DistinguishedName};
 
 use crate::printable;
+use crate::registry::rsa_misfit;
 
 /// The order in words, one fact a line: [`OrderBody::describe`] with the names, dates and roles of the certificates
 /// that it carries.
@@ -35,6 +36,41 @@ pub fn order(body: &OrderBody) -> Vec<String> {
     };
     let after_headline = 1.min(lines.len());
     lines.splice(after_headline..after_headline, facts);
+    lines
+}
+
+/// What the order changes in the cluster as it stands and, if sites come or go, what that means for the keys of each
+/// suite.
+#[must_use]
+pub fn change(cluster: &ClusterRecord, body: &OrderBody) -> Vec<String> {
+    let mut lines = cluster.describe_change(&body.command);
+    let Some(revised) = cluster.revised(body).ok().filter(|revised| revised.node_ids() != cluster.node_ids()) else {
+        return lines;
+    };
+    let (sites, threshold) = (revised.nodes.len(), usize::from(revised.threshold.0));
+    lines.push(format!(
+        "afterwards {threshold} of {sites} sites sign, and {} may fail",
+        sites.saturating_sub(threshold)
+    ));
+    let goes = cluster.nodes.iter().any(|node| revised.node(node.id).is_none());
+    lines.push(match rsa_misfit(cluster, &revised) {
+        Some(refusal) => format!("RSA keys: THE SITES REFUSE THIS ORDER WHILE THERE IS ONE: {refusal}"),
+        None => format!(
+            "RSA keys: all are refreshed in the background, which needs ALL {sites} sites running version 0.3.0 or later; \
+             until then only the remaining old sites sign with them"
+        ),
+    });
+    lines.push(if goes {
+        format!("Ed25519 keys: all are refreshed in the background, which needs {} sites that hold them", threshold + 1)
+    } else {
+        format!("Ed25519 keys: a new site gets its shares in the background, from {threshold} sites that hold them")
+    });
+    if goes {
+        lines.push(
+            "a removed site's shares stay valid until these refreshes end: keep its disk safe, then destroy it"
+                .to_owned(),
+        );
+    }
     lines
 }
 

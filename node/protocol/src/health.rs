@@ -24,6 +24,30 @@ pub struct NodeHealth {
     pub reasons: Vec<Reason>,
     /// All keys in use; `None` while the node is still counting them.
     pub keys: Option<Vec<KeyGroup>>,
+    /// `None` for a node of version 1 or 2.
+    pub refresh: Option<RefreshProgress>,
+}
+
+/// The refreshes that run in the background, as a node last counted them.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct RefreshProgress {
+    /// Keys of all suites that are due for new shares.
+    pub due: u64,
+    /// The RSA keys among them.
+    pub rsa_due: u64,
+    /// The nodes that hold up the refresh of RSA keys. They are hints: a lying node can accuse an honest one.
+    pub waits_for: Vec<NodeId>,
+}
+
+impl RefreshProgress {
+    /// The least advanced progress that remains once the worst reports, as many as may be lies, are left out.
+    #[must_use]
+    pub fn attested<'a>(reports: impl Iterator<Item = &'a Self>, liars: u8) -> Option<&'a Self> {
+        let mut reports: Vec<&Self> = reports.collect();
+        reports.sort_by_key(|report| (!report.waits_for.is_empty(), report.due));
+        reports.into_iter().nth_back(usize::from(liars))
+    }
 }
 
 /// One reason why a node is not ready.
@@ -112,7 +136,7 @@ impl NodeHealth {
             let known = RELEASED_SENTENCES.iter().find(|(start, _)| text.starts_with(start));
             Reason { cause: known.map_or(Cause::Other, |(_, cause)| *cause), text: text.clone() }
         };
-        Self { reasons: status.reasons.iter().map(reason).collect(), status, keys: None }
+        Self { reasons: status.reasons.iter().map(reason).collect(), status, keys: None, refresh: None }
     }
 
     /// The text of the first reason with this cause.
@@ -200,6 +224,14 @@ mod tests {
     fn a_liar_cannot_make_others_lag() {
         assert_eq!(attested_index([7, u64::MAX, 9].into_iter(), 1), Some(9));
         assert_eq!(attested_index([u64::MAX].into_iter(), 1), None);
+    }
+
+    #[test]
+    fn a_liar_can_neither_invent_a_stalled_refresh_nor_hide_one() {
+        let idle = RefreshProgress::default();
+        let stalled = RefreshProgress { due: 9, rsa_due: 9, waits_for: Vec::from_iter(NodeId::new(5)) };
+        assert_eq!(RefreshProgress::attested([&idle, &stalled, &idle].into_iter(), 1), Some(&idle));
+        assert_eq!(RefreshProgress::attested([&stalled, &idle, &stalled].into_iter(), 1), Some(&stalled));
     }
 
     #[test]

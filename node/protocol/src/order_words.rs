@@ -36,6 +36,9 @@ pub(crate) fn replace_store(node: &NodeEntry, store: StoreId) -> Vec<String> {
         format!("  new store {store}"),
         node_line(node),
         "  its old disk and its old keys are refused from then on; its shares must be repaired".to_owned(),
+        "  Ed25519 keys: repaired and then refreshed in the background".to_owned(),
+        "  RSA keys: repaired and refreshed too; the refresh needs ALL sites running version 0.3.0 or later".to_owned(),
+        "  the shares on the old disk stay valid until these refreshes end".to_owned(),
     ]
 }
 

@@ -74,6 +74,7 @@ impl RsaRefreshMessage {
             Self::Pieces(_) => "rsa-refresh-pieces",
             Self::Confirm { .. } => "rsa-refresh-confirmed",
             Self::Receipt => "rsa-refresh-receipt",
+            Self::Abort(RsaRefreshFault::ForeignKey) => "rsa-refresh-foreign-key",
             Self::Abort(_) => "rsa-refresh-aborted",
             Self::Overdue => "rsa-refresh-overdue",
         }

@@ -5,6 +5,7 @@ pub(crate) mod census;
 pub mod destroy;
 pub mod pace;
 pub mod retention;
+pub mod shred;
 pub mod work;
 
 use std::sync::Arc;

@@ -181,8 +181,7 @@ impl KekManager {
             let wait = if ended { SCHEDULE_INTERVAL } else { UNFINISHED_RETRY };
             let asked = tokio::time::timeout(wait, self.asked.notified()).await.is_ok();
             if asked || (ended && self.ask_whether_due().await) {
-                let outcome = self.local.shred().await;
-                self.note(outcome);
+                self.rotate_now().await;
                 self.report.lock().waiting = false;
             }
         }
@@ -192,6 +191,12 @@ impl KekManager {
     pub fn rotate(&self) {
         self.report.lock().waiting = true;
         self.asked.notify_one();
+    }
+
+    /// Rotates now, and returns whether the old generations are destroyed. A failure is logged.
+    pub async fn rotate_now(&self) -> bool {
+        let outcome = self.local.shred().await;
+        self.note(outcome)
     }
 
     /// How things stand. Reads the store.

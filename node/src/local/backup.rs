@@ -23,7 +23,7 @@ use warifu_protocol::{AuditEntry, AuditEvent, ClusterId, CredentialId, NodeId, S
 use super::destroyed::is_destroyed;
 use super::shares::{DAMAGED, SHARES, parse_share_key};
 use super::vault::{WRAPPED, context, store_wrapped};
-use super::{LocalStore, LocalStoreError, audit};
+use super::{LocalStore, LocalStoreError, Mark, audit};
 use crate::clock;
 use crate::kek::{KekError, KekGeneration, KekProvider, RecordSealer, SealError, WrappedKey};
 use crate::store::StoreError;
@@ -185,7 +185,19 @@ impl LocalStore {
         self.database.write_blocking(move |transaction| audit::append_plain(transaction, &entry))?;
         out.inner.write_all(digest.as_bytes()).map_err(failed)?;
         out.inner.flush().map_err(failed)?;
+        let oldest = header.record_keys.first().map_or(0, |(generation, _)| generation.0);
+        self.set_mark(Mark::BackupGeneration, oldest.into())?;
         Ok(summary(&header, digest))
+    }
+
+    /// Whether there are shares, and no backup was made under the current KEK generation alone. Older backups end with
+    /// their generations.
+    ///
+    /// # Errors
+    /// When the store fails.
+    pub fn lacks_backup(&self) -> Result<bool, LocalStoreError> {
+        let Some(current) = self.kek_status()?.current else { return Ok(false) };
+        Ok(self.share_count()? > 0 && self.mark(Mark::BackupGeneration)? != u64::from(current.0))
     }
 
     /// Puts a backup's shares and record keys into this store, which must be locked and without shares. Everything is

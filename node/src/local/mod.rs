@@ -6,6 +6,7 @@ mod backup;
 mod check;
 mod destroyed;
 mod holds;
+mod marks;
 mod meta;
 mod rotation;
 mod shares;
@@ -16,6 +17,7 @@ mod vault;
 
 pub use backup::{BackupError, BackupHeader, BackupSummary, RestoredShares};
 pub use check::LocalDamage;
+pub use marks::Mark;
 pub use meta::{BOOTS_KEPT_MAX, StartRecord, StoreMeta, draw_boot};
 pub use rotation::Shredded;
 pub use superseded::{ShareStanding, Swept};

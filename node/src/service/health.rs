@@ -34,7 +34,8 @@ impl OrderService {
         let service = Arc::clone(self);
         crate::blocking::run(move || {
             let reasons = service.reasons();
-            NodeHealth { status: service.status_with(&reasons), reasons, keys: service.context.state.key_groups() }
+            let (keys, refresh) = (service.context.state.key_groups(), service.context.metrics.refresh_progress());
+            NodeHealth { status: service.status_with(&reasons), reasons, keys, refresh: Some(refresh) }
         })
         .await
     }

@@ -17,6 +17,7 @@ mod snapshot_judge;
 mod stop;
 
 pub use all_cores::AllCores;
+pub(crate) use background::share_standing;
 pub use ceremony::CeremonyService;
 pub use confirm::{ConfirmService, announcement};
 pub use context::NodeContext;

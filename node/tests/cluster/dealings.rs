@@ -2,6 +2,8 @@
 
 use anyhow::Context as _;
 use rand_core::OsRng;
+use warifu_node::admin::{AdminRequest, RotationOutcome};
+use warifu_node::kek::KekGeneration;
 use warifu_pki::{CertificateKey, assemble_csr, render_csr, verify_csr};
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::wire::{
@@ -12,11 +14,12 @@ use warifu_protocol::{
     Blob, Command, DealingView, DealtKey, Enrolment, KeyMaking, KeyPacket, KeyToDeal, NodeId, NonceId, OrderCommand,
     OrderId, Refusal, Sha256, SubjectFields, TestedKey, seal_packet,
 };
-use warifu_testkit::{eventually, until_some};
+use warifu_testkit::{eventually, until, until_some};
 use warifu_threshold::PublicKeyBytes;
 use warifu_threshold::rsa::{Gathering, KeySize, KeyState, Members, Part, SecretKey, SiteSet};
 
 use crate::health::until_counted;
+use crate::kek::custody;
 use crate::roster::lose_and_replace;
 use crate::signing::{CREDENTIAL, answer, until_credential};
 use crate::support::{TestCluster, name, node_id};
@@ -163,5 +166,12 @@ async fn a_dealt_key_is_in_use_once_it_has_signed_and_is_refreshed_after_a_site_
     let is_refreshed = |later: &CredentialView| later.epoch > view.epoch && later.holders == view.holders;
     let refreshed = until_credential(&cluster, node_id(2), "refreshed", is_refreshed).await?;
     until_counted(&cluster, node_id(4), KeyAlgorithm::Rsa, &[1, 2, 3, 4, 5]).await?;
-    sign_csr(&cluster, &refreshed, [1, 4, 5]).await
+    sign_csr(&cluster, &refreshed, [1, 4, 5]).await?;
+
+    // A site that was never lost has erased its old shares and rotated its key-encryption key.
+    let socket = cluster.config(node_id(2)).admin_socket();
+    let rotation = until_some("a rotation", async || Ok(custody(&socket, AdminRequest::Kek).await?.last)).await?;
+    assert!(matches!(rotation, RotationOutcome::Done { current: KekGeneration(2), resealed: 1, .. }), "{rotation:?}");
+    until("no key to be due", async || Ok(cluster.work(node_id(2)).await?.refreshes_due == 0)).await?;
+    sign_csr(&cluster, &refreshed, [2, 3, 4]).await
 }

@@ -13,7 +13,7 @@ use warifu_testkit::until;
 use crate::signing::{answer, csr_item, enrolled, sign, until_generated_at};
 use crate::support::node_id;
 
-async fn custody(socket: &Path, request: AdminRequest) -> anyhow::Result<CustodyStatus> {
+pub(crate) async fn custody(socket: &Path, request: AdminRequest) -> anyhow::Result<CustodyStatus> {
     match admin::ask(socket, &request).await? {
         AdminReply::Kek(status) => Ok(*status),
         other => bail!("{other:?}"),

@@ -171,3 +171,17 @@ fn what_is_foreign_or_damaged_is_refused_and_leaves_nothing() {
     forged.extend(warifu_protocol::canonical::sha256(&forged));
     assert!(is_damaged(&forged), "a forged digest");
 }
+
+#[test]
+fn a_backup_is_missing_until_one_is_made_and_again_after_each_rotation() {
+    let site = Site::new();
+    assert!(!must_found(node(1), CLUSTER).lacks_backup().unwrap(), "there is nothing to back up");
+    for name in ["first", "second"] {
+        assert!(site.store.lacks_backup().unwrap());
+        assert!(site.store.write_backup(&mut [0; 100][..], Path::new("full")).is_err());
+        assert!(site.store.lacks_backup().unwrap(), "one that broke off does not count");
+        site.backup(name);
+        assert!(!site.store.lacks_backup().unwrap());
+        site.runtime.block_on(site.store.shred()).unwrap();
+    }
+}

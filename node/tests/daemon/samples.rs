@@ -76,6 +76,9 @@ fn every_alert_is_on_a_metric_that_exists() -> anyhow::Result<()> {
     metrics.crls_stale.with_label_values(&["CN=CA"]).set(1);
     metrics.crl_missing.with_label_values(&["CN=CA"]).set(1);
     metrics.snapshots_refused.with_label_values(&["forged"]).inc();
+    metrics.entries_applied.with_label_values(&["rsa-refresh-foreign-key", "applied"]).inc();
+    let waits_for = vec![(warifu_testkit::node(5), "overdue")];
+    metrics.set_rsa_refresh(warifu_core::ceremony::RsaRefreshProgress { due: 1, failures: 1, waits_for });
     let page = metrics.render()?;
     for name in alerted("warifu_node_") {
         assert!(page.contains(&format!("# TYPE warifu_node_{name} ")), "no metric {name}");

@@ -144,7 +144,7 @@ pub enum CredentialCommand {
     Revoke(#[command(flatten)] OneArgs),
     /// Give the sites new shares of these keys; keys and certificates stay, and old shares are worth nothing afterwards
     #[command(
-        after_help = "All credentials must be held by the same sites, at least one more than sign. Needs two security officers.\n\nExample:\n  warifu credential refresh 6f1e... 8c02... --genesis genesis.toml --order-out refresh.json"
+        after_help = "Needs two security officers. Ed25519 keys must all be held by the same t + 1 or more sites. RSA keys are refreshed in the background, once all sites are up; `warifu status` shows the progress.\n\nExample:\n  warifu credential refresh 6f1e... 8c02... --genesis genesis.toml --order-out refresh.json"
     )]
     Refresh {
         /// The credentials
@@ -157,7 +157,7 @@ pub enum CredentialCommand {
     /// Have every key refreshed that has its shares now, or every key of which one site was given shares; the nodes do
     /// it in the background
     #[command(
-        after_help = "One order of two security officers for any number of keys. Progress: `warifu-node admin work` at a node, `refreshes_due`.\n\nExamples:\n  warifu credential refresh-all --genesis genesis.toml --order-out refresh.json\n  warifu credential refresh-all --held-by 3 --genesis genesis.toml --order-out refresh.json"
+        after_help = "One order of two security officers for any number of keys. `warifu status` shows the progress. Each site then rotates its key-encryption key, and needs a new backup.\n\nExamples:\n  warifu credential refresh-all --genesis genesis.toml --order-out refresh.json\n  warifu credential refresh-all --held-by 3 --genesis genesis.toml --order-out refresh.json"
     )]
     RefreshAll {
         /// Only keys of which this node was given shares, for instance one whose lost disk may be in wrong hands

@@ -247,7 +247,7 @@ pub async fn run(command: OfficerCommand, console: Console) -> Result<(), OrderE
 async fn show(order: &OrderFile, cluster: &ClusterRecord, register: &Register, console: Console) {
     let body = &order.0.body;
     describe::order(body).iter().for_each(|line| console.say(line));
-    let changes = cluster.describe_change(&body.command);
+    let changes = describe::change(cluster, body);
     if !changes.is_empty() {
         console.say("against the cluster as it is known here:");
         changes.iter().for_each(|line| console.say(format!("  {line}")));

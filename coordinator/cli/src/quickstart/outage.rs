@@ -180,6 +180,7 @@ mod tests {
             rsa_keys: None,
             tree_signatures: None,
             suites: None,
+            refresh: None,
             warnings: None,
             nodes,
         }

@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use warifu_core::officer_reserve;
+use warifu_core::registry::rsa_misfit;
+use warifu_core::{describe, officer_reserve};
 use warifu_protocol::{
     ClusterRecord, CoordinatorEntry, Name, NodeEntry, NodeId, ObjectVersion, OfficerEntry, OrderCommand, Policy,
     RosterFile, Sha256, StoreId, verify_roster_chain,
@@ -296,12 +297,23 @@ async fn changed(
     // What every site would refuse is said before anybody approves it.
     let version = cluster.version_for(&command).unwrap_or(ObjectVersion(0));
     let draft = OrderFile::draft(cluster.cluster, command.clone(), version, now(), 0);
-    cluster.revised(&draft.0.body).map_err(|refusal| unfit(refusal.to_string()))?;
+    let revised = cluster.revised(&draft.0.body).map_err(|refusal| unfit(refusal.to_string()))?;
+    if let Some(refusal) = rsa_misfit(&cluster, &revised)
+        && has_rsa_keys(order).await
+    {
+        return Err(unfit(refusal.to_string()));
+    }
     console.say("against the cluster as it stands:");
-    cluster.describe_change(&command).iter().for_each(|line| console.say(format!("  {line}")));
+    describe::change(&cluster, &draft.0.body).iter().for_each(|line| console.say(format!("  {line}")));
     officer_reserve::warnings_after(&cluster, &command).iter().for_each(|warning| console.warn(warning));
     context.cluster = cluster;
     order.dispatch(&context, command, None).await
+}
+
+/// Whether the coordinator knows of RSA keys. Without an answer the order's text warns, and no site consents.
+async fn has_rsa_keys(order: &OrderArgs) -> bool {
+    let Ok(client) = order.connection.client() else { return false };
+    client.status().await.is_ok_and(|status| status.rsa_keys.is_some_and(|keys| !keys.is_empty()))
 }
 
 /// The cluster as it stands: from the roster file if one is given, otherwise from the coordinator. Verified from the

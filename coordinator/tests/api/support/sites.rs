@@ -384,7 +384,7 @@ impl Sites {
                 let (status, holders) = (self.status(node, fault), self.said.lock().rsa_holders.clone());
                 let Some(holders) = holders else { return OrderReply::Status(Box::new(status)) };
                 let keys = Some(vec![KeyGroup { algorithm: KeyAlgorithm::Rsa, holders, keys: 1 }]);
-                OrderReply::Health(Box::new(NodeHealth { status, reasons: Vec::new(), keys }))
+                OrderReply::Health(Box::new(NodeHealth { status, reasons: Vec::new(), keys, refresh: None }))
             }
             OrderCall::Read(read) => {
                 let mut view = self.read(&read);

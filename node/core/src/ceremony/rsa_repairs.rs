@@ -3,9 +3,10 @@
 //!
 //! The site asks one holder after the other, each time with a new key that the shares are sealed for. What comes is
 //! checked against the marks in the state. Once all shares of a key are on its disk and read back, it says that it has
-//! them ([`warifu_protocol::SharesFound`]). *A crash: it asks again.*
+//! them ([`warifu_protocol::SharesFound`]). A key that all holders were asked for in vain is put aside until the next
+//! pass, so that it holds no other key back. *A crash: it asks again.*
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use warifu_protocol::canonical::{TAG_SHARES_PACKET, postcard_message};
@@ -23,7 +24,7 @@ use super::shares::OpenShare;
 use super::walk::{PAGE, rests};
 use crate::identity::NodeIdentity;
 use crate::import::OpenPacket as _;
-use crate::registry::{CredentialRecord, Registry, StateStore, StateStoreError, StoreNumbers};
+use crate::registry::{CredentialRecord, Registry, StateStore, StateStoreError, StoreNumbers, site_set};
 use crate::signer::{KeyShare, ShareRecord};
 
 /// Rest after a search that found nothing missing.
@@ -44,6 +45,8 @@ pub struct RsaRepairs<M: OneTimeKeys = SystemKeys> {
     rest_until: UnixMillis,
     /// What is being gathered, complete or not.
     partial: BTreeMap<Key, Gathered>,
+    /// Keys that could not be completed when they were last tried.
+    put_aside: BTreeSet<CredentialId>,
     asked: Option<Asked<M::Key>>,
     /// Raised with each question, so that all holders have their turn.
     turn: usize,
@@ -59,6 +62,8 @@ struct Gathered {
     shares: Shares,
     /// Whether all of them were read back from the disk.
     is_kept: bool,
+    /// The holders that were asked for them.
+    tried: SiteSet,
 }
 
 struct Asked<K> {
@@ -78,6 +83,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
             after: None,
             rest_until: UnixMillis(0),
             partial: BTreeMap::new(),
+            put_aside: BTreeSet::new(),
             asked: None,
             turn: 0,
             keys_asked: SHARES_ASKED_MAX,
@@ -87,11 +93,16 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
         }
     }
 
-    /// RSA keys in use by the number of sites that have their shares, as last counted: as long as they cannot be
-    /// refreshed, each site that leaves makes it smaller for good.
+    /// RSA keys in use by the number of sites that have their shares, as last counted.
     #[must_use]
     pub const fn keys_by_sites(&self) -> &BTreeMap<u8, u64> {
         &self.counted
+    }
+
+    /// How many keys were put aside, and still lack shares here.
+    #[must_use]
+    pub fn put_aside(&self) -> u64 {
+        self.put_aside.len() as u64
     }
 
     /// Looks for what this node lacks, and asks a holder for it.
@@ -115,6 +126,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
             let Some(record) =
                 state.credential(key.0)?.filter(|record| lacks(record, own, &stores) && record.epoch == key.1)
             else {
+                self.put_aside.remove(&key.0);
                 continue;
             };
             let Some(public) = record.key.as_ref().and_then(|key| key.rsa()) else { continue };
@@ -128,10 +140,14 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
                     store.push(ShareRecord::of_rsa(key.0, &gathered.shares));
                 }
             } else {
-                lacking.push((
-                    key,
-                    stores.share_nodes(&record.share_nodes).into_iter().filter(|node| *node != own).collect(),
-                ));
+                let holders = stores.share_nodes(&record.share_nodes);
+                if site_set(&holders).is_subset(gathered.tried) && !self.awaits_answer(now) {
+                    if self.put_aside.insert(key.0) {
+                        tracing::warn!(credential = %key.0, "no site gave the missing shares of an RSA key; it is tried again later");
+                    }
+                    continue;
+                }
+                lacking.push((key, holders));
             }
             self.partial.insert(key, gathered);
         }
@@ -245,6 +261,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
                 *self.counting.entry(sites).or_default() += 1;
             }
             if !lacks(&record, own, stores) {
+                self.put_aside.remove(&id);
                 continue;
             }
             let Some(public) = record.key.as_ref().and_then(|key| key.rsa()) else { continue };
@@ -252,7 +269,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
             let kept = shares.open_record(id, record.epoch).and_then(|record| Shares::decode(record.rsa_bytes()?).ok());
             let kept = kept.and_then(|mut kept| kept.check(&public).is_ok().then_some(kept));
             if let Some(shares) = kept.or_else(|| Shares::empty(&public, own.get()).ok()) {
-                self.partial.insert((id, record.epoch), Gathered { shares, is_kept: false });
+                self.partial.insert((id, record.epoch), Gathered { shares, is_kept: false, tried: SiteSet::EMPTY });
             }
             if self.partial.len() >= SHARES_ASKED_MAX {
                 return Ok(());
@@ -266,8 +283,12 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
         Ok(())
     }
 
+    fn awaits_answer(&self, now: UnixMillis) -> bool {
+        self.asked.as_ref().is_some_and(|asked| now.distance(asked.at) < ANSWER_MILLIS)
+    }
+
     fn ask(&mut self, now: UnixMillis, lacking: Vec<(Key, Vec<NodeId>)>) -> Option<CeremonyEffect> {
-        let waits = self.asked.as_ref().is_some_and(|asked| now.distance(asked.at) < ANSWER_MILLIS);
+        let waits = self.awaits_answer(now);
         let holders =
             lacking.first().map(|(_, holders)| holders.clone()).filter(|holders| !waits && !holders.is_empty())?;
         if self.asked.is_some() {
@@ -282,6 +303,9 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
             .take(self.keys_asked)
             .collect();
         let (key, sealing) = self.maker.make().ok()?;
+        for (_, gathered) in self.partial.iter_mut().filter(|(key, _)| keys.contains(key)) {
+            gathered.tried = gathered.tried.with(from.get());
+        }
         self.asked = Some(Asked { from, keys: keys.clone(), key, at: now });
         Some(CeremonyEffect::AskShares { of: from, keys, sealing })
     }

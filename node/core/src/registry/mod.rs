@@ -38,6 +38,7 @@ pub use reader::{
     CeremonyMessage, Registry, ceremony_message_key, decode, encode, key, prefix_end, read, repair_message_key, table,
 };
 pub use records::*;
+pub use roster::{check_rsa_fits, rsa_misfit};
 pub use stops::{StopStanding, check_stop, is_stop_logged, is_stop_object_known};
 pub use store::{Changes, MemoryStore, Overlay, Pairs, StateStore, StateStoreError};
 pub use verified_card::VerifiedCard;

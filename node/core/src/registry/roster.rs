@@ -12,7 +12,7 @@ use super::ceremony::{refreshes_due, repairs, rounds, rsa_refresh};
 use super::context::{ApplyAbort, Context};
 use super::reader::{Registry, encode, key, table};
 use super::records::{CredentialRecord, NodeRecord, StoreNumbers};
-use super::store::{Overlay, StateStore};
+use super::store::{Overlay, StateStore, StateStoreError};
 use super::{nodes, plan, versions};
 use warifu_pki::TrustAnchor;
 
@@ -35,8 +35,8 @@ pub(super) fn revise<S: StateStore>(
         }
         OrderCommand::UpdateRoster { .. } => {
             plan::follow(state, &revised, order.body.digest(), None)??;
-            if Effect::RsaRefresh.is_in(context.version) && revised.node_ids() != context.cluster.node_ids() {
-                check_rsa_fits(state, &revised)?;
+            if Effect::RsaRefresh.is_in(context.version) {
+                check_rsa_fits(state, &revised)??;
             }
             for gone in context.cluster.node_ids().into_iter().filter(|id| revised.node(*id).is_none()) {
                 check_shares(state, &revised, gone)?;
@@ -111,13 +111,31 @@ fn check_shares<S: StateStore>(
     })
 }
 
-/// Refuses sites that RSA keys could not be refreshed for, while there are such keys or a dealing is open.
-fn check_rsa_fits<S: StateStore>(state: &Overlay<'_, S>, revised: &ClusterRecord) -> Result<(), ApplyAbort> {
-    let Err(refusal) = rsa_refresh::members(revised) else { return Ok(()) };
+/// Refuses a new site if RSA keys could not be refreshed for the roster with it, while there are such keys or a dealing is
+/// open. A removal never takes a roster out of the limits, and may bring it back.
+///
+/// # Errors
+/// When the store fails.
+pub fn check_rsa_fits<S: StateStore>(
+    state: &S,
+    revised: &ClusterRecord,
+) -> Result<Result<(), Refusal>, StateStoreError> {
+    let Some(refusal) = rsa_misfit(&state.cluster()?, revised) else { return Ok(Ok(())) };
     if !state.open_dealings(1)?.is_empty() {
-        return Err(refusal.into());
+        return Ok(Err(refusal));
     }
-    each_in_use(state, |_, record| if record.is_rsa() { Err(refusal.clone()) } else { Ok(()) })
+    match each_in_use(state, |_, record| if record.is_rsa() { Err(refusal.clone()) } else { Ok(()) }) {
+        Ok(()) => Ok(Ok(())),
+        Err(ApplyAbort::Store(error)) => Err(error),
+        Err(_) => Ok(Err(refusal)),
+    }
+}
+
+/// The refusal that a change of the roster gets in a cluster that has RSA keys, if any.
+#[must_use]
+pub fn rsa_misfit(cluster: &ClusterRecord, revised: &ClusterRecord) -> Option<Refusal> {
+    let grows = revised.nodes.iter().any(|node| cluster.node(node.id).is_none());
+    rsa_refresh::members(revised).err().filter(|_| grows)
 }
 
 /// Refuses to let the identifier of a removed node come back while shares that the removed one was given still count:
@@ -130,7 +148,7 @@ fn check_refreshed<S: StateStore>(state: &Overlay<'_, S>, node: NodeId) -> Resul
 
 /// Looks at every credential whose key is in use.
 fn each_in_use<S: StateStore>(
-    state: &Overlay<'_, S>,
+    state: &S,
     check: impl Fn(CredentialId, &CredentialRecord) -> Result<(), Refusal>,
 ) -> Result<(), ApplyAbort> {
     let mut after: Option<CredentialId> = None;

@@ -322,10 +322,12 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         self.rsa_due.lock().progress(now, state)
     }
 
-    /// Shares that this node lacks and Ed25519 keys that are due for a refresh, when they were last counted.
+    /// Keys of which this node lacks shares, and Ed25519 keys that are due for a refresh, when they were last counted.
+    /// An RSA key counts as lacking once its repair has failed.
     #[must_use]
     pub fn missing_and_due(&self) -> (u64, u64) {
-        (self.backlog.lock().missing(), self.due.lock().due())
+        let put_aside = self.rsa_repairs.lock().put_aside();
+        (self.backlog.lock().missing() + put_aside, self.due.lock().due())
     }
 }
 

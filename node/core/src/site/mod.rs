@@ -17,6 +17,7 @@ mod pending_starts;
 mod rate_bound;
 mod receipt_giver;
 mod share_batch;
+mod shred_watch;
 
 pub use admission::{Admission, AdmissionError};
 pub use applied::{OwnStart, Watcher};
@@ -28,3 +29,4 @@ pub use own_shares::OwnShares;
 pub use rate_bound::RateBound;
 pub use receipt_giver::ReceiptGiver;
 pub use share_batch::{MapItems, REFUSALS_AUDITED_PER_SECOND, ShareBatch, ShareGiver, unconfirmed};
+pub use shred_watch::ShredWatch;

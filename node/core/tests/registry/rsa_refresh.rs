@@ -1,11 +1,13 @@
 //! Refreshes of RSA keys: what starts them, and what they leave.
 
+use warifu_core::describe;
 use warifu_core::registry::{Registry as _, RsaRefreshStep, VoidCause, encode, table};
+use warifu_core::site::ShredWatch;
 use warifu_protocol::{
-    Blob, Command, CredentialId, Epoch, LogEntry, OrderCommand, RefreshStart, RsaRefresh, RsaRefreshFault,
-    RsaRefreshMessage as Message, Sha256,
+    Blob, ClusterRecord, Command, CredentialId, Epoch, LogEntry, OrderCommand, RefreshStart, RsaRefresh,
+    RsaRefreshFault, RsaRefreshMessage as Message, Sha256,
 };
-use warifu_testkit::{HOUR, identity, node};
+use warifu_testkit::{HOUR, World, identity, node};
 
 use crate::roster::{new_keys, roster};
 use crate::rsa_sites::{DEALT, Sites, honest, in_messages, nodes};
@@ -250,4 +252,74 @@ fn a_roster_that_rsa_keys_do_not_fit_is_refused_while_there_are_any() {
     all.world.store = before;
     all.order(OrderCommand::Destroy { credential: all.keys[0] });
     all.world.must(order);
+}
+
+#[test]
+fn a_key_that_cannot_be_repaired_is_put_aside_and_counted_and_later_keys_are_repaired() {
+    let mut all = Sites::with_keys(2);
+    let [hopeless, other] = all.keys[..] else { panic!("two keys") };
+    let holds = |all: &Sites, id| {
+        all.world.credential(id).is_share_held(DEALT, node(4), &all.world.store.store_numbers().unwrap())
+    };
+    // Nobody else has the share of sites 3, 4 and 5 any more.
+    let lost = [3, 4, 5].map(|number| all.site(number).disk.0.remove(&(hopeless, DEALT)).unwrap());
+    all.run_for(30_000);
+    all.site(4).disk.0.clear();
+    all.run_until(|all| !holds(all, other));
+    all.run_until(|all| holds(all, other));
+    assert_eq!((holds(&all, hopeless), all.sites[&4].ceremonies.missing_and_due().0), (false, 1));
+
+    all.site(3).disk.0.insert((hopeless, DEALT), lost[0].clone());
+    all.run_until(|all| holds(all, hopeless) && all.sites[&4].ceremonies.missing_and_due().0 == 0);
+}
+
+#[test]
+fn the_key_encryption_key_is_due_when_the_refreshes_of_a_departure_or_an_order_for_all_keys_have_ended() {
+    let mut all = Sites::with_keys(2);
+    let (mut watch, mut shredded) = (ShredWatch::default(), 0);
+    all.order(OrderCommand::Refresh { credentials: all.keys.clone() });
+    all.add(6);
+    all.start_new(6);
+    let mut epoch = all.must_refresh(DEALT);
+    assert_eq!(watch.look(&all.world.store, shredded), Ok(None), "neither is worth the loss of all backups");
+    let events: [fn(&mut Sites); 3] = [|all| all.remove(1), |all| all.replace(2), Sites::refresh_all];
+    for event in events {
+        event(&mut all);
+        all.run_until(|all| watch.look(&all.world.store, shredded).unwrap().is_some());
+        let has_ended = |id| all.world.credential(id).epoch > epoch && all.world.credential(id).previous.is_none();
+        assert!(all.keys.iter().copied().all(has_ended));
+        shredded = watch.look(&all.world.store, shredded).unwrap().unwrap();
+        epoch = all.must_refresh(epoch);
+        assert_eq!(watch.look(&all.world.store, shredded), Ok(None));
+    }
+}
+
+#[test]
+fn whoever_approves_a_change_of_sites_reads_what_it_means_for_each_suite() {
+    let mut world = World::founded_with(|body| body.minority_threshold = true);
+    let mut cluster = world.store.cluster().unwrap();
+    let mut says = |cluster: &ClusterRecord, nodes| {
+        let (coordinators, officers) = (cluster.coordinators.clone(), cluster.officers.clone());
+        let body = world.order_body(OrderCommand::UpdateRoster { nodes, coordinators, officers });
+        describe::change(cluster, &body).join("\n")
+    };
+    let removal = says(&cluster, cluster.nodes[1..].to_vec());
+    for part in [
+        "3 of 4 sites sign, and 1 may fail",
+        "RSA keys: all are refreshed",
+        "ALL 4 sites",
+        "Ed25519 keys: all",
+        "stay valid",
+    ] {
+        assert!(removal.contains(part), "{part}: {removal}");
+    }
+    assert_eq!(says(&cluster, cluster.nodes.clone()), "nothing changes");
+    let with = |cluster: &ClusterRecord, number| [cluster.nodes.clone(), vec![new_keys(number, 1)]].concat();
+    let addition = says(&cluster, with(&cluster, 6));
+    assert!(
+        addition.contains("ALL 6 sites") && addition.contains("a new site gets") && !addition.contains("stay valid")
+    );
+    cluster.threshold.0 = 5;
+    cluster.nodes.extend((6..=10).map(|number| new_keys(number, 1)));
+    assert!(says(&cluster, with(&cluster, 11)).contains("THE SITES REFUSE THIS ORDER"));
 }

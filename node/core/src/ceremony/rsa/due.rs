@@ -70,11 +70,13 @@ impl DueRsaRefreshes {
             self.found.clear();
             self.rules = Some(rules.clone());
         }
-        // The start is judged by its entry's time, which lags behind the leader's clock.
-        let batch = RsaRefreshBatch::new(state, now.minus(ENTRY_LAG_MILLIS))?.ok().filter(|_| limit.is_some());
-        if limit.is_none() {
+        let batch = if limit.is_some() {
+            // The start is judged by its entry's time, which lags behind the leader's clock.
+            RsaRefreshBatch::new(state, now.minus(ENTRY_LAG_MILLIS))?.ok()
+        } else {
             self.found.clear();
-        }
+            None
+        };
         let may_look = self.walk.counts() || limit.is_none() || batch.is_some();
         if self.found.is_empty() && may_look && !self.walk.rests(now) {
             let is = |id, record: &CredentialRecord| Ok(rules.rsa_cause(state, id, record)?.is_some());

@@ -22,7 +22,7 @@ use crate::ceremony::{CeremonyEffect, Dkg, Imports, OpenShare};
 use crate::identity::NodeIdentity;
 use crate::registry::{
     CeremonyKind, CeremonyRecord, CeremonyStep, ClusterRecord, CredentialRecord, MemoryStore, NodeRecord, Overlay,
-    Registry, apply, encode, key, table,
+    Registry, apply, encode, key, log_version, table,
 };
 use crate::signer::ShareRecord;
 
@@ -194,7 +194,8 @@ impl Cluster {
 
     /// Proposes a command as whoever signed it.
     pub(in crate::ceremony) fn propose(&mut self, command: Command) {
-        self.log.push(LogEntry::new(self.now, command).encode().unwrap());
+        let version = log_version(&self.sites[&node(1)].store).unwrap().max(command.since());
+        self.log.push(LogEntry::new(self.now, command).in_version(version).encode().unwrap());
     }
 
     /// What a command would come to at node 1.

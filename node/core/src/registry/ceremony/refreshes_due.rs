@@ -46,8 +46,8 @@ pub enum RefreshCause {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RefreshRules {
     stores: StoreNumbers,
-    /// Whether a node was ever removed or replaced.
-    any_gone: bool,
+    /// How often a node was removed or replaced.
+    gone: usize,
     /// The roster, ascending, and whether it was ever changed.
     nodes: Vec<NodeId>,
     is_roster_revised: bool,
@@ -79,7 +79,7 @@ impl RefreshRules {
         let in_repair = state.open_repairs()?.into_iter().map(|(_, repair)| repair.receiver).collect();
         Ok(Self {
             stores: StoreNumbers::of(&cluster),
-            any_gone: !cluster.retired.is_empty(),
+            gone: cluster.retired.len(),
             nodes: cluster.node_ids(),
             is_roster_revised: cluster.roster_version > ObjectVersion(1),
             named: read(state, &key(table::RSA_REFRESH_ORDERED, &[]))?,
@@ -94,7 +94,7 @@ impl RefreshRules {
     /// Whether no Ed25519 key can be due.
     #[must_use]
     pub fn is_idle(&self) -> bool {
-        !self.any_gone && self.replaced.is_empty() && self.ordered.is_empty() && self.after_millis == 0
+        self.gone == 0 && self.replaced.is_empty() && self.ordered.is_empty() && self.after_millis == 0
     }
 
     /// Whether no RSA key can be due.
@@ -148,6 +148,19 @@ impl RefreshRules {
             return Ok(cause);
         }
         Ok(state.get(&key(table::RSA_REFRESH_ORDERED, &[id.as_ref()]))?.map(|_| RefreshCause::Named))
+    }
+
+    /// A number that rises with each removal, replaced store and order for all keys: the events after which old shares
+    /// must be gone for good.
+    #[must_use]
+    pub fn exposures(&self) -> u64 {
+        self.gone as u64 + self.ordered.values().max().unwrap_or(&0)
+    }
+
+    /// Whether a key in use still has shares from before such an event, or has two epochs.
+    #[must_use]
+    pub fn has_exposed_shares(&self, record: &CredentialRecord) -> bool {
+        record.needs_shares() && (record.previous.is_some() || self.exposure(record, |_| true).is_some())
     }
 
     /// Why shares of the current epoch may be in the wrong hands. A replaced store counts if `counts` says so.

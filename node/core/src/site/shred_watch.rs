@@ -1,0 +1,45 @@
+//! When a site rotates its key-encryption key because of refreshes.
+//!
+//! A deleted share can be read from the disk, and from backups, until that key is rotated. A rotation also ends all
+//! backups, so it follows only the refreshes that a removal, a replaced store or an order for all keys caused, once they
+//! have all ended.
+
+use warifu_protocol::CredentialId;
+
+use crate::ceremony::PAGE;
+use crate::registry::{RefreshRules, Registry as _, StateStore, StateStoreError};
+
+/// Follows those refreshes through the credentials. Losing it loses only its place.
+#[derive(Debug, Default)]
+pub struct ShredWatch {
+    /// The [`RefreshRules::exposures`] that it follows.
+    exposures: u64,
+    /// The keys up to this one have only shares that were made since.
+    after: Option<CredentialId>,
+}
+
+impl ShredWatch {
+    /// Looks at one page. `shredded` is the value that this returned before the last rotation, or 0. Returns a new value
+    /// when all those refreshes have ended: the caller then deletes the old shares, rotates, and stores the value.
+    ///
+    /// # Errors
+    /// When the store fails.
+    pub fn look<S: StateStore>(&mut self, state: &S, shredded: u64) -> Result<Option<u64>, StateStoreError> {
+        let rules = RefreshRules::read(state)?;
+        let exposures = rules.exposures();
+        if exposures <= shredded {
+            return Ok(None);
+        }
+        if exposures != self.exposures {
+            *self = Self { exposures, after: None };
+        }
+        let page = state.credentials(self.after, PAGE)?;
+        for (id, record) in &page {
+            if rules.has_exposed_shares(record) {
+                return Ok(None);
+            }
+            self.after = Some(*id);
+        }
+        Ok((page.len() < PAGE).then_some(exposures))
+    }
+}
