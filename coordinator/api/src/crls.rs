@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use warifu_protocol::wire::CrlDetails;
+use warifu_protocol::wire::{CrlDetails, RevocationQuery, RevocationView};
 use warifu_protocol::{Sha256, UnixMillis};
 
 use crate::Problem;
@@ -66,6 +66,21 @@ pub struct ActiveCrl {
 pub struct CrlDetailsQuery {
     /// `next` of the page before.
     pub after: Option<String>,
+}
+
+/// Certificates to look up in the active CRLs.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RevocationsBody {
+    /// At most 32.
+    pub certificates: Vec<RevocationQuery>,
+}
+
+/// What the active CRLs say of them.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+pub struct RevocationsAnswer {
+    /// One for each certificate, in order.
+    pub results: Vec<RevocationView>,
 }
 
 impl From<CrlDetails> for ActiveCrl {

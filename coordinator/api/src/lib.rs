@@ -24,7 +24,9 @@ pub mod version;
 mod views;
 
 pub use client::{ApiClient, ApiClientConfig, ApiError, Proxy, ProxyError};
-pub use crls::{ActiveCrl, CrlDetailsAnswer, CrlDetailsQuery, CrlPieceAnswer, RefusedCrl};
+pub use crls::{
+    ActiveCrl, CrlDetailsAnswer, CrlDetailsQuery, CrlPieceAnswer, RefusedCrl, RevocationsAnswer, RevocationsBody,
+};
 pub use holders::{CardShown, HolderCredential};
 pub use messages::*;
 pub use officers::OfficersAnswer;

@@ -29,6 +29,8 @@ pub const DEALING: &str = "/v1/dealings/{order}";
 pub const CRLS: &str = "/v1/crls";
 /// `GET` (ca, operations, auditor): a page of the active CRLs with what each covers; query `after`.
 pub const CRL_DETAILS: &str = "/v1/crls/details";
+/// `POST` [`RevocationsBody`](crate::RevocationsBody) (ca): what the active CRLs say of some certificates.
+pub const REVOCATIONS: &str = "/v1/revocations";
 /// `GET` (ca, operations, auditor): a page of credentials; query `after`, `limit`.
 pub const CREDENTIALS: &str = "/v1/credentials";
 /// `GET` (ca, operations, auditor): one credential.

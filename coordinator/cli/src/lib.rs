@@ -12,6 +12,7 @@ pub mod credential;
 pub mod error;
 pub mod files;
 pub mod genesis;
+mod hardening;
 pub mod interrupt;
 pub mod keys;
 #[cfg(feature = "embedded")]

@@ -556,3 +556,31 @@ fn the_environments_proxy_is_used_and_a_setting_takes_its_place() {
         assert_eq!(request, "CONNECT coordinator.invalid:443 HTTP/1.1", "{variable}");
     }
 }
+
+#[test]
+fn enrolling_without_a_suite_warns_that_the_national_service_does_not_take_it() {
+    let desk = Desk::new();
+    let enrol = "credential enrol --holder dr-1 --common-name A --serial-number 1 --genesis genesis.toml --dry-run";
+    desk.refuses(enrol, 0, "warning: the national e-prescription service does not take Ed25519");
+    assert!(desk.run(&format!("{enrol} --suite ed25519")).stderr.is_empty());
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_command_that_reads_a_key_has_turned_core_dumps_off_before() {
+    use std::io::Write as _;
+
+    let desk = Desk::new();
+    let words = "credential import --rsa-key key --genesis /dev/stdin";
+    // From the highest limit that this process may set.
+    let script = format!("ulimit -c \"$(ulimit -H -c)\"; exec \"$0\" {words}");
+    let mut shell = Command::new("sh");
+    shell.args(["-c", &script, env!("CARGO_BIN_EXE_warifu")]).current_dir(desk.directory.path());
+    let mut child = shell.stdin(std::process::Stdio::piped()).stderr(std::process::Stdio::null()).spawn().unwrap();
+    // More than a pipe holds: when this returns, the command is reading its genesis.
+    child.stdin.as_mut().unwrap().write_all(&[b' '; 100_000]).unwrap();
+    let limits = fs::read_to_string(format!("/proc/{}/limits", child.id())).unwrap();
+    child.wait().unwrap();
+    let core = limits.lines().find_map(|line| line.strip_prefix("Max core file size")).unwrap();
+    assert_eq!(core.split_whitespace().collect::<Vec<_>>(), ["0", "0", "bytes"]);
+}

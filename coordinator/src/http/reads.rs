@@ -7,13 +7,17 @@ use axum::{Extension, Json};
 use warifu_api::limits::{CREDENTIALS_PAGE_DEFAULT, CREDENTIALS_PAGE_MAX};
 use warifu_api::{
     ApiVersion, CeremonyAnswer, CredentialAnswer, CredentialEvent, CredentialView, CredentialsAnswer, CredentialsQuery,
-    CrlsAnswer, CsrAnswer, HistoryAnswer, OfficersAnswer, Problem, RosterAnswer, VersionAnswer,
+    CrlsAnswer, CsrAnswer, HistoryAnswer, OfficersAnswer, Problem, RevocationsAnswer, RevocationsBody, RosterAnswer,
+    VersionAnswer,
 };
-use warifu_protocol::wire::{ObjectRef, Read, View};
+use warifu_pki::Certificate;
+use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
+use warifu_protocol::wire::{ObjectRef, Read, RevocationQuery, View};
 use warifu_protocol::{CeremonyId, CredentialId, Fault, ObjectVersion, Refusal};
 
 use super::answer::{ProblemAnswer, malformed};
 use super::app::App;
+use super::body::{Received, Unread};
 use super::caller::{Authority, Caller, Reader};
 use super::orders::parse_id;
 use crate::signing::{csr, read_problem};
@@ -144,6 +148,24 @@ pub(super) async fn crls(State(app): State<Arc<App>>, _: Caller<Reader>) -> Resu
     match read(&app, Read::Crls).await? {
         Some(View::Crls(crls)) => Ok(Json(CrlsAnswer { crls })),
         _ => Ok(Json(CrlsAnswer { crls: Vec::new() })),
+    }
+}
+
+/// What the active CRLs say of some certificates.
+#[utoipa::path(post, path = "/v1/revocations", tag = "registry", request_body = RevocationsBody,
+    responses((status = 200, body = RevocationsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+pub(super) async fn revocations(
+    State(app): State<Arc<App>>,
+    caller: Caller<Authority>,
+    body: Unread,
+) -> Result<Json<RevocationsAnswer>, ProblemAnswer> {
+    let Received { value, .. } = body.json::<RevocationsBody>(&app, &caller.client).await?;
+    let fits = |query: &RevocationQuery| Certificate::parse(query.certificate.as_slice()).is_ok();
+    let is_sound = value.certificates.len() <= REVOCATION_QUERIES_MAX && value.certificates.iter().all(fits);
+    let view = if is_sound { read(&app, Read::Revocations(value.certificates)).await? } else { None };
+    match view {
+        Some(View::Revocations(results)) => Ok(Json(RevocationsAnswer { results })),
+        _ => Err(malformed(format!("at most {REVOCATION_QUERIES_MAX} certificates in DER are looked up")).into()),
     }
 }
 

@@ -82,6 +82,7 @@ fn described() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(crls::upload_crl_piece))
         .routes(routes!(reads::roster))
         .routes(routes!(reads::officers))
+        .routes(routes!(reads::revocations))
         .routes(routes!(reads::credentials))
         .routes(routes!(reads::credential))
         .routes(routes!(reads::credential_history))
@@ -140,6 +141,7 @@ mod tests {
             paths::CRL_PIECE,
             paths::ROSTER,
             paths::OFFICERS,
+            paths::REVOCATIONS,
             paths::CREDENTIALS,
             paths::CREDENTIAL,
             paths::HISTORY,

@@ -123,6 +123,9 @@ fn newness(view: Option<&View>) -> u64 {
         Some(View::Credentials(views)) => 1 + views.iter().map(|view| view.version.0).sum::<u64>() + views.len() as u64,
         Some(View::Crls(views)) => 1 + views.iter().map(|view| view.this_update.0).max().unwrap_or(0),
         Some(View::CrlsAfter(crls)) => 1 + crls.iter().map(|crl| crl.view.this_update.0).max().unwrap_or(0),
+        Some(View::Revocations(views)) => {
+            1 + views.iter().filter_map(|view| view.fresh_until).max().map_or(0, |at| at.0)
+        }
         Some(View::OrderApplied(_) | View::RsaKeys(_)) => 1,
         // The later the newest was opened; of two closings the one that has fewer.
         Some(View::OpenSessions(open)) => {

@@ -71,6 +71,8 @@ pub const CRL_UPLOAD_MILLIS_MAX: u64 = 10 * 60 * 1000;
 pub const CERTIFICATE_BYTES_MAX: usize = 8 * 1024;
 /// Intermediate certificates beside an end-entity certificate.
 pub const INTERMEDIATES_MAX: usize = 2;
+/// Certificates in one revocation lookup, which fit a small frame; more are refused.
+pub const REVOCATION_QUERIES_MAX: usize = 32;
 /// Approvals on one order; more are refused unread.
 pub const APPROVALS_MAX: usize = 16;
 /// Orders in one reply about the cluster's changes: each may be as large as a log entry, and together they must fit a

@@ -206,6 +206,8 @@ pub enum Read {
     CrlsAfter(Option<CrlPlace>),
     /// The credential of a holder or of a card, and where its holder works.
     CredentialOf(Whose),
+    /// What the active CRLs say of at most [`crate::limits::REVOCATION_QUERIES_MAX`] certificates.
+    Revocations(Vec<RevocationQuery>),
 }
 
 /// By what a credential is looked for.
@@ -373,6 +375,29 @@ pub enum View {
     CrlsAfter(Vec<CrlDetails>),
     /// A credential, and where its holder works.
     CredentialOf(Box<HolderView>),
+    /// One for each query, in order.
+    Revocations(Vec<RevocationView>),
+}
+
+/// A certificate to look up in the active CRLs.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct RevocationQuery {
+    /// DER of the certificate.
+    pub certificate: Blob,
+    /// Hash of the key of the CA that issued it.
+    pub issuer: crate::SpkiHash,
+}
+
+/// What the active CRLs say of a certificate.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct RevocationView {
+    /// Whether a CRL lists it.
+    pub listed: bool,
+    /// Until when a CRL that covers it is fresh; absent if none covers it.
+    pub fresh_until: Option<UnixMillis>,
 }
 
 /// A credential, and where its holder works.

@@ -260,6 +260,7 @@ fn answer(state: &StateView, read: &Read) -> Result<Option<View>, StateStoreErro
             let stores = state.store_numbers()?;
             Some(View::Credentials(found.iter().map(|(id, record)| record.view(*id, &stores)).collect()))
         }
+        Read::Revocations(queries) => registry::revocation_views(state, queries)?.map(View::Revocations),
         Read::RsaKeys => None,
         Read::OrderApplied(digest) => state.order_applied(*digest)?.then_some(View::OrderApplied(*digest)),
         Read::History(id) => Some(View::History(state.history(*id)?)),

@@ -333,6 +333,7 @@ impl World {
             | Read::CrlsAfter(_)
             | Read::OpenSessions(_)
             | Read::RsaKeys
+            | Read::Revocations(_)
             | Read::CredentialOf(_)
             | Read::RosterOrders { .. }
             | Read::OrderApplied(_)

@@ -22,7 +22,7 @@ use crate::messages::{
 };
 use crate::{
     ActiveCrl, CardShown, CredentialEvent, CredentialView, CrlDetailsAnswer, CrlPieceAnswer, HolderCredential,
-    OfficersAnswer, paths,
+    OfficersAnswer, RevocationsAnswer, RevocationsBody, paths,
 };
 
 /// # Errors
@@ -162,6 +162,11 @@ impl ApiClient {
             }
             orders.extend(answer.orders);
         }
+    }
+
+    /// Looks certificates up in the active CRLs. Coordinators and sites before version 3 cannot answer.
+    pub async fn revocations(&self, body: &RevocationsBody) -> Result<RevocationsAnswer, ApiError> {
+        self.post(paths::REVOCATIONS, body).await
     }
 
     /// Reads the present officers and policy. Coordinators before version 3 answer with status 404.

@@ -3,22 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use rand_core::OsRng;
 use serde::Serialize;
 use warifu_api::limits::CREDENTIALS_PAGE_MAX;
 use warifu_api::{ApiClient, ApiError, CredentialView};
-use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
+use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DEALING_KEYS_MAX};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CredentialId, Enrolment, KeyMaking, Name, OrderCommand, SubjectFields};
+use warifu_protocol::{CredentialId, Enrolment, Name, OrderCommand, SubjectFields};
 use warifu_threshold::Suite;
-use warifu_threshold::rsa::{KeySize, SecretKey};
 
 use super::error::CredentialError;
 use super::holders::{COUNTRY, HolderList, LineFault, ListedHolder, read_holders};
 use crate::console::{Console, table};
 use crate::error::chain;
 use crate::files;
-use crate::orders::{KeysInHand, OrderArgs, OrderContext, OrderError};
+use crate::orders::OrderArgs;
 
 /// Who is enrolled
 #[derive(clap::Args, Debug)]
@@ -51,9 +49,9 @@ pub struct EnrolArgs {
     as_written: bool,
     /// What kind of key they get: ed25519, rsa-2048, rsa-3072 or rsa-4096. The sites make an Ed25519 key together, and
     /// nobody ever has it whole. An RSA key, which every verifier of today takes, is made here, cut into shares and
-    /// forgotten; for that, give --approve-with
-    #[arg(long, default_value_t = Suite::Ed25519)]
-    suite: Suite,
+    /// forgotten; for that, give --approve-with [default: ed25519]
+    #[arg(long)]
+    suite: Option<Suite>,
     /// Show who would be enrolled, and write no order
     #[arg(long)]
     dry_run: bool,
@@ -102,15 +100,20 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Cred
     if holders.is_empty() && left_out.is_empty() {
         return Err(CredentialError::NoHolders);
     }
+    let suite = args.suite.unwrap_or_else(|| {
+        console.warn("the national e-prescription service does not take Ed25519, the default: give `--suite rsa-2048`");
+        Suite::Ed25519
+    });
+    let per_order = if suite == Suite::Ed25519 { CEREMONY_CREDENTIALS_MAX } else { DEALING_KEYS_MAX };
     if args.dry_run {
-        preview(&holders, &left_out, console);
+        preview(&holders, &left_out, per_order, console);
         return Ok(());
     }
     if holders.is_empty() {
         console.data(&[(); 0], || format!("nobody is left to enrol: {} are left out", left_out.len()));
         return Ok(());
     }
-    if args.suite != Suite::Ed25519 && !args.order.submits() {
+    if suite != Suite::Ed25519 && !args.order.submits() {
         return Err(CredentialError::KeysNotKept);
     }
     let context = args.order.context(console)?;
@@ -127,8 +130,8 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Cred
     }
     let (count, outcome) = (
         enrolments.len(),
-        match args.suite {
-            Suite::Rsa(size) => deal_new_keys(args, &context, enrolments, size).await,
+        match suite {
+            Suite::Rsa(size) => args.order.deal_new_keys(&context, &enrolments, size).await,
             Suite::Ed25519 => {
                 let orders = enrolments
                     .chunks(CEREMONY_CREDENTIALS_MAX)
@@ -137,27 +140,10 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Cred
             }
         },
     );
-    if outcome.is_err() && count > CEREMONY_CREDENTIALS_MAX && args.order.submits() {
+    if outcome.is_err() && count > per_order && args.order.submits() {
         console.say("the same command with --skip-existing goes on with those who are not enrolled yet");
     }
     Ok(outcome?)
-}
-
-/// Makes a key for each, deals it and forgets it.
-async fn deal_new_keys(
-    args: &EnrolArgs,
-    context: &OrderContext,
-    enrolments: Vec<Enrolment>,
-    size: KeySize,
-) -> Result<(), OrderError> {
-    let (mut keys, bar) = (KeysInHand::default(), context.console.spinner("making keys"));
-    let mut to_deal = Vec::with_capacity(enrolments.len());
-    for (made, enrolment) in enrolments.into_iter().enumerate() {
-        bar.set_message(format!("{made} keys are made"));
-        to_deal.push(keys.take(enrolment, SecretKey::generate(size, &mut OsRng), KeyMaking::Dealt));
-    }
-    bar.finish_and_clear();
-    args.order.dispatch_dealings(context, &to_deal, &keys).await
 }
 
 fn one(args: &EnrolArgs) -> Result<Vec<ListedHolder>, CredentialError> {
@@ -200,15 +186,26 @@ pub(super) async fn find_enrolled(
     holders: impl Iterator<Item = &Name>,
 ) -> Result<BTreeMap<Name, CredentialView>, ApiError> {
     let wanted: BTreeSet<&Name> = holders.collect();
-    let (mut found, mut after) = (BTreeMap::new(), None);
+    let mut found = BTreeMap::new();
+    each_credential(client, |view| {
+        // Whose key is destroyed may be enrolled anew.
+        if view.state != CredentialState::Destroyed && wanted.contains(&view.holder) {
+            found.insert(view.holder.clone(), view);
+        }
+    })
+    .await?;
+    Ok(found)
+}
+
+/// Goes through all credentials of the cluster, a page at a time.
+pub(super) async fn each_credential(client: &ApiClient, mut visit: impl FnMut(CredentialView)) -> Result<(), ApiError> {
+    let mut after = None;
     loop {
         let page = client.credentials(after, CREDENTIALS_PAGE_MAX).await?;
-        // Whose key is destroyed may be enrolled anew.
-        let living = |view: &CredentialView| view.state != CredentialState::Destroyed && wanted.contains(&view.holder);
-        found.extend(page.credentials.into_iter().filter(living).map(|view| (view.holder.clone(), view)));
+        page.credentials.into_iter().for_each(&mut visit);
         after = page.next;
         if after.is_none() {
-            return Ok(found);
+            return Ok(());
         }
     }
 }
@@ -246,8 +243,8 @@ fn choose(
     if faults.is_empty() { Ok(chosen) } else { Err(faults) }
 }
 
-fn preview(holders: &[ListedHolder], left_out: &[LineFault], console: Console) {
-    let orders = holders.len().div_ceil(CEREMONY_CREDENTIALS_MAX);
+fn preview(holders: &[ListedHolder], left_out: &[LineFault], per_order: usize, console: Console) {
+    let orders = holders.len().div_ceil(per_order);
     let lines = holders.iter().map(|one| PreviewLine { line: one.line, holder: &one.holder, subject: &one.subject });
     let left_out: Vec<String> = left_out.iter().map(ToString::to_string).collect();
     let count =

@@ -42,12 +42,6 @@ pub enum CredentialError {
     /// RSA keys to import.
     #[error(transparent)]
     RsaKeys(#[from] RsaKeyError),
-    /// Holders who have another key.
-    #[error("nothing is imported:\n  {}\nTake these files away, or destroy the credentials first", others.join("\n  "))]
-    HoldersEnrolled {
-        /// Who, and with which credential.
-        others: Vec<String>,
-    },
     /// Keys that are made here are in memory only, so that they have to be dealt at once.
     #[error("RSA keys are made, dealt and forgotten in one run: give the officers' keys with --approve-with")]
     KeysNotKept,

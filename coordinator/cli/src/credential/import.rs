@@ -11,10 +11,11 @@ use zeroize::Zeroizing;
 
 use super::error::CredentialError;
 use super::holders::COUNTRY;
-use super::import_rsa::import_rsa;
+use super::import_rsa::{BatchArgs, import_rsa};
 use super::rsa_keys::RsaKeyArgs;
 use crate::console::Console;
 use crate::files::{self, FileError, MODE_SECRET};
+use crate::hardening::harden_for_keys;
 use crate::orders::OrderArgs;
 
 /// Whose key, and where its seed is
@@ -27,6 +28,8 @@ pub struct ImportArgs {
     /// RSA keys instead
     #[command(flatten)]
     rsa_keys: RsaKeyArgs,
+    #[command(flatten)]
+    batch: BatchArgs,
     /// The CA's identifier of the holder: 1 to 64 characters of a-z 0-9 - _ .
     #[arg(long, required_unless_present = "rsa_key")]
     holder: Option<Name>,
@@ -74,6 +77,7 @@ pub enum ImportError {
 }
 
 pub(super) async fn import(args: &ImportArgs, console: Console) -> Result<(), CredentialError> {
+    harden_for_keys(console);
     let subject = match (&args.common_name, &args.serial_number) {
         (Some(name), Some(number)) => {
             Some(SubjectFields::new(args.country.as_str(), args.organization.clone(), name.as_str(), number.as_str())?)
@@ -81,7 +85,8 @@ pub(super) async fn import(args: &ImportArgs, console: Console) -> Result<(), Cr
         _ => None,
     };
     let (Some(holder), Some(subject), false) = (&args.holder, &subject, args.rsa_keys.is_given()) else {
-        return import_rsa(&args.rsa_keys, args.holder.as_ref(), subject.as_ref(), &args.order, console).await;
+        return import_rsa(&args.rsa_keys, args.batch, (args.holder.as_ref(), subject.as_ref()), &args.order, console)
+            .await;
     };
     let context = args.order.context(console)?;
     let (order, credential) = (OrderId::new(rand::random()), CredentialId::new(rand::random()));

@@ -5,6 +5,7 @@ use warifu_api::{CredentialEvent, CredentialView, Open, PendingView};
 use warifu_pki::Certificate;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialChange, Name, NodeId, Origin};
+use warifu_threshold::Suite;
 
 use crate::console::table;
 
@@ -18,9 +19,15 @@ pub(super) fn list(credentials: &[CredentialView]) -> String {
             view.origin.to_string(),
             view.authenticators.len().to_string(),
             view.pending.len().to_string(),
+            suite(view),
         ]
     });
-    table(["credential", "holder", "subject", "state", "key", "cards", "pending"], rows)
+    table(["credential", "holder", "subject", "state", "key", "cards", "pending", "suite"], rows)
+}
+
+fn suite(view: &CredentialView) -> String {
+    let suite = view.public_key_package.as_ref().and_then(|package| Suite::of(package.as_slice()));
+    suite.map_or_else(|| "-".to_owned(), |suite| suite.to_string())
 }
 
 /// A credential and how it came to be what it is.
@@ -49,13 +56,17 @@ fn words(change: &Open<CredentialChange>) -> String {
         }
         CredentialChange::KeyImported { order, officers, holders } => {
             format!(
-                "key IMPORTED by order {order}, approved by {}; shares at sites {}",
+                "key IMPORTED by order {order}, approved by {}; first shares went to sites {}",
                 names(officers),
                 sites(holders)
             )
         }
         CredentialChange::KeyDealt { order, officers, holders } => {
-            format!("key DEALT by order {order}, approved by {}; shares at sites {}", names(officers), sites(holders))
+            format!(
+                "key DEALT by order {order}, approved by {}; first shares went to sites {}",
+                names(officers),
+                sites(holders)
+            )
         }
         CredentialChange::Certified { certificate } => format!("certified: {certificate}"),
         CredentialChange::Bound { card, kind } => format!("card bound ({kind:?}): {card}"),
@@ -67,7 +78,7 @@ fn words(change: &Open<CredentialChange>) -> String {
         CredentialChange::Refreshed { epoch, holders } => {
             format!("shares refreshed: epoch {epoch} at sites {}", sites(holders))
         }
-        CredentialChange::Holders { holders } => format!("shares at sites {}", sites(holders)),
+        CredentialChange::Holders { holders } => format!("sites with a share from then on: {}", sites(holders)),
         CredentialChange::Renamed { from, to } => format!("renamed from {from} to {to}"),
         CredentialChange::Annotated { note } => format!("note: {note}"),
         CredentialChange::CardPending { card, effective_at } => {
@@ -120,6 +131,8 @@ fn one(view: &CredentialView) -> String {
         ["subject".to_owned(), view.subject.to_string()],
         ["state".to_owned(), view.state.to_string()],
         ["version".to_owned(), view.version.to_string()],
+        ["suite".to_owned(), suite(view)],
+        ["shares at sites".to_owned(), if view.holders.is_empty() { "none".to_owned() } else { sites(&view.holders) }],
         ["epoch of its shares".to_owned(), view.epoch.to_string()],
         ["ceremony".to_owned(), view.ceremony.to_string()],
         ["key".to_owned(), key(&view.origin)],
@@ -172,12 +185,14 @@ mod tests {
             authenticators: Vec::new(),
             pending: vec![pending],
             destroy_at: None,
-            holders: Vec::new(),
+            holders: [2, 6].into_iter().filter_map(NodeId::new).collect(),
             origin: Origin::Generated.into(),
         };
+        let shown = one(&view);
+        assert!(shown.lines().any(|row| row.contains("shares at sites") && row.contains("┆ 2 6 ")), "{shown}");
         let text = list(&[view]);
         let last_two =
-            |line: &str| line.split(['│', '┆']).map(str::trim).rev().skip(1).take(2).collect::<Vec<_>>().join(" ");
+            |line: &str| line.split(['│', '┆']).map(str::trim).rev().skip(2).take(2).collect::<Vec<_>>().join(" ");
         let ends: Vec<String> = text.lines().map(last_two).filter(|ends| !ends.is_empty()).collect();
         assert_eq!(ends, ["pending cards", "1 0"], "{text}");
     }

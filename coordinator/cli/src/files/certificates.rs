@@ -97,7 +97,6 @@ fn certificates(bytes: &[u8]) -> Result<Vec<Vec<u8>>, String> {
     let blocks = blocks(bytes).map_err(|fault| match fault {
         PemFault::CutOff { label } => format!("its part `{label}` has no end"),
         PemFault::Damaged { label } => format!("its part `{label}` is damaged"),
-        PemFault::OldEncryption => "it holds an encrypted key".to_owned(),
     })?;
     let mut found = Vec::new();
     for block in &blocks {
@@ -121,7 +120,7 @@ fn certificates(bytes: &[u8]) -> Result<Vec<Vec<u8>>, String> {
 }
 
 /// A certificate, or those of a PKCS#7 file.
-fn from_der(der: &[u8]) -> Result<Vec<Vec<u8>>, String> {
+pub(crate) fn from_der(der: &[u8]) -> Result<Vec<Vec<u8>>, String> {
     let Ok(content) = ContentInfo::from_der(der) else { return Ok(vec![der.to_vec()]) };
     let damaged = |_| "its PKCS#7 is damaged".to_owned();
     let signed = content.content.to_der().and_then(|content| SignedData::from_der(&content)).map_err(damaged)?;

@@ -19,6 +19,7 @@ mod journal;
 pub(crate) mod owner_only;
 pub(crate) mod pem;
 
+pub(crate) use certificates::from_der as certificates_in_der;
 pub use certificates::{
     CERTIFICATES_BYTES_MAX, read_as_pem, read_authority, read_certificates, read_certificates_der,
     read_holders_certificate,

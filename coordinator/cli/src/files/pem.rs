@@ -27,6 +27,8 @@ pub(crate) struct Block {
     pub(crate) label: String,
     /// Its bytes.
     pub(crate) der: Zeroizing<Vec<u8>>,
+    /// The header `DEK-Info` of a key that OpenSSL encrypted in its traditional way: the cipher and its vector.
+    pub(crate) encryption: Option<String>,
 }
 
 /// Why a text that has PEM in it cannot be read.
@@ -34,8 +36,6 @@ pub(crate) struct Block {
 pub(crate) enum PemFault {
     /// A part has no end.
     CutOff { label: String },
-    /// A key that OpenSSL encrypted in its own way.
-    OldEncryption,
     /// A part is no base64.
     Damaged { label: String },
 }
@@ -52,11 +52,15 @@ pub(crate) fn blocks(text: &[u8]) -> Result<Vec<Block>, PemFault> {
         let label = String::from_utf8_lossy(label).into_owned();
         let end = format!("-----END {label}-----");
         let Some((body, after)) = split(body, end.as_bytes()) else { return Err(PemFault::CutOff { label }) };
-        // Headers stand before the data of keys that OpenSSL encrypts in its own way, and nowhere else.
-        if body.contains(&b':') {
-            return Err(PemFault::OldEncryption);
-        }
-        blocks.push(Block { der: decode(body).ok_or_else(|| PemFault::Damaged { label: label.clone() })?, label });
+        let (encryption, body) = match split(body, b"DEK-Info:") {
+            Some((_, header)) => {
+                let (value, body) = header.split_at(header.iter().take_while(|byte| !b"\r\n".contains(byte)).count());
+                (Some(String::from_utf8_lossy(value).trim().to_owned()), body)
+            }
+            None => (None, body),
+        };
+        let der = decode(body).ok_or_else(|| PemFault::Damaged { label: label.clone() })?;
+        blocks.push(Block { label, der, encryption });
         rest = after;
     }
     Ok(blocks)
@@ -136,7 +140,5 @@ mod tests {
         let refused = |text: String| blocks(text.as_bytes()).err().expect("refused");
         assert_eq!(refused(TEXT.replace("-----END B-----", "")), PemFault::CutOff { label: "B".to_owned() });
         assert_eq!(refused(TEXT.replace("AQID", "AQ!D")), PemFault::Damaged { label: "A KEY".to_owned() });
-        let encrypted = TEXT.replace("AQID", "Proc-Type: 4,ENCRYPTED\nDEK-Info: AES-256-CBC,00\n\nAQID");
-        assert_eq!(refused(encrypted), PemFault::OldEncryption);
     }
 }

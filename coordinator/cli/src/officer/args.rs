@@ -5,16 +5,17 @@ use std::path::PathBuf;
 use serde::Serialize;
 use warifu_api::Proxy;
 use warifu_core::{describe, officer_reserve};
-use warifu_protocol::{ClusterRecord, Name, OfficerEntry, OfficerRole, Sha256};
+use warifu_protocol::{ClusterRecord, KeyToDeal, Name, OfficerEntry, OfficerRole, Sha256};
 
 use crate::clock::now;
 use crate::connection::ConnectionArgs;
 use crate::console::Console;
-use crate::credential::read_secret_keys;
+use crate::credential::{ImportedFile, KeyStore, report_import};
 use crate::files;
+use crate::hardening::harden_for_keys;
 use crate::keys::{OfficerKeyFile, PassphraseArgs};
 use crate::orders::{
-    Enclosed, KeysInHand, LOOKUP_SECONDS, OrderError, OrderFile, Register, StopArgs, applied_text, approval_question,
+    Enclosed, LOOKUP_SECONDS, OrderError, OrderFile, Register, StopArgs, applied_text, approval_question,
     approvals_text, check_officer, load_cluster, load_genesis, open_key, print_all, read_packets, submit_all,
 };
 
@@ -90,6 +91,9 @@ pub enum OfficerCommand {
         /// File with the passphrase of these keys; without it the passphrase is asked for
         #[arg(long, value_name = "FILE", requires = "rsa_key")]
         key_passphrase_file: Option<PathBuf>,
+        /// The list that gives each of these keys its own passphrase, as for `credential import`
+        #[arg(long, value_name = "FILE", requires = "rsa_key")]
+        key_list: Option<PathBuf>,
         /// With --rsa-key: the cluster's signed genesis.toml
         #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
         genesis: Option<PathBuf>,
@@ -209,6 +213,7 @@ pub async fn run(command: OfficerCommand, console: Console) -> Result<(), OrderE
             packets,
             rsa_key,
             key_passphrase_file,
+            key_list,
             genesis,
             roster,
             stop,
@@ -218,11 +223,13 @@ pub async fn run(command: OfficerCommand, console: Console) -> Result<(), OrderE
             let crls = crl.iter().map(|path| files::read_crls(path)).collect::<Result<Vec<_>, _>>()?.concat().concat();
             let crl = (!crl.is_empty()).then_some(crls);
             let packets = packets.map(|path| read_packets(&path)).transpose()?;
+            let wanted: Vec<&KeyToDeal> = orders.iter().flat_map(OrderFile::keys_to_deal).collect();
             let keys = match genesis.filter(|_| !rsa_key.is_empty()) {
                 Some(genesis) => {
                     let cluster = load_cluster(&load_genesis(&genesis)?, roster.as_deref())?;
-                    let keys = read_secret_keys(&rsa_key, key_passphrase_file.as_deref(), console)?;
-                    Some((keys.into_iter().collect::<KeysInHand>(), cluster))
+                    harden_for_keys(console);
+                    let passphrases = (key_list.as_deref(), key_passphrase_file.as_deref());
+                    Some((KeyStore::find(&rsa_key, passphrases, &wanted, console)?, cluster))
                 }
                 None => None,
             };
@@ -232,12 +239,21 @@ pub async fn run(command: OfficerCommand, console: Console) -> Result<(), OrderE
                 (None, None, Some((keys, cluster))) => Enclosed::Keys(keys, cluster),
                 (None, None, None) => Enclosed::Nothing,
             };
-            let answers = submit_all(&connection.client()?, &orders, enclosed, &stop, console).await?;
-            print_all(
-                console,
-                &answers,
-                orders.iter().zip(&answers).map(|(order, answer)| applied_text(order, answer)),
-            );
+            let client = connection.client()?;
+            let outcome = submit_all(&client, &orders, enclosed, &stop, console).await.map(|answers| {
+                print_all(
+                    console,
+                    &answers,
+                    orders.iter().zip(&answers).map(|(order, answer)| applied_text(order, answer)),
+                );
+            });
+            let Some((store, _)) = &keys else { return outcome };
+            let file = |key: &&KeyToDeal| {
+                let (path, holder) = (store.path(key.key)?.to_owned(), key.enrolment.holder.clone());
+                Some(ImportedFile { path, holder, key: key.key, has_certificate: key.certificate.is_some() })
+            };
+            let files: Vec<ImportedFile> = wanted.iter().filter_map(file).collect();
+            report_import(outcome, &client, (&files, &[]), console).await?;
         }
     }
     Ok(())

@@ -12,13 +12,13 @@ use warifu_protocol::{
 };
 
 use super::about::Register;
-use super::dealing::KeysInHand;
 use super::file::{OrderError, OrderFile};
 use super::stop::StopArgs;
 use super::submit::{Enclosed, Submitted, submit_all};
 use crate::clock::now;
 use crate::connection::ConnectionArgs;
 use crate::console::Console;
+use crate::credential::KeyStore;
 use crate::error::{Exit, api_exit, chain};
 use crate::files;
 use crate::keys::{OfficerKey, OfficerKeyFile, PassphraseArgs};
@@ -141,7 +141,7 @@ impl OrderArgs {
         self.send(context, vec![order], Enclosed::Packets(packets)).await
     }
 
-    /// As [`Self::dispatch_all`], for keys that this process has and the sites are to be dealt.
+    /// As [`Self::dispatch_all`], for keys that are in files and that the sites are to be dealt.
     ///
     /// # Errors
     /// See [`OrderError`].
@@ -149,7 +149,7 @@ impl OrderArgs {
         &self,
         context: &OrderContext,
         to_deal: &[KeyToDeal],
-        keys: &KeysInHand,
+        keys: &KeyStore,
     ) -> Result<(), OrderError> {
         let draft = |part: &[KeyToDeal]| {
             OrderFile::draft_dealing(&context.cluster, part.to_vec(), now(), self.life_millis(context))
@@ -164,7 +164,7 @@ impl OrderArgs {
         !self.approve_with.is_empty()
     }
 
-    fn life_millis(&self, context: &OrderContext) -> u64 {
+    pub(super) fn life_millis(&self, context: &OrderContext) -> u64 {
         (self.valid_hours * HOUR_MILLIS).min(context.cluster.policy.order_millis_max)
     }
 
@@ -205,15 +205,7 @@ impl OrderArgs {
         if is_open {
             keep(&orders, enclosed, console);
         }
-        let submitted = outcome?;
-        let texts: Vec<String> =
-            orders.iter().zip(&submitted).map(|(order, answer)| applied_text(order, answer)).collect();
-        let written = orders.iter().zip(submitted).map(|(order, answer)| Written {
-            order: order.0.body.id,
-            file: None,
-            submitted: Some(answer),
-        });
-        print_all(console, &written.collect::<Vec<_>>(), texts);
+        print_submitted(console, &orders, outcome?);
         Ok(())
     }
 
@@ -262,6 +254,17 @@ impl OrderArgs {
             None => Ok(self.connection.client()?.object_version(&object).await?),
         }
     }
+}
+
+/// Prints what became of orders that were all applied.
+pub(super) fn print_submitted(console: Console, orders: &[OrderFile], submitted: Vec<Submitted>) {
+    let texts: Vec<String> = orders.iter().zip(&submitted).map(|(order, answer)| applied_text(order, answer)).collect();
+    let written = orders.iter().zip(submitted).map(|(order, answer)| Written {
+        order: order.0.body.id,
+        file: None,
+        submitted: Some(answer),
+    });
+    print_all(console, &written.collect::<Vec<_>>(), texts);
 }
 
 /// Writes approved orders whose outcome is unknown to files, so that they can be sent again: new ones would ask for the

@@ -15,7 +15,7 @@ use warifu_protocol::{
     Blob, ClusterRecord, CredentialId, DealingView, Enrolment, KeyMaking, KeyPacket, KeyToDeal, NodeId, OrderBody,
     OrderCommand, Sha256, seal_packet,
 };
-use warifu_threshold::rsa::{Members, SecretKey, SiteSet};
+use warifu_threshold::rsa::{Members, PublicKey, SecretKey, SiteSet};
 
 use super::args::check_cluster;
 use super::file::{OrderError, OrderFile};
@@ -36,11 +36,17 @@ impl FromIterator<SecretKey> for KeysInHand {
 impl KeysInHand {
     /// Takes a key, and says how an order names it.
     pub fn take(&mut self, enrolment: Enrolment, key: SecretKey, made: KeyMaking) -> KeyToDeal {
-        let public = key.public_key();
-        let (id, bits) = (Sha256::new(public.id().0), public.bits() as u16);
-        self.0.insert(id, key);
-        KeyToDeal { enrolment, key: id, bits, made, certificate: None, intermediates: Vec::new() }
+        let to_deal = key_to_deal(enrolment, key.public_key(), made);
+        self.0.insert(to_deal.key, key);
+        to_deal
     }
+}
+
+/// How an order names a key, without a certificate.
+#[must_use]
+pub fn key_to_deal(enrolment: Enrolment, public: &PublicKey, made: KeyMaking) -> KeyToDeal {
+    let (key, bits) = (Sha256::new(public.id().0), public.bits() as u16);
+    KeyToDeal { enrolment, key, bits, made, certificate: None, intermediates: Vec::new() }
 }
 
 impl std::fmt::Debug for KeysInHand {

@@ -126,6 +126,9 @@ pub enum OrderError {
         /// Why the others did not.
         faults: Vec<String>,
     },
+    /// Keys or their certificates that are not in the cluster after their import.
+    #[error("{count} key(s) are not in use: keep the files that the report marks KEEP")]
+    NotInUse { count: usize },
     /// RSA keys that an order deals.
     #[error(transparent)]
     RsaKeys(#[from] RsaKeyError),
@@ -205,6 +208,12 @@ impl OrderFile {
     pub fn draft_dealing(cluster: &ClusterRecord, keys: Vec<KeyToDeal>, now: UnixMillis, life_millis: u64) -> Self {
         let id = OrderId::of_dealing(cluster.roster_version, rand::random());
         Self::draft_as(id, cluster.cluster, OrderCommand::DealKeys { keys }, ObjectVersion(0), now, life_millis)
+    }
+
+    /// The keys that it deals; none for an order of another kind.
+    #[must_use]
+    pub fn keys_to_deal(&self) -> &[KeyToDeal] {
+        if let OrderCommand::DealKeys { keys } = &self.0.body.command { keys } else { &[] }
     }
 
     /// Reads an order.

@@ -6,6 +6,7 @@ mod crl_set;
 mod dealing;
 mod file;
 mod import;
+mod new_keys;
 mod receipts;
 mod stop;
 mod submit;
@@ -16,7 +17,7 @@ pub use args::{
     load_cluster, load_genesis, open_key, print_all,
 };
 pub use crl_set::crl_name;
-pub use dealing::{KeysInHand, submit_dealing};
+pub use dealing::{KeysInHand, key_to_deal, submit_dealing};
 pub use file::{OrderError, OrderFile};
 pub use import::{read_packets, submit_import};
 pub use receipts::{Proof, ProofLevel, ReceiptsCommand, ReceiptsFile, prove, run as run_receipts};

@@ -8,11 +8,12 @@ use warifu_protocol::wire::Applied;
 use warifu_protocol::{CeremonyId, ClusterRecord, ImportPacket, OrderCommand, Sha256, StopCommand};
 
 use super::crl_set::submit_set;
-use super::dealing::{KeysInHand, submit_dealing};
+use super::dealing::submit_dealing;
 use super::file::{OrderError, OrderFile};
 use super::import::submit_import;
 use super::stop::{StopArgs, follow};
 use crate::console::Console;
+use crate::credential::KeyStore;
 
 /// What became of an order.
 pub type Submitted = OrderAnswer;
@@ -73,8 +74,8 @@ pub enum Enclosed<'a> {
     Crl(&'a [u8]),
     /// The packets of the key that it imports.
     Packets(&'a [ImportPacket]),
-    /// The keys that it deals, and the cluster whose sites get them.
-    Keys(&'a KeysInHand, &'a ClusterRecord),
+    /// The files of the keys that it deals, and the cluster whose sites get them.
+    Keys(&'a KeyStore, &'a ClusterRecord),
 }
 
 /// Submits an order with what belongs to it. May be repeated when the outcome is unknown.
@@ -91,7 +92,9 @@ pub async fn submit_enclosed(
         Enclosed::Nothing => submit(client, order, None).await,
         Enclosed::Crl(der) => submit(client, order, Some(der)).await,
         Enclosed::Packets(packets) => submit_import(client, order, packets, console).await,
-        Enclosed::Keys(keys, cluster) => submit_dealing(client, order, keys, cluster, console).await,
+        Enclosed::Keys(store, cluster) => {
+            submit_dealing(client, order, &store.load(order.keys_to_deal())?, cluster, console).await
+        }
     }
 }
 

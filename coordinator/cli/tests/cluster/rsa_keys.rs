@@ -7,9 +7,12 @@ use std::process::Command;
 use anyhow::Context as _;
 use serde_json::Value;
 use warifu::card::CardAlgorithm;
+use warifu::credential::crl_command;
+use warifu::files::read_holders_certificate;
 use warifu::keys::{KeyKind, TerminalKey};
 use warifu::local_cluster::{Holder, LocalCluster};
 use warifu::terminal::Draft;
+use warifu::trial_command::list_times;
 use warifu_protocol::limits::RSA_REQUEST_AGE_MILLIS_MAX;
 use warifu_protocol::{CredentialId, DocumentKind};
 
@@ -34,6 +37,16 @@ fn approved<'a>(run: &Running, command: &'a mut Command) -> &'a mut Command {
     let officers = &run.cluster.officers;
     command.arg("--yes").arg("--passphrase-file").arg(&officers.passphrase_file).arg("--approve-with");
     command.args(officers.files.iter().filter(|file| file.to_string_lossy().contains("security")))
+}
+
+/// Has both security officers approve an order in its file.
+fn approve(run: &Running, order: &Path) -> anyhow::Result<()> {
+    for officer in run.cluster.officers.files.iter().filter(|file| file.to_string_lossy().contains("security")) {
+        let mut approve = warifu(&run.cluster, LocalCluster::CLIENT_CA);
+        approve.args(["officer", "approve", "--yes", "--order"]).arg(order).arg("--key").arg(officer);
+        must_run(approve.arg("--passphrase-file").arg(&run.cluster.officers.passphrase_file))?;
+    }
+    Ok(())
 }
 
 fn listed(run: &Running, holder: &str) -> anyhow::Result<Value> {
@@ -103,11 +116,7 @@ async fn a_directory_of_rsa_keys_is_imported_with_their_certificates_and_again_o
     let (order, later) = (run.directory.path().join("deal.json"), run.directory.path().join("later"));
     let mut write = warifu(&run.cluster, LocalCluster::CLIENT_CA);
     must_run(write.args(["credential", "import", "--rsa-key"]).arg(&later).arg("--order-out").arg(&order))?;
-    for officer in run.cluster.officers.files.iter().filter(|file| file.to_string_lossy().contains("security")) {
-        let mut approve = warifu(&run.cluster, LocalCluster::CLIENT_CA);
-        approve.args(["officer", "approve", "--yes", "--order"]).arg(&order).arg("--key").arg(officer);
-        must_run(approve.arg("--passphrase-file").arg(&run.cluster.officers.passphrase_file))?;
-    }
+    approve(&run, &order)?;
     let submit = || {
         let mut submit = warifu(&run.cluster, LocalCluster::CLIENT_CA);
         submit.args(["officer", "submit", "--order"]).arg(&order);
@@ -116,7 +125,8 @@ async fn a_directory_of_rsa_keys_is_imported_with_their_certificates_and_again_o
     let alone = submit().output()?;
     let said = String::from_utf8_lossy(&alone.stderr).into_owned();
     anyhow::ensure!(alone.status.code() == Some(2) && said.contains("--rsa-key"), "{said}");
-    must_run(submit().arg("--rsa-key").arg(&later))?;
+    let said = String::from_utf8(must_run(submit().arg("--rsa-key").arg(&later))?)?;
+    anyhow::ensure!(said.contains("safe to destroy: ") && said.contains("1 of 1 files"), "{said}");
     signs(&run, "dr-4").await?;
 
     // Another key for a holder who has one.
@@ -128,6 +138,61 @@ async fn a_directory_of_rsa_keys_is_imported_with_their_certificates_and_again_o
         refused.status.code() == Some(1) && said.contains("dr-2") && said.contains("another key"),
         "{said}"
     );
+    bad_files_are_named_at_once_and_can_be_skipped(&run, &keys).await
+}
+
+/// `keys` has the keys of dr-1 and dr-3, which are in use, and another one than the cluster's for dr-2.
+async fn bad_files_are_named_at_once_and_can_be_skipped(run: &Running, keys: &Path) -> anyhow::Result<()> {
+    for holder in ["dr-5", "dr-6", "dr-7"] {
+        deposit(run, keys, holder)?;
+    }
+    let revoke = async |holder: &str, directory: &Path, number| {
+        let certificate = read_holders_certificate(&directory.join(format!("{holder}.crt")))?;
+        let (from, until) = list_times(warifu::clock::now());
+        let list = run.cluster.hpki.crl(number, std::slice::from_ref(certificate.serial()), from, until)?;
+        anyhow::Ok(run.cluster.order(crl_command(&list, None)?, Some(&list)).await?)
+    };
+    revoke("dr-5", keys, 2).await?;
+    std::fs::write(keys.join("dr-6.pem"), "cut off")?;
+    for ending in ["pem", "crt"] {
+        std::fs::rename(keys.join(format!("dr-3.{ending}")), keys.join(format!("dr-8.{ending}")))?;
+    }
+    let import = |keys: &Path| {
+        let mut command = warifu(&run.cluster, LocalCluster::CLIENT_CA);
+        command.current_dir(keys).args(words("credential import --rsa-key ."));
+        command
+    };
+    let dry = Ended::of(import(keys).args(["--dry-run", "--json"]))?;
+    let preview = dry.json()?;
+    anyhow::ensure!(dry.code == Some(1) && preview["to_import"].as_array().map(Vec::len) == Some(1), "{preview}");
+    for says in [
+        "dr-2.pem`: holder dr-2 has credential",
+        "dr-5.pem`: its certificate is revoked",
+        "dr-6.pem`: no key",
+        "dr-8.pem`: its key is that of credential",
+    ] {
+        anyhow::ensure!(dry.err.contains(says), "{says}: {}", dry.err);
+    }
+    let said = String::from_utf8(must_run(approved(run, import(keys).arg("--skip-bad")))?)?;
+    let safe: Vec<&str> = said.lines().filter_map(|line| line.strip_prefix("safe to destroy: ")).collect();
+    anyhow::ensure!(safe == ["`./dr-1.pem` (holder dr-1)", "`./dr-7.pem` (holder dr-7)"], "{said}");
+    anyhow::ensure!(said.contains("KEEP `./dr-5.pem`") && said.contains("2 of 6 files"), "{said}");
+    anyhow::ensure!(listed(run, "dr-5").is_err());
+    let list =
+        String::from_utf8(must_run(warifu(&run.cluster, LocalCluster::CLIENT_CA).args(["credential", "list"]))?)?;
+    anyhow::ensure!(list.contains("rsa-2048"), "{list}");
+
+    // A certificate that is revoked after the order was written is not installed, so its file is not safe to destroy.
+    let late = run.directory.path().join("late");
+    deposit(run, &late, "dr-9")?;
+    must_run(import(&late).args(["--order-out", ".order.json"]))?;
+    revoke("dr-9", &late, 3).await?;
+    let order = late.join(".order.json");
+    approve(run, &order)?;
+    let mut submit = warifu(&run.cluster, LocalCluster::CLIENT_CA);
+    let ended = Ended::of(submit.args(["officer", "submit", "--order"]).arg(&order).arg("--rsa-key").arg(&late))?;
+    let is_kept = ended.out.contains("certificate is not installed") && !ended.out.contains("destroy");
+    anyhow::ensure!(ended.code == Some(1) && is_kept, "{}{}", ended.out, ended.err);
     Ok(())
 }
 

@@ -56,6 +56,8 @@ pub fn bodies() -> Vec<(&'static str, &'static str, Side, Vec<Value>)> {
         ("get", paths::CRLS, Side::Answer, of::<api::CrlsAnswer>()),
         ("get", paths::ROSTER, Side::Answer, of::<api::RosterAnswer>()),
         ("get", paths::OFFICERS, Side::Answer, of::<api::OfficersAnswer>()),
+        ("post", paths::REVOCATIONS, Side::Body, of::<api::RevocationsBody>()),
+        ("post", paths::REVOCATIONS, Side::Answer, of::<api::RevocationsAnswer>()),
         ("get", paths::CREDENTIALS, Side::Answer, of::<api::CredentialsAnswer>()),
         ("get", paths::CREDENTIAL, Side::Answer, of::<api::CredentialAnswer>()),
         ("get", paths::HISTORY, Side::Answer, of::<api::HistoryAnswer>()),

@@ -31,6 +31,7 @@ pub use ceremony::repairs::due_commitments;
 pub use ceremony::rsa_refresh::{RsaRefreshBatch, RsaRefreshReads, site_set};
 pub use crl::issuers::crls_missing;
 pub use crl::lookup::{CrlTally, crl_number, crl_tally, crl_to_rely_on, crls_after, session_card_listed};
+pub use crl::revocations::revocation_views;
 pub use due::DESTROYED_PER_ENTRY_MAX;
 pub use history::{HISTORY_BEGINNING, HISTORY_MAX, NOTES_MAX};
 pub use plan::membership_applied;

@@ -76,6 +76,27 @@ const ORGANIZATION: Field = Field {
 };
 const COUNTRY: Field = Field { plain: &["country", "country_code", "c", "国コード"], vague: &["国", "国名"] };
 
+const PASSPHRASE: Field =
+    Field { plain: &["passphrase", "パスフレーズ"], vague: &["password", "パスワード"] };
+
+/// A header with columns for the holder and a passphrase.
+pub(super) struct PassphraseHeader {
+    /// Its place among the rows.
+    pub(super) row: usize,
+    pub(super) holder: usize,
+    pub(super) passphrase: usize,
+    pub(super) has_subjects: bool,
+}
+
+pub(super) fn find_passphrase_header(rows: &[Row]) -> Option<PassphraseHeader> {
+    rows.iter().enumerate().take(HEADER_ROWS_MAX).find_map(|(place, row)| {
+        let names: Vec<String> = row.cells.iter().map(|cell| key(cell)).collect();
+        let (holder, passphrase) = (*HOLDER.places(&names).first()?, *PASSPHRASE.places(&names).first()?);
+        let has_subjects = [&COMMON_NAME, &SERIAL_NUMBER].into_iter().any(|field| !field.places(&names).is_empty());
+        Some(PassphraseHeader { row: place, holder, passphrase, has_subjects })
+    })
+}
+
 /// Finds the header: the first row that names at least two of the three columns that every list has. What stands above
 /// it is a title.
 ///

@@ -286,7 +286,7 @@ fn in_what_way(encoding: &str, separator: char, title: Option<&Row>, columns: &C
 pub(in crate::credential) const COUNTRY: &str = "JP";
 /// So many numbers in a row from 1 on are a count, and no chance.
 const COUNTED_MIN: usize = 3;
-const SEPARATORS: [char; 3] = [',', ';', '\t'];
+pub(super) const SEPARATORS: [char; 3] = [',', ';', '\t'];
 const WITHOUT_HEADER_WIDTH: usize = 5;
 
 #[cfg(test)]

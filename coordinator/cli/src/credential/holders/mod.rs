@@ -7,9 +7,11 @@ mod cell;
 mod columns;
 mod error;
 mod list;
+mod passphrases;
 mod table;
 mod text;
 
 pub use error::{LineFault, ListError};
 pub(super) use list::COUNTRY;
 pub use list::{HolderList, ListedHolder, read_holders};
+pub(super) use passphrases::read_passphrases;

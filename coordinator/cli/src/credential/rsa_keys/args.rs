@@ -1,19 +1,21 @@
 //! The arguments that say where keys are, and reading them.
 
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::path::{Path, PathBuf};
 
-use warifu_protocol::{Name, SubjectFields};
-use warifu_threshold::rsa::SecretKey;
+use warifu_protocol::{KeyToDeal, Name, SubjectFields};
+use zeroize::Zeroizing;
 
 use super::KeyToImport;
 use super::assign::{Holders, assign};
 use super::error::{KeyFault, RsaKeyError};
 use super::files::{KeyFile, find, read};
 use super::passphrase::Passphrases;
+use super::store::KeyStore;
 use crate::console::Console;
-use crate::credential::holders::{ListedHolder, read_holders};
-use crate::files;
+use crate::credential::holders::{ListedHolder, read_holders, read_passphrases};
+use crate::files::{self, owner_only};
 
 /// RSA keys that exist already
 #[derive(clap::Args, Debug, Default)]
@@ -22,14 +24,15 @@ pub struct RsaKeyArgs {
     /// is called by the identifier of its holder, unless --holder names one
     #[arg(long, value_name = "FILE|DIR")]
     rsa_key: Vec<PathBuf>,
-    /// A list of holders, as `credential enrol` takes it. Each has a key in a file called by the holder's identifier
+    /// A list of holders, as `credential enrol` takes it. Each has a key in a file called by the holder's identifier. A
+    /// column `passphrase` gives each file its own; with certificates, `holder` and `passphrase` are enough
     #[arg(long, value_name = "FILE", requires = "rsa_key")]
     key_list: Option<PathBuf>,
     /// With --key-list: take values as they stand, also those that a spreadsheet seems to have damaged
     #[arg(long, requires = "key_list")]
     as_written: bool,
     /// The key's certificate and those of its CAs, unless they are in the key's file or beside it under the same name
-    /// (.crt, .cer, .pem)
+    /// (.crt, .cer, .pem, .p7b)
     #[arg(long, value_name = "FILE", requires = "rsa_key")]
     certificate: Vec<PathBuf>,
     /// File with the passphrase of the keys, readable by its owner only; without it the passphrase is asked for, once
@@ -45,25 +48,34 @@ impl RsaKeyArgs {
         !self.rsa_key.is_empty()
     }
 
-    /// Reads every key with its holder and certificate. `holder` and `subject` are what was said of a single key.
+    /// Checks every key file, and finds its holder and certificate. `holder` and `subject` are what was said of a
+    /// single key; `moduli` are those of keys with which none may have a prime in common.
     ///
     /// # Errors
-    /// See [`RsaKeyError`]; [`RsaKeyError::Refused`] has everything that is wrong with any of them.
+    /// What keeps all files from being read. Faults of single files are in the batch.
     pub fn read(
         &self,
         holder: Option<&Name>,
         subject: Option<&SubjectFields>,
+        moduli: &[Vec<u8>],
         console: Console,
-    ) -> Result<Vec<KeyToImport>, RsaKeyError> {
+    ) -> Result<KeyBatch, RsaKeyError> {
         let mut faults = Vec::new();
-        let holders = match &self.key_list {
-            Some(path) => Holders::Listed(path, read_list(path, self.as_written, console, &mut faults)?),
+        let (own, list) = match &self.key_list {
+            Some(path) => read_list(path, console)?,
+            None => Default::default(),
+        };
+        let holders = match self.key_list.as_deref().zip(list) {
+            Some((path, bytes)) => {
+                Holders::Listed(path, holders_in(path, &bytes, self.as_written, console, &mut faults)?)
+            }
             None => Holders::Said(holder, subject),
         };
         let (sources, named) = (find(&self.rsa_key)?, find(&self.certificate)?);
-        let passphrases = Passphrases::new(self.key_passphrase_file.as_deref(), console.spinner("reading the keys"));
-        let (files, certificates) = (read(&sources, &passphrases), read(&named, &passphrases));
-        passphrases.finish()?;
+        let passphrases =
+            Passphrases::new(own, self.key_passphrase_file.as_deref(), console.spinner("reading the keys"));
+        let (files, certificates) = (read(&sources, &passphrases, moduli), read(&named, &passphrases, &[]));
+        passphrases.spinner.finish_and_clear();
 
         let is_other = |file: &&KeyFile| file.is_other && Some(&file.path) != self.key_list.as_ref();
         let others: Vec<String> = files.iter().filter(is_other).map(|file| file.path.display().to_string()).collect();
@@ -75,61 +87,84 @@ impl RsaKeyArgs {
         if (holder.is_some() || subject.is_some()) && (keys > 1 || has_list) {
             return Err(RsaKeyError::OneHolder { keys, has_list });
         }
-        let assigned = assign(files, &certificates, &holders, &mut faults);
-        if !faults.is_empty() {
-            return Err(RsaKeyError::Refused { faults });
+        let store = KeyStore::new(&files, passphrases);
+        let keys = assign(files, &certificates, &holders, &mut faults);
+        if keys.is_empty() && faults.is_empty() {
+            Err(RsaKeyError::NoKeys)
+        } else {
+            Ok(KeyBatch { keys, faults, store })
         }
-        if assigned.is_empty() { Err(RsaKeyError::NoKeys) } else { Ok(assigned) }
     }
 }
 
-/// Reads keys alone, for an order that says whose they are.
-///
-/// # Errors
-/// As [`RsaKeyArgs::read`].
-pub fn read_secret_keys(
-    paths: &[PathBuf],
-    passphrase: Option<&Path>,
-    console: Console,
-) -> Result<Vec<SecretKey>, RsaKeyError> {
-    let (sources, passphrases) = (find(paths)?, Passphrases::new(passphrase, console.spinner("reading the keys")));
-    let files = read(&sources, &passphrases);
-    passphrases.finish()?;
-    let (mut keys, mut faults) = (Vec::new(), Vec::new());
-    for mut file in files {
-        faults.append(&mut file.faults);
-        keys.extend(file.key.map(|key| key.secret));
-    }
-    match (faults.is_empty(), keys.is_empty()) {
-        (false, _) => Err(RsaKeyError::Refused { faults }),
-        (true, true) => Err(RsaKeyError::NoKeys),
-        (true, false) => Ok(keys),
+/// What the files of an import hold.
+pub struct KeyBatch {
+    /// The keys whose holders are known, also those with a fault.
+    pub keys: Vec<KeyToImport>,
+    /// Everything that is wrong.
+    pub faults: Vec<KeyFault>,
+    /// Where the keys are read again.
+    pub store: KeyStore,
+}
+
+impl KeyStore {
+    /// Finds the keys that approved orders deal. Other files do not matter, so that those may stay which
+    /// `--skip-bad` left out.
+    ///
+    /// # Errors
+    /// [`RsaKeyError::Refused`] if a key is not found and a file cannot be read.
+    pub fn find(
+        paths: &[PathBuf],
+        (list, passphrase_file): (Option<&Path>, Option<&Path>),
+        wanted: &[&KeyToDeal],
+        console: Console,
+    ) -> Result<Self, RsaKeyError> {
+        let (own, _) = list.map(|path| read_list(path, console)).transpose()?.unwrap_or_default();
+        let (sources, passphrases) =
+            (find(paths)?, Passphrases::new(own, passphrase_file, console.spinner("reading the keys")));
+        let files = read(&sources, &passphrases, &[]);
+        passphrases.spinner.finish_and_clear();
+        let store = Self::new(&files, passphrases);
+        let faults: Vec<KeyFault> = files.into_iter().flat_map(|file| file.faults).collect();
+        let is_complete = wanted.iter().all(|one| store.path(one.key).is_some());
+        if is_complete || faults.is_empty() { Ok(store) } else { Err(RsaKeyError::Refused { faults }) }
     }
 }
 
-/// Reads the list by its holders.
-fn read_list(
+/// The passphrases of a list by holder, and its bytes unless it has nothing else.
+type List = (BTreeMap<String, Zeroizing<String>>, Option<Zeroizing<Vec<u8>>>);
+
+fn read_list(path: &Path, console: Console) -> Result<List, RsaKeyError> {
+    let bytes = Zeroizing::new(files::read(path, "list of holders", LIST_BYTES_MAX)?);
+    let Some(list) = read_passphrases(&bytes) else { return Ok((BTreeMap::new(), Some(bytes))) };
+    if let Ok(Some(mode)) = File::open(path).and_then(|file| owner_only::exposed(&file)) {
+        console.warn(format!(
+            "`{}` holds passphrases and others can read it (mode {mode:04o}): `chmod 600` it",
+            path.display()
+        ));
+    }
+    Ok((list.by_holder, list.has_subjects.then_some(bytes)))
+}
+
+/// The lines of a list by their holders.
+fn holders_in(
     path: &Path,
+    bytes: &[u8],
     as_written: bool,
     console: Console,
     faults: &mut Vec<KeyFault>,
-) -> Result<BTreeMap<String, ListedHolder>, RsaKeyError> {
-    let bytes = files::read(path, "list of holders", LIST_BYTES_MAX)?;
-    let list =
-        read_holders(&bytes, as_written).map_err(|source| RsaKeyError::List { path: path.to_owned(), source })?;
+) -> Result<BTreeMap<String, Vec<ListedHolder>>, RsaKeyError> {
+    let list = read_holders(bytes, as_written).map_err(|source| RsaKeyError::List { path: path.to_owned(), source })?;
     console.say(format!("{}: {}", path.display(), list.reading));
     faults.extend(list.faults.iter().map(|fault| KeyFault::line(path, fault.line, &fault.reason)));
-    let mut holders = BTreeMap::<String, ListedHolder>::new();
+    let mut holders = BTreeMap::<String, Vec<ListedHolder>>::new();
     for one in list.holders {
-        if let Some(first) = holders.get(one.holder.as_str()) {
-            faults.push(KeyFault::line(
-                path,
-                one.line,
-                format!("holder {} stands in line {} already", one.holder, first.line),
-            ));
-        } else {
-            holders.insert(one.holder.to_string(), one);
+        let lines = holders.entry(one.holder.to_string()).or_default();
+        if let Some(first) = lines.first() {
+            let reason = format!("holder {} stands in line {} already", one.holder, first.line);
+            faults.push(KeyFault::line(path, one.line, reason));
         }
+        lines.push(one);
     }
     Ok(holders)
 }

@@ -9,16 +9,16 @@ use warifu_protocol::{Blob, Name, SubjectFields};
 
 use super::KeyToImport;
 use super::certificates::{Authorities, Given, of_key};
-use super::content::RsaKey;
 use super::error::KeyFault;
-use super::files::KeyFile;
+use super::files::{CheckedKey, KeyFile, stem};
+use crate::clock::now;
 use crate::credential::holders::ListedHolder;
 use crate::error::chain;
 
 /// What is known of the holders, beside certificates.
 pub(super) enum Holders<'a> {
-    /// A list, and where it stands.
-    Listed(&'a Path, BTreeMap<String, ListedHolder>),
+    /// Where a list stands, and the lines of each holder in it.
+    Listed(&'a Path, BTreeMap<String, Vec<ListedHolder>>),
     /// What was said of the one key, if anything.
     Said(Option<&'a Name>, Option<&'a SubjectFields>),
 }
@@ -54,41 +54,55 @@ pub(super) fn assign(
     let (mut keys, mut certificates) = (Vec::new(), HashMap::<(PathBuf, String), Vec<_>>::new());
     // A file that was refused was named already, so its holder's line is not without a key.
     let mut stems = HashSet::new();
+    // A file that cannot be read may have the certificate of the key beside it.
+    let mut unread = HashMap::new();
     for mut file in files {
         let stem = stem(&file.path);
         if file.key.is_some() || !file.faults.is_empty() {
             stems.insert(stem.clone());
         }
-        faults.append(&mut file.faults);
         let directory = file.path.parent().map(Path::to_owned).unwrap_or_default();
+        if file.key.is_none() && !file.faults.is_empty() {
+            unread.insert((directory.clone(), stem.clone()), file.path.clone());
+        }
+        faults.append(&mut file.faults);
         certificates.entry((directory.clone(), stem.clone())).or_default().extend(file.certificates);
         keys.extend(file.key.map(|key| (file.path, (directory, stem), key)));
     }
     let (mut earlier, mut assigned) = (Earlier::default(), Vec::new());
     let sources: Vec<PathBuf> = keys.iter().map(|(path, ..)| path.clone()).collect();
     for ((path, place, key), source) in keys.into_iter().zip(&sources) {
+        let claim = holders.of(&place.1);
+        faults.extend(earlier.check(source, &key, claim.as_ref().ok().map(|claim| &claim.holder)));
         let mut refuse = |reason: String| faults.push(KeyFault::file(source, reason));
+        let named = given.iter().find(|file| !file.faults.is_empty()).map(|file| &file.path);
+        if let Some(other) = unread.get(&place).or(named) {
+            refuse(format!("`{}` may belong to it, and cannot be read", other.display()));
+        }
         let beside = certificates.get(&place).map(Vec::as_slice).unwrap_or_default();
         let given: Vec<&Given> =
             iter::once(beside).chain(given.iter().map(|file| file.certificates.as_slice())).collect();
-        let claim = holders.of(&place.1).map_err(&mut refuse).ok();
-        let certificate = of_key(key.secret.public_key(), &given).map_err(&mut refuse).ok();
-        let _ = earlier.check(source, &key, claim.as_ref().map(|claim| &claim.holder)).map_err(&mut refuse);
-        let (Some(claim), Some(certificate)) = (claim, certificate) else { continue };
+        let claim = claim.map_err(&mut refuse).ok();
+        let chosen = of_key(&key.public, &given, now()).map_err(&mut refuse).ok();
+        let (Some(claim), Some(chosen)) = (claim, chosen) else { continue };
+        let certificate = chosen.map(|chosen| chosen.certificate);
         let Ok(subject) = claim.subject(certificate).map_err(&mut refuse) else { continue };
         let blob = |certificate: &Certificate| Blob::from(certificate.der());
         let intermediates = certificate.map(|one| authorities.above(one).into_iter().map(blob).collect());
         assigned.push(KeyToImport {
             holder: claim.holder,
             subject,
-            key: key.secret,
+            key: key.public,
+            shares_prime_with: key.shares_prime_with,
+            renewal: chosen.and_then(|chosen| chosen.renewal),
             certificate: certificate.map(blob),
             intermediates: intermediates.unwrap_or_default(),
             source: path,
         });
     }
     if let Holders::Listed(list, listed) = holders {
-        for (holder, ListedHolder { line, .. }) in listed.iter().filter(|(holder, _)| !stems.contains(*holder)) {
+        let without_key = listed.iter().filter(|(holder, _)| !stems.contains(*holder));
+        for ListedHolder { holder, line, .. } in without_key.filter_map(|(_, lines)| lines.first()) {
             let reason = format!("there is no key of holder {holder}: no file is called `{holder}` before its ending");
             faults.push(KeyFault::line(list, *line, reason));
         }
@@ -96,22 +110,20 @@ pub(super) fn assign(
     assigned
 }
 
-/// A file's name without its ending. Identifiers have small letters only, and Windows may have made them large.
-fn stem(path: &Path) -> String {
-    path.file_stem().unwrap_or_default().to_string_lossy().to_ascii_lowercase()
-}
-
 impl Holders<'_> {
     fn of(&self, stem: &str) -> Result<Claim, String> {
         match self {
             Self::Listed(list, listed) => {
-                let Some(found) = listed.get(stem) else {
+                let Some([found, others @ ..]) = listed.get(stem).map(Vec::as_slice) else {
                     return Err(format!(
                         "no line of `{}` that can be read has the holder `{stem}`, as the file is called: add one, \
                          rename the file, or take it away",
                         list.display()
                     ));
                 };
+                if others.iter().any(|other| other.subject != found.subject) {
+                    return Err("the list has its holder more than once, with different names or numbers".to_owned());
+                }
                 let said_in = format!("line {} of the list", found.line);
                 Ok(Claim { holder: found.holder.clone(), subject: Some(found.subject.clone()), said_in })
             }
@@ -161,26 +173,28 @@ impl Claim {
 }
 
 impl<'a> Earlier<'a> {
-    fn check(&mut self, path: &'a Path, key: &RsaKey, holder: Option<&Name>) -> Result<(), String> {
-        if let Some(first) = self.keys.insert(key.secret.public_key().id().0, path) {
-            return Err(format!(
-                "it has the same key as `{}`: take one of the files away, if they are of one holder",
-                first.display()
-            ));
-        }
-        let met = key.primes.map(|prime| self.primes.insert(prime, path));
-        if let Some(first) = met.into_iter().flatten().next() {
-            return Err(format!(
-                "its key has a prime in common with that of `{}`, so that anybody can compute both: have both replaced at once",
-                first.display()
-            ));
-        }
-        match holder.and_then(|holder| self.holders.insert(holder.clone(), path)) {
-            Some(first) => Err(format!(
-                "there is another key of this holder in `{}`: take the one away that is not in use",
-                first.display()
-            )),
-            None => Ok(()),
+    /// Refuses both files of a pair: nothing says which of them is the right one.
+    fn check(&mut self, path: &'a Path, key: &CheckedKey, holder: Option<&Name>) -> Vec<KeyFault> {
+        let both = |first: &Path, fault: &str, advice: &str| {
+            let pair = [(path, first), (first, path)];
+            pair.map(|(one, other)| KeyFault::file(one, format!("{fault} `{}`{advice}", other.display()))).into()
+        };
+        let same_key = self.keys.insert(key.public.id().0, path);
+        let same_prime = key.primes.map(|prime| self.primes.insert(prime, path)).into_iter().flatten().next();
+        let same_holder = holder.and_then(|holder| self.holders.insert(holder.clone(), path));
+        match (same_key, same_prime, same_holder) {
+            (Some(first), ..) => {
+                both(first, "it has the same key as", ": take one of the files away, if they are of one holder")
+            }
+            (None, Some(first), _) => both(
+                first,
+                "its key has a prime in common with that of",
+                ", so that anybody can compute both: have both replaced at once",
+            ),
+            (None, None, Some(first)) => {
+                both(first, "there is another key of this holder in", ": take the one away that is not in use")
+            }
+            (None, None, None) => Vec::new(),
         }
     }
 }

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use der::Decode as _;
 use pkcs1::RsaPublicKey;
 use warifu_pki::{Certificate, CertificateError, CertificateKey};
-use warifu_protocol::CertificateHash;
 use warifu_protocol::limits::INTERMEDIATES_MAX;
+use warifu_protocol::{CertificateHash, UnixMillis};
 use warifu_threshold::rsa::PublicKey;
 
 use crate::error::chain;
@@ -35,10 +35,18 @@ impl Authorities {
     }
 }
 
-/// Finds the certificate of a key; of several the one that ends last, since a key may have been certified anew.
+/// The certificate that goes with a key.
+#[derive(Clone, Copy)]
+pub(super) struct Chosen<'a> {
+    pub(super) certificate: &'a Certificate,
+    /// When another one of the key begins, which is not in force yet.
+    pub(super) renewal: Option<UnixMillis>,
+}
+
+/// Finds the certificate of a key. A key may have been certified anew: of those in force it is the one that ends last.
 ///
 /// `None` if there are only certificates of CAs, or none.
-pub(super) fn of_key<'a>(key: &PublicKey, given: &[&'a Given]) -> Result<Option<&'a Certificate>, String> {
+pub(super) fn of_key<'a>(key: &PublicKey, given: &[&'a Given], now: UnixMillis) -> Result<Option<Chosen<'a>>, String> {
     let modulus = key.modulus();
     let is_its = |certificate: &&Certificate| match certificate.key() {
         CertificateKey::Rsa { pkcs1, .. } => {
@@ -47,8 +55,12 @@ pub(super) fn of_key<'a>(key: &PublicKey, given: &[&'a Given]) -> Result<Option<
         _ => false,
     };
     let read = || given.iter().copied().flatten();
-    if let Some(found) = read().flatten().filter(is_its).max_by_key(|one| one.not_after()) {
-        return Ok(Some(found));
+    let own = || read().flatten().filter(is_its);
+    if let Some(certificate) =
+        own().max_by_key(|one| ((one.not_before()..=one.not_after()).contains(&now), one.not_after()))
+    {
+        let renewal = own().map(Certificate::not_before).filter(|from| *from > now.max(certificate.not_before())).min();
+        return Ok(Some(Chosen { certificate, renewal }));
     }
     if let Some(error) = read().find_map(|one| one.as_ref().err()) {
         return Err(format!("a certificate beside the key is refused: {}", chain(error)));

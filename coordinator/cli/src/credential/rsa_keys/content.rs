@@ -1,5 +1,6 @@
 //! What one file holds: keys and certificates, in whichever form.
 
+use cms::content_info::ContentInfo;
 use const_oid::ObjectIdentifier;
 use const_oid::db::rfc5912::{ID_DSA, ID_EC_PUBLIC_KEY, ID_RSASSA_PSS, RSA_ENCRYPTION};
 use const_oid::db::rfc8410::ID_ED_25519;
@@ -11,12 +12,12 @@ use sha2::{Digest as _, Sha256};
 use warifu_threshold::rsa::SecretKey;
 use x509_cert::Certificate;
 
-use super::ber;
 use super::error::KeyFileError;
-use super::passphrase::Passphrases;
+use super::passphrase::Passphrase;
 use super::pkcs12::Container;
 use super::sealed::{self, Sealed};
-use crate::files::pem;
+use super::{ber, old_ciphers};
+use crate::files::{certificates_in_der, pem};
 
 /// How a keystore of Java begins that is no PKCS#12.
 const JAVA_KEYSTORE: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
@@ -40,8 +41,8 @@ pub(super) struct RsaKey {
 }
 
 impl Content {
-    /// Reads a file's bytes: PKCS#1, PKCS#8, PKCS#12 and certificates, as PEM or DER.
-    pub(super) fn read(bytes: &[u8], passphrases: &Passphrases<'_>) -> Result<Self, KeyFileError> {
+    /// Reads a file's bytes: PKCS#1, PKCS#8, PKCS#12, PKCS#7 and certificates, as PEM or DER.
+    pub(super) fn read(bytes: &[u8], passphrase: Option<&Passphrase>) -> Result<Self, KeyFileError> {
         let mut found = Self::default();
         if bytes.starts_with(&JAVA_KEYSTORE) {
             return Err(KeyFileError::JavaKeystore);
@@ -49,17 +50,25 @@ impl Content {
         if bytes.first() == Some(&DER_SEQUENCE)
             && let Some(der) = ber::to_der(bytes)
         {
-            found.add_object(&der, passphrases)?;
+            found.add_object(&der, passphrase)?;
             return Ok(found);
         }
         if bytes.starts_with(&LONG_DER) {
             return Err(KeyFileError::Damaged { what: "DER".to_owned() });
         }
         for block in pem::blocks(bytes)? {
+            let der = match &block.encryption {
+                Some(dek_info) => sealed::decrypt(&block.der, passphrase, |buffer, encoded| {
+                    old_ciphers::open_pem(dek_info, buffer, encoded)
+                })?,
+                None => block.der,
+            };
             match block.label.as_str() {
-                "CERTIFICATE" | "X509 CERTIFICATE" => found.certificates.push(block.der.to_vec()),
+                "CERTIFICATE" | "X509 CERTIFICATE" | "PKCS7" | "PKCS #7 SIGNED DATA" | "CMS" => {
+                    found.add_certificates(&der)?
+                }
                 "PRIVATE KEY" | "ENCRYPTED PRIVATE KEY" | "RSA PRIVATE KEY" | "PKCS12" => {
-                    found.add_object(&block.der, passphrases).map_err(|error| match error {
+                    found.add_object(&der, passphrase).map_err(|error| match error {
                         KeyFileError::Nothing => KeyFileError::Damaged { what: format!("part `{}`", block.label) },
                         error => error,
                     })?;
@@ -75,18 +84,17 @@ impl Content {
     }
 
     /// Adds what one DER object is or holds.
-    fn add_object(&mut self, der: &[u8], passphrases: &Passphrases<'_>) -> Result<(), KeyFileError> {
+    fn add_object(&mut self, der: &[u8], passphrase: Option<&Passphrase>) -> Result<(), KeyFileError> {
         if let Ok(key) = PrivateKeyInfo::from_der(der) {
             self.add_key(&key)
         } else if RsaPrivateKey::from_der(der).is_ok() {
             self.add_rsa(der)
         } else if let Ok(sealed) = Sealed::from_der(der) {
-            self.add_sealed(&sealed, passphrases)
+            self.add_sealed(&sealed, passphrase)
         } else if let Ok(container) = Container::from_der(der) {
-            container.read(passphrases, self)
-        } else if Certificate::from_der(der).is_ok() {
-            self.certificates.push(der.to_vec());
-            Ok(())
+            container.read(passphrase, self)
+        } else if Certificate::from_der(der).is_ok() || ContentInfo::from_der(der).is_ok() {
+            self.add_certificates(der)
         } else if is_sec1(der) {
             Err(KeyFileError::OtherKey { kind: kind(ID_EC_PUBLIC_KEY) })
         } else {
@@ -94,12 +102,19 @@ impl Content {
         }
     }
 
+    /// Adds one certificate, or those of a PKCS#7 file.
+    fn add_certificates(&mut self, der: &[u8]) -> Result<(), KeyFileError> {
+        self.certificates
+            .extend(certificates_in_der(der).map_err(|_| KeyFileError::Damaged { what: "PKCS#7".to_owned() })?);
+        Ok(())
+    }
+
     pub(super) fn add_sealed(
         &mut self,
         sealed: &Sealed<'_>,
-        passphrases: &Passphrases<'_>,
+        passphrase: Option<&Passphrase>,
     ) -> Result<(), KeyFileError> {
-        let der = sealed::open(&sealed.algorithm, sealed.data.as_bytes(), passphrases.get()?)?;
+        let der = sealed::open(&sealed.algorithm, sealed.data.as_bytes(), passphrase)?;
         self.add_key(&PrivateKeyInfo::from_der(&der).map_err(|_| KeyFileError::WrongPassphrase)?)
     }
 

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 
 use const_oid::ObjectIdentifier;
 use const_oid::db::DB;
+use warifu_core::printable;
 use warifu_threshold::rsa::SecretKeyError;
 
 use super::files::FILES_MAX;
-use super::passphrase::KeyPassphraseError;
 use crate::credential::holders::ListError;
 use crate::files::FileError;
 use crate::files::pem::PemFault;
@@ -32,9 +32,6 @@ pub enum RsaKeyError {
         #[source]
         source: ListError,
     },
-    /// No passphrase for keys that are encrypted.
-    #[error(transparent)]
-    Passphrase(#[from] KeyPassphraseError),
     /// Nothing in the directory.
     #[error(
         "no RSA key was found: give files with keys, or a directory that has them itself, not in further directories"
@@ -58,7 +55,7 @@ pub enum RsaKeyError {
 }
 
 /// One thing that is wrong.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, serde::Serialize)]
 pub struct KeyFault {
     /// The file, or the line of the list.
     pub place: String,
@@ -86,28 +83,25 @@ pub(super) enum KeyFileError {
     #[error("it holds {count} keys: write each into a file of its own")]
     SeveralKeys { count: usize },
     #[error(
-        "its key is encrypted in a form of OpenSSL's own: `openssl pkcs8 -topk8 -in OLD -out NEW` writes it in one that \
-         is read here"
-    )]
-    OldEncryption,
-    #[error(
         "it is a keystore of Java's old kind: `keytool -importkeystore -srckeystore OLD -destkeystore NEW.p12 \
          -deststoretype pkcs12` writes it in one that is read here"
     )]
     JavaKeystore,
     #[error(
-        "it is protected by {}, which is not read here: `openssl pkcs8 -topk8 -in OLD -out NEW` writes a key anew, and \
-         `openssl pkcs12 -legacy -in OLD -out NEW.pem` a PKCS#12",
-        name(algorithm)
+        "it is protected by {algorithm}, which is not read here: `openssl pkcs8 -topk8 -in OLD -out NEW` writes a key anew, and \
+         `openssl pkcs12 -legacy -in OLD -out NEW.pem` a PKCS#12"
     )]
-    Cipher { algorithm: ObjectIdentifier },
+    Cipher { algorithm: String },
     #[error("its passphrase would take too long to try: encrypt it anew with fewer rounds, or less memory")]
     TooSlow,
-    #[error("the passphrase does not open it: give that of this file, and import keys with another one by themselves")]
+    #[error(
+        "the passphrase does not open it: give that of this file, by `--key-passphrase-file` or in a column `passphrase` of `--key-list`"
+    )]
     WrongPassphrase,
-    /// Said once for all, by [`RsaKeyError::Passphrase`].
-    #[error("there is no passphrase for it")]
-    NoPassphrase,
+    #[error("it is encrypted")]
+    Encrypted,
+    #[error("there is no passphrase for it: {reason}")]
+    NoPassphrase { reason: String },
     #[error(transparent)]
     Key(#[from] SecretKeyError),
 }
@@ -116,24 +110,32 @@ impl From<PemFault> for KeyFileError {
     fn from(fault: PemFault) -> Self {
         match fault {
             PemFault::CutOff { label } => Self::CutOff { label },
-            PemFault::OldEncryption => Self::OldEncryption,
             PemFault::Damaged { label } => Self::Damaged { what: format!("part `{label}`") },
         }
     }
 }
 
 impl KeyFault {
-    pub(super) fn file(path: &Path, reason: impl fmt::Display) -> Self {
-        Self { place: format!("`{}`", path.display()), reason: reason.to_string() }
+    pub(crate) fn file(path: &Path, reason: impl fmt::Display) -> Self {
+        Self { place: Self::place_of(path), reason: printable::line(&reason.to_string()) }
+    }
+
+    /// A file as faults name it.
+    pub(crate) fn place_of(path: &Path) -> String {
+        format!("`{}`", printable::line(&path.to_string_lossy()))
     }
 
     pub(super) fn line(list: &Path, line: usize, reason: impl fmt::Display) -> Self {
-        Self { place: format!("`{}` line {line}", list.display()), reason: reason.to_string() }
+        Self { place: format!("{} line {line}", Self::place_of(list)), reason: printable::line(&reason.to_string()) }
     }
 }
 
-fn name(algorithm: &ObjectIdentifier) -> String {
-    DB.by_oid(algorithm).map_or_else(|| format!("the algorithm {algorithm}"), |name| format!("`{name}`"))
+impl KeyFileError {
+    pub(super) fn cipher(oid: ObjectIdentifier) -> Self {
+        Self::Cipher {
+            algorithm: DB.by_oid(&oid).map_or_else(|| format!("the algorithm {oid}"), |name| format!("`{name}`")),
+        }
+    }
 }
 
 /// One line of text for each reason, with the places that it is for.

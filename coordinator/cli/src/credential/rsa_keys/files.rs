@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 
 use warifu_pki::{Certificate, CertificateError};
+use warifu_threshold::rsa::{PublicKey, SecretKey};
 use zeroize::Zeroizing;
 
 use super::content::{Content, RsaKey};
@@ -16,7 +17,8 @@ pub(super) const FILES_MAX: usize = 50_000;
 /// Largest file: a key with its certificates and their text has some 20 KiB.
 const FILE_BYTES_MAX: usize = 128 * 1024;
 /// Endings by which people tell files with keys and certificates; others in a directory may be anything.
-const ENDINGS: [&str; 11] = ["pem", "key", "der", "p8", "pk8", "pkcs8", "p12", "pfx", "crt", "cer", "jks"];
+const ENDINGS: [&str; 13] =
+    ["pem", "key", "der", "p8", "pk8", "pkcs8", "p12", "pfx", "crt", "cer", "p7b", "p7c", "jks"];
 
 /// A file to read.
 pub(super) struct Source {
@@ -29,11 +31,20 @@ pub(super) struct Source {
 pub(super) struct KeyFile {
     pub(super) path: PathBuf,
     /// Its key, unless there was something wrong with it.
-    pub(super) key: Option<RsaKey>,
+    pub(super) key: Option<CheckedKey>,
     pub(super) certificates: Vec<Result<Certificate, CertificateError>>,
     pub(super) faults: Vec<KeyFault>,
     /// Whether it was left out, being something else.
     pub(super) is_other: bool,
+}
+
+/// What is kept of a key that has passed its checks.
+pub(super) struct CheckedKey {
+    pub(super) public: PublicKey,
+    /// As [`RsaKey::primes`].
+    pub(super) primes: [[u8; 32]; 2],
+    /// Which of the known moduli has a prime in common with it.
+    pub(super) shares_prime_with: Option<usize>,
 }
 
 /// Lists these files, and those in these directories but for hidden ones.
@@ -63,33 +74,54 @@ pub(super) fn find(paths: &[PathBuf]) -> Result<Vec<Source>, RsaKeyError> {
     Ok(found)
 }
 
-/// Reads all of them, on every processor: a passphrase takes time for each file, and so does the look for weak keys.
-pub(super) fn read(sources: &[Source], passphrases: &Passphrases<'_>) -> Vec<KeyFile> {
+/// Reads and checks all of them, and compares their keys with these moduli. Each key is wiped as soon as it is checked.
+pub(super) fn read(sources: &[Source], passphrases: &Passphrases, moduli: &[Vec<u8>]) -> Vec<KeyFile> {
+    in_parallel(sources, |source| source.read(passphrases, moduli))
+}
+
+/// Reads the whole key of a file that has passed [`read`].
+pub(super) fn read_key(path: &Path, passphrases: &Passphrases) -> Result<SecretKey, KeyFileError> {
+    let (bytes, _) = bytes(path)?;
+    let mut content = passphrases.open(&stem(path), |passphrase| Content::read(&bytes, passphrase))?;
+    Ok(content.keys.pop().ok_or(KeyFileError::Nothing)?.secret)
+}
+
+/// Works on every processor: a passphrase takes time for each file, and so does the look for weak keys.
+pub(super) fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let threads = thread::available_parallelism().map_or(1, usize::from);
-    let part = sources.len().div_ceil(threads).max(1);
-    let read = &|source: &Source| source.read(passphrases);
+    let (part, work) = (items.len().div_ceil(threads).max(1), &work);
     thread::scope(|scope| {
         let workers: Vec<_> =
-            sources.chunks(part).map(|part| scope.spawn(move || part.iter().map(read).collect())).collect();
-        let end = |worker: thread::ScopedJoinHandle<'_, Vec<KeyFile>>| worker.join().expect("reading does not panic");
-        workers.into_iter().flat_map(end).collect()
+            items.chunks(part).map(|part| scope.spawn(move || part.iter().map(work).collect::<Vec<_>>())).collect();
+        workers.into_iter().flat_map(|worker| worker.join().expect("reading does not panic")).collect()
     })
 }
 
+/// A file's name without its ending. Identifiers have small letters only, and Windows may have made them large.
+pub(super) fn stem(path: &Path) -> String {
+    path.file_stem().unwrap_or_default().to_string_lossy().to_ascii_lowercase()
+}
+
 impl Source {
-    fn read(&self, passphrases: &Passphrases<'_>) -> KeyFile {
+    fn read(&self, passphrases: &Passphrases, moduli: &[Vec<u8>]) -> KeyFile {
         let path = &self.path;
         let mut file =
             KeyFile { path: path.clone(), key: None, certificates: Vec::new(), faults: Vec::new(), is_other: false };
         let (content, exposed) = match bytes(path) {
-            Ok((bytes, exposed)) => (Content::read(&bytes, passphrases), exposed),
+            Ok((bytes, exposed)) => {
+                (passphrases.open(&stem(path), |passphrase| Content::read(&bytes, passphrase)), exposed)
+            }
             Err(error) => (Err(error.into()), None),
         };
         let (error, has_secret) = match content {
             Ok(Content { mut keys, certificates }) => {
                 file.certificates = certificates.iter().map(|der| Certificate::parse(der)).collect();
                 let count = keys.len();
-                file.key = keys.pop().filter(|_| count == 1);
+                file.key = keys.pop().filter(|_| count == 1).map(|RsaKey { secret, primes }| CheckedKey {
+                    public: secret.public_key().clone(),
+                    primes,
+                    shares_prime_with: secret.shares_prime_with(moduli),
+                });
                 ((count > 1).then_some(KeyFileError::SeveralKeys { count }), count > 0)
             }
             Err(KeyFileError::Nothing | KeyFileError::File(FileError::TooLarge { .. })) if self.may_be_other => {

@@ -1,13 +1,15 @@
-//! The passphrase of keys that are encrypted: one for all of them.
+//! The passphrase of keys that are encrypted: one for each holder, or one for all.
 
+use std::collections::BTreeMap;
 use std::io::{self, IsTerminal as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use indicatif::ProgressBar;
 use zeroize::Zeroizing;
 
 use super::error::KeyFileError;
+use crate::error::chain;
 use crate::files::{self, FileError};
 
 /// Longest passphrase, in bytes.
@@ -16,11 +18,11 @@ const PASSPHRASE_BYTES_MAX: usize = 1024;
 const PASSPHRASE_FILE_BYTES_MAX: usize = 3 * PASSPHRASE_BYTES_MAX;
 
 /// What a CA has encrypted keys with. It may be as short as the CA took it.
-pub(super) struct Passphrase(Zeroizing<String>);
+pub(super) struct Passphrase(pub(super) Zeroizing<String>);
 
 /// Why there is no passphrase.
 #[derive(Debug, thiserror::Error)]
-pub enum KeyPassphraseError {
+enum KeyPassphraseError {
     /// Its file.
     #[error(transparent)]
     File(#[from] FileError),
@@ -32,7 +34,7 @@ pub enum KeyPassphraseError {
     Malformed,
     /// Nobody is there to type it.
     #[error(
-        "the keys are encrypted, and standard input is not a terminal to ask for their passphrase at; give \
+        "standard input is not a terminal to ask at; give \
          `--key-passphrase-file FILE`"
     )]
     NoTerminal,
@@ -42,7 +44,7 @@ pub enum KeyPassphraseError {
 }
 
 impl Passphrase {
-    pub(super) fn new(text: &str) -> Result<Self, KeyPassphraseError> {
+    fn new(text: &str) -> Result<Self, KeyPassphraseError> {
         if text.len() > PASSPHRASE_BYTES_MAX || text.chars().any(char::is_control) {
             return Err(KeyPassphraseError::Malformed);
         }
@@ -54,34 +56,83 @@ impl Passphrase {
         Self::new(&files::only_line(&bytes).ok_or(KeyPassphraseError::Malformed)?)
     }
 
-    /// As PKCS#5 takes it.
-    pub(super) fn as_bytes(&self) -> &[u8] {
-        self.0.as_bytes()
-    }
-
-    /// As PKCS#12 takes it: in UTF-16 with a zero at its end.
-    pub(super) fn to_utf16(&self) -> Zeroizing<Vec<u8>> {
-        let mut bytes = Zeroizing::new(Vec::with_capacity(2 * self.0.len() + 2));
-        bytes.extend(self.0.encode_utf16().chain([0]).flat_map(u16::to_be_bytes));
-        bytes
+    /// Tries the encodings that programs have given this passphrase, until one is not refused as wrong.
+    pub(super) fn try_encodings<T>(
+        &self,
+        attempt: impl Fn(&Encoded) -> Result<T, KeyFileError>,
+    ) -> Result<T, KeyFileError> {
+        let text = self.0.as_str();
+        let mut encodings = vec![Encoded::new(text.as_bytes(), text.encode_utf16().chain([0]))];
+        if text.is_empty() {
+            // Windows and Bouncy Castle write "no password" without the final zero.
+            encodings.push(Encoded::new(b"", []));
+        } else if !text.is_ascii() {
+            // OpenSSL 1.0 took the terminal's bytes for characters; those of Japanese Windows are Shift_JIS.
+            let (shift_jis, _, is_lossy) = encoding_rs::SHIFT_JIS.encode(text);
+            let shift_jis = Zeroizing::new(shift_jis.into_owned());
+            for bytes in [Some(text.as_bytes()), (!is_lossy).then_some(shift_jis.as_slice())].into_iter().flatten() {
+                encodings.push(Encoded::new(bytes, bytes.iter().copied().map(u16::from).chain([0])));
+            }
+        }
+        first_fitting(encodings.iter().map(attempt))
     }
 }
 
-/// Gets the passphrase when the first encrypted key needs it.
-pub(super) struct Passphrases<'a> {
-    file: Option<&'a Path>,
-    spinner: ProgressBar,
-    found: OnceLock<Result<Passphrase, KeyPassphraseError>>,
+/// A passphrase as key derivations take it.
+pub(super) struct Encoded {
+    /// For PKCS#5 and OpenSSL's own.
+    pub(super) bytes: Zeroizing<Vec<u8>>,
+    /// For PKCS#12's own: two bytes a character.
+    pub(super) wide: Zeroizing<Vec<u8>>,
 }
 
-impl<'a> Passphrases<'a> {
-    /// From the file, or from the person, for whom the spinner stands still.
-    pub(super) const fn new(file: Option<&'a Path>, spinner: ProgressBar) -> Self {
-        Self { file, spinner, found: OnceLock::new() }
+impl Encoded {
+    fn new(bytes: &[u8], characters: impl IntoIterator<Item = u16>) -> Self {
+        let mut wide = Zeroizing::new(Vec::with_capacity(2 * bytes.len() + 2));
+        wide.extend(characters.into_iter().flat_map(u16::to_be_bytes));
+        Self { bytes: Zeroizing::new(bytes.to_vec()), wide }
+    }
+}
+
+/// The passphrases that files may have. The common one is read or asked for when the first file needs it.
+pub(super) struct Passphrases {
+    own: BTreeMap<String, Passphrase>,
+    file: Option<PathBuf>,
+    pub(super) spinner: ProgressBar,
+    common: OnceLock<Result<Passphrase, KeyPassphraseError>>,
+}
+
+impl Passphrases {
+    /// The common one comes from `file`, or from the person, for whom the spinner stands still.
+    pub(super) fn new(own: BTreeMap<String, Zeroizing<String>>, file: Option<&Path>, spinner: ProgressBar) -> Self {
+        let own = own.into_iter().map(|(holder, text)| (holder, Passphrase(text))).collect();
+        Self { own, file: file.map(Path::to_owned), spinner, common: OnceLock::new() }
     }
 
-    pub(super) fn get(&self) -> Result<&Passphrase, KeyFileError> {
-        let find = || match self.file {
+    /// Reads a holder's file without a passphrase or, if it is encrypted, with the holder's own, the common one or the
+    /// empty one.
+    pub(super) fn open<T>(
+        &self,
+        holder: &str,
+        read: impl Fn(Option<&Passphrase>) -> Result<T, KeyFileError>,
+    ) -> Result<T, KeyFileError> {
+        match read(None) {
+            Err(KeyFileError::Encrypted) => {}
+            outcome => return outcome,
+        }
+        let (own, empty) = (self.own.get(holder), Passphrase(Zeroizing::default()));
+        let common = (own.is_none() || self.file.is_some()).then(|| self.common());
+        let candidates = [own, common.and_then(Result::ok), Some(&empty)].into_iter().flatten();
+        match (first_fitting(candidates.map(|passphrase| read(Some(passphrase)))), common) {
+            (Err(KeyFileError::WrongPassphrase), Some(Err(error))) => {
+                Err(KeyFileError::NoPassphrase { reason: chain(error) })
+            }
+            (outcome, _) => outcome,
+        }
+    }
+
+    fn common(&self) -> Result<&Passphrase, &KeyPassphraseError> {
+        let find = || match &self.file {
             Some(path) => Passphrase::read(path),
             None if io::stdin().is_terminal() => {
                 let typed = self.spinner.suspend(|| rpassword::prompt_password("Passphrase of the keys: "));
@@ -89,12 +140,12 @@ impl<'a> Passphrases<'a> {
             }
             None => Err(KeyPassphraseError::NoTerminal),
         };
-        self.found.get_or_init(find).as_ref().map_err(|_| KeyFileError::NoPassphrase)
+        self.common.get_or_init(find).as_ref()
     }
+}
 
-    /// Fails if one was needed and there was none.
-    pub(super) fn finish(self) -> Result<(), KeyPassphraseError> {
-        self.spinner.finish_and_clear();
-        self.found.into_inner().transpose().map(|_| ())
-    }
+/// The first outcome that is not a wrong passphrase; later attempts are not made.
+fn first_fitting<T>(mut attempts: impl Iterator<Item = Result<T, KeyFileError>>) -> Result<T, KeyFileError> {
+    let fitting = attempts.find(|outcome| !matches!(outcome, Err(KeyFileError::WrongPassphrase)));
+    fitting.unwrap_or(Err(KeyFileError::WrongPassphrase))
 }

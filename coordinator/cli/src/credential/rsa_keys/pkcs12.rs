@@ -1,23 +1,27 @@
 //! PKCS#12, the containers of keys and certificates that Windows, Java and OpenSSL export (`.p12`, `.pfx`).
 
-use aws_lc_rs::hmac;
+use std::num::NonZeroU32;
+use std::ops::RangeInclusive;
+
+use aws_lc_rs::{hmac, pbkdf2};
 use const_oid::ObjectIdentifier;
 use const_oid::db::{rfc5911, rfc5912};
 use der::asn1::{AnyRef, OctetStringRef};
 use der::{Decode as _, Sequence, Tag, TagNumber, Tagged as _};
+use pkcs5::pbes2::Pbkdf2Prf;
 use pkcs8::PrivateKeyInfo;
 use pkcs12::kdf::{Pkcs12KeyType, derive_key};
 use pkcs12::{PKCS_12_CERT_BAG_OID, PKCS_12_KEY_BAG_OID, PKCS_12_PKCS8_KEY_BAG_OID, PKCS_12_X509_CERT_OID};
 use sha1::Sha1;
-use sha2::{Sha256, Sha384, Sha512};
+use sha2::{Sha224, Sha256, Sha384, Sha512};
 use spki::AlgorithmIdentifierRef;
 use zeroize::Zeroizing;
 
 use super::ber;
 use super::content::Content;
 use super::error::KeyFileError;
-use super::passphrase::{Passphrase, Passphrases};
-use super::sealed::{self, Sealed};
+use super::passphrase::{Encoded, Passphrase};
+use super::sealed::{self, Pbkdf2, Sealed};
 
 /// `PFX` of RFC 7292, section 4. The crate `pkcs12` has these types too, and copies keys into buffers that are not
 /// wiped.
@@ -53,6 +57,17 @@ struct Digest<'a> {
     value: OctetStringRef<'a>,
 }
 
+/// `PBMAC1-params` of RFC 8018, appendix A.5, which RFC 9579 puts in the place of the digest's algorithm.
+#[derive(Sequence)]
+struct Pbmac1<'a> {
+    derivation: AlgorithmIdentifierRef<'a>,
+    authentication: AlgorithmIdentifierRef<'a>,
+}
+
+const PBMAC1: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.5.14");
+/// From the output of SHA-1 to a block of SHA-512. Any passphrase would soon fit a shorter key.
+const PBMAC1_KEY_BYTES: RangeInclusive<u16> = 20..=128;
+
 /// `EncryptedData` of RFC 5652, section 8.
 #[derive(Sequence)]
 struct EncryptedData<'a> {
@@ -86,39 +101,39 @@ struct CertificateBag<'a> {
 
 impl Container<'_> {
     /// Adds the keys and certificates of the container.
-    pub(super) fn read(&self, passphrases: &Passphrases<'_>, found: &mut Content) -> Result<(), KeyFileError> {
+    pub(super) fn read(&self, passphrase: Option<&Passphrase>, found: &mut Content) -> Result<(), KeyFileError> {
         if self.safe.kind != rfc5911::ID_DATA {
-            return Err(KeyFileError::Cipher { algorithm: self.safe.kind });
+            return Err(KeyFileError::cipher(self.safe.kind));
         }
         let safe: OctetStringRef<'_> = self.safe.content.decode_as().map_err(damaged)?;
         if let Some(mac) = &self.mac {
-            mac.check(safe.as_bytes(), passphrases.get()?)?;
+            passphrase.ok_or(KeyFileError::Encrypted)?.try_encodings(|encoded| mac.check(safe.as_bytes(), encoded))?;
         }
         let safe = normal(safe.as_bytes())?;
         for part in Vec::<ContentInfo<'_>>::from_der(&safe).map_err(damaged)? {
             match part.kind {
                 rfc5911::ID_DATA => {
                     let bags: OctetStringRef<'_> = part.content.decode_as().map_err(damaged)?;
-                    read_bags(&normal(bags.as_bytes())?, passphrases, found)?;
+                    read_bags(&normal(bags.as_bytes())?, passphrase, found)?;
                 }
                 rfc5911::ID_ENCRYPTED_DATA => {
                     let EncryptedData { content, .. } = part.content.decode_as().map_err(damaged)?;
-                    let bags = sealed::open(&content.algorithm, &content.bytes()?, passphrases.get()?)?;
-                    read_bags(&normal(&bags)?, passphrases, found)?;
+                    let bags = sealed::open(&content.algorithm, &content.bytes()?, passphrase)?;
+                    read_bags(&bags, passphrase, found)?;
                 }
-                algorithm => return Err(KeyFileError::Cipher { algorithm }),
+                algorithm => return Err(KeyFileError::cipher(algorithm)),
             }
         }
         Ok(())
     }
 }
 
-fn read_bags(bags: &[u8], passphrases: &Passphrases<'_>, found: &mut Content) -> Result<(), KeyFileError> {
+fn read_bags(bags: &[u8], passphrase: Option<&Passphrase>, found: &mut Content) -> Result<(), KeyFileError> {
     for bag in Vec::<Bag<'_>>::from_der(bags).map_err(damaged)? {
         match bag.kind {
             PKCS_12_KEY_BAG_OID => found.add_key(&bag.value.decode_as::<PrivateKeyInfo<'_>>().map_err(damaged)?)?,
             PKCS_12_PKCS8_KEY_BAG_OID => {
-                found.add_sealed(&bag.value.decode_as::<Sealed<'_>>().map_err(damaged)?, passphrases)?
+                found.add_sealed(&bag.value.decode_as::<Sealed<'_>>().map_err(damaged)?, passphrase)?
             }
             PKCS_12_CERT_BAG_OID => {
                 let CertificateBag { kind, value } = bag.value.decode_as().map_err(damaged)?;
@@ -149,20 +164,50 @@ impl EncryptedContent<'_> {
 
 impl Mac<'_> {
     /// Tells a wrong passphrase, and a damaged container, from a right one.
-    fn check(&self, data: &[u8], passphrase: &Passphrase) -> Result<(), KeyFileError> {
+    fn check(&self, data: &[u8], passphrase: &Encoded) -> Result<(), KeyFileError> {
+        let key = match self.digest.algorithm {
+            AlgorithmIdentifierRef { oid: PBMAC1, parameters: Some(parameters) } => {
+                parameters.decode_as::<Pbmac1<'_>>().map_err(damaged)?.key(passphrase)?
+            }
+            _ => self.key(passphrase)?,
+        };
+        hmac::verify(&key, data, self.digest.value.as_bytes()).map_err(|_| KeyFileError::WrongPassphrase)
+    }
+
+    /// The key by PKCS#12's own derivation.
+    fn key(&self, passphrase: &Encoded) -> Result<hmac::Key, KeyFileError> {
         let rounds = sealed::checked_rounds(self.rounds)?;
-        let (passphrase, salt, kind) = (passphrase.to_utf16(), self.salt.as_bytes(), Pkcs12KeyType::Mac);
+        let (passphrase, salt, kind) = (&passphrase.wide, self.salt.as_bytes(), Pkcs12KeyType::Mac);
         let (algorithm, key) = match self.digest.algorithm.oid {
             rfc5912::ID_SHA_1 => {
-                (hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, derive_key::<Sha1>(&passphrase, salt, kind, rounds, 20))
+                (hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, derive_key::<Sha1>(passphrase, salt, kind, rounds, 20))
             }
-            rfc5912::ID_SHA_256 => (hmac::HMAC_SHA256, derive_key::<Sha256>(&passphrase, salt, kind, rounds, 32)),
-            rfc5912::ID_SHA_384 => (hmac::HMAC_SHA384, derive_key::<Sha384>(&passphrase, salt, kind, rounds, 48)),
-            rfc5912::ID_SHA_512 => (hmac::HMAC_SHA512, derive_key::<Sha512>(&passphrase, salt, kind, rounds, 64)),
-            algorithm => return Err(KeyFileError::Cipher { algorithm }),
+            rfc5912::ID_SHA_224 => (hmac::HMAC_SHA224, derive_key::<Sha224>(passphrase, salt, kind, rounds, 28)),
+            rfc5912::ID_SHA_256 => (hmac::HMAC_SHA256, derive_key::<Sha256>(passphrase, salt, kind, rounds, 32)),
+            rfc5912::ID_SHA_384 => (hmac::HMAC_SHA384, derive_key::<Sha384>(passphrase, salt, kind, rounds, 48)),
+            rfc5912::ID_SHA_512 => (hmac::HMAC_SHA512, derive_key::<Sha512>(passphrase, salt, kind, rounds, 64)),
+            algorithm => return Err(KeyFileError::cipher(algorithm)),
         };
-        let key = hmac::Key::new(algorithm, &Zeroizing::new(key));
-        hmac::verify(&key, data, self.digest.value.as_bytes()).map_err(|_| KeyFileError::WrongPassphrase)
+        Ok(hmac::Key::new(algorithm, &Zeroizing::new(key)))
+    }
+}
+
+impl Pbmac1<'_> {
+    fn key(&self, passphrase: &Encoded) -> Result<hmac::Key, KeyFileError> {
+        let algorithms = |function| match sealed::hmac_function(function)? {
+            Pbkdf2Prf::HmacWithSha1 => Ok((pbkdf2::PBKDF2_HMAC_SHA1, hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY)),
+            Pbkdf2Prf::HmacWithSha256 => Ok((pbkdf2::PBKDF2_HMAC_SHA256, hmac::HMAC_SHA256)),
+            Pbkdf2Prf::HmacWithSha384 => Ok((pbkdf2::PBKDF2_HMAC_SHA384, hmac::HMAC_SHA384)),
+            Pbkdf2Prf::HmacWithSha512 => Ok((pbkdf2::PBKDF2_HMAC_SHA512, hmac::HMAC_SHA512)),
+            _ => Err(KeyFileError::cipher(function)),
+        };
+        let parameters = Pbkdf2::of(&self.derivation)?;
+        let ((derivation, _), (_, mac)) = (algorithms(parameters.function())?, algorithms(self.authentication.oid)?);
+        let length = parameters.key_bytes.filter(|bytes| PBMAC1_KEY_BYTES.contains(bytes)).ok_or_else(container)?;
+        let rounds = NonZeroU32::new(parameters.rounds).ok_or_else(container)?;
+        let mut key = Zeroizing::new(vec![0; length.into()]);
+        pbkdf2::derive(derivation, rounds, parameters.salt.as_bytes(), &passphrase.bytes, &mut key);
+        Ok(hmac::Key::new(mac, &key))
     }
 }
 

@@ -1,30 +1,22 @@
 //! Password-based encryption, as it protects keys and containers.
 
-use cbc::cipher::block_padding::Pkcs7;
-use cbc::cipher::{BlockCipher, BlockDecryptMut, KeyInit, KeyIvInit as _};
 use der::Sequence;
 use der::asn1::{AnyRef, ObjectIdentifier, OctetStringRef};
-use des::{TdesEde2, TdesEde3};
-use pkcs5::pbes2::{self, Kdf};
-use pkcs12::kdf::{Pkcs12KeyType, derive_key};
-use pkcs12::{
-    PKCS_12_PBE_WITH_SHAAND2_KEY_TRIPLE_DES_CBC, PKCS_12_PBE_WITH_SHAAND3_KEY_TRIPLE_DES_CBC,
-    PKCS_12_PBE_WITH_SHAAND128_BIT_RC2_CBC, PKCS_12_PBEWITH_SHAAND40_BIT_RC2_CBC,
-};
-use rc2::Rc2;
-use sha1::Sha1;
+use pkcs5::pbes2::{self, EncryptionScheme, Kdf, Pbkdf2Params, Pbkdf2Prf};
 use spki::AlgorithmIdentifierRef;
 use zeroize::Zeroizing;
 
 use super::error::KeyFileError;
-use super::passphrase::Passphrase;
+use super::passphrase::{Encoded, Passphrase};
+use super::{ber, old_ciphers};
 
 /// Most rounds that a file may ask for: some seconds. Programs write 2,048 to 1,000,000.
 pub(super) const ROUNDS_MAX: u32 = 10_000_000;
 /// Most memory that scrypt may take. OpenSSL lets it have 32 MiB.
 const SCRYPT_BYTES_MAX: u64 = 256 * 1024 * 1024;
 /// Bytes of a block of RC2 and of Triple DES.
-const OLD_BLOCK_BYTES: usize = 8;
+pub(super) const OLD_BLOCK_BYTES: usize = 8;
+const DES_CBC: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.14.3.2.7");
 
 /// An encrypted key, alone (PKCS#8's `EncryptedPrivateKeyInfo`) or in a container.
 #[derive(Sequence)]
@@ -40,88 +32,100 @@ struct Pbes2<'a> {
     encryption: AlgorithmIdentifierRef<'a>,
 }
 
-/// `pkcs-12PbeParams` of RFC 7292, appendix C.
+/// `PBKDF2-params` of RFC 8018, appendix A.2. The library's own type refuses a function without parameters, as NSS
+/// writes it.
 #[derive(Sequence)]
-struct Pkcs12Pbe<'a> {
-    salt: OctetStringRef<'a>,
-    rounds: u32,
+pub(super) struct Pbkdf2<'a> {
+    pub(super) salt: OctetStringRef<'a>,
+    pub(super) rounds: u32,
+    pub(super) key_bytes: Option<u16>,
+    function: Option<AlgorithmIdentifierRef<'a>>,
 }
 
-/// Decrypts data. With a wrong passphrase this fails, but for one time in 256: then the result is nothing sensible.
+impl<'a> Pbkdf2<'a> {
+    pub(super) fn of(derivation: &AlgorithmIdentifierRef<'a>) -> Result<Self, KeyFileError> {
+        if derivation.oid != pbes2::PBKDF2_OID {
+            return Err(KeyFileError::cipher(derivation.oid));
+        }
+        let parameters: Self = derivation.parameters.and_then(|any| any.decode_as().ok()).ok_or_else(damaged)?;
+        checked_rounds(parameters.rounds)?;
+        Ok(parameters)
+    }
+
+    pub(super) fn function(&self) -> ObjectIdentifier {
+        self.function.map_or(pbes2::HMAC_WITH_SHA1_OID, |function| function.oid)
+    }
+}
+
+/// Decrypts a key or the bags of a container, and gives them as DER.
 pub(super) fn open(
     algorithm: &AlgorithmIdentifierRef<'_>,
     data: &[u8],
-    passphrase: &Passphrase,
+    passphrase: Option<&Passphrase>,
 ) -> Result<Zeroizing<Vec<u8>>, KeyFileError> {
-    let mut buffer = Zeroizing::new(data.to_vec());
-    let unknown = || KeyFileError::Cipher { algorithm: algorithm.oid };
-    let parameters = algorithm.parameters.ok_or_else(unknown)?;
-    let length = match algorithm.oid {
-        pbes2::PBES2_OID => open_pbes2(parameters, &mut buffer, passphrase)?,
-        PKCS_12_PBE_WITH_SHAAND3_KEY_TRIPLE_DES_CBC => {
-            open_pkcs12::<TdesEde3>(24, parameters, &mut buffer, passphrase)?
-        }
-        PKCS_12_PBE_WITH_SHAAND2_KEY_TRIPLE_DES_CBC => {
-            open_pkcs12::<TdesEde2>(16, parameters, &mut buffer, passphrase)?
-        }
-        PKCS_12_PBE_WITH_SHAAND128_BIT_RC2_CBC => open_pkcs12::<Rc2>(16, parameters, &mut buffer, passphrase)?,
-        PKCS_12_PBEWITH_SHAAND40_BIT_RC2_CBC => open_pkcs12::<Rc2>(5, parameters, &mut buffer, passphrase)?,
-        _ => return Err(unknown()),
-    };
-    buffer.truncate(length);
-    Ok(buffer)
+    let parameters = algorithm.parameters.ok_or_else(|| KeyFileError::cipher(algorithm.oid))?;
+    decrypt(data, passphrase, |buffer, passphrase| match algorithm.oid {
+        pbes2::PBES2_OID => open_pbes2(parameters, buffer, passphrase),
+        other => old_ciphers::open_pbe(other, parameters, buffer, passphrase),
+    })
 }
 
-fn open_pbes2(parameters: AnyRef<'_>, buffer: &mut [u8], passphrase: &Passphrase) -> Result<usize, KeyFileError> {
-    let outline: Pbes2<'_> = parameters.decode_as().map_err(|_| damaged())?;
-    let unknown = |algorithm| KeyFileError::Cipher { algorithm };
+/// Runs `cipher`, which decrypts in place and returns the length, with each encoding of the passphrase.
+pub(super) fn decrypt(
+    data: &[u8],
+    passphrase: Option<&Passphrase>,
+    cipher: impl Fn(&mut [u8], &Encoded) -> Result<usize, KeyFileError>,
+) -> Result<Zeroizing<Vec<u8>>, KeyFileError> {
+    passphrase.ok_or(KeyFileError::Encrypted)?.try_encodings(|passphrase| {
+        let mut buffer = Zeroizing::new(data.to_vec());
+        let length = cipher(&mut buffer, passphrase)?;
+        buffer.truncate(length);
+        // One wrong passphrase in 256 gives a right padding.
+        ber::to_der(&buffer).ok_or(KeyFileError::WrongPassphrase)
+    })
+}
+
+fn open_pbes2(parameters: AnyRef<'_>, buffer: &mut [u8], passphrase: &Encoded) -> Result<usize, KeyFileError> {
+    let Pbes2 { derivation, encryption } = parameters.decode_as().map_err(|_| damaged())?;
     // The library takes the first bytes of it without looking how many there are.
-    if outline.encryption.oid == pbes2::DES_EDE3_CBC_OID {
-        let vector = outline.encryption.parameters.and_then(|vector| vector.decode_as::<OctetStringRef<'_>>().ok());
+    if [pbes2::DES_EDE3_CBC_OID, DES_CBC].contains(&encryption.oid) {
+        let vector = encryption.parameters.and_then(|vector| vector.decode_as::<OctetStringRef<'_>>().ok());
         vector.filter(|vector| vector.as_bytes().len() == OLD_BLOCK_BYTES).ok_or_else(damaged)?;
     }
-    let scheme = pbes2::Parameters::try_from(parameters).map_err(|_| unknown(unknown_part(&outline)))?;
-    let is_too_slow = match &scheme.kdf {
-        Kdf::Pbkdf2(parameters) => parameters.iteration_count > ROUNDS_MAX,
-        Kdf::Scrypt(parameters) => {
-            let bytes = u64::from(parameters.block_size).saturating_mul(128).saturating_mul(parameters.cost_parameter);
-            bytes.saturating_mul(parameters.parallelization.into()) > SCRYPT_BYTES_MAX
-        }
-        _ => return Err(unknown(outline.derivation.oid)),
-    };
-    if is_too_slow {
-        return Err(KeyFileError::TooSlow);
-    }
-    match scheme.decrypt_in_place(passphrase.as_bytes(), buffer) {
+    let encryption = EncryptionScheme::try_from(encryption).map_err(|_| KeyFileError::cipher(encryption.oid))?;
+    match (pbes2::Parameters { kdf: key_derivation(derivation)?, encryption })
+        .decrypt_in_place(&passphrase.bytes, buffer)
+    {
         Ok(plain) => Ok(plain.len()),
         Err(pkcs5::Error::EncryptFailed) => Err(KeyFileError::WrongPassphrase),
-        Err(_) => Err(unknown(unknown_part(&outline))),
+        Err(_) => Err(damaged()),
     }
 }
 
-/// What to name of a scheme that the library does not know.
-fn unknown_part(outline: &Pbes2<'_>) -> ObjectIdentifier {
-    let known = [pbes2::AES_128_CBC_OID, pbes2::AES_192_CBC_OID, pbes2::AES_256_CBC_OID, pbes2::DES_EDE3_CBC_OID];
-    if known.contains(&outline.encryption.oid) { outline.derivation.oid } else { outline.encryption.oid }
+fn key_derivation(derivation: AlgorithmIdentifierRef<'_>) -> Result<Kdf<'_>, KeyFileError> {
+    if let Ok(Kdf::Scrypt(scrypt)) = Kdf::try_from(derivation) {
+        let bytes = u64::from(scrypt.block_size).saturating_mul(128).saturating_mul(scrypt.cost_parameter);
+        let is_too_slow = bytes.saturating_mul(scrypt.parallelization.into()) > SCRYPT_BYTES_MAX;
+        return if is_too_slow { Err(KeyFileError::TooSlow) } else { Ok(Kdf::Scrypt(scrypt)) };
+    }
+    let parameters = Pbkdf2::of(&derivation)?;
+    let prf = hmac_function(parameters.function())?;
+    // The cipher says how long its key is.
+    Ok(Kdf::Pbkdf2(Pbkdf2Params {
+        salt: parameters.salt.as_bytes(),
+        iteration_count: parameters.rounds,
+        key_length: None,
+        prf,
+    }))
 }
 
-fn open_pkcs12<C: BlockCipher + BlockDecryptMut + KeyInit>(
-    key_bytes: usize,
-    parameters: AnyRef<'_>,
-    buffer: &mut [u8],
-    passphrase: &Passphrase,
-) -> Result<usize, KeyFileError> {
-    let Pkcs12Pbe { salt, rounds } = parameters.decode_as().map_err(|_| damaged())?;
-    let rounds = checked_rounds(rounds)?;
-    let derive = |kind, length| {
-        Zeroizing::new(derive_key::<Sha1>(&passphrase.to_utf16(), salt.as_bytes(), kind, rounds, length))
-    };
-    let (key, vector) = (derive(Pkcs12KeyType::EncryptionKey, key_bytes), derive(Pkcs12KeyType::Iv, OLD_BLOCK_BYTES));
-    let cipher = cbc::Decryptor::<C>::new_from_slices(&key, &vector).map_err(|_| damaged())?;
-    Ok(cipher.decrypt_padded_mut::<Pkcs7>(buffer).map_err(|_| KeyFileError::WrongPassphrase)?.len())
+/// The HMAC that an identifier names.
+pub(super) fn hmac_function(oid: ObjectIdentifier) -> Result<Pbkdf2Prf, KeyFileError> {
+    Pbkdf2Prf::try_from(AlgorithmIdentifierRef { oid, parameters: Some(AnyRef::NULL) })
+        .map_err(|_| KeyFileError::cipher(oid))
 }
 
-/// Rounds of the derivation that PKCS#12 has of its own.
+/// Rounds of a key derivation, within their bounds.
 pub(super) fn checked_rounds(rounds: u32) -> Result<i32, KeyFileError> {
     if rounds > ROUNDS_MAX {
         return Err(KeyFileError::TooSlow);
@@ -129,6 +133,6 @@ pub(super) fn checked_rounds(rounds: u32) -> Result<i32, KeyFileError> {
     i32::try_from(rounds).ok().filter(|rounds| *rounds > 0).ok_or_else(damaged)
 }
 
-fn damaged() -> KeyFileError {
+pub(super) fn damaged() -> KeyFileError {
     KeyFileError::Damaged { what: "encryption".to_owned() }
 }

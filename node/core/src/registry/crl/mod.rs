@@ -2,6 +2,7 @@
 
 pub(super) mod issuers;
 pub(super) mod lookup;
+pub(super) mod revocations;
 pub(super) mod serials;
 pub(super) mod sets;
 pub(super) mod taking;

@@ -3,8 +3,11 @@
 use der::Encode as _;
 use der::asn1::UintRef;
 use pkcs1::RsaPrivateKey;
+use warifu_protocol::{CredentialId, Enrolment, KeyMaking};
 
 use super::*;
+use crate::credential::KeyStore;
+use crate::orders::key_to_deal;
 
 /// Holder and whether the certificate is theirs, for each key.
 fn holders(read: &[KeyToImport]) -> Vec<(&str, bool)> {
@@ -66,7 +69,8 @@ fn all_that_is_wrong_is_named_at_once() {
         "`list.csv` line 5: holder dr-3 stands in line 4 already",
         "`list.csv` line 6: there is no key of holder dr-5",
         "`list.csv` line 7: ",
-        "8 fault(s) in the keys",
+        "`dr-1.key`: it has the same key as `dr-3.p8`",
+        "9 fault(s) in the keys",
     ] {
         assert!(refusal.contains(says), "{says}\n{refusal}");
     }
@@ -84,6 +88,14 @@ fn two_keys_with_one_prime_are_refused() {
     desk.put("list.csv", "dr-0,A,1\ndr-1,B,2\n");
     let refusal = desk.refusal("--rsa-key ./ --key-list list.csv");
     assert!(refusal.contains("`dr-1.key`: its key has a prime in common with that of `dr-0.key`"), "{refusal}");
+    assert!(refusal.contains("`dr-0.key`: its key has a prime in common with that of `dr-1.key`"), "{refusal}");
+
+    // The other key is in the cluster.
+    let moduli = [first.modulus.as_bytes().to_vec()];
+    let shares = |file| {
+        desk.batch(&format!("--rsa-key {file} --key-list list.csv"), &moduli).expect("read").keys[0].shares_prime_with
+    };
+    assert_eq!((shares("dr-0.key"), shares("dr-1.key")), (None, Some(0)));
 }
 
 /// Big-endian numbers, multiplied as on paper.
@@ -103,11 +115,60 @@ fn product(one: &[u8], other: &[u8]) -> Vec<u8> {
 #[test]
 fn a_holder_is_said_for_one_key_alone() {
     let (desk, holder) = (Desk::new(), "dr-0".parse().expect("a name"));
-    let read =
-        || desk.args(["--rsa-key".into(), desk.path("")].into_iter()).read(Some(&holder), None, Console::new(true));
+    let read = || {
+        desk.args(["--rsa-key".into(), desk.path("")].into_iter())
+            .read(Some(&holder), None, &[], Console::new(true))
+            .and_then(faultless)
+    };
     desk.put("Key 7.pem", [pem("PRIVATE KEY", &KEYS[0].pkcs8), pem("CERTIFICATE", &KEYS[0].certificate)].concat());
     assert!(desk.refusal("--rsa-key ./").contains("`Key 7.pem`: the file is not called by its holder's identifier"));
     assert_eq!(read().unwrap_or_else(|error| panic!("{error}"))[0].holder, holder);
     desk.put("dr-1.key", &KEYS[1].pkcs8);
     assert!(matches!(read(), Err(RsaKeyError::OneHolder { keys: 2, has_list: false })));
+}
+
+#[test]
+fn a_key_whose_certificate_or_line_is_in_doubt_has_a_fault_of_its_own() {
+    let desk = Desk::new();
+    desk.put("dr-0.key", &KEYS[0].pkcs8);
+    desk.put("dr-0.crt", &KEYS[0].certificate[..99]);
+    desk.put("dr-1.key", &KEYS[1].pkcs8);
+    desk.put("list.csv", "dr-0,A,1\ndr-1,B,2\ndr-1,C,3\n");
+    desk.put("a\nb.key", "");
+    let refusal = desk.refusal("--rsa-key ./ --key-list list.csv");
+    for says in [
+        "`dr-0.key`: `dr-0.crt` may belong to it",
+        "`dr-1.key`: the list has its holder more than once",
+        "`a\\u{a}b.key`",
+    ] {
+        assert!(refusal.contains(says), "{says}\n{refusal}");
+    }
+}
+
+#[test]
+fn a_list_gives_each_file_its_own_passphrase_for_both_readings() {
+    let desk = Desk::new();
+    for (number, (file, _)) in KEPT.iter().enumerate() {
+        desk.put(&format!("dr-{number}.p12"), file);
+    }
+    let [(_, first), (_, second)] = KEPT;
+    let list = desk.put("list.csv", format!("holder;name;serial;パスワード\ndr-0;A;7;{first}\ndr-1;B;8;{second}\n"));
+    let KeyBatch { keys, faults, store } = desk.batch("--rsa-key ./ --key-list list.csv", &[]).expect("read");
+    assert_eq!((keys.len(), faults), (2, Vec::new()));
+    let enrolment =
+        Enrolment { credential: CredentialId::new([1; 16]), holder: keys[1].holder.clone(), subject: subject(1) };
+    let wanted = key_to_deal(enrolment, &keys[1].key, KeyMaking::Imported);
+    assert_eq!(
+        format!("{:?}", store.load(std::slice::from_ref(&wanted))),
+        "Ok(KeysInHand(1 keys))",
+        "only the order's"
+    );
+
+    desk.put("list.csv", format!("holder,passphrase\ndr-0,wrong\ndr-1,{second}\n"));
+    let found = KeyStore::find(&[desk.path("")], (Some(&list), None), &[&wanted], Console::new(true));
+    assert_eq!(
+        found.expect("another file's fault does not matter").path(wanted.key),
+        Some(desk.path("dr-1.p12").as_path())
+    );
+    assert!(desk.refusal("--rsa-key ./ --key-list list.csv").contains("`dr-0.p12`: the passphrase does not open it"));
 }

@@ -5,13 +5,11 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use der::Encode as _;
 use der::asn1::UintRef;
-use indicatif::ProgressBar;
 use pkcs1::RsaPrivateKey;
 use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ED25519};
 use warifu_threshold::rsa::SecretKey;
 
 use super::super::content::Content;
-use super::super::passphrase::Passphrases;
 use super::*;
 
 #[test]
@@ -118,12 +116,12 @@ fn damaged(file: &[u8]) -> impl Iterator<Item = Vec<u8>> {
 
 #[test]
 fn a_damaged_file_gives_the_key_that_was_in_it_or_none() {
-    let (passphrases, key) = (Passphrases::new(Some(Path::new("/nowhere")), ProgressBar::hidden()), &KEYS[0]);
+    let key = &KEYS[0];
     let own = SecretKey::from_der(&key.pkcs8).expect("a key").public_key().id();
     for file in [pem("PRIVATE KEY", &key.pkcs8).into_bytes(), key.pkcs8.clone(), key.pkcs1().to_vec()] {
         let (mut read, mut refused) = (0, 0);
         for damaged in damaged(&file) {
-            match Content::read(&damaged, &passphrases) {
+            match Content::read(&damaged, None) {
                 Ok(found) => {
                     assert!(found.keys.iter().all(|key| key.secret.public_key().id() == own), "another key was read");
                     read += 1;

@@ -2,6 +2,8 @@
 
 mod directory;
 mod forms;
+mod fuzz;
+mod judging;
 mod programs;
 
 use std::path::{Path, PathBuf};
@@ -17,7 +19,7 @@ use tempfile::TempDir;
 use warifu_pki::Certificate;
 use warifu_protocol::{SubjectFields, UnixMillis};
 
-use super::{KeyToImport, RsaKeyArgs, RsaKeyError};
+use super::{KeyBatch, KeyToImport, RsaKeyArgs, RsaKeyError};
 use crate::console::Console;
 use crate::files::{MODE_SECRET, replace};
 use crate::trial_pki::{TrialHpkiAuthentication, Validity};
@@ -25,6 +27,11 @@ use crate::trial_pki::{TrialHpkiAuthentication, Validity};
 const NOW: UnixMillis = UnixMillis(1_800_000_000_000);
 /// Of no kind that is asked of new passphrases.
 const PASSPHRASE: &str = "é 1";
+
+/// Containers of trial keys that the OpenSSL of today's systems cannot write, with their passphrases: one of version
+/// 4.0 with PBMAC1, and one of version 1.0.2 with a Japanese passphrase.
+const KEPT: [(&[u8], &str); 2] =
+    [(include_bytes!("files/pbmac1.p12"), "Secret123"), (include_bytes!("files/openssl10-japanese.p12"), "秘密の鍵")];
 
 /// One after the other: holders `dr-0`, `dr-1` and `dr-2`.
 static KEYS: LazyLock<[Made; 3]> = LazyLock::new(|| [0, 1, 2].map(Made::new));
@@ -54,7 +61,7 @@ impl Made {
     /// Whether this is the key that was read.
     fn is(&self, read: &KeyToImport) -> bool {
         let own = warifu_threshold::rsa::SecretKey::from_der(&self.pkcs8).expect("a key");
-        own.public_key() == read.key.public_key()
+        *own.public_key() == read.key
     }
 }
 
@@ -88,12 +95,16 @@ impl Desk {
 
     /// Reads what the arguments name; a word with a `/` at its end is the desk itself, one with a point a file on it.
     fn read(&self, arguments: &str) -> Result<Vec<KeyToImport>, RsaKeyError> {
+        self.batch(arguments, &[]).and_then(faultless)
+    }
+
+    fn batch(&self, arguments: &str, moduli: &[Vec<u8>]) -> Result<KeyBatch, RsaKeyError> {
         let on_desk = |word: &str| match word {
             "./" => self.0.path().to_owned(),
             word if word.contains('.') => self.path(word),
             word => PathBuf::from(word),
         };
-        self.args(arguments.split(' ').map(on_desk)).read(None, None, Console::new(true))
+        self.args(arguments.split(' ').map(on_desk)).read(None, None, moduli, Console::new(true))
     }
 
     fn args(&self, arguments: impl Iterator<Item = PathBuf>) -> RsaKeyArgs {
@@ -115,10 +126,17 @@ impl Desk {
     /// Reads the one key of a file.
     fn one(&self, path: &Path) -> KeyToImport {
         let read = self.args([Path::new("--rsa-key"), path].map(Path::to_owned).into_iter());
-        let mut read = read.read(None, Some(&subject(0)), Console::new(true)).unwrap_or_else(|error| panic!("{error}"));
+        let mut read = read
+            .read(None, Some(&subject(0)), &[], Console::new(true))
+            .and_then(faultless)
+            .unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(read.len(), 1);
         read.remove(0)
     }
+}
+
+fn faultless(KeyBatch { keys, faults, .. }: KeyBatch) -> Result<Vec<KeyToImport>, RsaKeyError> {
+    if faults.is_empty() { Ok(keys) } else { Err(RsaKeyError::Refused { faults }) }
 }
 
 /// Whether it has the certificate of this key, and the CA's above it.

@@ -42,10 +42,19 @@ fn encrypted_keys_of_openssl_are_read() {
         "-v2 des3 -v2prf hmacWithSHA1",
         "-scrypt",
         "-v1 PBE-SHA1-3DES",
+        "-v1 PBE-MD5-DES -provider legacy -provider default",
         "-outform DER",
     ] {
         run(&desk, "openssl", &format!("pkcs8 -topk8 -in plain.key -out dr-0.out -passout file:.passphrase {how}"));
         assert!(key.is(&desk.one(&written(&desk))), "{how}");
+    }
+    for cipher in ["aes128", "aes256", "des3"] {
+        run(
+            &desk,
+            "openssl",
+            &format!("rsa -traditional -{cipher} -in plain.key -out dr-0.out -passout file:.passphrase"),
+        );
+        assert!(key.is(&desk.one(&written(&desk))), "{cipher}");
     }
     for (how, says) in [
         ("pkcs8 -topk8 -in plain.key -out dr-0.out -passout pass:another", "the passphrase does not open it"),
@@ -54,7 +63,14 @@ fn encrypted_keys_of_openssl_are_read() {
             "pkcs8 -topk8 -in plain.key -out dr-0.out -passout file:.passphrase -v2 camellia-256-cbc",
             "which is not read here",
         ),
-        ("rsa -traditional -aes256 -in plain.key -out dr-0.out -passout file:.passphrase", "openssl pkcs8 -topk8"),
+        (
+            "rsa -traditional -aes256 -in plain.key -out dr-0.out -passout pass:another",
+            "the passphrase does not open it",
+        ),
+        (
+            "rsa -traditional -camellia128 -in plain.key -out dr-0.out -passout pass:1234",
+            "`CAMELLIA-128-CBC`, which is not read",
+        ),
     ] {
         run(&desk, "openssl", how);
         written(&desk);
@@ -170,4 +186,44 @@ fn containers_of_java_are_read() {
         assert!(key.is(&read) && is_certified(&read, key), "{how}");
         std::fs::remove_file(desk.path("dr-0.out")).expect("removes");
     }
+}
+
+#[test]
+#[ignore = "needs openssl"]
+fn a_passphrase_in_shift_jis_and_certificates_in_pkcs7_are_read() {
+    let key = &KEYS[0];
+    let desk = prepared(key);
+    desk.put(".typed", encoding_rs::SHIFT_JIS.encode("秘密の鍵").0);
+    desk.put(".passphrase", "秘密の鍵");
+    run(&desk, "openssl", "pkcs12 -export -nocerts -inkey plain.key -out dr-0.out -passout file:.typed");
+    written(&desk);
+    for form in ["DER", "PEM"] {
+        run(
+            &desk,
+            "openssl",
+            &format!("crl2pkcs7 -nocrl -certfile own.crt -certfile ca.crt -outform {form} -out dr-0.p7b"),
+        );
+        let read = desk.read("--rsa-key dr-0.key --rsa-key dr-0.p7b").unwrap_or_else(|error| panic!("{error}"));
+        assert!(key.is(&read[0]) && is_certified(&read[0], key), "{form}");
+    }
+}
+
+#[test]
+#[ignore = "needs openssl and certtool"]
+fn keys_as_nss_writes_them_and_without_a_password_are_read() {
+    let key = &KEYS[0];
+    let desk = prepared(key);
+    let no_password = "--to-p12 --load-privkey plain.key --load-certificate own.crt --p12-name dr-0 --null-password \
+                       --pkcs-cipher 3des-pkcs12 --outder --outfile dr-0.out";
+    run(&desk, "certtool", no_password);
+    assert!(key.is(&desk.one(&written(&desk))), "as Windows writes it");
+
+    // NSS leaves out the NULL after the function's identifier; its own files have 600,000 rounds, which take long here.
+    const HMAC_SHA256_NULL: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x02\x09\x05\x00";
+    run(&desk, "openssl", "pkcs8 -topk8 -in plain.key -outform DER -out dr-0.out -passout file:.passphrase");
+    let mut file = Vec::new();
+    open_lengths(&std::fs::read(desk.path("dr-0.out")).expect("written"), false, &mut file);
+    let place = file.windows(HMAC_SHA256_NULL.len()).position(|part| part == HMAC_SHA256_NULL).expect("the function");
+    file.drain(place + 8..place + 10);
+    assert!(key.is(&desk.one(&desk.put("dr-0.key", file))), "as NSS writes it");
 }

@@ -1,0 +1,34 @@
+//! The column of a list that gives each holder's key file its own passphrase.
+
+use std::collections::BTreeMap;
+
+use zeroize::Zeroizing;
+
+use super::cell::plain;
+use super::columns::find_passphrase_header;
+use super::list::SEPARATORS;
+use super::table::rows;
+use super::text::decode;
+
+/// Passphrases by holder.
+pub(crate) struct PassphraseList {
+    /// The cells exactly as they stand; empty ones are left out.
+    pub(crate) by_holder: BTreeMap<String, Zeroizing<String>>,
+    /// Whether the list also has columns for names or serial numbers.
+    pub(crate) has_subjects: bool,
+}
+
+/// Reads the passphrases of a list whose header has such a column. What else is wrong with the list is for
+/// [`read_holders`](super::read_holders) to say.
+pub(crate) fn read_passphrases(bytes: &[u8]) -> Option<PassphraseList> {
+    let (text, _) = decode(bytes).ok()?;
+    SEPARATORS.into_iter().find_map(|separator| {
+        let rows = rows(&text, separator).ok()?;
+        let header = find_passphrase_header(&rows)?;
+        let listed = rows.iter().skip(header.row + 1).filter_map(|row| {
+            let passphrase = row.cells.get(header.passphrase).filter(|cell| !cell.is_empty())?;
+            Some((plain(row.cells.get(header.holder)?).to_ascii_lowercase(), Zeroizing::new(passphrase.clone())))
+        });
+        Some(PassphraseList { by_holder: listed.collect(), has_subjects: header.has_subjects })
+    })
+}

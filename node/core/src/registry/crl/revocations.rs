@@ -1,0 +1,35 @@
+//! What the active CRLs say of certificates, for those who ask before they write an order.
+
+use warifu_pki::{Certificate, ListedAt, serial_digest};
+use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
+use warifu_protocol::wire::{RevocationQuery, RevocationView};
+
+use super::lookup::covering;
+use super::serials::is_listed;
+use crate::registry::{Registry as _, StateStore, StateStoreError};
+
+/// One view for each query; `None` for too many queries, or a certificate that cannot be read.
+///
+/// # Errors
+/// When the store fails.
+pub fn revocation_views<S: StateStore>(
+    state: &S,
+    queries: &[RevocationQuery],
+) -> Result<Option<Vec<RevocationView>>, StateStoreError> {
+    if queries.len() > REVOCATION_QUERIES_MAX {
+        return Ok(None);
+    }
+    let policy = state.cluster()?.policy;
+    let mut views = Vec::with_capacity(queries.len());
+    for RevocationQuery { certificate, issuer } in queries {
+        let Ok(certificate) = Certificate::parse(certificate.as_slice()) else { return Ok(None) };
+        let digest = serial_digest(*issuer, certificate.serial());
+        let mut view = RevocationView { listed: false, fresh_until: None };
+        for (series, record) in covering(state, *issuer, &ListedAt::of(&certificate))? {
+            view.listed |= is_listed(state, series, record.revoked, digest)?;
+            view.fresh_until = view.fresh_until.max(Some(record.fresh_until(&policy)));
+        }
+        views.push(view);
+    }
+    Ok(Some(views))
+}
