@@ -36,6 +36,8 @@ pub(crate) struct Scene {
     doctors: u32,
     /// Sessions of the present doctor.
     of_doctor: u32,
+    /// Whether doctors have RSA keys.
+    is_rsa: bool,
 }
 
 impl Scene {
@@ -81,16 +83,31 @@ impl Scene {
         cluster.publish_crls(1).await?;
         cluster.order(OrderCommand::EnrolFacility { facility: LocalCluster::CLINIC.parse()? }, None).await?;
         let doctor = physician(&cluster, "doctor").await?;
-        Ok(Self { cluster, doctor, sessions: 0, doctors: 1, of_doctor: 0 })
+        Ok(Self { cluster, doctor, sessions: 0, doctors: 1, of_doctor: 0, is_rsa: false })
     }
 
-    /// From now on another physician logs in, who has an RSA key.
+    /// From now on other physicians log in, who have RSA keys.
     pub(crate) async fn take_rsa_doctor(&mut self) -> anyhow::Result<()> {
-        let name = "rsa-doctor";
-        let key = tokio::task::spawn_blocking(|| SecretKey::generate(KeySize::Rsa2048, &mut rand::rngs::OsRng)).await?;
-        let credential = self.cluster.import(&new_holder(name)?, key).await?;
+        self.is_rsa = true;
+        self.take_next_doctor().await
+    }
+
+    async fn take_next_doctor(&mut self) -> anyhow::Result<()> {
+        self.doctors += 1;
+        let name = &format!("doctor-{}", self.doctors);
+        let credential = if self.is_rsa {
+            let generate = || SecretKey::generate(KeySize::Rsa2048, &mut rand::rngs::OsRng);
+            self.cluster.import(&new_holder(name)?, tokio::task::spawn_blocking(generate).await?).await?
+        } else {
+            enrol(&self.cluster, name).await?
+        };
         (self.doctor, self.of_doctor) = (equip(&self.cluster, name, credential).await?, 0);
         Ok(())
+    }
+
+    /// The key of the physician who logs in.
+    pub(crate) const fn credential(&self) -> CredentialId {
+        self.doctor.credential
     }
 
     /// What the cluster and this process have spent so far.
@@ -133,9 +150,7 @@ impl Scene {
     /// so many open ones.
     pub(crate) async fn log_in_anew(&mut self) -> anyhow::Result<OpenSession> {
         if self.of_doctor >= SESSIONS_OF_ONE {
-            self.doctors += 1;
-            self.doctor = physician(&self.cluster, &format!("doctor-{}", self.doctors)).await?;
-            self.of_doctor = 0;
+            self.take_next_doctor().await?;
         }
         self.log_in().await
     }

@@ -1,6 +1,6 @@
 //! What the arithmetic allows: the product's own, with nothing around it, on all processors at once.
 //!
-//! For each signature: t pairs of nonces, t checks of a request, t shares, aggregation and one strict verification. In
+//! For each Ed25519 signature: t pairs of nonces, t checks of a request, t shares, aggregation and one strict verification. In
 //! the cluster, the requests of one call share one check.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -25,17 +25,12 @@ pub(super) struct Trial {
     request: (PublicKey, Vec<u8>),
 }
 
-/// Signatures a second that all processors make together in `time`, with all that a signature needs by itself: t pairs
-/// of nonces, t checks of the request's signature, t shares, and at the coordinator putting together and one strict
-/// verification.
-pub(super) fn floor(
-    message: &[u8],
-    (nodes, threshold): (u8, u8),
-    processors: usize,
-    time: Duration,
-) -> anyhow::Result<f64> {
-    let trial = Trial::new(message, nodes, threshold)?;
-    trial.sign(message)?;
+/// Makes one signature, with all the arithmetic of t sites and a coordinator.
+pub(super) type Arithmetic<'a> = &'a (dyn Fn() -> anyhow::Result<()> + Sync);
+
+/// Signatures a second that all processors make together in `time`.
+pub(super) fn floor(sign: Arithmetic<'_>, processors: usize, time: Duration) -> anyhow::Result<f64> {
+    sign()?;
     let (made, is_over) = (AtomicU64::new(0), AtomicBool::new(false));
     let start = Instant::now();
     std::thread::scope(|scope| {
@@ -43,7 +38,7 @@ pub(super) fn floor(
             .map(|_| {
                 scope.spawn(|| {
                     while !is_over.load(Ordering::Relaxed) {
-                        trial.sign(message)?;
+                        sign()?;
                         made.fetch_add(1, Ordering::Relaxed);
                     }
                     anyhow::Ok(())
@@ -107,7 +102,8 @@ mod tests {
 
     #[test]
     fn signatures_are_made_on_every_processor_and_hold() {
-        let made = floor(b"a message", (5, 3), 2, Duration::from_millis(50)).expect("signs");
+        let trial = Trial::new(b"a message", 5, 3).expect("a key");
+        let made = floor(&|| trial.sign(b"a message"), 2, Duration::from_millis(50)).expect("signs");
         assert!(made > 0.0);
     }
 }

@@ -121,7 +121,7 @@ impl fmt::Display for Report {
         let megabytes: Vec<String> =
             self.daemons.memory.iter().map(|memory| format!("{:.0}", memory.rss_bytes as f64 / 1e6)).collect();
         write!(f, "  memory of the {} daemons at the end, MB: {}", megabytes.len(), megabytes.join(" "))?;
-        write!(f, "\n  goals, Ed25519")?;
+        write!(f, "\n  goals, for Ed25519 unless said")?;
         self.goals.iter().try_for_each(|goal| write!(f, "\n    {goal}"))
     }
 }

@@ -1,24 +1,23 @@
 //! The same for RSA: a whole key's signature, the arithmetic of t sites and a coordinator, and the whole path.
 
 use std::fmt;
-use std::time::Instant;
+use std::time::Duration;
 
 use anyhow::Context as _;
-use aws_lc_rs::encoding::AsDer as _;
 use aws_lc_rs::rsa::KeySize as WholeKeySize;
 use aws_lc_rs::signature::{RSA_PKCS1_SHA256, RsaKeyPair};
 use rand_core::OsRng;
 use serde::Serialize;
-use warifu_threshold::rsa::{Gathering, KeySize, Members, SecretKey, Shares, SiteSet};
+use warifu_threshold::rsa::{Gathering, KeySize, KeyState, Members, SecretKey, Shares, SiteSet};
 
 use super::report::line;
 use super::whole::{Sequential, Throughput};
-use crate::measure::{Latencies, Spread};
+use crate::measure::{Latencies, Spread, median, thread_time};
 
 /// Signatures that are made before those that are measured.
 const WARM_UP: u32 = 5;
 
-/// What one RSA-2048 signature costs on one core, one step after the other.
+/// What one RSA-2048 signature costs on one core, one step after the other, in the thread's processor time.
 #[derive(Debug, Clone, Serialize)]
 pub struct RsaBare {
     /// By a whole key with its primes, in AWS-LC, which has OpenSSL's arithmetic.
@@ -30,6 +29,8 @@ pub struct RsaBare {
     pub combination: Spread,
     /// All of it, t parts.
     pub total: Spread,
+    /// That over the whole key's signature of the same round, at the median.
+    pub of_whole_key: f64,
 }
 
 #[derive(Debug, Clone, Serialize)]
@@ -40,53 +41,75 @@ pub struct Rsa {
     pub throughput: Vec<Throughput>,
     /// Documents a second that the arithmetic would allow on all processors, with nothing else to do.
     pub ceiling: f64,
-    /// The best throughput over that.
+    /// The best throughput over that, measured in turn.
     pub of_ceiling: f64,
     /// A single document over the arithmetic on all processors and one durable write, at the median.
     pub idle_ratio: f64,
 }
 
-/// Measures `count` signatures of this message by t of n signers.
-pub(super) fn bare(message: &[u8], nodes: u8, threshold: u8, count: u32) -> anyhow::Result<RsaBare> {
-    let whole = RsaKeyPair::generate(WholeKeySize::Rsa2048)?;
-    let der: aws_lc_rs::encoding::Pkcs8V1Der<'_> = whole.as_der()?;
-    let whole = RsaKeyPair::from_pkcs8(der.as_ref()).map_err(|error| anyhow::anyhow!("{error}"))?;
-    let sites: Vec<u8> = (1..=nodes).collect();
-    let dealt = SecretKey::generate(KeySize::Rsa2048, &mut OsRng)
-        .deal(Members::new(threshold, SiteSet::new(&sites)?)?, &mut OsRng);
-    let (state, signers) = (dealt.order.check(1)?, SiteSet::new(&sites[..threshold.into()])?);
-    let shares = signers
-        .iter()
-        .map(|site| Ok((site, Shares::from_packet(&state, site, dealt.packets.get(&site).context("a packet")?)?)));
-    let shares: Vec<(u8, Shares)> = shares.collect::<anyhow::Result<_>>()?;
+/// A key in shares, of which the first t sites make signatures.
+pub(super) struct Trial {
+    state: KeyState,
+    signers: SiteSet,
+    shares: Vec<Shares>,
+}
+
+/// The processor time of each step of one signature.
+pub(super) struct Steps {
+    parts: Vec<Duration>,
+    public_part: Duration,
+    combination: Duration,
+}
+
+fn timed<T>(work: impl FnOnce() -> T) -> (T, Duration) {
+    let before = thread_time();
+    (work(), thread_time() - before)
+}
+
+impl Trial {
+    pub(super) fn new(nodes: u8, threshold: u8) -> anyhow::Result<Self> {
+        let sites: Vec<u8> = (1..=nodes).collect();
+        let dealt = SecretKey::generate(KeySize::Rsa2048, &mut OsRng)
+            .deal(Members::new(threshold, SiteSet::new(&sites)?)?, &mut OsRng);
+        let (state, signers) = (dealt.order.check(1)?, SiteSet::new(&sites[..threshold.into()])?);
+        let shares = signers
+            .iter()
+            .map(|site| Ok(Shares::from_packet(&state, site, dealt.packets.get(&site).context("a packet")?)?));
+        Ok(Self { shares: shares.collect::<anyhow::Result<_>>()?, state, signers })
+    }
+
+    pub(super) fn sign(&self, message: &[u8]) -> anyhow::Result<Steps> {
+        let (gathering, public_part) = timed(|| Gathering::new(&self.state, self.signers, message));
+        let (mut gathering, mut parts) = (gathering?, Vec::new());
+        for shares in &self.shares {
+            let (part, time) = timed(|| shares.part(&self.state, self.signers, message));
+            gathering.take(shares.site(), part?)?;
+            parts.push(time);
+        }
+        let (signature, combination) = timed(|| gathering.signature());
+        signature?;
+        Ok(Steps { parts, public_part, combination })
+    }
+}
+
+/// Measures `count` signatures of this message, each after one by a whole key.
+pub(super) fn bare(trial: &Trial, message: &[u8], count: u32) -> anyhow::Result<RsaBare> {
+    let (whole, random) = (RsaKeyPair::generate(WholeKeySize::Rsa2048)?, aws_lc_rs::rand::SystemRandom::new());
     let [mut whole_key, mut part, mut public_part, mut combination, mut total] =
         std::array::from_fn(|_| Latencies::default());
+    let (mut signature, mut ratios) = (vec![0; whole.public_modulus_len()], Vec::new());
     for round in 0..WARM_UP + count {
-        let since = Instant::now();
-        let mut signature = vec![0; whole.public_modulus_len()];
-        whole.sign(&RSA_PKCS1_SHA256, &aws_lc_rs::rand::SystemRandom::new(), message, &mut signature)?;
-        let signed = since.elapsed();
-        let (start, mut parts, mut times) = (Instant::now(), Vec::new(), Vec::new());
-        for (site, shares) in &shares {
-            let since = Instant::now();
-            parts.push((*site, shares.part(&state, signers, message)?));
-            times.push(since.elapsed());
-        }
-        let since = Instant::now();
-        let mut gathering = Gathering::new(&state, signers, message)?;
-        let gathered = since.elapsed();
-        let since = Instant::now();
-        for (site, part) in parts {
-            gathering.take(site, part)?;
-        }
-        gathering.signature()?;
-        let combined = since.elapsed();
+        let (signed, of_whole) = timed(|| whole.sign(&RSA_PKCS1_SHA256, &random, message, &mut signature));
+        signed?;
+        let (steps, of_all) = timed(|| trial.sign(message));
+        let steps = steps?;
         if round >= WARM_UP {
-            whole_key.record(signed);
-            times.into_iter().for_each(|time| part.record(time));
-            public_part.record(gathered);
-            combination.record(combined);
-            total.record(start.elapsed());
+            whole_key.record(of_whole);
+            steps.parts.into_iter().for_each(|time| part.record(time));
+            public_part.record(steps.public_part);
+            combination.record(steps.combination);
+            total.record(of_all);
+            ratios.push(of_all.div_duration_f64(of_whole));
         }
     }
     Ok(RsaBare {
@@ -95,6 +118,7 @@ pub(super) fn bare(message: &[u8], nodes: u8, threshold: u8, count: u32) -> anyh
         public_part: public_part.spread(),
         combination: combination.spread(),
         total: total.spread(),
+        of_whole_key: median(&ratios),
     })
 }
 
@@ -103,13 +127,12 @@ impl Rsa {
         bare: RsaBare,
         single: Sequential,
         throughput: Vec<Throughput>,
+        (ceiling, of_ceiling): (f64, f64),
         processors: usize,
         write: Spread,
     ) -> Self {
-        let ceiling = processors as f64 * 1e6 / bare.total.p50_us;
-        let best = throughput.iter().map(|one| one.documents_per_second).fold(0.0, f64::max);
         let idle_ratio = single.call.p50_us / (bare.total.p50_us / processors as f64 + write.p50_us);
-        Self { bare, single, throughput, ceiling, of_ceiling: best / ceiling, idle_ratio }
+        Self { bare, single, throughput, ceiling, of_ceiling, idle_ratio }
     }
 }
 
@@ -122,6 +145,7 @@ impl fmt::Display for Rsa {
         line(f, "coordinator's own part", bare.public_part)?;
         line(f, "combination", bare.combination)?;
         line(f, "all of it", bare.total)?;
+        writeln!(f, "    {:.1} times the signature of a whole key", bare.of_whole_key)?;
         writeln!(f, "  RSA-2048, whole path")?;
         line(f, "call", single.call)?;
         writeln!(f, "    {idle_ratio:.2} times the arithmetic on all processors and one durable write")?;
@@ -132,7 +156,11 @@ impl fmt::Display for Rsa {
                 one.clients, one.batch, one.documents_per_second
             )?;
         }
-        writeln!(f, "    the arithmetic allows {ceiling:.0} documents/s: {:.0} % are reached", 100.0 * of_ceiling)
+        writeln!(
+            f,
+            "    the arithmetic allows {ceiling:.0} documents/s; in turn with it, {:.0} % are reached",
+            100.0 * of_ceiling
+        )
     }
 }
 
@@ -142,8 +170,8 @@ mod tests {
 
     #[test]
     fn every_part_is_counted_and_the_whole_has_them_in_it() {
-        let bare = bare(b"a message", 5, 3, 2).expect("signs");
+        let bare = bare(&Trial::new(5, 3).expect("a key"), b"a message", 2).expect("signs");
         assert_eq!((bare.total.count, bare.part.count, bare.combination.count, bare.whole_key.count), (2, 6, 2, 2));
-        assert!(bare.total.p50_us >= 2.0 * bare.part.p50_us, "{bare:?}");
+        assert!(bare.total.p50_us >= 2.0 * bare.part.p50_us && bare.of_whole_key > 1.0, "{bare:?}");
     }
 }

@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use anyhow::Context as _;
+use tokio::task::block_in_place;
 
 use super::agent::by_agent;
 use super::away::away;
 use super::bare::bare;
+use super::floor::Trial;
 use super::goals::{Goal, bars};
 use super::idle::idle_ratio;
 use super::logins::logins;
@@ -15,7 +17,7 @@ use super::report::{Daemons, Report};
 use super::rsa::{self, Rsa};
 use super::saturated::saturated;
 use super::steady::steady;
-use super::whole::{SESSIONS, sequential, signed_bytes, throughput};
+use super::whole::{SESSIONS, Throughput, sequential, signed_bytes, throughput};
 use crate::command::Progress;
 use crate::measure::{Memory, durable_writes, load_average, processors};
 use crate::plot::{escaped, page};
@@ -43,10 +45,10 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     let message = signed_bytes(&mut session).await?;
     PROGRESS.tell(&format!("bare arithmetic, {} times", options.bare))?;
     let count = options.bare;
-    let (signed, floor_message) = (message.clone(), message.clone());
+    let floor_message = message.clone();
     let bare = tokio::task::spawn_blocking(move || bare(&message, NODES, THRESHOLD, count)).await??;
-    let count = options.bare / RSA_COSTS;
-    let rsa_bare = tokio::task::spawn_blocking(move || rsa::bare(&signed, NODES, THRESHOLD, count.max(1))).await??;
+    let rsa_trial = block_in_place(|| rsa::Trial::new(NODES, THRESHOLD))?;
+    let rsa_bare = block_in_place(|| rsa::bare(&rsa_trial, &floor_message, (options.bare / RSA_COSTS).max(1)))?;
     let place = directory.path().to_owned();
     let durable_write = tokio::task::spawn_blocking(move || durable_writes(&place, DURABLE_WRITES)).await??;
     PROGRESS.tell(&format!("{} documents, one after the other", options.documents))?;
@@ -71,9 +73,9 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         measured.push(reached);
     }
     PROGRESS.tell("the best of these, in turn with the arithmetic alone")?;
-    let best = measured.iter().max_by(|one, other| one.documents_per_second.total_cmp(&other.documents_per_second));
-    let best = best.map(|best| (best.clients, best.batch)).context("nothing was measured")?;
-    let (floor, of_floor) = saturated(&mut scene, &floor_message, best).await?;
+    let best = best_callers(&measured)?;
+    let trial = Trial::new(&floor_message, NODES, THRESHOLD)?;
+    let (floor, of_floor) = saturated(&mut scene, &|| trial.sign(&floor_message), best).await?;
     PROGRESS.tell(&format!("  {:.0} % of {floor:.0} a second", 100.0 * of_floor))?;
     PROGRESS.tell("documents at their own pace")?;
     let steady_batches = steady(&mut scene, &floor_message, THROUGHPUT[2], options.turns).await?;
@@ -97,7 +99,9 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
             let sessions = scene.log_in_often(1).await?;
             measured_rsa.push(throughput(&scene, sessions, (clients, batch), time).await?);
         }
-        Some(Rsa::new(rsa_bare, single_rsa, measured_rsa, processors(), durable_write))
+        let sign = || rsa_trial.sign(&floor_message).map(drop);
+        let ceiling = saturated(&mut scene, &sign, best_callers(&measured_rsa)?).await?;
+        Some(Rsa::new(rsa_bare, single_rsa, measured_rsa, ceiling, processors(), durable_write))
     };
     scene.cluster.check_processes()?;
     let mut memory: Vec<Memory> = children()?.into_iter().filter_map(|child| Memory::of(child).ok()).collect();
@@ -142,6 +146,12 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
             .with_context(|| format!("cannot write {}", path.display()))?;
     }
     Ok(report)
+}
+
+/// The callers and size of calls that reached most.
+fn best_callers(measured: &[Throughput]) -> anyhow::Result<(u32, u32)> {
+    let best = measured.iter().max_by(|one, other| one.documents_per_second.total_cmp(&other.documents_per_second));
+    best.map(|best| (best.clients, best.batch)).context("nothing was measured")
 }
 
 fn children() -> anyhow::Result<Vec<u32>> {

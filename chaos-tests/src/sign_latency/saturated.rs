@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use tokio::task::block_in_place;
 
-use super::floor::floor;
+use super::floor::{Arithmetic, floor};
 use super::whole::{SESSIONS, throughput};
 use crate::measure::{median, processors};
-use crate::scene::{NODES, Scene, THRESHOLD};
+use crate::scene::Scene;
 
 /// Both sides are measured in turn, as those of the idle ratio are.
 const TURNS: usize = 7;
@@ -15,8 +15,12 @@ const FLOOR_TIME: Duration = Duration::from_secs(1);
 const THROUGHPUT_TIME: Duration = Duration::from_secs(2);
 
 /// Signatures a second that the arithmetic allows, and the part of it that these callers reach: the medians of turns.
-pub(super) async fn saturated(scene: &mut Scene, message: &[u8], callers: (u32, u32)) -> anyhow::Result<(f64, f64)> {
-    let allowed = || block_in_place(|| floor(message, (NODES, THRESHOLD), processors(), FLOOR_TIME));
+pub(super) async fn saturated(
+    scene: &mut Scene,
+    sign: Arithmetic<'_>,
+    callers: (u32, u32),
+) -> anyhow::Result<(f64, f64)> {
+    let allowed = || block_in_place(|| floor(sign, processors(), FLOOR_TIME));
     let (mut floors, mut parts) = (vec![allowed()?], Vec::new());
     for turn in 0..TURNS {
         let sessions = scene.log_in_often(SESSIONS / 2).await?;
