@@ -33,6 +33,10 @@ pub struct Counters {
     pub ceremonies: u64,
     /// Attempts at these that ended badly.
     pub attempts_failed: u64,
+    /// Attempts at a refresh of RSA keys.
+    pub rsa_refreshes: u64,
+    /// Of these, those that came to their switch.
+    pub rsa_switches: u64,
     pub faults: BTreeMap<&'static str, u64>,
     /// Longest time without a signature while faults were on, in virtual milliseconds: from their beginning where
     /// holders could sign by then, otherwise from the first signature or, when there was none, all of it; to their end.
@@ -65,6 +69,8 @@ impl Counters {
         self.stops += other.stops;
         self.ceremonies += other.ceremonies;
         self.attempts_failed += other.attempts_failed;
+        self.rsa_refreshes += other.rsa_refreshes;
+        self.rsa_switches += other.rsa_switches;
         for (fault, times) in &other.faults {
             *self.faults.entry(fault).or_default() += times;
         }

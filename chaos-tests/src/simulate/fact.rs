@@ -9,6 +9,7 @@ use warifu_protocol::{
     Blob, BootId, CeremonyId, CredentialId, Epoch, Name, NodeId, NonceId, OrderId, Request, RequestHash, SessionId,
     Sha256, StopId, StopKind, StopObject, StoreId, UnixMillis,
 };
+use warifu_threshold::rsa::Members;
 
 #[derive(Clone, Debug, Serialize)]
 pub enum Fact {
@@ -127,6 +128,7 @@ pub enum Fact {
         #[serde(skip)]
         shares: Unshown<Vec<Vec<u8>>>,
     },
+    RsaSeedsSent(SeedsSent),
     /// An officers' tool has cut an RSA key into shares, and sealed for each site the seeds of its own.
     RsaKeyCut {
         credential: CredentialId,
@@ -276,6 +278,19 @@ impl Contribution {
             SignAnswer::Refused(_) | SignAnswer::NotYet { .. } => None,
         }
     }
+}
+
+/// What an honest dealer sealed for a member in a refresh of RSA keys.
+#[derive(Clone, Debug, Serialize)]
+pub struct SeedsSent {
+    pub from: NodeId,
+    pub to: NodeId,
+    pub epoch: Epoch,
+    #[serde(skip)]
+    pub members: Unshown<Members>,
+    /// `None` if the member's one-time key does not open them.
+    #[serde(skip)]
+    pub seeds: Unshown<Option<Vec<[u8; 32]>>>,
 }
 
 /// What secret scalars are parts of.

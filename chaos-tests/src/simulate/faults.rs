@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use warifu_core::registry::{CredentialRecord, Registry as _, StoreNumbers};
+use warifu_core::registry::{CredentialRecord, Registry as _, RsaRefreshReads as _, StoreNumbers};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Epoch, NodeId, StopId, StopKind, StopObject};
 
@@ -194,9 +194,14 @@ impl World {
         };
         let others: Vec<_> = self.reached_sites().filter(is_whole).collect();
         let threshold = usize::from(self.plan.threshold);
+        let refresh = self.truth().rsa_refresh().ok().flatten();
         let is_sparing = |(id, record): &(CredentialId, CredentialRecord)| {
+            // A corrupt site may have confirmed new shares that it has not stored.
+            let is_refreshed = refresh.as_ref().is_some_and(|open| open.keys.iter().any(|(key, _)| key == id));
             let has_share = |(node, site): &&(NodeId, &Site)| {
-                stores.holds(&record.share_nodes, *node) && site.disk.local.shares.contains_key(&(*id, record.epoch))
+                !(is_refreshed && self.plan.corrupt.contains_key(node))
+                    && stores.holds(&record.share_nodes, *node)
+                    && site.disk.local.shares.contains_key(&(*id, record.epoch))
             };
             !record.needs_shares() || others.iter().filter(has_share).count() >= threshold
         };

@@ -229,6 +229,7 @@ impl World {
         if let Some(Verdict { index, outcome: Ok(_), .. }) = &verdict {
             self.learn(&command, *index);
             self.counters.ceremonies += u64::from(self.has_ended_ceremony(&command));
+            self.count_rsa_refresh(&command);
         }
         if let (Some(verdict), Some((leader, reply))) = (verdict, reply)
             && self.is_running(leader)

@@ -1,7 +1,7 @@
 //! `simulate`: whole clusters of the production cores on virtual time, virtual disks and a virtual network, from one
 //! seed.
 //!
-//! Clusters have 3 to 9 sites, with real FROST and certificates, and RSA keys in one seed of five. First faults are
+//! Clusters have 3 to 9 sites, with real FROST and certificates, and RSA keys in one seed of three. First faults are
 //! on: lost, late and doubled messages, processes that die between two effects, disks that fail or are set back, copies
 //! of sites, clocks that jump, up to t − 1 sites that lie, a leader that delays and forges, an adversary with a
 //! coordinator, stolen session keys and lost cards. After every event every promise in `invariants` is checked. Then
@@ -31,6 +31,7 @@ mod plan;
 mod replay;
 mod report;
 mod roster;
+mod rsa_refresh;
 mod run;
 #[cfg(test)]
 mod scenarios;
@@ -45,7 +46,8 @@ mod world;
 pub use cost::Cost;
 pub use counters::Counters;
 pub use fact::{
-    AskedFor, CardLife, Checked, Contribution, Fact, Released, RepairOf, Sent, ShareGiven, SignatureOf, Unshown,
+    AskedFor, CardLife, Checked, Contribution, Fact, Released, RepairOf, SeedsSent, Sent, ShareGiven, SignatureOf,
+    Unshown,
 };
 pub use options::Options;
 pub use plan::{Faults, Focus, Mischief, Plan, SAFETY_MILLIS};

@@ -26,8 +26,8 @@ const MANY_HOLDERS: u32 = 50;
 /// often, and spend less arithmetic on commitments that nobody uses.
 const USUAL_SPARE: u32 = 100;
 /// Runs in which holders have RSA keys, of a thousand, and how many holders: what a site does with such a key takes
-/// some ten times as long as with another.
-const RSA: u32 = 200;
+/// several times as long as with another. Runs about custody always have them.
+const RSA: u32 = 300;
 const RSA_HOLDERS: (u64, u64) = (1, 2);
 /// Runs that are about something, of a thousand.
 const FOCUSED: u32 = 200;
@@ -39,10 +39,11 @@ pub enum Mischief {
     /// It refuses whatever it is asked to sign.
     Refuses,
     FalseCommitments,
+    /// It logs wrong round-1 packages, and wrong pieces of RSA keys.
     FalseRound1,
-    /// It sends one recipient wrong round-2 packages.
+    /// It sends one recipient wrong round-2 packages or seeds.
     FalseRound2,
-    /// It keeps round-2 packages and parts of repairs back.
+    /// It keeps round-2 packages, seeds and parts of repairs back.
     Withholds,
     AccusesFalsely,
     FalseConfirm,
@@ -246,7 +247,7 @@ impl Plan {
             faults,
         };
         let mut rsa = tree.rng("rsa", 0);
-        if rsa.permille(RSA) {
+        if rsa.permille(RSA) || focus == Some(Focus::Custody) {
             plan.rsa_holders = rsa.within(RSA_HOLDERS) as u8;
         }
         if dice.permille(500) {
@@ -324,7 +325,7 @@ mod tests {
             many += usize::from(plan.liars >= 2 && plan.corrupt.len() >= 2);
         }
         assert!(corrupt > 100, "{corrupt} of 500 plans have corrupt sites");
-        assert!((50..150).contains(&with_rsa), "{with_rsa} of 500 plans have holders with RSA keys");
+        assert!((120..220).contains(&with_rsa), "{with_rsa} of 500 plans have holders with RSA keys");
         assert!(many > 10, "{many} of 500 plans are for two liars and have two");
     }
 }

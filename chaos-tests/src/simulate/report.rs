@@ -194,6 +194,10 @@ impl Report {
             ("invariants checked", format!("{} times, {} of them", counters.checks, self.invariants.len())),
             ("signatures asked for", format!("{requests}: {signed} signed, {failed} failed, {unknown} unknown")),
             ("signed with RSA keys", format!("{}, in {} seeds", counters.signed_with_rsa, self.seeds_with_rsa)),
+            (
+                "refreshes of RSA keys",
+                format!("{} attempts, {} switched", counters.rsa_refreshes, counters.rsa_switches),
+            ),
             ("signatures a virtual second", format!("{:.2}", signed as f64 / virtual_seconds as f64)),
             ("signature shares", counters.shares.to_string()),
             ("orders and sessions acknowledged", format!("{acknowledged}, {orders_unknown} tries without an answer")),

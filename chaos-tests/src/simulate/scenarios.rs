@@ -26,7 +26,7 @@ fn faultless(nodes: u8, threshold: u8, liars: u8) -> Plan {
 }
 
 #[track_caller]
-fn assert_well(world: &World) {
+pub(super) fn assert_well(world: &World) {
     assert!(world.violations.is_empty() && world.is_well(), "{:?} {}", world.violations, world.why_not_well());
 }
 
@@ -36,7 +36,7 @@ fn quiet() -> World {
 
 /// Five honest sites, three of which sign, that were set up, went through a second without faults and are well. So many
 /// holders have RSA keys.
-fn quiet_with_rsa(rsa_holders: u8) -> World {
+pub(super) fn quiet_with_rsa(rsa_holders: u8) -> World {
     let plan =
         Plan { rsa_holders, warms_up: true, coordinators: 1, focus: None, safety_millis: 1_000, ..faultless(5, 3, 1) };
     let mut world = World::found(plan, false).expect("a world");

@@ -1,6 +1,6 @@
 //! What must be true after every event: one file for each promise, with its source and a breach that it must see.
 //!
-//! Each holds for keys of both suites and looks at both, but that RSA keys have neither nonces nor refreshes. Shares
+//! Each holds for keys of both suites and looks at both, unless its name says otherwise; RSA keys have no nonces. Shares
 //! are values of a polynomial in one suite and numbers that several sites have in the other:
 //! `t_minus_one_learn_nothing`, `shares_of_an_epoch_are_one_key` and `share_only_for_rendered_bytes` say what they look
 //! at in each.
@@ -33,6 +33,8 @@ mod refresh_keeps_group_key;
 mod released_signature_verifies;
 mod removed_site_never_helps;
 mod rolled_back_store_is_refused;
+mod rsa_key_is_never_lost;
+mod rsa_seeds;
 mod rsa_shares;
 mod share_only_for_rendered_bytes;
 mod shares_of_an_epoch_are_one_key;
@@ -52,6 +54,8 @@ use warifu_protocol::wire::SignWork;
 use warifu_protocol::{CertificateHash, CredentialId, NodeId, StopObject, UnixMillis};
 
 use super::fact::{CardLife, Fact};
+#[cfg(test)]
+pub(super) use rsa_key_is_never_lost::check_signs as check_rsa_signs;
 pub(super) use rsa_shares::shares_in as rsa_shares_in;
 
 /// What an invariant may know beside the facts.
@@ -137,6 +141,7 @@ impl Invariants {
             released_signature_verifies,
             removed_site_never_helps,
             rolled_back_store_is_refused,
+            rsa_key_is_never_lost,
             share_only_for_rendered_bytes,
             shares_of_an_epoch_are_one_key,
             stopped_site_gives_no_share,

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use warifu_protocol::{Command, LogEntry, NodeId, OrderCommand};
 
 use super::{Fact, Ground, Invariant};
+use crate::simulate::fact::SeedsSent;
 
 #[derive(Debug, Default)]
 pub(super) struct Promise {
@@ -34,7 +35,9 @@ impl Invariant for Promise {
             Fact::Applied { site, index, .. } | Fact::SnapshotInstalled { site, index, .. } => {
                 self.applied.insert(*site, *index);
             }
-            Fact::ScalarsSent { from, to, .. } | Fact::RsaSharesSent { from, to, .. } => {
+            Fact::ScalarsSent { from, to, .. }
+            | Fact::RsaSharesSent { from, to, .. }
+            | Fact::RsaSeedsSent(SeedsSent { from, to, .. }) => {
                 let applied = self.applied.get(from).copied().unwrap_or_default();
                 // Of a site that was copied, one process may know and the other not.
                 if self.is_removed(*to, applied) && !ground.suspects.contains(from) {

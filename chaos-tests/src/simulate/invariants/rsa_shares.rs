@@ -59,8 +59,17 @@ impl RsaShares {
         record: &[u8],
         ground: &Ground<'_>,
     ) -> Result<(), String> {
+        let shares = shares_in(record);
+        let mut others = self.0.iter().filter(|((credential, epoch), _)| *credential == key.0 && *epoch != key.1);
+        if let Some(((credential, Epoch(other)), _)) =
+            others.find(|(_, known)| shares.iter().any(|share| known.contains_key(share)))
+        {
+            return Err(format!(
+                "site {site} has a share of epoch {other} of the RSA key {credential} in another epoch"
+            ));
+        }
         let known = self.0.entry(key).or_default();
-        for share in shares_in(record) {
+        for share in shares {
             let owners = known.entry(share).or_default();
             *owners = owners.with(site.get());
         }
@@ -104,15 +113,16 @@ impl RsaShares {
         }
     }
 
-    /// Whether no honest site has kept shares of a key that was given up before it was in use.
+    /// Whether no honest site has kept shares of an epoch that has ended or was given up.
     pub(super) fn check_left(&self, left: &[(NodeId, CredentialId, Epoch)], ground: &Ground<'_>) -> Result<(), String> {
         let is_kept = |(site, credential, epoch): &&(NodeId, CredentialId, Epoch)| {
-            let is_unknown = || ground.truth.credential(*credential).is_ok_and(|record| record.is_none());
-            self.0.contains_key(&(*credential, *epoch)) && !ground.suspects.contains(site) && is_unknown()
+            let is_over = |record| ground.truth.is_epoch_over(&record, *epoch) == Ok(true);
+            let is_over = || ground.truth.credential(*credential).is_ok_and(|record| record.is_none_or(is_over));
+            self.0.contains_key(&(*credential, *epoch)) && !ground.suspects.contains(site) && is_over()
         };
         match left.iter().find(is_kept) {
-            Some((site, credential, _)) => {
-                Err(format!("site {site} has kept shares of the RSA key {credential}, which was given up"))
+            Some((site, credential, Epoch(epoch))) => {
+                Err(format!("site {site} has kept shares of epoch {epoch} of the RSA key {credential}, which is over"))
             }
             None => Ok(()),
         }
@@ -180,6 +190,15 @@ mod tests {
             packets.values_mut().flatten().filter(|seed| seed[0] == 3).for_each(|seed| *seed = [2; 32])
         };
         assert!(check(&third_as_second).is_err());
+    }
+
+    #[test]
+    fn the_shares_of_one_epoch_in_another_and_those_of_an_ended_epoch_at_rest_are_breaches() {
+        let (truth, mut known) = (with_credential(|record| record.epoch = Epoch(2)), RsaShares::default());
+        let record = RsaDealt::get().record(1);
+        assert_eq!(known.stored(node(1), KEY, &record, &ground(&truth)), Ok(()));
+        assert!(known.stored(node(1), (CREDENTIAL, Epoch(2)), &record, &ground(&truth)).is_err());
+        assert!(known.check_left(&[(node(1), CREDENTIAL, Epoch(1))], &ground(&truth)).is_err());
     }
 
     #[test]

@@ -2,8 +2,9 @@
 //! polynomial, nor all shares of an RSA key.
 //!
 //! *RSA:* seen at once, [by value](super::rsa_shares): each seed that the officers' tool sends, and each share that a
-//! site has or is sent, stays with the sites that are to have it, so that any t−1 lack one. And no site keeps shares of
-//! a dealing that was given up.
+//! site has or is sent, stays with the sites that are to have it, so that any t−1 lack one. The [seeds of a
+//! refresh](super::rsa_seeds) do the same, and no share is that of another epoch. No site keeps shares of an epoch
+//! that has ended, or of a dealing or an attempt that was given up.
 //!
 //! *Ed25519:* seen at once, by value: no scalar that an honest site sends is a share; none is sent in two attempts or
 //! to two sites, since what is drawn for one recipient hides the share only from the others; packets of an import hold
@@ -18,6 +19,7 @@ use warifu_protocol::{CeremonyId, CredentialId, Epoch, NodeId};
 
 use super::evaluations::{self, Attempt, Part, ScalarBytes};
 use super::polynomial::Values;
+use super::rsa_seeds::RsaSeeds;
 use super::rsa_shares::{RsaShares, check_cut};
 use super::{Ground, Invariant};
 use crate::simulate::fact::{Fact, RepairOf, Sent};
@@ -37,6 +39,7 @@ pub(super) struct Promise {
     dealt: BTreeMap<(CeremonyId, u32, NodeId, usize), BTreeMap<NodeId, ScalarBytes>>,
     packets: BTreeMap<ScalarBytes, (CredentialId, NodeId)>,
     rsa: RsaShares,
+    rsa_seeds: RsaSeeds,
 }
 
 impl Invariant for Promise {
@@ -110,6 +113,7 @@ impl Invariant for Promise {
                 return self.rsa.stored(*site, (*credential, *epoch), &record.0, ground);
             }
             Fact::RsaSharesSent { to, shares, .. } => return self.rsa.sent(*to, &shares.0, ground),
+            Fact::RsaSeedsSent(sent) => return self.rsa_seeds.sent(sent),
             Fact::SharesLeft { shares } => {
                 self.rsa.check_left(shares, ground)?;
                 for (site, credential, epoch) in shares {

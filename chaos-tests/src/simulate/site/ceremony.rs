@@ -52,6 +52,8 @@ impl World {
             effects =
                 mischief::distort(mischief, &site.identity, state, effects, &mut process.dice, &mut self.counters);
         }
+        let effects = self.watch_rsa_refresh(place, effects);
+        let Some(process) = self.process_mut(place) else { return };
         process.effects.extend(effects);
         if !self.suspects.contains(&place.node) {
             let stuck = failures.into_iter().map(|(what, cause)| format!("site {}: {what}: {cause}", place.node));
