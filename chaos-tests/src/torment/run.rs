@@ -10,8 +10,8 @@ use tokio::time::{Instant, sleep};
 use warifu::keys::KeyKind;
 use warifu::local_cluster::{Holder, LocalCluster, OpenSession};
 use warifu_pki::Certificate;
-use warifu_protocol::NodeId;
 use warifu_protocol::limits::SESSION_SIGNATURES_MAX;
+use warifu_protocol::{Epoch, NodeId};
 
 use super::checker::{Checked, Evidence, check_all};
 use super::desk::Desk;
@@ -41,6 +41,8 @@ use crate::story::NUMBERS_SPENT;
 const SETTLE: Duration = Duration::from_secs(2);
 /// Time for all sites to come to one entry once nothing happens any more.
 const LEVEL_DEADLINE: Duration = Duration::from_secs(60);
+/// Time for the last refresh: an attempt that a fault has stopped, the pause after failed ones, and its own.
+const REFRESH_DEADLINE: Duration = Duration::from_secs(180);
 const CLIENTS: u8 = 2;
 const POLL: Duration = Duration::from_millis(100);
 /// Documents a second that a physician with an RSA key signs, beside the others: enough for one in every fault, at a
@@ -189,6 +191,9 @@ impl Course<'_> {
             progress.tell(&format!("STUCK: {error}"))?;
         }
         stage.mesh.weather().clear();
+        if stuck.is_none() && !self.is_restless {
+            stuck = until_refreshed(&stage, progress).await.err().map(|error| format!("{error:#}"));
+        }
         sleep(SETTLE).await;
         let ended = Instant::now();
         progress.tell("the end of the load")?;
@@ -307,6 +312,10 @@ async fn round(stage: &mut Stage, number: u64, planned: Planned, progress: Progr
     if planned.nemesis.needs_disks() {
         stage.make_key(number).await?;
     }
+    // The fault then meets a refresh. A restless run must not wait for the log here.
+    if !stage.is_restless {
+        stage.refresh_rsa_key().await.context("the refresh of the RSA key cannot be ordered")?;
+    }
     let (from, before) = (Instant::now(), stage.mesh.weather().injected());
     if planned.untidy {
         stage.everywhere(Faults::UNTIDY);
@@ -326,6 +335,18 @@ async fn with_session(scene: &Scene, name: &str, signatures: u32) -> anyhow::Res
     let file = scene.cluster.directory().join(format!("{name}-session.json"));
     let session = holder.log_in(&scene.cluster, &file, KeyKind::Ed25519, signatures).await?;
     Ok((holder, session))
+}
+
+/// Has the RSA key refreshed once more. That needs right shares at t sites and every site's confirmation, so it shows
+/// that the refreshes which faults have met left the key whole.
+async fn until_refreshed(stage: &Stage, progress: Progress) -> anyhow::Result<()> {
+    let bulk = stage.scene.bulk(progress, 1, REFRESH_DEADLINE);
+    let mut epochs = bulk.epochs().await?;
+    epochs.retain(|credential, _| *credential == stage.scene.credential());
+    stage.refresh_rsa_key().await?;
+    bulk.until_refreshed(&epochs, stage.taken.all().len()).await?;
+    let Epoch(epoch) = bulk.epochs().await?.remove(&stage.scene.credential()).context("the RSA key is gone")?;
+    progress.tell(&format!("the RSA key has new shares at all sites, of epoch {epoch}"))
 }
 
 /// Waits until every site has applied everything that any has, so that their disks can be compared.

@@ -10,7 +10,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::{Instant, sleep};
 use warifu::local_cluster::{Holder, LocalCluster, OpenSession};
 use warifu_protocol::wire::NodeStatus;
-use warifu_protocol::{NodeId, versions};
+use warifu_protocol::{NodeId, OrderCommand, versions};
 
 use super::checker::{Checked, TriedDisk};
 use super::desk::Desk;
@@ -72,6 +72,12 @@ impl Stage {
         if let Ok(keys) = self.scene.cluster.enrol(&[numbered_holder("key", number)?]).await {
             self.oracle.made(keys);
         }
+        Ok(())
+    }
+
+    /// Orders new shares of the RSA key that signs, and does not wait for them.
+    pub(super) async fn refresh_rsa_key(&self) -> anyhow::Result<()> {
+        self.scene.cluster.order(OrderCommand::Refresh { credentials: vec![self.scene.credential()] }, None).await?;
         Ok(())
     }
 
