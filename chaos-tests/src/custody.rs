@@ -1,18 +1,19 @@
 //! `custody`: what bulk work costs. Keys are generated, repaired and refreshed on a real cluster while prescriptions
 //! keep coming; signing in each step is held against signing in the quiet ones.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::Parser;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
+use warifu_protocol::NodeId;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
-use warifu_protocol::{NodeId, OfficerRole};
 
 use crate::command::{ClusterOptions, Progress};
-use crate::commands::text;
+use crate::rsa_refresh;
 use crate::scene::NODES;
 use crate::site::{self, FOLLOW_DEADLINE};
-use crate::story::{Report, Story};
+use crate::story::{Rates, Report, Story};
 
 /// Measures bulk work on keys while a cluster signs: enrolment, import, repair of a site that lost its disk, and
 /// refresh.
@@ -22,7 +23,7 @@ use crate::story::{Report, Story};
 #[derive(Debug, Clone, Parser)]
 #[command(name = "custody", version)]
 #[command(
-    after_help = "Examples:\n  custody --dir /var/tmp\n  custody --enrol 256 --credentials 512 --rate 25 --json\n  custody --dir /var/tmp --plot custody.html"
+    after_help = "Examples:\n  custody --dir /var/tmp\n  custody --enrol 256 --credentials 512 --rate 25 --json\n  custody --dir /var/tmp --plot custody.html\n  custody --refresh-rsa 100,1000 --rate 10"
 )]
 pub struct Options {
     /// Credentials to generate keys for while documents are signed.
@@ -40,6 +41,11 @@ pub struct Options {
     /// command.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(0..=10_000))]
     pub rsa_keys: u32,
+    /// Measures only the refresh of RSA keys, once with each of these numbers of keys. The documents are then signed
+    /// with an RSA key.
+    #[arg(long, value_name = "COUNTS", value_delimiter = ',', value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    #[arg(conflicts_with_all = ["enrol", "credentials", "batch", "rsa_keys"])]
+    pub refresh_rsa: Vec<u32>,
     /// Documents a second, each at its own instant whether or not those before are signed.
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=500))]
     pub rate: u32,
@@ -54,18 +60,23 @@ pub struct Options {
     pub cluster: ClusterOptions,
 }
 
+const PROGRESS: Progress = Progress("custody");
+
 /// Sets up a cluster, measures, and takes it down.
 pub async fn run(options: &Options) -> anyhow::Result<Report> {
-    Story::tell(Progress("custody"), &options.cluster, options.rate, options.plot.as_deref(), async |story| {
+    let quiet = Duration::from_secs(options.quiet);
+    if !options.refresh_rsa.is_empty() {
+        return refresh_rsa(options, quiet).await;
+    }
+    let rates = Rates { ed25519: options.rate, rsa: 0 };
+    Story::tell(PROGRESS, &options.cluster, rates, options.plot.as_deref(), async |story| {
         let site = NodeId::new(NODES).expect("a node id");
         let ahead = options.credentials.saturating_sub(options.enrol);
         enrol(story, options, 0, ahead).await?;
-        quiet(story, options).await?;
+        story.quiet(quiet).await?;
         enrol(story, options, ahead, options.enrol).await?;
-        if options.rsa_keys > 0 {
-            import(story, options.rsa_keys).await?;
-        }
-        quiet(story, options).await?;
+        story.import_rsa_keys(0, options.rsa_keys).await?;
+        story.quiet(quiet).await?;
         if options.credentials == 0 {
             return Ok(());
         }
@@ -80,41 +91,17 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         story.step("repair of one site", async |story: &mut Story| story.repaired(site).await).await?;
         // What the lost disk had is refreshed without an order, as soon as it is repaired.
         story.step("refresh", async |story: &mut Story| story.refreshed(&epochs, NODES.into()).await).await?;
-        quiet(story, options).await
+        story.quiet(quiet).await
     })
     .await
 }
 
-/// Keys and certificates in a directory, and one command for all of them.
-async fn import(story: &mut Story, count: u32) -> anyhow::Result<()> {
-    let directory = story.scene.cluster.directory().join("second-keys");
-    std::fs::create_dir_all(&directory)?;
-    let made = async |story: &mut Story| {
-        // One after the other, since the cluster signs meanwhile.
-        tokio::task::block_in_place(|| {
-            for number in 0..count {
-                story.scene.cluster.deposit_second_key(&directory, &format!("second-{number}"))?;
-            }
-            anyhow::Ok(())
-        })?;
-        Ok(format!("{count} keys with certificates in a directory"))
-    };
-    story.step("holders have RSA keys", made).await?;
-    let imported = async |story: &mut Story| {
-        let start = Instant::now();
-        let import = ["credential", "import", "--rsa-key", text(&directory)?];
-        story.commands.approved(OfficerRole::SecurityOfficer, &import).await?;
-        Ok(format!("{count} keys: {:.1} a second", f64::from(count) / start.elapsed().as_secs_f64()))
-    };
-    story.step("import of RSA keys", imported).await
-}
-
-async fn quiet(story: &mut Story, options: &Options) -> anyhow::Result<()> {
-    let wait = async |_: &mut Story| {
-        sleep(Duration::from_secs(options.quiet)).await;
-        Ok("signing alone".to_owned())
-    };
-    story.step("nothing else", wait).await
+async fn refresh_rsa(options: &Options, quiet: Duration) -> anyhow::Result<Report> {
+    let counts = Vec::from_iter(BTreeSet::from_iter(options.refresh_rsa.iter().copied()));
+    let rates = Rates { ed25519: 0, rsa: options.rate };
+    let measure = async |story: &mut Story| rsa_refresh::measure(story, &counts, quiet).await;
+    let report = Story::tell(PROGRESS, &options.cluster, rates, options.plot.as_deref(), measure).await?;
+    Ok(Report { goals: rsa_refresh::goals(&report.steps, &counts), ..report })
 }
 
 async fn enrol(story: &mut Story, options: &Options, first: u32, count: u32) -> anyhow::Result<()> {

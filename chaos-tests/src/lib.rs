@@ -13,6 +13,7 @@ mod plot;
 pub mod preload;
 pub mod proxy;
 pub mod raft_lines;
+mod rsa_refresh;
 pub mod runbooks;
 mod scene;
 pub mod sign_latency;

@@ -8,18 +8,22 @@ use std::time::Duration;
 
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
-use warifu_protocol::{CredentialId, Epoch, NodeId};
+use warifu_protocol::limits::SESSION_SIGNATURES_MAX;
+use warifu_protocol::{CredentialId, Epoch, NodeId, OfficerRole};
 
 use crate::command::{ClusterOptions, Outcome, Progress};
-use crate::commands::Commands;
+use crate::commands::{Commands, text};
 use crate::measure::{LoadAverage, load_average, write_load_averages};
-use crate::open_loop::{Load, Phase};
+use crate::open_loop::{Attempts, Load, Phase};
 use crate::plot::{Plot, page};
 use crate::scene::{NODES, Scene, THRESHOLD};
+use crate::sign_latency::Goal;
 use crate::site::Bulk;
 
-/// Sessions of 10,000 documents, as many as one credential may have open: at 50 a second, almost an hour.
-const SESSIONS: usize = 16;
+/// Each load has sessions for so long, as far as [`SESSIONS_MAX`] go.
+const LOAD_SECONDS: u32 = 3_600;
+/// Sessions of 10,000 documents: at 50 a second, almost an hour.
+const SESSIONS_MAX: u32 = 16;
 /// Time for all bulk work of one kind.
 const BULK_DEADLINE: Duration = Duration::from_secs(3_600);
 /// Signing before the first step and after the last.
@@ -28,6 +32,13 @@ const QUIET: Duration = Duration::from_secs(5);
 const SLICE: Duration = Duration::from_secs(2);
 /// What is said of a run that was too long for its rate.
 pub(crate) const NUMBERS_SPENT: &str = "the sessions' numbers were spent before the end; take a lower --rate";
+
+/// Documents a second, by the suite of the key that signs them.
+#[derive(Clone, Copy)]
+pub(crate) struct Rates {
+    pub(crate) ed25519: u32,
+    pub(crate) rsa: u32,
+}
 
 pub(crate) struct Story {
     pub(crate) scene: Scene,
@@ -42,7 +53,7 @@ impl Story {
     pub(crate) async fn tell(
         progress: Progress,
         options: &ClusterOptions,
-        rate: u32,
+        rates: Rates,
         plot: Option<&Path>,
         steps: impl AsyncFnOnce(&mut Self) -> anyhow::Result<()>,
     ) -> anyhow::Result<Report> {
@@ -51,16 +62,25 @@ impl Story {
         let directory = options.common.working_directory(progress)?;
         progress.tell("founding a cluster")?;
         let mut scene = Scene::set(&directory.path().join("cluster"), &program).await?;
-        let sessions = scene.log_in_often(SESSIONS).await?;
+        let count = |rate: u32| (rate * LOAD_SECONDS).div_ceil(SESSION_SIGNATURES_MAX).min(SESSIONS_MAX) as usize;
+        let sessions = scene.log_in_often(count(rates.ed25519)).await?;
+        if rates.rsa > 0 {
+            scene.take_rsa_doctor().await?;
+        }
+        let rsa_sessions = scene.log_in_often(count(rates.rsa)).await?;
         let commands = Commands::of(&scene.cluster, &program);
         let mut story = Self { scene, commands, program, progress, steps: Vec::new() };
-        let load = Load::start(sessions, rate)?;
+        let loads = [(sessions, rates.ed25519), (rsa_sessions, rates.rsa)].into_iter().filter(|(_, rate)| *rate > 0);
+        let loads = loads.map(|(sessions, rate)| Load::start(sessions, rate)).collect::<anyhow::Result<Vec<_>>>()?;
         let started = Instant::now();
         sleep(QUIET).await;
         let told = steps(&mut story).await;
         sleep(QUIET).await;
-        let (ended, spent) = (Instant::now(), load.is_spent());
-        let attempts = load.stop().await?;
+        let (ended, spent) = (Instant::now(), loads.iter().any(Load::is_spent));
+        let mut attempts = Attempts::default();
+        for load in loads {
+            attempts = attempts.and(load.stop().await?);
+        }
         let Self { scene, steps, .. } = story;
         if let Some(path) = plot {
             let marks: Vec<_> = steps
@@ -84,9 +104,10 @@ impl Story {
             program: progress.0,
             nodes: NODES,
             threshold: THRESHOLD,
-            rate,
+            rate: rates.ed25519 + rates.rsa,
             load_average: [before, load_average()],
             steps,
+            goals: Vec::new(),
             signing: attempts.between(started, ended),
             seconds: start.elapsed().as_secs_f64(),
         })
@@ -116,6 +137,43 @@ impl Story {
     /// Bulk work in ceremonies of so many credentials.
     pub(crate) fn bulk(&self, batch: u32) -> Bulk<'_> {
         self.scene.bulk(self.progress, batch, BULK_DEADLINE)
+    }
+
+    /// A step in which nothing happens but signing.
+    pub(crate) async fn quiet(&mut self, time: Duration) -> anyhow::Result<()> {
+        let wait = async |_: &mut Self| {
+            sleep(time).await;
+            Ok("signing alone".to_owned())
+        };
+        self.step("nothing else", wait).await
+    }
+
+    /// Two steps: keys and certificates are put into a directory, and one command imports them all. The holders' names
+    /// continue after `first`.
+    pub(crate) async fn import_rsa_keys(&mut self, first: u32, count: u32) -> anyhow::Result<()> {
+        if count == 0 {
+            return Ok(());
+        }
+        let directory = self.scene.cluster.directory().join(format!("second-keys-{first}"));
+        std::fs::create_dir_all(&directory)?;
+        let made = async |story: &mut Self| {
+            // One after the other, since the cluster signs meanwhile.
+            tokio::task::block_in_place(|| {
+                for number in first..first + count {
+                    story.scene.cluster.deposit_second_key(&directory, &format!("second-{number}"))?;
+                }
+                anyhow::Ok(())
+            })?;
+            Ok(format!("{count} keys with certificates in a directory"))
+        };
+        self.step("holders have RSA keys", made).await?;
+        let imported = async |story: &mut Self| {
+            let start = Instant::now();
+            let import = ["credential", "import", "--rsa-key", text(&directory)?];
+            story.commands.approved(OfficerRole::SecurityOfficer, &import).await?;
+            Ok(format!("{count} keys: {:.1} a second", f64::from(count) / start.elapsed().as_secs_f64()))
+        };
+        self.step("import of RSA keys", imported).await
     }
 
     /// Waits until a site has all shares again.
@@ -160,6 +218,7 @@ pub struct Report {
     pub load_average: [Option<LoadAverage>; 2],
     /// The steps, in order. The run ends with the first that does not hold.
     pub steps: Vec<Step>,
+    pub goals: Vec<Goal>,
     /// Signing from the first document to the last.
     pub signing: Phase,
     pub seconds: f64,
@@ -191,6 +250,7 @@ impl fmt::Display for Report {
             }
         }
         writeln!(f, "  signing in all: {}", self.signing)?;
+        self.goals.iter().try_for_each(|goal| writeln!(f, "  {goal}"))?;
         let verdict = if self.passes() { "PASS: every step held and every document was signed" } else { "FAIL" };
         write!(f, "  {verdict}; {:.1} s", self.seconds)
     }
@@ -219,6 +279,7 @@ mod tests {
             rate: 1,
             load_average: [None, None],
             steps,
+            goals: Vec::new(),
             signing,
             seconds: 1.0,
         };

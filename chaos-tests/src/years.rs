@@ -1,6 +1,7 @@
-//! `years`: the life of keys on a real cluster, by the commands of the runbooks and under load. Holders are enrolled in
-//! bulk; a site loses its disk, is replaced by order and repaired; every key is refreshed; a site goes and another
-//! comes; a key is revoked and destroyed; and the lost disk comes back.
+//! `years`: the life of keys of both suites on a real cluster, by the commands of the runbooks and under load. Holders
+//! are enrolled in bulk; a site loses its disk and is repaired, and the lost disk comes back; every key is refreshed;
+//! all five sites are replaced, one after the other; a key is revoked and destroyed; and with two sites stopped, every
+//! key signs.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,10 +9,12 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use clap::Parser;
 use serde::Deserialize;
+use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep};
 use warifu::keys::KeyKind;
 use warifu::local_cluster::{Holder, LocalCluster};
 use warifu_document::sample;
+use warifu_pki::{CertificateKey, verify_csr};
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::{DocumentKind, NodeId, OfficerRole};
 
@@ -19,7 +22,7 @@ use crate::command::{ClusterOptions, Progress};
 use crate::commands::text;
 use crate::scene::{NODES, THRESHOLD, document_id};
 use crate::site::{self, FOLLOW_DEADLINE};
-use crate::story::{Report, Story};
+use crate::story::{Rates, Report, Story};
 
 /// Lives through what happens to keys over years, on five real sites and a coordinator, while prescriptions are signed
 /// without a pause.
@@ -27,12 +30,16 @@ use crate::story::{Report, Story};
 /// Exit code 1 if a step did not hold or a document was not signed.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "years", version)]
-#[command(after_help = "Examples:\n  years --dir /var/tmp\n  years --credentials 20 --rate 5 --json")]
+#[command(after_help = "Examples:\n  years --dir /var/tmp\n  years --credentials 20 --rsa-keys 5 --rate 5 --json")]
 pub struct Options {
-    /// Credentials to enrol, beside those of two physicians who sign.
+    /// Ed25519 keys to generate, beside those of the physicians who sign.
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     pub credentials: u32,
-    /// Documents a second, each at its own instant whether or not those before are signed.
+    /// RSA keys to import, beside that of a physician who signs.
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(0..=10_000))]
+    pub rsa_keys: u32,
+    /// Documents a second, each at its own instant whether or not those before are signed. A fifth of them, rounded
+    /// up, are signed with an RSA key.
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=500))]
     pub rate: u32,
     /// Seconds for which the lost disk is tried when it is found again.
@@ -47,10 +54,10 @@ pub struct Options {
 const POLL: Duration = Duration::from_millis(200);
 /// Between a fault and what is done about it.
 const QUIET: Duration = Duration::from_secs(5);
-/// The site that loses its disk, the one that goes for good, and the one that comes for it.
+/// The site that loses its disk.
 const LOSER: u8 = 5;
-const LEAVER: u8 = 4;
-const COMER: u8 = 6;
+/// One document in so many is signed with an RSA key.
+const RSA_EVERY: u32 = 5;
 
 /// What `warifu receipts verify --json` says.
 #[derive(Debug, Deserialize)]
@@ -63,13 +70,14 @@ struct Proof {
 }
 
 pub async fn run(options: &Options) -> anyhow::Result<Report> {
-    Story::tell(Progress("years"), &options.cluster, options.rate, None, async |story| live(story, options).await).await
+    let rsa = options.rate.div_ceil(RSA_EVERY);
+    let rates = Rates { ed25519: options.rate - rsa, rsa };
+    Story::tell(Progress("years"), &options.cluster, rates, None, async |story| live(story, options).await).await
 }
 
 async fn live(story: &mut Story, options: &Options) -> anyhow::Result<()> {
     let condemned = &story.scene.physician("condemned").await?;
-    let [loser, leaver, comer] = [LOSER, LEAVER, COMER].map(|id| NodeId::new(id).expect("a node id"));
-    let consenting: Vec<NodeId> = (1..=THRESHOLD).filter_map(NodeId::new).collect();
+    let loser = NodeId::new(LOSER).expect("a node id");
     let (count, batch) = (options.credentials, CEREMONY_CREDENTIALS_MAX as u32);
 
     let enrol = async |story: &mut Story| {
@@ -77,6 +85,7 @@ async fn live(story: &mut Story, options: &Options) -> anyhow::Result<()> {
         Ok(format!("{} keys made by {NODES} sites, whole nowhere", credentials.len()))
     };
     story.step(&format!("enrol {count} holders by batch key generation"), enrol).await?;
+    story.import_rsa_keys(0, options.rsa_keys).await?;
 
     let mut epochs = BTreeMap::new();
     let lose = async |story: &mut Story| {
@@ -95,6 +104,8 @@ async fn live(story: &mut Story, options: &Options) -> anyhow::Result<()> {
     story.step(&format!("repair the shares of site {loser}"), async |story| story.repaired(loser).await).await?;
     let name = "the keys that the lost disk had are refreshed without an order, so that its shares are worth nothing";
     story.step(name, async |story| story.refreshed(&epochs, NODES.into()).await).await?;
+    let find = async |story: &mut Story| story.find_old_disk(loser, Duration::from_secs(options.old_disk)).await;
+    story.step(&format!("site {loser}'s lost disk is found and started"), find).await?;
 
     let refresh = async |story: &mut Story| {
         let epochs = story.bulk(batch).epochs().await?;
@@ -103,8 +114,27 @@ async fn live(story: &mut Story, options: &Options) -> anyhow::Result<()> {
     };
     story.step("refresh every key, by one order of two security officers", refresh).await?;
 
+    for founder in 1..=NODES {
+        let [leaver, comer] = [founder, founder + NODES].map(|id| NodeId::new(id).expect("a node id"));
+        replace_site(story, leaver, comer).await?;
+    }
+
+    story.step("revoke the key of a physician who is signing", async |story| story.revoke(condemned).await).await?;
+    story.step("destroy it at every site", async |story| story.destroy(condemned).await).await?;
+    let stop = async |story: &mut Story| {
+        let stopped: Vec<NodeId> = story.scene.cluster.running().take((NODES - THRESHOLD).into()).collect();
+        block_in_place(|| stopped.iter().for_each(|node| story.scene.cluster.stop_node(*node)));
+        story.sign_with_every_key().await
+    };
+    story.step(&format!("stop all sites but {THRESHOLD}, and sign with every key"), stop).await
+}
+
+/// The old site leaves first: with one site more, t would not be a majority.
+async fn replace_site(story: &mut Story, leaver: NodeId, comer: NodeId) -> anyhow::Result<()> {
+    let staying = story.scene.cluster.running().filter(|node| *node != leaver);
+    let consenting: Vec<NodeId> = staying.take(THRESHOLD.into()).collect();
+    let epochs = story.bulk(1).epochs().await?;
     let take_out = async |story: &mut Story| {
-        epochs = story.bulk(batch).epochs().await?;
         site::remove_site(&mut story.scene.cluster, &story.commands, leaver, &consenting).await?;
         story.scene.cluster.wait_ready(FOLLOW_DEADLINE).await?;
         Ok(format!("the sites are {}", story.without(leaver).await?.join(", ")))
@@ -117,15 +147,22 @@ async fn live(story: &mut Story, options: &Options) -> anyhow::Result<()> {
         story.scene.cluster.wait_ready(FOLLOW_DEADLINE).await?;
         story.repaired(comer).await
     };
-    story.step(&format!("take site {comer} in, with the consent of {THRESHOLD} sites"), take_in).await?;
-
-    story.step("revoke the key of a physician who is signing", async |story| story.revoke(condemned).await).await?;
-    story.step("destroy it at every site", async |story| story.destroy(condemned).await).await?;
-    let find = async |story: &mut Story| story.find_old_disk(loser, Duration::from_secs(options.old_disk)).await;
-    story.step(&format!("site {loser}'s lost disk is found and started"), find).await
+    story.step(&format!("take site {comer} in, with the consent of {THRESHOLD} sites"), take_in).await
 }
 
 impl Story {
+    /// Has each live key sign its certificate request, which needs no card, and verifies the signature.
+    async fn sign_with_every_key(&self) -> anyhow::Result<String> {
+        let client = self.scene.cluster.client(LocalCluster::CLIENT_CA, FOLLOW_DEADLINE)?;
+        let (credentials, mut rsa) = (self.bulk(1).epochs().await?, 0);
+        for credential in credentials.keys() {
+            let csr = client.csr(*credential).await.with_context(|| format!("key {credential} does not sign"))?;
+            let (_, key) = verify_csr(csr.der.as_slice()).with_context(|| format!("key {credential} signs wrongly"))?;
+            rsa += usize::from(matches!(key, CertificateKey::Rsa { .. }));
+        }
+        Ok(format!("{rsa} RSA keys and {} Ed25519 keys have signed", credentials.len() - rsa))
+    }
+
     /// Waits until the coordinator has followed a site's removal; the sites that are left.
     async fn without(&self, gone: NodeId) -> anyhow::Result<Vec<String>> {
         let client = self.scene.cluster.client(LocalCluster::CLIENT_OPERATIONS, FOLLOW_DEADLINE)?;

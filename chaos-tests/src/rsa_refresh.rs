@@ -1,0 +1,72 @@
+//! `custody --refresh-rsa`: what the refresh of RSA keys costs the documents beside it, and how its time grows with the
+//! number of keys.
+
+use std::time::Duration;
+
+use warifu_protocol::OfficerRole;
+
+use crate::scene::NODES;
+use crate::sign_latency::{Bound, Goal};
+use crate::story::{Step, Story};
+
+/// For each count, ascending: imports keys until there are so many, signs alone for `quiet`, and refreshes all keys.
+pub(crate) async fn measure(story: &mut Story, counts: &[u32], quiet: Duration) -> anyhow::Result<()> {
+    let mut imported = 0;
+    for &count in counts {
+        story.import_rsa_keys(imported, count - imported).await?;
+        imported = count;
+        story.quiet(quiet).await?;
+        let epochs = story.bulk(1).epochs().await?;
+        let refresh = async |story: &mut Story| {
+            story.commands.approved(OfficerRole::SecurityOfficer, &["credential", "refresh-all"]).await?;
+            story.refreshed(&epochs, NODES.into()).await
+        };
+        story.step(&step_name(count), refresh).await?;
+    }
+    Ok(())
+}
+
+fn step_name(count: u32) -> String {
+    format!("refresh of {count} RSA keys")
+}
+
+/// The goals for the largest count. There are none if its refresh did not run.
+pub(crate) fn goals(steps: &[Step], counts: &[u32]) -> Vec<Goal> {
+    // Each refresh follows its quiet step.
+    let measured = |count: Option<&u32>| {
+        let count = *count?;
+        let [quiet, refresh] = steps.array_windows().find(|[_, step]| step.holds && step.step == step_name(count))?;
+        let slowdown = refresh.signing.as_ref()?.call.p99_us / quiet.signing.as_ref()?.call.p99_us;
+        Some((slowdown, refresh.seconds / f64::from(count)))
+    };
+    let (Some((_, fewest)), Some((slowdown, most))) = (measured(counts.first()), measured(counts.last())) else {
+        return Vec::new();
+    };
+    let mut goals = vec![Goal::new("p99 beside the refresh over p99 without it", slowdown, Bound::AtMost(3.0))];
+    if counts.len() > 1 {
+        goals.push(Goal::new("time for one key, at the most keys over the fewest", most / fewest, Bound::AtMost(1.5)));
+    }
+    goals
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::measure::{Latencies, Spread};
+    use crate::open_loop::Phase;
+
+    #[test]
+    fn goals_compare_the_last_refresh_with_its_quiet_step_and_with_the_first_refresh() {
+        let step = |step: String, seconds, p99_us| {
+            let call = Spread { p99_us, ..Latencies::default().spread() };
+            let signing = Some(Phase { attempted: 1, failed: 0, retried: 0, call, first_failure: None });
+            Step { step, seconds, result: String::new(), holds: true, signing }
+        };
+        let quiet = |p99_us| step("quiet".to_owned(), 20.0, p99_us);
+        let steps = [quiet(5.0), step(step_name(100), 10.0, 50.0), quiet(8.0), step(step_name(1_000), 200.0, 16.0)];
+        let judged = |counts| Vec::from_iter(goals(&steps, counts).iter().map(|goal| (goal.measured, goal.met)));
+        assert_eq!(judged(&[100, 1_000]), [(2.0, true), (2.0, false)]);
+        assert_eq!(judged(&[100]), [(10.0, false)]);
+        assert_eq!(judged(&[100, 2_000]), []);
+    }
+}
