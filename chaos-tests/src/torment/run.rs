@@ -312,9 +312,12 @@ async fn round(stage: &mut Stage, number: u64, planned: Planned, progress: Progr
     if planned.nemesis.needs_disks() {
         stage.make_key(number).await?;
     }
-    // The fault then meets a refresh. A restless run must not wait for the log here.
-    if !stage.is_restless {
-        stage.refresh_rsa_key().await.context("the refresh of the RSA key cannot be ordered")?;
+    // The fault then meets a refresh. A restless run must not wait for the log here, and the log may still be
+    // recovering from the round before.
+    if !stage.is_restless
+        && let Err(error) = stage.refresh_rsa_key().await
+    {
+        progress.tell(&format!("this round may meet no refresh: {error:#}"))?;
     }
     let (from, before) = (Instant::now(), stage.mesh.weather().injected());
     if planned.untidy {
@@ -343,7 +346,11 @@ async fn until_refreshed(stage: &Stage, progress: Progress) -> anyhow::Result<()
     let bulk = stage.scene.bulk(progress, 1, REFRESH_DEADLINE);
     let mut epochs = bulk.epochs().await?;
     epochs.retain(|credential, _| *credential == stage.scene.credential());
-    stage.refresh_rsa_key().await?;
+    let end = Instant::now() + REFRESH_DEADLINE;
+    while let Err(error) = stage.refresh_rsa_key().await {
+        ensure!(Instant::now() < end, "the refresh of the RSA key cannot be ordered: {error:#}");
+        sleep(SETTLE).await;
+    }
     bulk.until_refreshed(&epochs, stage.taken.all().len()).await?;
     let Epoch(epoch) = bulk.epochs().await?.remove(&stage.scene.credential()).context("the RSA key is gone")?;
     progress.tell(&format!("the RSA key has new shares at all sites, of epoch {epoch}"))

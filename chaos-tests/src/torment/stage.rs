@@ -75,7 +75,7 @@ impl Stage {
         Ok(())
     }
 
-    /// Orders new shares of the RSA key that signs, and does not wait for them.
+    /// Orders new shares of the RSA key that signs, and does not wait for them. What fails may have been done.
     pub(super) async fn refresh_rsa_key(&self) -> anyhow::Result<()> {
         self.scene.cluster.order(OrderCommand::Refresh { credentials: vec![self.scene.credential()] }, None).await?;
         Ok(())
