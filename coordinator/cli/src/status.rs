@@ -66,7 +66,7 @@ fn text(status: &StatusAnswer) -> String {
 fn refresh(RefreshProgress { due, rsa_due, waits_for }: &RefreshProgress) -> Vec<String> {
     let mut lines = Vec::new();
     if *due > 0 {
-        lines.push(format!("{due} keys are due for a refresh, {rsa_due} of them RSA keys"));
+        lines.push(format!("keys due for a refresh: {due} (RSA: {rsa_due})"));
     }
     if !waits_for.is_empty() {
         let sites: Vec<String> = waits_for.iter().map(ToString::to_string).collect();
@@ -231,7 +231,7 @@ mod tests {
             })
         };
         assert!(!said(0, Vec::new()).to_lowercase().contains("refresh"));
-        assert!(said(8, Vec::new()).ends_with("8 keys are due for a refresh, 4 of them RSA keys"));
+        assert!(said(8, Vec::new()).ends_with("keys due for a refresh: 8 (RSA: 4)"));
         assert!(said(8, Vec::from_iter(NodeId::new(5))).contains("THE REFRESH OF RSA KEYS WAITS FOR site 5:"));
     }
 

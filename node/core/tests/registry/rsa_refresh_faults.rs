@@ -6,7 +6,7 @@ use warifu_core::ceremony::CeremonyEffect;
 use warifu_core::registry::{Registry as _, RsaRefreshReads as _, RsaRefreshStep, VoidCause};
 use warifu_core::signer::ShareRecord;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
-use warifu_protocol::{Blob, BootId, Epoch, RsaRefreshFault, RsaRefreshMessage as Message, Sha256};
+use warifu_protocol::{Blob, BootId, Epoch, RsaRefreshFault, RsaRefreshMessage as Message, SealingKey, Sha256};
 use warifu_testkit::{HOUR, node};
 
 use crate::rsa_sites::{DEALT, Mischief, Sites, honest, in_messages, nodes};
@@ -208,6 +208,19 @@ fn a_seed_goes_to_the_holders_of_its_share_alone_sealed_to_their_one_time_keys_a
     assert!(holders.values().all(|members| members.len() <= 3), "a seed went to more sites than hold its share");
     let in_log: BTreeSet<&[u8]> = log.windows(32).collect();
     assert!(!holders.keys().any(|seed| in_log.contains(seed.as_slice())), "a seed is in the log");
+}
+
+#[test]
+fn a_repair_gives_a_member_only_the_shares_that_it_lacks_by_the_log_and_is_to_hold() {
+    let mut all = Sites::with_keys(1);
+    let (keys, sealing) = (vec![(all.keys[0], DEALT)], SealingKey::generate().unwrap().public().clone());
+    let given = |all: &Sites| {
+        all.call(4, 1, CeremonyCall::Shares { keys: keys.clone(), sealing: sealing.clone() });
+        std::mem::take(&mut all.sites[&1].keys.seen.lock().packets).len()
+    };
+    assert_eq!(given(&all), 0);
+    all.world.edit_credential(keys[0].0, |record| record.share_nodes.retain(|held| held.node != node(4)));
+    assert_eq!(given(&all), 3, "sites 1 and 4 have three shares in common");
 }
 
 #[test]

@@ -289,7 +289,8 @@ impl Sites {
                 }
                 Some(CeremonyEffect::Erase(over)) => self.site(number).disk.0.retain(|key, _| !over.contains(key)),
                 Some(CeremonyEffect::SendSeeds { to, epoch, sealed }) => {
-                    if self.call(number, to.get(), CeremonyCall::Seeds { epoch, sealed }) == CeremonyReply::Taken {
+                    let reply = self.call(number, to.get(), CeremonyCall::Seeds { epoch, sealed });
+                    if reply == CeremonyReply::Taken {
                         self.sites[&number].ceremonies.delivered(to, Parcel::Seeds { epoch });
                     }
                 }

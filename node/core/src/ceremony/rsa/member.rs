@@ -268,7 +268,7 @@ impl<S: StateStore, O: OpenShare> Surroundings<'_, S, O> {
         let context = seeds_context(self.cluster, self.record.epoch, dealer, self.own);
         let packet = key.open(&context, sealed.as_slice()).ok().and_then(|plaintext| Packet::decode(&plaintext).ok());
         let hashes = SeedHashes::decode(self.attempt, self.state.member_keys(dealer)?.seed_hashes.as_slice()).ok();
-        let (packet, hashes) = packet.zip(hashes).ok_or(RefreshError::WrongSeeds(dealer.get()))?;
+        let (packet, hashes) = packet.zip(hashes).ok_or_else(|| RefreshError::WrongSeeds(dealer.get()))?;
         Ok(seeds.take(dealer.get(), &hashes, packet)?)
     }
 

@@ -142,7 +142,7 @@ impl RefreshRules {
             return Ok(None);
         }
         let joined = self.nodes.iter().find(|node| !record.epoch_made.given.contains(node));
-        let cause = self.exposure(record, |_| true).or(joined.copied().map(RefreshCause::NodeJoined));
+        let cause = self.exposure(record, |_| true).or_else(|| joined.copied().map(RefreshCause::NodeJoined));
         let cause = cause.or_else(|| self.age(record));
         if cause.is_some() || self.named.is_none() {
             return Ok(cause);
