@@ -165,8 +165,9 @@ pub(super) fn check_certificate(key: &KeyToImport, anchors: &[TrustAnchor], now:
                     "its certificate is of a CA that is not pinned for HPKI signing, `{issuer}`: put the certificate of the \
                      CA between them beside the keys, or give the current --roster"
                 ));
-            } else {
-                check.faults.push(format!("its certificate is no HPKI signing certificate: {}", chain(&source)));
+            } else if in_force == now || !matches!(source, PathError::NotYetValid { .. } | PathError::Expired { .. }) {
+                // A CA's dates say nothing new about a certificate that is not in force itself.
+                check.faults.push(format!("its certificate is refused for HPKI signing: {}", chain(&source)));
             }
             if certificate.hc_roles().is_ok_and(|roles| roles.is_empty()) {
                 check.faults.push(SigningCertificateError::NoHcRole.to_string());
