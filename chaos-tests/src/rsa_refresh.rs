@@ -17,10 +17,13 @@ pub(crate) async fn measure(story: &mut Story, counts: &[u32], quiet: Duration) 
         imported = count;
         story.quiet(quiet).await?;
         let epochs = story.bulk(1).epochs().await?;
-        let refresh = async |story: &mut Story| {
+        // A step of its own: the time to unlock the officers' keys would flatter the larger count.
+        let order = async |story: &mut Story| {
             story.commands.approved(OfficerRole::SecurityOfficer, &["credential", "refresh-all"]).await?;
-            story.refreshed(&epochs, NODES.into()).await
+            Ok("the order is in the log".to_owned())
         };
+        story.step("officers order a refresh of all keys", order).await?;
+        let refresh = async |story: &mut Story| story.refreshed(&epochs, NODES.into()).await;
         story.step(&step_name(count), refresh).await?;
     }
     Ok(())
@@ -32,10 +35,11 @@ fn step_name(count: u32) -> String {
 
 /// The goals for the largest count. There are none if its refresh did not run.
 pub(crate) fn goals(steps: &[Step], counts: &[u32]) -> Vec<Goal> {
-    // Each refresh follows its quiet step.
+    // Each refresh follows its quiet step and its order.
     let measured = |count: Option<&u32>| {
         let count = *count?;
-        let [quiet, refresh] = steps.array_windows().find(|[_, step]| step.holds && step.step == step_name(count))?;
+        let [quiet, _, refresh] =
+            steps.array_windows().find(|[_, _, step]| step.holds && step.step == step_name(count))?;
         let slowdown = refresh.signing.as_ref()?.call.p99_us / quiet.signing.as_ref()?.call.p99_us;
         Some((slowdown, refresh.seconds / f64::from(count)))
     };
@@ -63,7 +67,9 @@ mod tests {
             Step { step, seconds, result: String::new(), holds: true, signing }
         };
         let quiet = |p99_us| step("quiet".to_owned(), 20.0, p99_us);
-        let steps = [quiet(5.0), step(step_name(100), 10.0, 50.0), quiet(8.0), step(step_name(1_000), 200.0, 16.0)];
+        let refresh = |count, seconds, p99_us| step(step_name(count), seconds, p99_us);
+        let order = || step("order".to_owned(), 2.0, 99.0);
+        let steps = [quiet(5.0), order(), refresh(100, 10.0, 50.0), quiet(8.0), order(), refresh(1_000, 200.0, 16.0)];
         let judged = |counts| Vec::from_iter(goals(&steps, counts).iter().map(|goal| (goal.measured, goal.met)));
         assert_eq!(judged(&[100, 1_000]), [(2.0, true), (2.0, false)]);
         assert_eq!(judged(&[100]), [(10.0, false)]);
