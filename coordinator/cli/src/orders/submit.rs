@@ -4,8 +4,9 @@ use std::time::{Duration, Instant};
 
 use warifu_api::{ApiClient, ApiError, OrderAnswer};
 use warifu_protocol::canonical::sha256;
+use warifu_protocol::limits::CRL_CHUNK_BYTES;
 use warifu_protocol::wire::Applied;
-use warifu_protocol::{CeremonyId, ClusterRecord, ImportPacket, OrderCommand, Sha256, StopCommand};
+use warifu_protocol::{CeremonyId, ClusterRecord, ImportPacket, OrderCommand, OrderId, Sha256, StopCommand};
 
 use super::crl_set::submit_set;
 use super::dealing::submit_dealing;
@@ -33,7 +34,7 @@ pub async fn submit(client: &ApiClient, file: &OrderFile, crl: Option<&[u8]>) ->
                 return Err(other_crls());
             }
             submit_again(client, file).await?;
-            Ok(client.upload_crl(order.body.id, der.to_vec()).await?)
+            Ok(upload_crl(client, order.body.id, der).await?)
         }
         (OrderCommand::UpdateCrls { .. }, Some(der)) => submit_set(client, file, der).await,
         (OrderCommand::UpdateCrl { .. } | OrderCommand::UpdateCrls { .. }, None) => {
@@ -49,6 +50,25 @@ pub async fn submit(client: &ApiClient, file: &OrderFile, crl: Option<&[u8]>) ->
         (_, Some(_)) => Err(OrderError::Unfit { reason: "the order announces no CRL: leave `--crl` away".to_owned() }),
         (_, None) => Ok(client.order(order).await?),
     }
+}
+
+/// Uploads an announced CRL. One of several pieces is sent again when the outcome is unknown, and goes on where the log
+/// is: on slow links the leader may change on the way.
+async fn upload_crl(client: &ApiClient, order: OrderId, der: &[u8]) -> Result<Submitted, ApiError> {
+    let has_code = |answer: &Result<_, ApiError>, code: &str| matches!(answer, Err(ApiError::Problem(problem)) if problem.code() == code);
+    let mut answer = client.upload_crl(order, der.to_vec()).await;
+    for _ in 0..CRL_REPEATS_MAX {
+        if der.len() <= CRL_CHUNK_BYTES || !has_code(&answer, "outcome-unknown") {
+            break;
+        }
+        let again = client.upload_crl(order, der.to_vec()).await;
+        // The last piece may be the one that was applied without an answer; the outcome is then still unknown.
+        if has_code(&again, "crl-chunk-unexpected") {
+            break;
+        }
+        answer = again;
+    }
+    answer
 }
 
 /// Other CRLs than the order announces.
@@ -182,6 +202,8 @@ async fn await_keys(client: &ApiClient, ceremony: CeremonyId, console: Console) 
     Ok(())
 }
 
+/// How often the upload of a CRL is repeated. Each try outlasts an election.
+const CRL_REPEATS_MAX: u32 = 3;
 /// The log's refusal of an order that was applied before.
 const REPLAYED: &str = "order-replayed";
 /// Longer than an election and a restart take. A ceremony itself ends in any case: the cluster gives it up after some
