@@ -9,11 +9,10 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use warifu_api::HolderCredential;
 use warifu_pki::Certificate;
-use warifu_protocol::limits::{RSA_REQUEST_AGE_MILLIS_MAX, RSA_REQUEST_AHEAD_MILLIS_MAX};
 use warifu_protocol::{CredentialId, Name};
-use warifu_threshold::Suite;
 
 use crate::files::{self, FileError, MODE_SECRET};
+use crate::terminal::suite_refuses_clock;
 
 /// The credential that signs under a name. Its details are absent until a login or a signed document gives them.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -60,13 +59,7 @@ impl Signer {
     /// Whether the sites refuse this key's documents from a clock that is so far ahead (negative: behind), whatever the
     /// policy allows.
     pub(super) fn refuses_clock(&self, ahead_millis: i64) -> bool {
-        let suite = self.suite.as_deref().and_then(|suite| suite.parse::<Suite>().ok());
-        let limit = if ahead_millis > 0 {
-            RSA_REQUEST_AHEAD_MILLIS_MAX + STATUS_AGE_MILLIS
-        } else {
-            RSA_REQUEST_AGE_MILLIS_MAX
-        };
-        suite.is_some_and(|suite| !suite.has_nonces()) && ahead_millis.unsigned_abs() > limit
+        suite_refuses_clock(self.suite.as_deref(), ahead_millis)
     }
 }
 
@@ -98,8 +91,6 @@ impl SignerFile {
     }
 }
 
-/// The sites' times in a coordinator's status are about a second old, which makes this machine's clock look ahead.
-const STATUS_AGE_MILLIS: u64 = 1_500;
 const WHAT: &str = "record of a holder's credential";
 /// Two identifiers and a name.
 const FILE_BYTES_MAX: usize = 16 * 1024;

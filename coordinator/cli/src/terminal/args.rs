@@ -15,9 +15,9 @@ use warifu_protocol::{
 };
 
 use super::by_agent::sign_by_agent;
-use super::credential::{CredentialArgs, credential, named_or_found};
+use super::credential::{CredentialArgs, credential, show};
 use super::error::TerminalError;
-use super::login::{LoginTerms, check_clock, close, open_session, prepare};
+use super::login::{LoginTerms, check_clock, clock_ahead, close, open_session, prepare, suite_refuses_clock};
 use super::session_file::{Numbering, SessionFile, SessionSecret};
 use super::sessions::{SessionsArgs, sessions};
 use super::sign::{Draft, Prepared, SignedDocument};
@@ -303,14 +303,20 @@ async fn login(args: &LoginArgs, console: Console) -> Result<(), TerminalError> 
     let cluster = load_cluster(&genesis, args.roster.as_deref())?;
     let policy = &cluster.policy;
     // If the coordinator does not say how the sites are, the login itself will tell.
+    let mut ahead_millis = 0;
     if let Ok(status) = client.status().await {
         check_clock(&status, now(), policy.clock_skew_millis_max)?;
+        ahead_millis = clock_ahead(&status, now()).unwrap_or(0);
     }
     let key = LocalKey::generate(kind(args.p256))?;
     let mut card = args.card.open()?;
+    let found = client.credential_by_card(&show(card.as_mut(), intermediates.clone())?).await;
+    if found.as_ref().is_ok_and(|found| suite_refuses_clock(found.suite.as_deref(), ahead_millis)) {
+        return Err(TerminalError::Clock { ahead_millis });
+    }
     let terms = LoginTerms {
         cluster: genesis.cluster(),
-        credential: named_or_found(args.credential, &client, card.as_mut(), &intermediates).await?,
+        credential: args.credential.map_or_else(|| found.map(|found| found.credential), Ok)?,
         facility: args.facility.clone(),
         not_before: now(),
         life_millis: (args.hours * HOUR_MILLIS).min(policy.session_millis_max),

@@ -3,10 +3,12 @@
 use std::path::Path;
 
 use warifu_api::{ApiError, Problem, SessionOpened, StatusAnswer};
+use warifu_protocol::limits::{RSA_REQUEST_AGE_MILLIS_MAX, RSA_REQUEST_AHEAD_MILLIS_MAX};
 use warifu_protocol::{
     Blob, CardClosing, Challenge, ClusterId, CredentialId, Name, Purpose, SessionClosing, SessionEnquiry, SessionId,
     SessionOpening, SignedEnquiry, Statement, UnixMillis, card_closing_message, closing_message,
 };
+use warifu_threshold::Suite;
 
 use super::error::{SERVER_ERROR_STATUS, TerminalError};
 use super::session_file::{SessionFile, SessionSecret};
@@ -98,6 +100,18 @@ pub fn check_clock(status: &StatusAnswer, now: UnixMillis, skew_millis_max: u64)
     }
 }
 
+/// Whether the sites refuse documents of this suite from a clock that is so far ahead (negative: behind), whatever the
+/// policy allows. An unknown suite refuses none.
+#[must_use]
+pub fn suite_refuses_clock(suite: Option<&str>, ahead_millis: i64) -> bool {
+    let limit =
+        if ahead_millis > 0 { RSA_REQUEST_AHEAD_MILLIS_MAX + STATUS_AGE_MILLIS } else { RSA_REQUEST_AGE_MILLIS_MAX };
+    let suite = suite.and_then(|suite| suite.parse::<Suite>().ok());
+    suite.is_some_and(|suite| !suite.has_nonces()) && ahead_millis.unsigned_abs() > limit
+}
+
+/// The sites' times in a coordinator's status are about a second old, which makes this machine's clock look ahead.
+const STATUS_AGE_MILLIS: u64 = 1_500;
 /// How old what a coordinator says of its sites may be.
 const STATUS_AGE_MILLIS_MAX: u64 = 5_000;
 

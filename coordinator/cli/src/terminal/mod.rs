@@ -18,7 +18,9 @@ pub use args::{TerminalCommand, run, trust_anchors};
 pub use credential::CredentialArgs;
 pub(crate) use credential::show;
 pub use error::TerminalError;
-pub use login::{LoginTerms, check_clock, clock_ahead, close, close_by_card, enquire, open_session, prepare};
+pub use login::{
+    LoginTerms, check_clock, clock_ahead, close, close_by_card, enquire, open_session, prepare, suite_refuses_clock,
+};
 pub use session_file::{Numbering, SessionFile, SessionSecret};
 pub(crate) use session_file::{check_ended, journal_path};
 pub use sessions::{SessionsArgs, sessions_table};

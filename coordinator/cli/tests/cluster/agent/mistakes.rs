@@ -323,6 +323,12 @@ async fn a_clock_that_rsa_keys_refuse_is_named_at_the_login_and_on_the_page() ->
     ensure!(ahead.log_in("dr-2")?.0 == 200, "an Ed25519 key goes by the policy");
     ensure!(ahead.page("/?lang=en")?.contains("All is well"));
     must_say(&ahead.log_in("dr-1")?, "clock-wrong", "same")?;
+    let mut without_agent = warifu(&run.cluster, LocalCluster::CLIENT_CLINIC);
+    without_agent.env("LD_PRELOAD", faketime().context("no libfaketime")?).env("FAKETIME", "+15s");
+    without_agent.args(["terminal", "login", "--facility", LocalCluster::CLINIC, "--terminal-key"]).arg(&run.clinic);
+    without_agent.arg("--card").arg(&doctor.card_file).arg("--out").arg(run.directory.path().join("session.json"));
+    let refused = crate::commands::Ended::of(&mut without_agent)?;
+    ensure!(refused.code == Some(1) && refused.err.contains("clock"), "before the PIN is asked for: {}", refused.err);
     let page = ahead.page("/?lang=en")?;
     ensure!(page.contains("clock is wrong") && !page.contains("All is well"), "{page}");
     Ok(())
