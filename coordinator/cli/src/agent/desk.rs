@@ -1,7 +1,6 @@
 //! The agent's state, and how it is reported.
 
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -42,7 +41,7 @@ pub struct Agent {
     pub(super) folders: Vec<(FolderConfig, Mutex<FolderState>)>,
     seats: BTreeMap<Name, Seat>,
     /// Held as long as the agent lives.
-    _lock: File,
+    _lock: files::FileLock,
 }
 
 impl Agent {

@@ -232,15 +232,27 @@ pub fn read_der(path: &Path, what: &'static str, label: &str, limit: usize) -> R
 ///
 /// # Errors
 /// [`FileError::System`].
-pub fn try_lock_beside(path: &Path) -> Result<Option<File>, FileError> {
+pub fn try_lock_beside(path: &Path) -> Result<Option<FileLock>, FileError> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let lock_path = directory(path).join(format!(".{name}.lock"));
     let failed = |source| system("lock", path, source);
     let file = OpenOptions::new().create(true).truncate(false).write(true).open(&lock_path).map_err(failed)?;
     match file.try_lock() {
-        Ok(()) => Ok(Some(file)),
+        Ok(()) => Ok(Some(FileLock(file))),
         Err(TryLockError::WouldBlock) => Ok(None),
         Err(TryLockError::Error(source)) => Err(failed(source)),
+    }
+}
+
+/// A lock that [`try_lock_beside`] took.
+#[derive(Debug)]
+pub struct FileLock(File);
+
+impl Drop for FileLock {
+    fn drop(&mut self) {
+        // Closing is not enough while a child process, such as the agent's browser, is starting with a copy of the
+        // descriptor. If this fails, the lock still ends with the last copy.
+        let _ = self.0.unlock();
     }
 }
 

@@ -1,6 +1,5 @@
 //! An open session in a file: its key, its bounds, the next number, and the requests whose outcome is not known.
 
-use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -171,7 +170,7 @@ fn is_for_same_document(one: &Request, other: &Request) -> bool {
 pub struct SessionFile {
     path: PathBuf,
     pub secret: SessionSecret,
-    _lock: File,
+    _lock: files::FileLock,
     /// Requests since the file was written, one a line.
     journal: Option<Journal>,
 }

@@ -350,10 +350,9 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
 /// Hands in a document while the first coordinator takes calls and answers none.
 fn without_answer(run: &Running, agent: &Agent, id: &str) -> anyhow::Result<(u16, Value)> {
     let coordinator = run.cluster.coordinator_process(0).context("a coordinator")?.to_string();
-    let tell = |signal: &str| Command::new("kill").args([signal, coordinator.as_str()]).status();
-    tell("-STOP")?;
+    warifu_testkit::must_signal("STOP", &coordinator);
     let answer = agent.sign("dr-1", id);
-    tell("-CONT")?;
+    warifu_testkit::must_signal("CONT", &coordinator);
     answer
 }
 

@@ -85,7 +85,7 @@ impl Storage {
 /// The card while no other process or thread may change it; unlocked on drop.
 pub(super) struct Locked<'a> {
     storage: &'a Storage,
-    _lock: File,
+    _lock: files::FileLock,
 }
 
 impl Locked<'_> {
