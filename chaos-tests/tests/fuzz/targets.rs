@@ -89,8 +89,11 @@ fn applied(bytes: &[u8]) -> bool {
     judged(bytes).is_some_and(|verdict| verdict.is_ok())
 }
 
+/// In an entry of the version that is in use there, as a leader writes it.
 fn commanded(command: Command) -> bool {
-    LogEntry::new(NOW, command).encode().is_ok_and(|bytes| applied(&bytes))
+    let (_, state) = Ground::get().before(command.kind());
+    let version = warifu_core::registry::log_version(state).expect("the store does not fail");
+    LogEntry::new(NOW, command).in_version(version).encode().is_ok_and(|bytes| applied(&bytes))
 }
 
 /// For targets whose inputs stand on cards, terminals, sessions and the like: whether one that another run made can be
