@@ -10,10 +10,10 @@ use warifu_protocol::NodeId;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 
 use crate::command::{ClusterOptions, Progress};
+use crate::fixture::NODES;
 use crate::rsa_refresh;
-use crate::scene::NODES;
+use crate::scenario::{Rates, Report, Scenario};
 use crate::site::{self, FOLLOW_DEADLINE};
-use crate::story::{Rates, Report, Story};
 
 /// Measures bulk work on keys while a cluster signs: enrolment, import, repair of a site that lost its disk, and
 /// refresh.
@@ -69,29 +69,31 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         return refresh_rsa(options, quiet).await;
     }
     let rates = Rates { ed25519: options.rate, rsa: 0 };
-    Story::tell(PROGRESS, &options.cluster, rates, options.plot.as_deref(), async |story| {
+    Scenario::run(PROGRESS, &options.cluster, rates, options.plot.as_deref(), async |scenario| {
         let site = NodeId::new(NODES).expect("a node id");
         let ahead = options.credentials.saturating_sub(options.enrol);
-        enrol(story, options, 0, ahead).await?;
-        story.quiet(quiet).await?;
-        enrol(story, options, ahead, options.enrol).await?;
-        story.import_rsa_keys(0, options.rsa_keys).await?;
-        story.quiet(quiet).await?;
+        enrol(scenario, options, 0, ahead).await?;
+        scenario.quiet(quiet).await?;
+        enrol(scenario, options, ahead, options.enrol).await?;
+        scenario.import_rsa_keys(0, options.rsa_keys).await?;
+        scenario.quiet(quiet).await?;
         if options.credentials == 0 {
             return Ok(());
         }
-        let epochs = story.bulk(options.batch).epochs().await?;
-        let replace = async |story: &mut Story| {
-            site::lose_disk(&mut story.scene.cluster, site)?;
-            site::replace_store(&mut story.scene.cluster, &story.commands, site).await?;
-            story.scene.cluster.wait_ready(FOLLOW_DEADLINE).await?;
+        let epochs = scenario.bulk(options.batch).epochs().await?;
+        let replace = async |scenario: &mut Scenario| {
+            site::lose_disk(&mut scenario.fixture.cluster, site)?;
+            site::replace_store(&mut scenario.fixture.cluster, &scenario.commands, site).await?;
+            scenario.fixture.cluster.wait_ready(FOLLOW_DEADLINE).await?;
             Ok("confirmed on an empty store".to_owned())
         };
-        story.step(&format!("site {site} loses its disk and is replaced"), replace).await?;
-        story.step("repair of one site", async |story: &mut Story| story.repaired(site).await).await?;
+        scenario.step(&format!("site {site} loses its disk and is replaced"), replace).await?;
+        scenario.step("repair of one site", async |scenario: &mut Scenario| scenario.repaired(site).await).await?;
         // What the lost disk had is refreshed without an order, as soon as it is repaired.
-        story.step("refresh", async |story: &mut Story| story.refreshed(&epochs, NODES.into()).await).await?;
-        story.quiet(quiet).await
+        scenario
+            .step("refresh", async |scenario: &mut Scenario| scenario.refreshed(&epochs, NODES.into()).await)
+            .await?;
+        scenario.quiet(quiet).await
     })
     .await
 }
@@ -99,16 +101,16 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
 async fn refresh_rsa(options: &Options, quiet: Duration) -> anyhow::Result<Report> {
     let counts = Vec::from_iter(BTreeSet::from_iter(options.refresh_rsa.iter().copied()));
     let rates = Rates { ed25519: 0, rsa: options.rate };
-    let measure = async |story: &mut Story| rsa_refresh::measure(story, &counts, quiet).await;
-    let report = Story::tell(PROGRESS, &options.cluster, rates, options.plot.as_deref(), measure).await?;
+    let measure = async |scenario: &mut Scenario| rsa_refresh::measure(scenario, &counts, quiet).await;
+    let report = Scenario::run(PROGRESS, &options.cluster, rates, options.plot.as_deref(), measure).await?;
     Ok(Report { goals: rsa_refresh::goals(&report.steps, &counts), ..report })
 }
 
-async fn enrol(story: &mut Story, options: &Options, first: u32, count: u32) -> anyhow::Result<()> {
-    let make = async |story: &mut Story| {
+async fn enrol(scenario: &mut Scenario, options: &Options, first: u32, count: u32) -> anyhow::Result<()> {
+    let make = async |scenario: &mut Scenario| {
         let start = Instant::now();
-        story.bulk(options.batch).enrol(first, count).await?;
+        scenario.bulk(options.batch).enrol(first, count).await?;
         Ok(format!("{count} keys: {:.1} a second", f64::from(count) / start.elapsed().as_secs_f64()))
     };
-    if count > 0 { story.step("key generation", make).await } else { Ok(()) }
+    if count > 0 { scenario.step("key generation", make).await } else { Ok(()) }
 }

@@ -16,9 +16,9 @@ use warifu_api::ApiError;
 use warifu_document::sample;
 use warifu_protocol::{DocumentKind, SessionId};
 
+use crate::fixture::document_id;
 use crate::measure::{Latencies, Spread};
 use crate::numbers::Numbers;
-use crate::scene::document_id;
 
 /// An open loop: each document comes at its instant, whether or not those before it are signed.
 #[derive(Debug)]

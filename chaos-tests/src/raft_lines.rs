@@ -10,7 +10,7 @@ use clap::Parser;
 use serde::Serialize;
 
 use crate::command::{ClusterOptions, CommonOptions, Outcome, Progress};
-use crate::scene::{NODES, THRESHOLD};
+use crate::fixture::{NODES, THRESHOLD};
 use crate::slow_links;
 use crate::torment::{Course, Nemesis, Report, plan};
 

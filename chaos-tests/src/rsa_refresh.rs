@@ -5,26 +5,26 @@ use std::time::Duration;
 
 use warifu_protocol::OfficerRole;
 
-use crate::scene::NODES;
+use crate::fixture::NODES;
+use crate::scenario::{Scenario, Step};
 use crate::sign_latency::{Bound, Goal};
-use crate::story::{Step, Story};
 
 /// For each count, ascending: imports keys until there are so many, signs alone for `quiet`, and refreshes all keys.
-pub(crate) async fn measure(story: &mut Story, counts: &[u32], quiet: Duration) -> anyhow::Result<()> {
+pub(crate) async fn measure(scenario: &mut Scenario, counts: &[u32], quiet: Duration) -> anyhow::Result<()> {
     let mut imported = 0;
     for &count in counts {
-        story.import_rsa_keys(imported, count - imported).await?;
+        scenario.import_rsa_keys(imported, count - imported).await?;
         imported = count;
-        story.quiet(quiet).await?;
-        let epochs = story.bulk(1).epochs().await?;
+        scenario.quiet(quiet).await?;
+        let epochs = scenario.bulk(1).epochs().await?;
         // A step of its own: the time to unlock the officers' keys would flatter the larger count.
-        let order = async |story: &mut Story| {
-            story.commands.approved(OfficerRole::SecurityOfficer, &["credential", "refresh-all"]).await?;
+        let order = async |scenario: &mut Scenario| {
+            scenario.commands.approved(OfficerRole::SecurityOfficer, &["credential", "refresh-all"]).await?;
             Ok("the order is in the log".to_owned())
         };
-        story.step("officers order a refresh of all keys", order).await?;
-        let refresh = async |story: &mut Story| story.refreshed(&epochs, NODES.into()).await;
-        story.step(&step_name(count), refresh).await?;
+        scenario.step("officers order a refresh of all keys", order).await?;
+        let refresh = async |scenario: &mut Scenario| scenario.refreshed(&epochs, NODES.into()).await;
+        scenario.step(&step_name(count), refresh).await?;
     }
     Ok(())
 }

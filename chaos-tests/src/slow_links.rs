@@ -15,8 +15,8 @@ use warifu_protocol::{NodeId, OrderCommand};
 
 use crate::command::{ClusterOptions, Outcome, Progress};
 use crate::commands::Commands;
+use crate::fixture::{Fixture, NODES};
 use crate::proxy::{Faults, Mesh, Party, SLOW_BITS_PER_SECOND};
-use crate::scene::{NODES, Scene};
 use crate::site::{bring_large_crl, lose_disk, metric, replace_store};
 use crate::torment::lay;
 
@@ -91,7 +91,7 @@ pub(crate) async fn run(options: &ClusterOptions, links: &[Link], crl_bytes: u32
                 break;
             }
         }
-        tokio::task::spawn_blocking(move || trial.scene.cluster.stop()).await?;
+        tokio::task::spawn_blocking(move || trial.fixture.cluster.stop()).await?;
     }
     Ok(Report { seed, crl_bytes, transfers })
 }
@@ -119,7 +119,7 @@ const STEPS: [(&str, Step); 7] = [
 
 /// A cluster with one site behind the link.
 struct Trial {
-    scene: Scene,
+    fixture: Fixture,
     mesh: Mesh,
     commands: Commands,
     link: Link,
@@ -129,7 +129,7 @@ struct Trial {
 
 impl Trial {
     async fn start(directory: &Path, program: &Path, link: Link, crl_bytes: u32, seed: u64) -> anyhow::Result<Self> {
-        let mut cluster = Scene::found(directory, program, 1).await?;
+        let mut cluster = Fixture::found(directory, program, 1).await?;
         let mesh = lay(&mut cluster, 1, None, seed).await?;
         for node in nodes() {
             let path = cluster.node_directory(node).join("config.toml");
@@ -137,10 +137,10 @@ impl Trial {
             config.raft.snapshot_entries = SNAPSHOT_ENTRIES;
             std::fs::write(&path, toml::to_string_pretty(&config)?)?;
         }
-        let scene = Scene::open(cluster).await?;
-        let (commands, leader) = (Commands::of(&scene.cluster, program), leader(&scene.cluster).await);
+        let fixture = Fixture::open(cluster).await?;
+        let (commands, leader) = (Commands::of(&fixture.cluster, program), leader(&fixture.cluster).await);
         let site = nodes().find(|node| *node != leader).context("a follower")?;
-        let trial = Self { scene, mesh, commands, link, site, crl_bytes };
+        let trial = Self { fixture, mesh, commands, link, site, crl_bytes };
         trial.put_behind_link(site);
         Ok(trial)
     }
@@ -150,65 +150,65 @@ impl Trial {
         let (site, mut began) = (self.site, Instant::now());
         match step {
             Step::Log => {
-                self.scene.cluster.kill_node(site);
-                bring_large_crl(&self.scene.cluster, self.crl_bytes).await?;
+                self.fixture.cluster.kill_node(site);
+                bring_large_crl(&self.fixture.cluster, self.crl_bytes).await?;
                 began = Instant::now();
-                self.scene.cluster.start_node(site)?;
+                self.fixture.cluster.start_node(site)?;
                 self.until_confirmed(site).await;
                 ensure!(!self.has_installed_snapshot()?, "it was sent a snapshot and not the log");
             }
-            Step::Dealing => self.scene.take_rsa_doctor().await?,
+            Step::Dealing => self.fixture.take_rsa_doctor().await?,
             Step::Ceremony => {
                 let keys = CEREMONY_CREDENTIALS_MAX as u32;
-                let bulk = self.scene.bulk(PROGRESS, keys, DEADLINE);
+                let bulk = self.fixture.bulk(PROGRESS, keys, DEADLINE);
                 bulk.enrol(0, keys).await?;
                 bulk.until_repaired(site).await?;
-                let repaired = metric(&self.scene.cluster, site, "warifu_node_shares_repaired_total").await;
+                let repaired = metric(&self.fixture.cluster, site, "warifu_node_shares_repaired_total").await;
                 ensure!(repaired == Some(0.0), "it was left out, and got its shares by repair");
             }
             Step::Majority => {
-                let leader = leader(&self.scene.cluster).await;
+                let leader = leader(&self.fixture.cluster).await;
                 let down: Vec<NodeId> = nodes().filter(|node| ![site, leader].contains(node)).take(2).collect();
-                down.iter().for_each(|node| self.scene.cluster.kill_node(*node));
-                bring_large_crl(&self.scene.cluster, self.crl_bytes).await?;
+                down.iter().for_each(|node| self.fixture.cluster.kill_node(*node));
+                bring_large_crl(&self.fixture.cluster, self.crl_bytes).await?;
                 let took = began.elapsed();
                 for node in down {
-                    self.scene.cluster.start_node(node)?;
+                    self.fixture.cluster.start_node(node)?;
                     self.until_confirmed(node).await;
                 }
                 return Ok(took);
             }
             Step::Snapshot => {
-                lose_disk(&mut self.scene.cluster, site)?;
+                lose_disk(&mut self.fixture.cluster, site)?;
                 self.fill_log().await?;
-                replace_store(&mut self.scene.cluster, &self.commands, site).await?;
+                replace_store(&mut self.fixture.cluster, &self.commands, site).await?;
                 began = Instant::now();
                 self.until_confirmed(site).await;
                 ensure!(self.has_installed_snapshot()?, "it was sent the log and no snapshot");
             }
-            Step::Repair => drop(self.scene.bulk(PROGRESS, 1, DEADLINE).until_repaired(site).await?),
+            Step::Repair => drop(self.fixture.bulk(PROGRESS, 1, DEADLINE).until_repaired(site).await?),
             Step::Leader => {
-                self.put_behind_link(leader(&self.scene.cluster).await);
-                bring_large_crl(&self.scene.cluster, self.crl_bytes).await?;
+                self.put_behind_link(leader(&self.fixture.cluster).await);
+                bring_large_crl(&self.fixture.cluster, self.crl_bytes).await?;
             }
         }
         Ok(began.elapsed())
     }
 
     fn put_behind_link(&self, node: NodeId) {
-        let (weather, site) = (self.mesh.weather(), Party::Node(node));
-        weather.clear();
+        let (link_faults, site) = (self.mesh.link_faults(), Party::Node(node));
+        link_faults.clear();
         match self.link {
-            Link::Slow => weather.throttle(site, SLOW_BITS_PER_SECOND),
+            Link::Slow => link_faults.throttle(site, SLOW_BITS_PER_SECOND),
             Link::Lossy => {
-                self.mesh.parties().into_iter().for_each(|other| weather.set_both(site, other, Faults::LOSSY))
+                self.mesh.parties().into_iter().for_each(|other| link_faults.set_both(site, other, Faults::LOSSY))
             }
         }
     }
 
     /// Logs entries until the first snapshot has replaced the beginning of the log.
     async fn fill_log(&self) -> anyhow::Result<()> {
-        let cluster = &self.scene.cluster;
+        let cluster = &self.fixture.cluster;
         let status = cluster.node_status(leader(cluster).await).await.context("the leader does not answer")?;
         for index in status.applied..SNAPSHOT_ENTRIES + 10 {
             cluster.order(OrderCommand::EnrolFacility { facility: format!("27{index:08}").parse()? }, None).await?;
@@ -218,13 +218,13 @@ impl Trial {
 
     /// A site is confirmed only after it has applied the log up to its own start.
     async fn until_confirmed(&self, node: NodeId) {
-        while !self.scene.cluster.node_status(node).await.is_some_and(|status| status.confirmed) {
+        while !self.fixture.cluster.node_status(node).await.is_some_and(|status| status.confirmed) {
             sleep(POLL).await;
         }
     }
 
     fn has_installed_snapshot(&self) -> anyhow::Result<bool> {
-        let log = std::fs::read_to_string(self.scene.cluster.node_directory(self.site).join("log"))?;
+        let log = std::fs::read_to_string(self.fixture.cluster.node_directory(self.site).join("log"))?;
         Ok(log.contains("a snapshot was installed"))
     }
 }

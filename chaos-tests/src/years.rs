@@ -20,9 +20,9 @@ use warifu_protocol::{DocumentKind, NodeId, OfficerRole};
 
 use crate::command::{ClusterOptions, Progress};
 use crate::commands::text;
-use crate::scene::{NODES, THRESHOLD, document_id};
+use crate::fixture::{NODES, THRESHOLD, document_id};
+use crate::scenario::{Rates, Report, Scenario};
 use crate::site::{self, FOLLOW_DEADLINE};
-use crate::story::{Rates, Report, Story};
 
 /// Lives through what happens to keys over years, on five real sites and a coordinator, while prescriptions are signed
 /// without a pause.
@@ -72,88 +72,94 @@ struct Proof {
 pub async fn run(options: &Options) -> anyhow::Result<Report> {
     let rsa = options.rate.div_ceil(RSA_EVERY);
     let rates = Rates { ed25519: options.rate - rsa, rsa };
-    Story::tell(Progress("years"), &options.cluster, rates, None, async |story| live(story, options).await).await
+    Scenario::run(Progress("years"), &options.cluster, rates, None, async |scenario| live(scenario, options).await)
+        .await
 }
 
-async fn live(story: &mut Story, options: &Options) -> anyhow::Result<()> {
-    let condemned = &story.scene.physician("condemned").await?;
+async fn live(scenario: &mut Scenario, options: &Options) -> anyhow::Result<()> {
+    let condemned = &scenario.fixture.physician("condemned").await?;
     let loser = NodeId::new(LOSER).expect("a node id");
     let (count, batch) = (options.credentials, CEREMONY_CREDENTIALS_MAX as u32);
 
-    let enrol = async |story: &mut Story| {
-        let credentials = story.bulk(batch).enrol(0, count).await?;
+    let enrol = async |scenario: &mut Scenario| {
+        let credentials = scenario.bulk(batch).enrol(0, count).await?;
         Ok(format!("{} keys made by {NODES} sites, whole nowhere", credentials.len()))
     };
-    story.step(&format!("enrol {count} holders by batch key generation"), enrol).await?;
-    story.import_rsa_keys(0, options.rsa_keys).await?;
+    scenario.step(&format!("enrol {count} holders by batch key generation"), enrol).await?;
+    scenario.import_rsa_keys(0, options.rsa_keys).await?;
 
     let mut epochs = BTreeMap::new();
-    let lose = async |story: &mut Story| {
-        epochs = story.bulk(batch).epochs().await?;
-        let lost = site::lose_disk(&mut story.scene.cluster, loser)?;
+    let lose = async |scenario: &mut Scenario| {
+        epochs = scenario.bulk(batch).epochs().await?;
+        let lost = site::lose_disk(&mut scenario.fixture.cluster, loser)?;
         sleep(QUIET).await;
         Ok(format!("killed; {} is gone", lost.display()))
     };
-    story.step(&format!("site {loser} loses its disk under load"), lose).await?;
-    let admit = async |story: &mut Story| {
-        site::replace_store(&mut story.scene.cluster, &story.commands, loser).await?;
-        story.scene.cluster.wait_ready(FOLLOW_DEADLINE).await?;
+    scenario.step(&format!("site {loser} loses its disk under load"), lose).await?;
+    let admit = async |scenario: &mut Scenario| {
+        site::replace_store(&mut scenario.fixture.cluster, &scenario.commands, loser).await?;
+        scenario.fixture.cluster.wait_ready(FOLLOW_DEADLINE).await?;
         Ok("confirmed under new keys".to_owned())
     };
-    story.step(&format!("admit site {loser} on an empty store, by order of two security officers"), admit).await?;
-    story.step(&format!("repair the shares of site {loser}"), async |story| story.repaired(loser).await).await?;
+    scenario.step(&format!("admit site {loser} on an empty store, by order of two security officers"), admit).await?;
+    scenario
+        .step(&format!("repair the shares of site {loser}"), async |scenario| scenario.repaired(loser).await)
+        .await?;
     let name = "the keys that the lost disk had are refreshed without an order, so that its shares are worth nothing";
-    story.step(name, async |story| story.refreshed(&epochs, NODES.into()).await).await?;
-    let find = async |story: &mut Story| story.find_old_disk(loser, Duration::from_secs(options.old_disk)).await;
-    story.step(&format!("site {loser}'s lost disk is found and started"), find).await?;
+    scenario.step(name, async |scenario| scenario.refreshed(&epochs, NODES.into()).await).await?;
+    let find =
+        async |scenario: &mut Scenario| scenario.find_old_disk(loser, Duration::from_secs(options.old_disk)).await;
+    scenario.step(&format!("site {loser}'s lost disk is found and started"), find).await?;
 
-    let refresh = async |story: &mut Story| {
-        let epochs = story.bulk(batch).epochs().await?;
-        story.commands.approved(OfficerRole::SecurityOfficer, &["credential", "refresh-all"]).await?;
-        story.refreshed(&epochs, NODES.into()).await
+    let refresh = async |scenario: &mut Scenario| {
+        let epochs = scenario.bulk(batch).epochs().await?;
+        scenario.commands.approved(OfficerRole::SecurityOfficer, &["credential", "refresh-all"]).await?;
+        scenario.refreshed(&epochs, NODES.into()).await
     };
-    story.step("refresh every key, by one order of two security officers", refresh).await?;
+    scenario.step("refresh every key, by one order of two security officers", refresh).await?;
 
     for founder in 1..=NODES {
         let [leaver, comer] = [founder, founder + NODES].map(|id| NodeId::new(id).expect("a node id"));
-        replace_site(story, leaver, comer).await?;
+        replace_site(scenario, leaver, comer).await?;
     }
 
-    story.step("revoke the key of a physician who is signing", async |story| story.revoke(condemned).await).await?;
-    story.step("destroy it at every site", async |story| story.destroy(condemned).await).await?;
-    let stop = async |story: &mut Story| {
-        let stopped: Vec<NodeId> = story.scene.cluster.running().take((NODES - THRESHOLD).into()).collect();
-        block_in_place(|| stopped.iter().for_each(|node| story.scene.cluster.stop_node(*node)));
-        story.sign_with_every_key().await
+    scenario
+        .step("revoke the key of a physician who is signing", async |scenario| scenario.revoke(condemned).await)
+        .await?;
+    scenario.step("destroy it at every site", async |scenario| scenario.destroy(condemned).await).await?;
+    let stop = async |scenario: &mut Scenario| {
+        let stopped: Vec<NodeId> = scenario.fixture.cluster.running().take((NODES - THRESHOLD).into()).collect();
+        block_in_place(|| stopped.iter().for_each(|node| scenario.fixture.cluster.stop_node(*node)));
+        scenario.sign_with_every_key().await
     };
-    story.step(&format!("stop all sites but {THRESHOLD}, and sign with every key"), stop).await
+    scenario.step(&format!("stop all sites but {THRESHOLD}, and sign with every key"), stop).await
 }
 
 /// The old site leaves first: with one site more, t would not be a majority.
-async fn replace_site(story: &mut Story, leaver: NodeId, comer: NodeId) -> anyhow::Result<()> {
-    let staying = story.scene.cluster.running().filter(|node| *node != leaver);
+async fn replace_site(scenario: &mut Scenario, leaver: NodeId, comer: NodeId) -> anyhow::Result<()> {
+    let staying = scenario.fixture.cluster.running().filter(|node| *node != leaver);
     let consenting: Vec<NodeId> = staying.take(THRESHOLD.into()).collect();
-    let epochs = story.bulk(1).epochs().await?;
-    let take_out = async |story: &mut Story| {
-        site::remove_site(&mut story.scene.cluster, &story.commands, leaver, &consenting).await?;
-        story.scene.cluster.wait_ready(FOLLOW_DEADLINE).await?;
-        Ok(format!("the sites are {}", story.without(leaver).await?.join(", ")))
+    let epochs = scenario.bulk(1).epochs().await?;
+    let take_out = async |scenario: &mut Scenario| {
+        site::remove_site(&mut scenario.fixture.cluster, &scenario.commands, leaver, &consenting).await?;
+        scenario.fixture.cluster.wait_ready(FOLLOW_DEADLINE).await?;
+        Ok(format!("the sites are {}", scenario.without(leaver).await?.join(", ")))
     };
-    story.step(&format!("take site {leaver} out, with the consent of {THRESHOLD} sites"), take_out).await?;
+    scenario.step(&format!("take site {leaver} out, with the consent of {THRESHOLD} sites"), take_out).await?;
     let name = "the keys that it held are refreshed without an order, so that its shares are worth nothing";
-    story.step(name, async |story| story.refreshed(&epochs, usize::from(NODES) - 1).await).await?;
-    let take_in = async |story: &mut Story| {
-        site::add_site(&mut story.scene.cluster, &story.commands, comer, &consenting).await?;
-        story.scene.cluster.wait_ready(FOLLOW_DEADLINE).await?;
-        story.repaired(comer).await
+    scenario.step(name, async |scenario| scenario.refreshed(&epochs, usize::from(NODES) - 1).await).await?;
+    let take_in = async |scenario: &mut Scenario| {
+        site::add_site(&mut scenario.fixture.cluster, &scenario.commands, comer, &consenting).await?;
+        scenario.fixture.cluster.wait_ready(FOLLOW_DEADLINE).await?;
+        scenario.repaired(comer).await
     };
-    story.step(&format!("take site {comer} in, with the consent of {THRESHOLD} sites"), take_in).await
+    scenario.step(&format!("take site {comer} in, with the consent of {THRESHOLD} sites"), take_in).await
 }
 
-impl Story {
+impl Scenario {
     /// Has each live key sign its certificate request, which needs no card, and verifies the signature.
     async fn sign_with_every_key(&self) -> anyhow::Result<String> {
-        let client = self.scene.cluster.client(LocalCluster::CLIENT_CA, FOLLOW_DEADLINE)?;
+        let client = self.fixture.cluster.client(LocalCluster::CLIENT_CA, FOLLOW_DEADLINE)?;
         let (credentials, mut rsa) = (self.bulk(1).epochs().await?, 0);
         for credential in credentials.keys() {
             let csr = client.csr(*credential).await.with_context(|| format!("key {credential} does not sign"))?;
@@ -165,7 +171,7 @@ impl Story {
 
     /// Waits until the coordinator has followed a site's removal; the sites that are left.
     async fn without(&self, gone: NodeId) -> anyhow::Result<Vec<String>> {
-        let client = self.scene.cluster.client(LocalCluster::CLIENT_OPERATIONS, FOLLOW_DEADLINE)?;
+        let client = self.fixture.cluster.client(LocalCluster::CLIENT_OPERATIONS, FOLLOW_DEADLINE)?;
         let end = Instant::now() + FOLLOW_DEADLINE;
         loop {
             let nodes = client.status().await?.nodes;
@@ -178,7 +184,7 @@ impl Story {
     }
 
     async fn revoke(&self, condemned: &Holder) -> anyhow::Result<String> {
-        let cluster = &self.scene.cluster;
+        let cluster = &self.fixture.cluster;
         let file = cluster.directory().join("condemned-session.json");
         let mut session = condemned.log_in(cluster, &file, KeyKind::Ed25519, 10).await?;
         let signed = session.sign(sample::prescription(&document_id()), DocumentKind::Prescription).await;
@@ -195,7 +201,7 @@ impl Story {
     }
 
     async fn destroy(&self, condemned: &Holder) -> anyhow::Result<String> {
-        let certificate = self.scene.cluster.directory().join("destroyed.json");
+        let certificate = self.fixture.cluster.directory().join("destroyed.json");
         let destroy = ["credential", "destroy", &condemned.credential.to_string(), "--receipts", text(&certificate)?];
         self.commands.approved(OfficerRole::SecurityOfficer, &destroy).await?;
         let proof = self.verified(&certificate).await?;
@@ -209,7 +215,7 @@ impl Story {
 
     /// Verifies a file of receipts without the cluster: only the genesis and the exported roster are read.
     async fn verified(&self, receipts: &std::path::Path) -> anyhow::Result<Proof> {
-        let (genesis, roster) = (self.scene.cluster.genesis_file(), self.scene.cluster.roster_file());
+        let (genesis, roster) = (self.fixture.cluster.genesis_file(), self.fixture.cluster.roster_file());
         let verify =
             ["receipts", "verify", text(receipts)?, "--genesis", text(&genesis)?, "--roster", text(&roster)?, "--json"];
         let said = self.commands.warifu(&verify).await?;
@@ -217,7 +223,7 @@ impl Story {
     }
 
     async fn find_old_disk(&self, node: NodeId, time: Duration) -> anyhow::Result<String> {
-        let disk = site::start_old_disk(&self.scene.cluster, &self.commands, &self.program, node, time).await?;
+        let disk = site::start_old_disk(&self.fixture.cluster, &self.commands, &self.program, node, time).await?;
         ensure!(!disk.confirmed, "the node on its old disk was confirmed");
         ensure!(disk.shares_given == 0, "the node on its old disk gave {} signature shares", disk.shares_given);
         let is_told = disk.ended || disk.words.contains("do not let this node in");

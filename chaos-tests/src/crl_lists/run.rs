@@ -18,8 +18,8 @@ use warifu_protocol::{CrlSet, DocumentKind, NodeId};
 use super::options::Options;
 use super::report::{Day, Logins, Report};
 use crate::command::Progress;
+use crate::fixture::{Fixture, document_id, opening};
 use crate::measure::{Latencies, Memory, Spread, load_average};
-use crate::scene::{Scene, document_id, opening};
 use crate::sign_latency::throughput;
 
 const PROGRESS: Progress = Progress("crl-lists");
@@ -43,8 +43,8 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     let program = options.cluster.program()?;
     let directory = options.cluster.common.working_directory(PROGRESS)?;
     PROGRESS.tell("founding two clusters")?;
-    let mut few = Scene::set(&directory.path().join("few"), &program).await?;
-    let mut many = Scene::set(&directory.path().join("many"), &program).await?;
+    let mut few = Fixture::set(&directory.path().join("few"), &program).await?;
+    let mut many = Fixture::set(&directory.path().join("many"), &program).await?;
     let doctors = [doctor_of_a_municipality(&few).await?, doctor_of_a_municipality(&many).await?];
     let mut session = many.log_in().await?;
     let mut days = Vec::new();
@@ -54,10 +54,10 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         PROGRESS.tell("bringing them in by one order")?;
         days.push(bring(&many.cluster, &mut session, &lists).await?);
     }
-    for scene in [&mut few, &mut many] {
+    for fixture in [&mut few, &mut many] {
         PROGRESS.tell("a day's documents")?;
-        let sessions = scene.log_in_often(SESSIONS).await?;
-        throughput(scene, sessions, CALLERS, DAY).await?;
+        let sessions = fixture.log_in_often(SESSIONS).await?;
+        throughput(fixture, sessions, CALLERS, DAY).await?;
     }
     PROGRESS.tell(&format!("{} logins at each", options.logins))?;
     let clusters = [few.cluster, many.cluster];
@@ -77,8 +77,8 @@ fn point(municipality: u32) -> String {
 }
 
 /// A physician whose card names a distribution point.
-async fn doctor_of_a_municipality(scene: &Scene) -> anyhow::Result<Holder> {
-    scene
+async fn doctor_of_a_municipality(fixture: &Fixture) -> anyhow::Result<Holder> {
+    fixture
         .physician_with("municipal", |cluster: &LocalCluster, holder: &Holder| {
             replace_card(cluster, &holder.card_file, holder)
         })

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::weather::{Party, Weather};
+use super::link_faults::{LinkFaults, Party};
 use crate::simulate::Dice;
 
 /// Datagrams that wait in one direction of one flow; a further one is lost, as in a router. At 75 ms of delay this is
@@ -18,7 +18,7 @@ const WAITING_MAX: usize = 2_048;
 pub struct Lane {
     from: Party,
     to: Party,
-    weather: Arc<Weather>,
+    link_faults: Arc<LinkFaults>,
     dice: Dice,
     waiting: BinaryHeap<Reverse<Waiting>>,
     number: u64,
@@ -42,40 +42,40 @@ pub enum Sent {
 
 impl Lane {
     /// The direction from one party to another, with random draws of its own.
-    pub const fn new(from: Party, to: Party, weather: Arc<Weather>, dice: Dice) -> Self {
-        Self { from, to, weather, dice, waiting: BinaryHeap::new(), number: 0 }
+    pub const fn new(from: Party, to: Party, link_faults: Arc<LinkFaults>, dice: Dice) -> Self {
+        Self { from, to, link_faults, dice, waiting: BinaryHeap::new(), number: 0 }
     }
 
     /// Takes a datagram that came at `now`.
     pub fn take(&mut self, datagram: &[u8], now: Instant) -> Sent {
-        let faults = self.weather.between(self.from, self.to, now);
+        let faults = self.link_faults.between(self.from, self.to, now);
         if faults.cut {
-            self.weather.counts.lock().cut += 1;
+            self.link_faults.counts.lock().cut += 1;
             return Sent::Kept;
         }
         if self.dice.permille(faults.loss_permille) {
-            self.weather.counts.lock().lost += 1;
+            self.link_faults.counts.lock().lost += 1;
             return Sent::Kept;
         }
-        let Some(queued) = self.weather.queue(self.from, self.to, datagram.len(), now) else {
-            self.weather.counts.lock().overflowed += 1;
+        let Some(queued) = self.link_faults.queue(self.from, self.to, datagram.len(), now) else {
+            self.link_faults.counts.lock().overflowed += 1;
             return Sent::Kept;
         };
         let mut delay = queued + faults.delay + self.part_of(faults.jitter);
         if self.dice.permille(faults.reorder_permille) {
-            self.weather.counts.lock().held += 1;
+            self.link_faults.counts.lock().held += 1;
             delay += faults.hold;
         }
         if self.dice.permille(faults.duplicate_permille) {
-            self.weather.counts.lock().doubled += 1;
+            self.link_faults.counts.lock().doubled += 1;
             let later = delay + self.part_of(faults.jitter.max(faults.hold));
             self.keep(datagram, now + later);
         }
         if delay.is_zero() {
-            self.weather.counts.lock().passed += 1;
+            self.link_faults.counts.lock().passed += 1;
             return Sent::Now;
         }
-        self.weather.counts.lock().delayed += 1;
+        self.link_faults.counts.lock().delayed += 1;
         self.keep(datagram, now + delay);
         Sent::Kept
     }
@@ -92,17 +92,17 @@ impl Lane {
         }
         let Reverse(waiting) = self.waiting.pop()?;
         // What was on its way when the line was cut does not arrive.
-        if self.weather.between(self.from, self.to, now).cut {
-            self.weather.counts.lock().cut += 1;
+        if self.link_faults.between(self.from, self.to, now).cut {
+            self.link_faults.counts.lock().cut += 1;
             return self.due(now);
         }
-        self.weather.counts.lock().passed += 1;
+        self.link_faults.counts.lock().passed += 1;
         Some(waiting.datagram)
     }
 
     fn keep(&mut self, datagram: &[u8], due: Instant) {
         if self.waiting.len() >= WAITING_MAX {
-            self.weather.counts.lock().overflowed += 1;
+            self.link_faults.counts.lock().overflowed += 1;
             return;
         }
         self.number += 1;
@@ -129,28 +129,28 @@ mod tests {
     const FROM: Party = Party::Node(NodeId::new(1).expect("a node id"));
     const TO: Party = Party::Node(NodeId::new(2).expect("a node id"));
 
-    fn lane(faults: Faults) -> (Lane, Arc<Weather>, Instant) {
-        let weather = Arc::new(Weather::default());
-        weather.set(FROM, TO, faults);
-        (Lane::new(FROM, TO, Arc::clone(&weather), SeedTree::new(7).rng("lane", 0)), weather, Instant::now())
+    fn lane(faults: Faults) -> (Lane, Arc<LinkFaults>, Instant) {
+        let link_faults = Arc::new(LinkFaults::default());
+        link_faults.set(FROM, TO, faults);
+        (Lane::new(FROM, TO, Arc::clone(&link_faults), SeedTree::new(7).rng("lane", 0)), link_faults, Instant::now())
     }
 
     #[test]
     fn on_a_clear_day_everything_is_sent_at_once() {
-        let (mut lane, weather, now) = lane(Faults::CLEAR);
+        let (mut lane, link_faults, now) = lane(Faults::CLEAR);
         for number in 0..100_u8 {
             assert_eq!(lane.take(&[number], now), Sent::Now);
         }
-        assert_eq!((weather.injected().passed, weather.injected().faults()), (100, 0));
+        assert_eq!((link_faults.injected().passed, link_faults.injected().faults()), (100, 0));
     }
 
     #[test]
     fn as_many_are_lost_as_it_says_and_the_same_ones_for_the_same_seed() {
         let faults = Faults { loss_permille: 200, ..Faults::CLEAR };
         let fates = || {
-            let (mut lane, weather, now) = lane(faults);
+            let (mut lane, link_faults, now) = lane(faults);
             let fates: Vec<Sent> = (0..1_000).map(|_| lane.take(b"x", now)).collect();
-            (fates, weather.injected().lost)
+            (fates, link_faults.injected().lost)
         };
         let (first, lost) = fates();
         assert!((150..=250).contains(&lost), "{lost}");
@@ -171,13 +171,13 @@ mod tests {
 
     #[test]
     fn one_that_is_held_back_is_overtaken() {
-        let (mut lane, weather, now) =
+        let (mut lane, link_faults, now) =
             lane(Faults { reorder_permille: 1_000, hold: Duration::from_millis(20), ..Faults::CLEAR });
         assert_eq!(lane.take(b"first", now), Sent::Kept);
-        weather.set(FROM, TO, Faults::CLEAR);
+        link_faults.set(FROM, TO, Faults::CLEAR);
         assert_eq!(lane.take(b"second", now), Sent::Now);
         assert_eq!(lane.due(now + Duration::from_millis(20)), Some(b"first".to_vec()));
-        assert_eq!(weather.injected().held, 1);
+        assert_eq!(link_faults.injected().held, 1);
     }
 
     #[test]
@@ -189,36 +189,40 @@ mod tests {
 
     #[test]
     fn a_cut_is_of_one_direction_only_and_takes_what_was_on_its_way() {
-        let (mut lane, weather, now) = lane(Faults { delay: Duration::from_millis(10), ..Faults::CLEAR });
+        let (mut lane, link_faults, now) = lane(Faults { delay: Duration::from_millis(10), ..Faults::CLEAR });
         assert_eq!(lane.take(b"on its way", now), Sent::Kept);
-        weather.set(FROM, TO, Faults::CUT);
+        link_faults.set(FROM, TO, Faults::CUT);
         assert_eq!(lane.due(now + Duration::from_millis(10)), None);
         assert_eq!(lane.take(b"later", now), Sent::Kept);
-        assert_eq!(weather.injected().cut, 2);
-        assert!(!weather.between(TO, FROM, now).cut);
+        assert_eq!(link_faults.injected().cut, 2);
+        assert!(!link_faults.between(TO, FROM, now).cut);
     }
 
     #[test]
     fn a_slow_link_spaces_datagrams_by_their_size_and_loses_what_its_queue_cannot_hold() {
-        let (mut lane, weather, now) = lane(Faults::CLEAR);
-        weather.throttle(TO, 1_000_000);
+        let (mut lane, link_faults, now) = lane(Faults::CLEAR);
+        link_faults.throttle(TO, 1_000_000);
         for _ in 0..100 {
             assert_eq!(lane.take(&[0; 1_250], now), Sent::Kept);
         }
         assert_eq!((lane.next_due(), lane.waiting.len()), (Some(now + Duration::from_millis(10)), 26));
-        assert_eq!(weather.injected().overflowed, 74);
-        assert_eq!(weather.queue(Party::Coordinator(0), TO, 1, now), None, "all senders share it");
-        assert_eq!(weather.queue(TO, FROM, 1_250, now), Some(Duration::from_millis(10)), "the other direction is free");
-        weather.clear();
+        assert_eq!(link_faults.injected().overflowed, 74);
+        assert_eq!(link_faults.queue(Party::Coordinator(0), TO, 1, now), None, "all senders share it");
+        assert_eq!(
+            link_faults.queue(TO, FROM, 1_250, now),
+            Some(Duration::from_millis(10)),
+            "the other direction is free"
+        );
+        link_faults.clear();
         assert_eq!(lane.take(b"x", now), Sent::Now);
     }
 
     #[test]
     fn no_more_wait_than_the_bound() {
-        let (mut lane, weather, now) = lane(Faults { delay: Duration::from_secs(1), ..Faults::CLEAR });
+        let (mut lane, link_faults, now) = lane(Faults { delay: Duration::from_secs(1), ..Faults::CLEAR });
         for _ in 0..WAITING_MAX + 5 {
             lane.take(b"x", now);
         }
-        assert_eq!((lane.waiting.len(), weather.injected().overflowed), (WAITING_MAX, 5));
+        assert_eq!((lane.waiting.len(), link_faults.injected().overflowed), (WAITING_MAX, 5));
     }
 }

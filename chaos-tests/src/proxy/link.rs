@@ -12,7 +12,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::Instant;
 
 use super::lane::{Lane, Sent};
-use super::weather::{Party, Weather};
+use super::link_faults::{LinkFaults, Party};
 use crate::simulate::SeedTree;
 
 /// Largest datagram of UDP.
@@ -39,7 +39,7 @@ pub struct Route {
     /// The address of this machine that the link has its sockets at.
     pub at: Ipv4Addr,
     /// What happens to datagrams.
-    pub weather: Arc<Weather>,
+    pub link_faults: Arc<LinkFaults>,
     pub seeds: SeedTree,
 }
 
@@ -81,7 +81,7 @@ impl Route {
             if flows.get(&source).is_none_or(|flow| flow.running.is_finished()) {
                 flows.retain(|_, flow| !flow.running.is_finished());
                 if flows.len() >= FLOWS_MAX {
-                    self.weather.counts.lock().overflowed += 1;
+                    self.link_faults.counts.lock().overflowed += 1;
                     continue;
                 }
                 let Ok(upstream) = self.upstream().await else { continue };
@@ -91,7 +91,7 @@ impl Route {
                 flows.insert(source, Flow { datagrams, running });
             }
             if flows.get(&source).is_some_and(|flow| flow.datagrams.try_send(buffer[..len].to_vec()).is_err()) {
-                self.weather.counts.lock().overflowed += 1;
+                self.link_faults.counts.lock().overflowed += 1;
             }
         }
     }
@@ -112,8 +112,8 @@ impl Route {
         mut incoming: mpsc::Receiver<Vec<u8>>,
     ) {
         let part = |way: &str| self.seeds.rng(&format!("{way} between {} and {}", self.from, self.to), number);
-        let mut there = Lane::new(self.from, self.to, Arc::clone(&self.weather), part("there"));
-        let mut back = Lane::new(self.to, self.from, Arc::clone(&self.weather), part("back"));
+        let mut there = Lane::new(self.from, self.to, Arc::clone(&self.link_faults), part("there"));
+        let mut back = Lane::new(self.to, self.from, Arc::clone(&self.link_faults), part("back"));
         let mut buffer = vec![0; DATAGRAM_MAX];
         loop {
             let now = Instant::now();
@@ -159,7 +159,7 @@ mod tests {
         caller: UdpSocket,
         node: UdpSocket,
         link: Link,
-        weather: Arc<Weather>,
+        link_faults: Arc<LinkFaults>,
     }
 
     const CALLER: Party = Party::Coordinator(0);
@@ -168,12 +168,12 @@ mod tests {
     impl Pair {
         async fn must_open() -> Self {
             let (caller, node) = (must_bind().await, must_bind().await);
-            let weather = Arc::new(Weather::default());
+            let link_faults = Arc::new(LinkFaults::default());
             let target = node.local_addr().expect("it is bound");
             let (at, seeds) = (Ipv4Addr::LOCALHOST, SeedTree::new(1));
-            let route = Route { from: CALLER, to: CALLED, target, at, weather: Arc::clone(&weather), seeds };
+            let route = Route { from: CALLER, to: CALLED, target, at, link_faults: Arc::clone(&link_faults), seeds };
             let link = Link::open(route).await.expect("a socket");
-            Self { caller, node, link, weather }
+            Self { caller, node, link, link_faults }
         }
 
         async fn must_call(&self, text: &[u8]) {
@@ -208,21 +208,21 @@ mod tests {
         assert_ne!(first, second, "a flow of its own");
         pair.node.send_to(b"to the second", second).await.expect("loopback takes it");
         assert_eq!(must_receive(&restarted).await.0, b"to the second");
-        assert_eq!(pair.weather.injected().passed, 4);
+        assert_eq!(pair.link_faults.injected().passed, 4);
     }
 
     #[tokio::test]
     async fn a_one_way_cut_stops_answers_and_lets_calls_through() {
         let pair = Pair::must_open().await;
-        pair.weather.set(CALLED, CALLER, Faults::CUT);
+        pair.link_faults.set(CALLED, CALLER, Faults::CUT);
         pair.must_call(b"one").await;
         let (text, from) = must_receive(&pair.node).await;
         assert_eq!(text, b"one");
         pair.node.send_to(b"lost", from).await.expect("loopback takes it");
-        while pair.weather.injected().cut == 0 {
+        while pair.link_faults.injected().cut == 0 {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
-        pair.weather.clear();
+        pair.link_faults.clear();
         pair.node.send_to(b"arrives", from).await.expect("loopback takes it");
         assert_eq!(must_receive(&pair.caller).await.0, b"arrives");
     }
@@ -231,7 +231,7 @@ mod tests {
     async fn a_slow_line_brings_everything_later() {
         let pair = Pair::must_open().await;
         let delay = Duration::from_millis(120);
-        pair.weather.set(CALLER, CALLED, Faults { delay, ..Faults::CLEAR });
+        pair.link_faults.set(CALLER, CALLED, Faults { delay, ..Faults::CLEAR });
         let start = Instant::now();
         for number in 0..20_u8 {
             pair.must_call(&[number]).await;
@@ -240,18 +240,18 @@ mod tests {
             assert_eq!(must_receive(&pair.node).await.0, [number]);
         }
         assert!(start.elapsed() >= delay);
-        assert_eq!(pair.weather.injected().delayed, 20);
+        assert_eq!(pair.link_faults.injected().delayed, 20);
     }
 
     #[tokio::test]
     async fn a_node_that_is_down_for_a_while_is_reached_when_it_is_back() {
-        let Pair { caller, node, link, weather } = Pair::must_open().await;
+        let Pair { caller, node, link, link_faults } = Pair::must_open().await;
         let target = node.local_addr().expect("it is bound");
         drop(node);
         for _ in 0..5 {
             caller.send_to(b"nobody", link.address()).await.expect("loopback takes it");
         }
-        while weather.injected().passed < 5 {
+        while link_faults.injected().passed < 5 {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
         let node = UdpSocket::bind(target).await.expect("its port is free");

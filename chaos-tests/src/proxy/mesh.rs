@@ -8,13 +8,13 @@ use anyhow::Context as _;
 use warifu_protocol::NodeId;
 
 use super::link::{Link, Route};
-use super::weather::{Party, Weather};
+use super::link_faults::{LinkFaults, Party};
 use crate::simulate::SeedTree;
 
 /// A link from every caller to every node; all end when it is dropped.
 #[derive(Debug)]
 pub struct Mesh {
-    weather: Arc<Weather>,
+    link_faults: Arc<LinkFaults>,
     links: BTreeMap<(Party, NodeId), Link>,
 }
 
@@ -27,12 +27,13 @@ impl Mesh {
         at: Ipv4Addr,
         seed: u64,
     ) -> anyhow::Result<Self> {
-        let (weather, seeds) = (Arc::new(Weather::default()), SeedTree::new(seed));
+        let (link_faults, seeds) = (Arc::new(LinkFaults::default()), SeedTree::new(seed));
         let callers = nodes.keys().map(|&node| Party::Node(node)).chain((0..coordinators).map(Party::Coordinator));
         let mut links = BTreeMap::new();
         for from in callers {
             for (&to, &target) in nodes.iter().filter(|&(&to, _)| Party::Node(to) != from) {
-                let route = Route { from, to: Party::Node(to), target, at, weather: Arc::clone(&weather), seeds };
+                let route =
+                    Route { from, to: Party::Node(to), target, at, link_faults: Arc::clone(&link_faults), seeds };
                 let link = Link::open(route).await;
                 links.insert(
                     (from, to),
@@ -40,7 +41,7 @@ impl Mesh {
                 );
             }
         }
-        Ok(Self { weather, links })
+        Ok(Self { link_faults, links })
     }
 
     pub fn addresses_for(&self, caller: Party) -> BTreeMap<NodeId, SocketAddr> {
@@ -48,8 +49,8 @@ impl Mesh {
         own.map(|((_, to), link)| (*to, link.address())).collect()
     }
 
-    pub const fn weather(&self) -> &Arc<Weather> {
-        &self.weather
+    pub const fn link_faults(&self) -> &Arc<LinkFaults> {
+        &self.link_faults
     }
 
     pub fn parties(&self) -> Vec<Party> {

@@ -8,12 +8,12 @@ mod bottleneck;
 mod faults;
 mod lane;
 mod link;
+mod link_faults;
 mod mesh;
-mod weather;
 
 pub use bottleneck::SLOW_BITS_PER_SECOND;
 pub use faults::{Faults, Flapping};
 pub use lane::{Lane, Sent};
 pub use link::{Link, Route};
+pub use link_faults::{Injected, LinkFaults, Party};
 pub use mesh::Mesh;
-pub use weather::{Injected, Party, Weather};

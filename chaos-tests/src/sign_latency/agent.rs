@@ -12,10 +12,10 @@ use warifu::agent::{AgentCaller, DocumentCall, start};
 use warifu_document::sample;
 use warifu_protocol::{Blob, DocumentKind};
 
+use super::end_to_end;
 use super::report::line;
-use super::whole;
+use crate::fixture::Fixture;
 use crate::measure::{Latencies, Spread};
-use crate::scene::Scene;
 
 /// Documents signed before those that are measured.
 const WARM_UP: u32 = 40;
@@ -46,12 +46,12 @@ impl ByAgent {
 }
 
 /// Starts an agent and has it sign.
-pub(super) async fn by_agent(scene: &mut Scene, directory: &Path, count: u32) -> anyhow::Result<ByAgent> {
+pub(super) async fn by_agent(fixture: &mut Fixture, directory: &Path, count: u32) -> anyhow::Result<ByAgent> {
     std::fs::create_dir_all(directory)?;
-    let mut session = scene.log_in().await?;
+    let mut session = fixture.log_in().await?;
     let first = session.file.take_seqs(WARM_UP + count, warifu::clock::now())?;
-    let holder = scene.physician("agent-doctor").await?;
-    let config = scene.cluster.agent_config(directory, &holder.terminal_file, vec![holder.at_agent("dr-1", None)]);
+    let holder = fixture.physician("agent-doctor").await?;
+    let config = fixture.cluster.agent_config(directory, &holder.terminal_file, vec![holder.at_agent("dr-1", None)]);
     let serving = start(config.clone()).await?;
     let name = "dr-1".parse()?;
     serving.agent.log_in(&name, 10, None).await?;
@@ -77,7 +77,7 @@ pub(super) async fn by_agent(scene: &mut Scene, directory: &Path, count: u32) ->
         let started = Instant::now();
         caller.sign(&document).await.with_context(|| format!("document {round}"))?;
         let call = started.elapsed();
-        let direct = whole::sign(&session, first + round, 1).await?.time;
+        let direct = end_to_end::sign(&session, first + round, 1).await?.time;
         let times: [(&mut Latencies, Duration); 3] =
             [(&mut calls, call), (&mut directs, direct), (&mut writes, tokio::task::block_in_place(&mut write)?)];
         if round >= WARM_UP {

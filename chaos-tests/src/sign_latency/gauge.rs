@@ -9,8 +9,8 @@ use std::time::Duration;
 use anyhow::Context as _;
 
 use super::floor::Trial;
+use crate::fixture::{NODES, THRESHOLD};
 use crate::measure::thread_time;
-use crate::scene::{NODES, THRESHOLD};
 
 /// Between two signatures, which so take one or two parts in a hundred of two cores.
 const PAUSE: Duration = Duration::from_millis(40);

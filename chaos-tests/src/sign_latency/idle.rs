@@ -6,9 +6,9 @@ use tokio::task::block_in_place;
 use warifu::local_cluster::OpenSession;
 
 use super::bare::bare;
-use super::whole::sequential;
+use super::end_to_end::sequential;
+use crate::fixture::{NODES, THRESHOLD};
 use crate::measure::{durable_writes, median};
-use crate::scene::{NODES, THRESHOLD};
 
 /// Both sides are measured in turn, since a shared machine changes its speed by half within seconds.
 const TURNS: usize = 21;

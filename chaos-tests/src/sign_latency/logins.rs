@@ -15,9 +15,9 @@ use warifu_pki::CertificateSerial;
 use warifu_protocol::{CredentialId, OrderCommand, SessionOpening, Statement, TerminalId};
 use warifu_testkit::{Card, DAY, Signer, name, statement};
 
+use crate::fixture::{Fixture, new_holder};
 use crate::measure::{Latencies, Spread};
 use crate::open_loop::{Load, Phase};
-use crate::scene::{Scene, new_holder};
 
 /// Physicians who log in beside each other: enough that what sites write to their disks serves several at once, as it
 /// does on a morning when they come by the thousand.
@@ -34,8 +34,8 @@ pub struct Logins {
 }
 
 /// Has several physicians log in `each` times, one time after the other, while documents are signed.
-pub(super) async fn logins(scene: &mut Scene, each: u32) -> anyhow::Result<Logins> {
-    let cluster = &scene.cluster;
+pub(super) async fn logins(fixture: &mut Fixture, each: u32) -> anyhow::Result<Logins> {
+    let cluster = &fixture.cluster;
     let holders: Vec<_> =
         (0..PHYSICIANS).map(|number| new_holder(&format!("early-{number}"))).collect::<Result<_, _>>()?;
     let mut physicians = Vec::new();
@@ -47,7 +47,7 @@ pub(super) async fn logins(scene: &mut Scene, each: u32) -> anyhow::Result<Login
         let own: Vec<_> = (0..each).map(|_| physician.opening(cluster)).collect();
         openings.push((cluster.client(LocalCluster::CLIENT_CLINIC, DEADLINE)?, own));
     }
-    let load = Load::start(scene.log_in_often(1).await?, DOCUMENTS)?;
+    let load = Load::start(fixture.log_in_often(1).await?, DOCUMENTS)?;
     let start = Instant::now();
     let physicians = openings.into_iter().map(async |(client, openings)| {
         let mut times = Latencies::default();

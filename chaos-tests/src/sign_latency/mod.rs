@@ -5,30 +5,30 @@
 //! rendering, and the fsync of the audit entry at every site before its share leaves it.
 
 mod agent;
-mod away;
 mod bare;
+mod end_to_end;
 mod floor;
 mod gauge;
 mod goals;
 mod idle;
 mod logins;
+mod nodes_down;
 mod options;
 mod report;
 mod rsa;
 mod run;
 mod saturated;
 mod steady;
-mod whole;
 
 pub use agent::ByAgent;
-pub use away::Away;
 pub use bare::{Bare, bare};
+pub(crate) use end_to_end::throughput;
+pub use end_to_end::{Sequential, Throughput};
 pub use goals::{Bound, Goal};
 pub use logins::Logins;
+pub use nodes_down::NodesDown;
 pub use options::Options;
 pub use report::{Daemons, Report};
 pub use rsa::{Rsa, RsaBare};
 pub use run::run;
 pub use steady::{Steady, Turn};
-pub(crate) use whole::throughput;
-pub use whole::{Sequential, Throughput};

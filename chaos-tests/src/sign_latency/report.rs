@@ -5,13 +5,13 @@ use std::fmt;
 use serde::Serialize;
 
 use super::agent::ByAgent;
-use super::away::Away;
 use super::bare::Bare;
+use super::end_to_end::{Sequential, Throughput};
 use super::goals::Goal;
 use super::logins::Logins;
+use super::nodes_down::NodesDown;
 use super::rsa::Rsa;
 use super::steady::Steady;
-use super::whole::{Sequential, Throughput};
 use crate::command::Outcome;
 use crate::measure::{LoadAverage, Memory, Spread, write_load_averages};
 
@@ -47,7 +47,7 @@ pub struct Report {
     pub steady_batches: Steady,
     pub logins: Logins,
     /// As many sites gone as may be.
-    pub away: Away,
+    pub away: NodesDown,
     pub rsa: Option<Rsa>,
     /// Memory of the cluster's processes at the end.
     pub daemons: Daemons,

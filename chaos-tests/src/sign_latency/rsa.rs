@@ -10,8 +10,8 @@ use rand_core::OsRng;
 use serde::Serialize;
 use warifu_threshold::rsa::{Gathering, KeySize, KeyState, Members, SecretKey, Shares, SiteSet};
 
+use super::end_to_end::{Sequential, Throughput};
 use super::report::line;
-use super::whole::{Sequential, Throughput};
 use crate::measure::{Latencies, Spread, median, thread_time};
 
 /// Signatures that are made before those that are measured.

@@ -6,22 +6,22 @@ use anyhow::Context as _;
 use tokio::task::block_in_place;
 
 use super::agent::by_agent;
-use super::away::away;
 use super::bare::bare;
+use super::end_to_end::{SESSIONS, Throughput, sequential, signed_bytes, throughput};
 use super::floor::Trial;
 use super::goals::{Goal, bars};
 use super::idle::idle_ratio;
 use super::logins::logins;
+use super::nodes_down::away;
 use super::options::Options;
 use super::report::{Daemons, Report};
 use super::rsa::{self, Rsa};
 use super::saturated::saturated;
 use super::steady::steady;
-use super::whole::{SESSIONS, Throughput, sequential, signed_bytes, throughput};
 use crate::command::Progress;
+use crate::fixture::{Fixture, NODES, THRESHOLD};
 use crate::measure::{Memory, durable_writes, load_average, processors};
 use crate::plot::{escaped, page};
-use crate::scene::{NODES, Scene, THRESHOLD};
 
 const PROGRESS: Progress = Progress("sign-latency");
 /// Callers and documents in a call, for throughput: 16 workplaces, one nightly job, several of these, and the same with
@@ -40,8 +40,8 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     let program = options.cluster.program()?;
     let directory = options.cluster.common.working_directory(PROGRESS)?;
     PROGRESS.tell("founding a cluster")?;
-    let mut scene = Scene::set(&directory.path().join("cluster"), &program).await?;
-    let mut session = scene.log_in().await?;
+    let mut fixture = Fixture::set(&directory.path().join("cluster"), &program).await?;
+    let mut session = fixture.log_in().await?;
     let message = signed_bytes(&mut session).await?;
     PROGRESS.tell(&format!("bare arithmetic, {} times", options.bare))?;
     let count = options.bare;
@@ -53,13 +53,13 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     let durable_write = tokio::task::spawn_blocking(move || durable_writes(&place, DURABLE_WRITES)).await??;
     PROGRESS.tell(&format!("{} documents, one after the other", options.documents))?;
     let single = sequential(&mut session, options.documents).await?;
-    let idle_ratio = idle_ratio(&mut scene.log_in().await?, &floor_message, directory.path()).await?;
+    let idle_ratio = idle_ratio(&mut fixture.log_in().await?, &floor_message, directory.path()).await?;
     PROGRESS.tell(&format!("  {}; {idle_ratio:.1} times arithmetic and a write", single.call))?;
     let by_agent = if options.basic {
         None
     } else {
         PROGRESS.tell("the same through a clinic's agent")?;
-        let by_agent = by_agent(&mut scene, &directory.path().join("agent"), options.documents).await?;
+        let by_agent = by_agent(&mut fixture, &directory.path().join("agent"), options.documents).await?;
         PROGRESS.tell(&format!("  {:.2} times a coordinator's own call and a write", by_agent.ratio))?;
         Some(by_agent)
     };
@@ -67,47 +67,47 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     let mut measured = Vec::new();
     for (clients, batch) in THROUGHPUT {
         PROGRESS.tell(&format!("{clients} callers with {batch} documents a call"))?;
-        let sessions = scene.log_in_often(SESSIONS).await?;
-        let reached = throughput(&scene, sessions, (clients, batch), time).await?;
+        let sessions = fixture.log_in_often(SESSIONS).await?;
+        let reached = throughput(&fixture, sessions, (clients, batch), time).await?;
         PROGRESS.tell(&format!("  {:.0} a second", reached.documents_per_second))?;
         measured.push(reached);
     }
     PROGRESS.tell("the best of these, in turn with the arithmetic alone")?;
     let best = best_callers(&measured)?;
     let trial = Trial::new(&floor_message, NODES, THRESHOLD)?;
-    let (floor, of_floor) = saturated(&mut scene, &|| trial.sign(&floor_message), best).await?;
+    let (floor, of_floor) = saturated(&mut fixture, &|| trial.sign(&floor_message), best).await?;
     PROGRESS.tell(&format!("  {:.0} % of {floor:.0} a second", 100.0 * of_floor))?;
     PROGRESS.tell("documents at their own pace")?;
-    let steady_batches = steady(&mut scene, &floor_message, THROUGHPUT[2], options.turns).await?;
+    let steady_batches = steady(&mut fixture, &floor_message, THROUGHPUT[2], options.turns).await?;
     PROGRESS.tell(&format!("  {steady_batches}"))?;
-    let steady = steady(&mut scene, &floor_message, THROUGHPUT[0], options.turns).await?;
+    let steady = steady(&mut fixture, &floor_message, THROUGHPUT[0], options.turns).await?;
     PROGRESS.tell(&format!("  {steady}"))?;
     PROGRESS.tell("logins")?;
-    let logins = logins(&mut scene, options.logins).await?;
+    let logins = logins(&mut fixture, options.logins).await?;
     PROGRESS.tell(&format!("  {:.0} a second", logins.per_second))?;
     PROGRESS.tell("two sites are killed")?;
-    let away = away(&mut scene, THROUGHPUT[2], time / 2).await?;
+    let away = away(&mut fixture, THROUGHPUT[2], time / 2).await?;
     PROGRESS.tell(&format!("  {:.0} % of the healthy figure", 100.0 * away.ratio))?;
     let rsa = if options.basic {
         None
     } else {
         PROGRESS.tell("the same with an RSA key")?;
-        scene.take_rsa_doctor().await?;
-        let single_rsa = sequential(&mut scene.log_in().await?, options.documents).await?;
+        fixture.take_rsa_doctor().await?;
+        let single_rsa = sequential(&mut fixture.log_in().await?, options.documents).await?;
         let mut measured_rsa = Vec::new();
         for (clients, batch) in [THROUGHPUT[0], THROUGHPUT[2]] {
-            let sessions = scene.log_in_often(1).await?;
-            measured_rsa.push(throughput(&scene, sessions, (clients, batch), time).await?);
+            let sessions = fixture.log_in_often(1).await?;
+            measured_rsa.push(throughput(&fixture, sessions, (clients, batch), time).await?);
         }
         let sign = || rsa_trial.sign(&floor_message).map(drop);
-        let ceiling = saturated(&mut scene, &sign, best_callers(&measured_rsa)?).await?;
+        let ceiling = saturated(&mut fixture, &sign, best_callers(&measured_rsa)?).await?;
         Some(Rsa::new(rsa_bare, single_rsa, measured_rsa, ceiling, processors(), durable_write))
     };
-    scene.cluster.check_processes()?;
+    fixture.cluster.check_processes()?;
     let mut memory: Vec<Memory> = children()?.into_iter().filter_map(|child| Memory::of(child).ok()).collect();
     memory.sort_unstable_by_key(|memory| std::cmp::Reverse(memory.rss_bytes));
     let after = load_average();
-    tokio::task::spawn_blocking(move || scene.cluster.stop()).await?;
+    tokio::task::spawn_blocking(move || fixture.cluster.stop()).await?;
     let mut report = Report {
         nodes: NODES,
         threshold: THRESHOLD,

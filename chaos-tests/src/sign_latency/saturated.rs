@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use tokio::task::block_in_place;
 
+use super::end_to_end::{SESSIONS, throughput};
 use super::floor::{Arithmetic, floor};
-use super::whole::{SESSIONS, throughput};
+use crate::fixture::Fixture;
 use crate::measure::{median, processors};
-use crate::scene::Scene;
 
 /// Both sides are measured in turn, as those of the idle ratio are.
 const TURNS: usize = 7;
@@ -16,15 +16,15 @@ const THROUGHPUT_TIME: Duration = Duration::from_secs(2);
 
 /// Signatures a second that the arithmetic allows, and the part of it that these callers reach: the medians of turns.
 pub(super) async fn saturated(
-    scene: &mut Scene,
+    fixture: &mut Fixture,
     sign: Arithmetic<'_>,
     callers: (u32, u32),
 ) -> anyhow::Result<(f64, f64)> {
     let allowed = || block_in_place(|| floor(sign, processors(), FLOOR_TIME));
     let (mut floors, mut parts) = (vec![allowed()?], Vec::new());
     for turn in 0..TURNS {
-        let sessions = scene.log_in_often(SESSIONS / 2).await?;
-        let reached = throughput(scene, sessions, callers, THROUGHPUT_TIME).await?.documents_per_second;
+        let sessions = fixture.log_in_often(SESSIONS / 2).await?;
+        let reached = throughput(fixture, sessions, callers, THROUGHPUT_TIME).await?.documents_per_second;
         floors.push(allowed()?);
         parts.push(reached / f64::midpoint(floors[turn], floors[turn + 1]));
     }

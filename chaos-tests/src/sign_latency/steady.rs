@@ -11,13 +11,13 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
+use super::end_to_end::{SESSIONS, saturate, sign};
 use super::gauge::gauged;
-use super::whole::{SESSIONS, saturate, sign};
+use crate::fixture::Fixture;
 use crate::measure::{Spread, median};
 use crate::numbers::Numbers;
 use crate::open_loop::{Attempts, Load, NotSigned, Phase};
 use crate::plot::Plot;
-use crate::scene::Scene;
 
 /// The part of the throughput at which they come.
 const PART: f64 = 0.8;
@@ -69,15 +69,15 @@ fn have_most_kept_speed(loads: impl ExactSizeIterator<Item = f64>) -> bool {
 /// Has documents come at 80 % of what these callers reach just before, in calls of the same size, each at its own
 /// instant. Ends before `count` turns when the sessions' numbers run out.
 pub(super) async fn steady(
-    scene: &mut Scene,
+    fixture: &mut Fixture,
     message: &[u8],
     callers: (u32, u32),
     count: u64,
 ) -> anyhow::Result<Steady> {
-    let (numbers, batch) = (Numbers::of(scene.log_in_often(2 * SESSIONS).await?)?, callers.1);
+    let (numbers, batch) = (Numbers::of(fixture.log_in_often(2 * SESSIONS).await?)?, callers.1);
     // Documents a second, and the same for each unit of the machine's speed.
     let saturation = async || {
-        let (reached, speed) = gauged(message, saturate(scene, &numbers, callers, (WARM_UP_TIME, TURN_TIME))).await?;
+        let (reached, speed) = gauged(message, saturate(fixture, &numbers, callers, (WARM_UP_TIME, TURN_TIME))).await?;
         reached.map(|reached| (reached.documents_per_second, reached.documents_per_second / speed))
     };
     // The first fills the pools of commitments.

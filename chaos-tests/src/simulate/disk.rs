@@ -291,7 +291,7 @@ mod tests {
         let node = NodeId::new(1).expect("a node id");
         let people = crate::simulate::people::People::found(&crate::simulate::plan::Plan::draw(1, 1_000, None))
             .expect("a genesis");
-        let registry = crate::simulate::log::TheLog::found(&people).expect("founded").truth().clone();
+        let registry = crate::simulate::log::OrderedLog::found(&people).expect("founded").truth().clone();
         Disk::new(node, ClusterId::new([1; 32]), StoreId::new([2; 16]), registry)
     }
 

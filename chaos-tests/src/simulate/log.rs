@@ -39,7 +39,7 @@ pub(super) enum Payload {
 }
 
 /// The log and what it comes to.
-pub(super) struct TheLog {
+pub(super) struct OrderedLog {
     entries: Vec<(u64, Payload)>,
     /// How many signatures of each kind applying each entry verifies.
     signatures: Vec<(u64, u64)>,
@@ -70,7 +70,7 @@ struct Pending {
     term: u64,
 }
 
-impl TheLog {
+impl OrderedLog {
     pub(super) fn found(people: &People) -> anyhow::Result<Self> {
         let truth = people.first_registry()?;
         let (cluster, plans) = (read_cluster(&truth), truth.membership_plans()?);

@@ -8,6 +8,7 @@
 //! faults end, and within bounded virtual time every site must sign again and every client must have its answer.
 
 mod attack;
+mod byzantine;
 mod cards;
 mod coordinator;
 mod cost;
@@ -23,7 +24,6 @@ mod imports;
 pub mod invariants;
 mod knowledge;
 mod log;
-mod mischief;
 mod options;
 mod people;
 mod pki;
@@ -50,7 +50,7 @@ pub use fact::{
     Unshown,
 };
 pub use options::Options;
-pub use plan::{Faults, Focus, Mischief, Plan, SAFETY_MILLIS};
+pub use plan::{Faults, Focus, Misbehaviour, Plan, SAFETY_MILLIS};
 pub use replay::{ReplayError, ReplayOptions, replay};
 pub use report::{Report, UnderFault};
 pub use run::{Outcome, run, run_seed};

@@ -34,7 +34,7 @@ const FOCUSED: u32 = 200;
 
 /// What a corrupt site does differently from an honest one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
-pub enum Mischief {
+pub enum Misbehaviour {
     FalseShares,
     /// It refuses whatever it is asked to sign.
     Refuses,
@@ -56,7 +56,7 @@ pub enum Mischief {
     FallsSilent,
 }
 
-impl Mischief {
+impl Misbehaviour {
     const ALL: [Self; 12] = [
         Self::FalseShares,
         Self::Refuses,
@@ -192,7 +192,7 @@ pub struct Plan {
     /// How long faults are on.
     pub safety_millis: u64,
     /// Corrupt sites, at most t−1.
-    pub corrupt: BTreeMap<NodeId, Mischief>,
+    pub corrupt: BTreeMap<NodeId, Misbehaviour>,
     pub faults: Faults,
 }
 
@@ -201,7 +201,8 @@ impl Plan {
     /// repaired or not: where that can be so many that too few are left, nothing is signed before they are asked again.
     /// A dealing that a fault has ended is given up when its time is over.
     pub(super) fn liveness_millis_max(&self) -> u64 {
-        let named = |mischief: &Mischief| matches!(mischief, Mischief::FalseShares | Mischief::FalseCommitments);
+        let named =
+            |mischief: &Misbehaviour| matches!(mischief, Misbehaviour::FalseShares | Misbehaviour::FalseCommitments);
         let left_out = self.corrupt.values().filter(|mischief| named(mischief)).count();
         let too_few_are_left = usize::from(self.nodes) < left_out + usize::from(self.threshold);
         let exclusion = if too_few_are_left { EXCLUSION_MILLIS } else { 0 };
@@ -255,7 +256,7 @@ impl Plan {
             let most = if dice.permille(500) { liars } else { threshold - 1 };
             for _ in 0..dice.between(0, u64::from(most)) {
                 let site = NodeId::new(dice.between(1, u64::from(nodes)) as u8);
-                if let (Some(site), Some(mischief)) = (site, dice.pick(&Mischief::ALL)) {
+                if let (Some(site), Some(mischief)) = (site, dice.pick(&Misbehaviour::ALL)) {
                     plan.corrupt.insert(site, *mischief);
                 }
             }

@@ -10,7 +10,7 @@ use warifu_protocol::{
 use super::counters::Counters;
 use super::event::Place;
 use super::fact::{Fact, SeedsSent, Unshown};
-use super::plan::Mischief;
+use super::plan::Misbehaviour;
 use super::sealing::Sealing;
 use super::seed::Dice;
 use super::site::Site;
@@ -42,7 +42,8 @@ impl World {
         };
         let confirms_blindly = self.reached_sites().filter(is_honest).count() >= usize::from(self.plan.threshold);
         let (dice, counters) = (&mut self.adversary.dice, &mut self.counters);
-        Liar { site, mischief, record, confirms_blindly, seed: self.plan.seed, dice, counters }.distort(effects)
+        ByzantineNode { site, mischief, record, confirms_blindly, seed: self.plan.seed, dice, counters }
+            .distort(effects)
     }
 
     /// Counts a command that has just taken effect, if it starts an attempt or switches one.
@@ -82,9 +83,9 @@ fn envelope(
 }
 
 /// A corrupt site in the open attempt. What it does depends on the epoch where it has to be the same at every step.
-struct Liar<'a> {
+struct ByzantineNode<'a> {
     site: &'a Site,
-    mischief: Mischief,
+    mischief: Misbehaviour,
     record: RsaRefreshRecord,
     /// Whether it may confirm shares that it has not checked or stored.
     confirms_blindly: bool,
@@ -93,10 +94,10 @@ struct Liar<'a> {
     counters: &'a mut Counters,
 }
 
-impl Liar<'_> {
+impl ByzantineNode<'_> {
     fn distort(mut self, effects: Vec<CeremonyEffect>) -> Vec<CeremonyEffect> {
         let mut effects: Vec<_> = effects.into_iter().filter_map(|effect| self.change(effect)).collect();
-        if self.mischief == Mischief::AccusesFalsely && self.dice.permille(ACCUSES) {
+        if self.mischief == Misbehaviour::AccusesFalsely && self.dice.permille(ACCUSES) {
             effects.extend(self.accusation());
         }
         effects
@@ -105,11 +106,11 @@ impl Liar<'_> {
     fn change(&mut self, effect: CeremonyEffect) -> Option<CeremonyEffect> {
         let is_even = self.record.epoch.0.is_multiple_of(2);
         match (self.mischief, effect) {
-            (Mischief::Withholds, CeremonyEffect::SendSeeds { to, .. }) if self.is_victim(to) => {
+            (Misbehaviour::Withholds, CeremonyEffect::SendSeeds { to, .. }) if self.is_victim(to) => {
                 self.counters.injected("seeds of an RSA refresh withheld", 1);
                 None
             }
-            (Mischief::FalseRound2, CeremonyEffect::SendSeeds { to, epoch, sealed }) if self.is_victim(to) => {
+            (Misbehaviour::FalseRound2, CeremonyEffect::SendSeeds { to, epoch, sealed }) if self.is_victim(to) => {
                 let state = &self.site.disk.state.registry;
                 let (key, context) = envelope(self.seed, state, epoch, self.site.identity.node(), to)?;
                 let mut seeds = key.open(&context, sealed.as_slice()).ok()?;
@@ -117,7 +118,7 @@ impl Liar<'_> {
                 self.counters.injected("false seed in an RSA refresh", 1);
                 Some(CeremonyEffect::SendSeeds { to, epoch, sealed: key.seal(&context, &seeds) })
             }
-            (Mischief::FalseConfirm, CeremonyEffect::StorePending { shares, .. })
+            (Misbehaviour::FalseConfirm, CeremonyEffect::StorePending { shares, .. })
                 if is_even
                     && self.confirms_blindly
                     && shares.iter().all(|share| self.is_new(share.credential, share.epoch)) =>
@@ -131,7 +132,7 @@ impl Liar<'_> {
 
     fn change_message(&mut self, RsaRefresh { epoch, message }: RsaRefresh, is_even: bool) -> Option<CeremonyEffect> {
         let message = match (self.mischief, message) {
-            (Mischief::FalseRound1, RsaRefreshMessage::Pieces(mut pieces)) => {
+            (Misbehaviour::FalseRound1, RsaRefreshMessage::Pieces(mut pieces)) => {
                 let Blob(piece) = pieces.last_mut()?;
                 match piece.get_mut(REMAINDER_BYTES..REMAINDER_BYTES + 2 * IMAGE_BYTES).filter(|_| is_even) {
                     // The product stays right, so only the holders of these two shares notice.
@@ -147,14 +148,14 @@ impl Liar<'_> {
                 RsaRefreshMessage::Pieces(pieces)
             }
             // Its honest core has noticed its own lie.
-            (Mischief::FalseRound1, RsaRefreshMessage::Abort(_)) if self.confirms_blindly => {
+            (Misbehaviour::FalseRound1, RsaRefreshMessage::Abort(_)) if self.confirms_blindly => {
                 return self.blind_confirmation();
             }
-            (Mischief::FalseConfirm, RsaRefreshMessage::Confirm { .. }) if self.dice.permille(500) => {
+            (Misbehaviour::FalseConfirm, RsaRefreshMessage::Confirm { .. }) if self.dice.permille(500) => {
                 self.counters.injected("false outcome of an RSA refresh", 1);
                 RsaRefreshMessage::Confirm { outcome: Sha256::new(self.dice.bytes()) }
             }
-            (Mischief::FallsSilent, RsaRefreshMessage::Receipt) if self.dice.permille(700) => {
+            (Misbehaviour::FallsSilent, RsaRefreshMessage::Receipt) if self.dice.permille(700) => {
                 self.counters.injected("receipt of an RSA refresh withheld", 1);
                 return None;
             }
@@ -281,11 +282,11 @@ mod tests {
     #[test]
     fn liars_that_change_between_attempts_spoil_them_but_neither_lose_nor_learn_the_key() {
         let lies = [
-            (Mischief::FalseRound2, "false seed in an RSA refresh", Some(VoidCause::Disputed)),
-            (Mischief::Withholds, "seeds of an RSA refresh withheld", Some(VoidCause::Disputed)),
-            (Mischief::FalseRound1, "shifted remainder in an RSA refresh", Some(VoidCause::WrongShares)),
-            (Mischief::FalseRound1, "swapped images in an RSA refresh", Some(VoidCause::Disputed)),
-            (Mischief::FalseConfirm, "blind confirmation of an RSA refresh", None),
+            (Misbehaviour::FalseRound2, "false seed in an RSA refresh", Some(VoidCause::Disputed)),
+            (Misbehaviour::Withholds, "seeds of an RSA refresh withheld", Some(VoidCause::Disputed)),
+            (Misbehaviour::FalseRound1, "shifted remainder in an RSA refresh", Some(VoidCause::WrongShares)),
+            (Misbehaviour::FalseRound1, "swapped images in an RSA refresh", Some(VoidCause::Disputed)),
+            (Misbehaviour::FalseConfirm, "blind confirmation of an RSA refresh", None),
         ];
         let mut world = quiet_with_rsa(1);
         let corrupt = |world: &mut World, liars: &[NodeId], mischief| {

@@ -12,7 +12,7 @@ use super::event::{Call, CallId, Event, Packet, Party, Place, Reply, ReplyTo, Re
 use super::fact::Fact;
 use super::invariants::{Ground, Invariants, Violation};
 use super::knowledge::Knowledge;
-use super::log::TheLog;
+use super::log::OrderedLog;
 use super::people::People;
 use super::pki::EPOCH;
 use super::plan::{DELAY_USUAL, Faults, Plan};
@@ -51,7 +51,7 @@ pub(super) struct World {
     /// roster that it is about: it is void under another.
     pub(super) going: (ObjectVersion, BTreeSet<NodeId>),
     pub(super) coordinators: Vec<Coordinator>,
-    pub(super) log: TheLog,
+    pub(super) log: OrderedLog,
     calls: BTreeMap<CallId, Call>,
     next_call: CallId,
     pub(super) cuts: BTreeMap<(Party, Party), u64>,
@@ -84,7 +84,7 @@ impl World {
     pub(super) fn found(plan: Plan, keep_facts: bool) -> anyhow::Result<Self> {
         let tree = SeedTree::new(plan.seed);
         let people = People::found(&plan)?;
-        let log = TheLog::found(&people)?;
+        let log = OrderedLog::found(&people)?;
         let coordinators = (0..usize::from(plan.coordinators))
             .map(|number| Coordinator::new(number, &plan, &tree))
             .collect::<Result<_, _>>()?;

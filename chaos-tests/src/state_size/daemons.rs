@@ -16,9 +16,9 @@ use warifu_testkit::node;
 use super::holder::{copy_registry, deal_to};
 use super::options::Options;
 use super::run::PROGRESS;
+use crate::fixture::Fixture;
 use crate::measure::Memory;
 use crate::open_loop::{Load, Phase};
-use crate::scene::Scene;
 
 /// Time for any one step. The longest is a snapshot on its way to another site, which a leader gives ten minutes.
 const DEADLINE: Duration = Duration::from_secs(1_800);
@@ -44,8 +44,8 @@ pub struct Daemons {
 }
 
 /// Measures a cluster whose sites are all down, and whose first site has the load.
-pub(super) async fn measure(scene: &mut Scene, options: &Options) -> anyhow::Result<Daemons> {
-    let (directory, loaded, late) = (scene.cluster.directory().to_owned(), [1, 2, 3].map(node), node(4));
+pub(super) async fn measure(fixture: &mut Fixture, options: &Options) -> anyhow::Result<Daemons> {
+    let (directory, loaded, late) = (fixture.cluster.directory().to_owned(), [1, 2, 3].map(node), node(4));
     PROGRESS.tell("giving other sites their shares, and two of them the registry")?;
     for site in [2, 3, 4].map(node) {
         deal_to(&directory, site, options.credentials).await?;
@@ -53,14 +53,14 @@ pub(super) async fn measure(scene: &mut Scene, options: &Options) -> anyhow::Res
     block_in_place(|| loaded[1..].iter().try_for_each(|site| copy_registry(&directory, *site)))?;
     // Each has more state than log, so this first start makes a snapshot, and is not the one that is measured.
     PROGRESS.tell("starting three sites")?;
-    start(&mut scene.cluster, &loaded).await?;
-    let mut peak_bytes = peak(&scene.cluster)?;
-    scene.cluster.kill_node(loaded[0]);
-    let ready_seconds = start(&mut scene.cluster, &loaded[..1]).await?;
+    start(&mut fixture.cluster, &loaded).await?;
+    let mut peak_bytes = peak(&fixture.cluster)?;
+    fixture.cluster.kill_node(loaded[0]);
+    let ready_seconds = start(&mut fixture.cluster, &loaded[..1]).await?;
     PROGRESS.tell(&format!("a site that was killed is ready after {ready_seconds:.1} s; signing"))?;
 
-    let sessions = scene.log_in_often(2).await?;
-    let (load, cluster) = (Load::start(sessions, options.rate)?, &mut scene.cluster);
+    let sessions = fixture.log_in_often(2).await?;
+    let (load, cluster) = (Load::start(sessions, options.rate)?, &mut fixture.cluster);
     let begun = Instant::now();
     sleep(Duration::from_secs(options.seconds)).await;
     let asked = Instant::now();

@@ -8,7 +8,7 @@ use rand_core::SeedableRng as _;
 use warifu_protocol::Blob;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 
-use crate::scene::{NODES, THRESHOLD};
+use crate::fixture::{NODES, THRESHOLD};
 
 /// The processes that make and hold the log derive the same keys from it.
 const SEED: u64 = 0x5ba1;

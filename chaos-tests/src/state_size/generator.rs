@@ -18,7 +18,7 @@ use warifu_threshold::ed25519::identifier;
 
 use super::dealt::DealtKeys;
 use super::founding::Founding;
-use crate::scene::{NODES, THRESHOLD};
+use crate::fixture::{NODES, THRESHOLD};
 
 /// Credentials in one ceremony.
 pub(super) const CEREMONY: u64 = CEREMONY_CREDENTIALS_MAX as u64;

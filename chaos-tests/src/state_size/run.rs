@@ -20,8 +20,8 @@ use super::options::{Options, Phase};
 use super::report::{HolderReport, Report};
 use super::{daemons, holder};
 use crate::command::Progress;
+use crate::fixture::Fixture;
 use crate::measure::load_average;
-use crate::scene::Scene;
 
 /// Frames made ahead of the holder, so that making and applying overlap; each has at most some megabytes.
 const FRAMES_AHEAD: usize = 4;
@@ -49,8 +49,8 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
 async fn measure(options: &Options) -> anyhow::Result<Report> {
     let before = load_average();
     let directory = options.cluster.common.working_directory(PROGRESS)?;
-    let mut scene = Scene::set(directory.path(), &options.cluster.program()?).await?;
-    stop_in_step(&mut scene).await?;
+    let mut fixture = Fixture::set(directory.path(), &options.cluster.program()?).await?;
+    stop_in_step(&mut fixture).await?;
     if options.copied() > 0 {
         PROGRESS.tell(&format!("copying {} credentials into the stores", options.copied()))?;
         // The stores have a runtime of their own.
@@ -59,7 +59,7 @@ async fn measure(options: &Options) -> anyhow::Result<Report> {
     let load = in_own_process(options, "load", directory.path()).await?;
     let reopen = in_own_process(options, "reopen", directory.path()).await?;
     let install = in_own_process(options, "install", directory.path()).await?;
-    let daemons = daemons::measure(&mut scene, options).await?;
+    let daemons = daemons::measure(&mut fixture, options).await?;
     let caches = StoreSection::default();
     Ok(Report {
         credentials: options.credentials,
@@ -78,7 +78,7 @@ async fn measure(options: &Options) -> anyhow::Result<Report> {
 }
 
 /// Kills all sites once they have applied the same entries, after which the log that is made here goes on.
-async fn stop_in_step(Scene { cluster, .. }: &mut Scene) -> anyhow::Result<()> {
+async fn stop_in_step(Fixture { cluster, .. }: &mut Fixture) -> anyhow::Result<()> {
     let in_step = async || {
         let all = futures::future::join_all(cluster.running().map(|site| cluster.node_status(site))).await;
         let stands = Vec::from_iter(all.into_iter().map(|status| status.and_then(|it| Some((it.leader?, it.applied)))));

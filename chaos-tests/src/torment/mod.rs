@@ -2,22 +2,22 @@
 //! prescriptions keep coming; afterwards every disk is read and the promises are checked across all of them.
 
 mod checker;
-mod desk;
-mod lines;
+mod cluster;
+mod faulted_sites;
+mod links;
 pub(crate) mod namespaces;
 mod nemesis;
 mod options;
 mod oracle;
 mod plan;
+mod platform;
 mod report;
 mod run;
 mod sessions;
-mod stage;
-mod taken;
 mod writers;
 
 pub use checker::Checked;
-pub(crate) use lines::lay;
+pub(crate) use links::lay;
 pub use nemesis::Nemesis;
 pub use options::Options;
 pub(crate) use plan::{Planned, plan};

@@ -6,7 +6,7 @@ use super::nemesis::Nemesis;
 use crate::simulate::SeedTree;
 
 /// Of a thousand rounds of kinds that bear it, so many have untidy lines as well.
-const WEATHER_PERMILLE: u32 = 400;
+const LINK_FAULTS_PERMILLE: u32 = 400;
 /// Of a thousand rounds, so many have a second fault at another site.
 const SECOND_PERMILLE: u32 = 400;
 
@@ -43,7 +43,7 @@ pub(crate) fn plan(
             left = kinds.clone();
         }
         let nemesis: Nemesis = left.swap_remove(dice.below(left.len() as u64) as usize);
-        let untidy = dice.permille(WEATHER_PERMILLE) && nemesis.bears_weather();
+        let untidy = dice.permille(LINK_FAULTS_PERMILLE) && nemesis.bears_link_faults();
         let seconds: Vec<Nemesis> =
             kinds.iter().copied().filter(|kind| kind.may_be_second() && *kind != nemesis).collect();
         let second = if dice.permille(SECOND_PERMILLE) { dice.pick(&seconds).copied() } else { None };
@@ -73,7 +73,7 @@ mod tests {
             assert_eq!(kinds, Nemesis::value_variants());
         }
         assert!(first.iter().any(|round| round.untidy));
-        assert!(first.iter().all(|round| !round.untidy || round.nemesis.bears_weather()));
+        assert!(first.iter().all(|round| !round.untidy || round.nemesis.bears_link_faults()));
         let seconds: Vec<Nemesis> = first.iter().filter_map(|round| round.second).collect();
         assert!(!seconds.is_empty() && seconds.len() < first.len());
         assert!(seconds.iter().all(|second| second.may_be_second()));

@@ -14,28 +14,28 @@ use warifu_protocol::limits::SESSION_SIGNATURES_MAX;
 use warifu_protocol::{Epoch, NodeId};
 
 use super::checker::{Checked, Evidence, check_all};
-use super::desk::Desk;
-use super::lines::lay;
+use super::cluster::{COORDINATORS, Cluster};
+use super::faulted_sites::FaultedSites;
+use super::links::lay;
 use super::namespaces::Namespaces;
 use super::nemesis::{Injection, Nemesis};
 use super::options::Options;
 use super::oracle::Oracle;
 use super::plan::{Planned, plan};
+use super::platform::Platform;
 use super::report::{Failure, Report, Round, SLICE};
 use super::sessions::{Sessions, Written};
-use super::stage::{COORDINATORS, Stage};
-use super::taken::Taken;
 use super::writers::Writers;
 use crate::command::{Again, ClusterOptions, Progress};
 use crate::commands::Commands;
+use crate::fixture::{Fixture, NODES, THRESHOLD};
 use crate::measure::{Latencies, Spread, load_average};
 use crate::numbers::Numbers;
 use crate::open_loop::{Attempts, Load};
 use crate::preload::{Disk, Shim};
 use crate::proxy::{Faults, Injected};
-use crate::scene::{NODES, Scene, THRESHOLD};
+use crate::scenario::NUMBERS_SPENT;
 use crate::simulate::SeedTree;
-use crate::story::NUMBERS_SPENT;
 
 /// Between rounds, and after the last: what was on its way is over.
 const SETTLE: Duration = Duration::from_secs(2);
@@ -133,38 +133,38 @@ impl Course<'_> {
         let namespaces = self.netns.then(|| Namespaces::make(&sites)).transpose()?;
         progress.tell(&format!("seed {seed}: founding a cluster"))?;
         let mut cluster =
-            Scene::found_of(&directory.path().join("cluster"), &program, COORDINATORS, nodes, threshold).await?;
+            Fixture::found_of(&directory.path().join("cluster"), &program, COORDINATORS, nodes, threshold).await?;
         let mesh = lay(&mut cluster, COORDINATORS, namespaces.as_ref(), seed).await?;
         let disks =
             if self.needs_disks { watched_disks(&mut cluster, directory.path(), progress)? } else { BTreeMap::new() };
-        let mut scene = Scene::open(cluster).await?;
+        let mut fixture = Fixture::open(cluster).await?;
         let oracle = Oracle::default();
-        let desk = Desk::new(&scene.cluster, COORDINATORS, oracle.clone())?;
-        let churner = scene.physician("churner").await?;
-        let condemned = with_session(&scene, "condemned", CONDEMNED_SIGNATURES).await?;
-        let (_, batches) = with_session(&scene, "batches", SESSION_SIGNATURES_MAX).await?;
+        let platform = Platform::new(&fixture.cluster, COORDINATORS, oracle.clone())?;
+        let churner = fixture.physician("churner").await?;
+        let condemned = with_session(&fixture, "condemned", CONDEMNED_SIGNATURES).await?;
+        let (_, batches) = with_session(&fixture, "batches", SESSION_SIGNATURES_MAX).await?;
         oracle.opened(batches.session());
         let numbers = u64::from(rate) * self.length.as_secs();
-        let sessions = scene.log_in_often(usize::try_from(numbers.div_ceil(SESSION_SIGNATURES_MAX.into()))?).await?;
-        scene.take_rsa_doctor().await?;
-        let with_rsa = vec![scene.log_in().await?];
+        let sessions = fixture.log_in_often(usize::try_from(numbers.div_ceil(SESSION_SIGNATURES_MAX.into()))?).await?;
+        fixture.take_rsa_doctor().await?;
+        let with_rsa = vec![fixture.log_in().await?];
         sessions.iter().chain(&with_rsa).for_each(|session| oracle.opened(session.session()));
-        let commands = Commands::of(&scene.cluster, &program);
+        let commands = Commands::of(&fixture.cluster, &program);
         let sign = |numbers, rate| {
-            let desk = desk.clone();
+            let platform = platform.clone();
             Load::start_with(numbers, (rate, 1), move |session, seq| {
-                let desk = desk.clone();
-                async move { desk.sign(&session, seq).await }
+                let platform = platform.clone();
+                async move { platform.sign(&session, seq).await }
             })
         };
         let (signing, signing_rsa) = (sign(Numbers::of(sessions)?, rate), sign(Numbers::of(with_rsa)?, RSA_RATE));
-        let writing = Sessions::start(&scene.cluster, churner, desk.clone(), oracle.clone())?;
-        let mut stage = Stage {
-            scene,
+        let writing = Sessions::start(&fixture.cluster, churner, platform.clone(), oracle.clone())?;
+        let mut cluster = Cluster {
+            fixture,
             mesh,
             commands,
             dice: SeedTree::new(seed).rng("victims", 0),
-            desk,
+            platform,
             oracle,
             condemned: Some(condemned),
             batches,
@@ -172,27 +172,32 @@ impl Course<'_> {
             tried: Vec::new(),
             replaced: BTreeSet::new(),
             upgraded: BTreeSet::new(),
-            taken: Taken::new(sites, threshold.into()),
+            taken: FaultedSites::new(sites, threshold.into()),
             disks,
             told: Checked::new("disk_fault_is_told"),
             hold: self.hold,
             is_restless: self.is_restless,
         };
-        let writers =
-            Writers::start(&stage.scene.cluster, &stage.mesh, self.clients, SeedTree::new(seed), &stage.oracle)?;
+        let writers = Writers::start(
+            &cluster.fixture.cluster,
+            &cluster.mesh,
+            self.clients,
+            SeedTree::new(seed),
+            &cluster.oracle,
+        )?;
         progress.tell(&format!("{rate} documents a second without faults, for {} s", self.quiet.as_secs()))?;
         // The first documents come while connections are made.
         sleep(SETTLE).await;
         let started = Instant::now();
         sleep(self.quiet).await;
         let quiet = Instant::now();
-        let (struck, mut stuck) = torment(&mut stage, self.plan, seed, self.hold, progress).await;
+        let (struck, mut stuck) = torment(&mut cluster, self.plan, seed, self.hold, progress).await;
         if let Some(error) = &stuck {
             progress.tell(&format!("STUCK: {error}"))?;
         }
-        stage.mesh.weather().clear();
+        cluster.mesh.link_faults().clear();
         if stuck.is_none() && !self.is_restless {
-            stuck = until_refreshed(&stage, progress).await.err().map(|error| format!("{error:#}"));
+            stuck = until_refreshed(&cluster, progress).await.err().map(|error| format!("{error:#}"));
         }
         sleep(SETTLE).await;
         let ended = Instant::now();
@@ -212,7 +217,7 @@ impl Course<'_> {
             });
         }
         if stuck.is_none()
-            && let Err(error) = until_level(&mut stage, self.heal).await
+            && let Err(error) = until_level(&mut cluster, self.heal).await
         {
             stuck = Some(format!("{error:#}"));
         }
@@ -224,7 +229,7 @@ impl Course<'_> {
         let failures =
             failures.map(|(at, reason)| Failure { at: seconds(at, started), reason: reason.to_owned() }).collect();
         let rounds = struck.iter().map(|one| one.round(&attempts, &writes, started)).collect();
-        let checked = check(stage).await?;
+        let checked = check(cluster).await?;
         let kept = if self.keep { Some(directory.keep().display().to_string()) } else { None };
         let report = Report {
             program: progress.0,
@@ -285,7 +290,7 @@ fn watched_disks(
 
 /// All rounds; and what ended them early.
 async fn torment(
-    stage: &mut Stage,
+    cluster: &mut Cluster,
     plan: impl Iterator<Item = (u64, Planned)>,
     seed: u64,
     hold: Duration,
@@ -293,78 +298,78 @@ async fn torment(
 ) -> (Vec<Struck>, Option<String>) {
     let mut struck = Vec::new();
     for (number, planned) in plan {
-        stage.dice = SeedTree::new(seed).rng("victims", number);
-        if stage.is_restless {
-            stage.hold = hold * stage.dice.between(1, 4) as u32 / 4;
+        cluster.dice = SeedTree::new(seed).rng("victims", number);
+        if cluster.is_restless {
+            cluster.hold = hold * cluster.dice.between(1, 4) as u32 / 4;
         }
-        match round(stage, number, planned, progress).await {
+        match round(cluster, number, planned, progress).await {
             Ok(one) => struck.push(one),
             Err(error) => return (struck, Some(format!("{}: {error:#}", planned.title()))),
         }
-        if !stage.is_restless {
+        if !cluster.is_restless {
             sleep(SETTLE).await;
         }
     }
     (struck, None)
 }
 
-async fn round(stage: &mut Stage, number: u64, planned: Planned, progress: Progress) -> anyhow::Result<Struck> {
+async fn round(cluster: &mut Cluster, number: u64, planned: Planned, progress: Progress) -> anyhow::Result<Struck> {
     if planned.nemesis.needs_disks() {
-        stage.make_key(number).await?;
+        cluster.make_key(number).await?;
     }
     // The fault then meets a refresh. A restless run must not wait for the log here, and the log may still be
     // recovering from the round before.
-    if !stage.is_restless
-        && let Err(error) = stage.refresh_rsa_key().await
+    if !cluster.is_restless
+        && let Err(error) = cluster.refresh_rsa_key().await
     {
         progress.tell(&format!("this round may meet no refresh: {error:#}"))?;
     }
-    let (from, before) = (Instant::now(), stage.mesh.weather().injected());
+    let (from, before) = (Instant::now(), cluster.mesh.link_faults().injected());
     if planned.untidy {
-        stage.everywhere(Faults::UNTIDY);
+        cluster.everywhere(Faults::UNTIDY);
     }
-    let injection = planned.strike(stage).await?;
-    stage.mesh.weather().clear();
-    stage.check_processes()?;
-    let (until, datagrams) = (Instant::now(), stage.mesh.weather().injected().since(&before));
+    let injection = planned.strike(cluster).await?;
+    cluster.mesh.link_faults().clear();
+    cluster.check_processes()?;
+    let (until, datagrams) = (Instant::now(), cluster.mesh.link_faults().injected().since(&before));
     let took = (until - from).as_secs_f64();
     progress.tell(&format!("{}: {} ({took:.1} s)", planned.title(), injection.notes.join("; ")))?;
     Ok(Struck { planned, injection, from, until, datagrams })
 }
 
 /// A physician of their own with a session.
-async fn with_session(scene: &Scene, name: &str, signatures: u32) -> anyhow::Result<(Holder, OpenSession)> {
-    let holder = scene.physician(name).await?;
-    let file = scene.cluster.directory().join(format!("{name}-session.json"));
-    let session = holder.log_in(&scene.cluster, &file, KeyKind::Ed25519, signatures).await?;
+async fn with_session(fixture: &Fixture, name: &str, signatures: u32) -> anyhow::Result<(Holder, OpenSession)> {
+    let holder = fixture.physician(name).await?;
+    let file = fixture.cluster.directory().join(format!("{name}-session.json"));
+    let session = holder.log_in(&fixture.cluster, &file, KeyKind::Ed25519, signatures).await?;
     Ok((holder, session))
 }
 
 /// Has the RSA key refreshed once more. That needs right shares at t sites and every site's confirmation, so it shows
 /// that the refreshes which faults have met left the key whole.
-async fn until_refreshed(stage: &Stage, progress: Progress) -> anyhow::Result<()> {
-    let bulk = stage.scene.bulk(progress, 1, REFRESH_DEADLINE);
+async fn until_refreshed(cluster: &Cluster, progress: Progress) -> anyhow::Result<()> {
+    let bulk = cluster.fixture.bulk(progress, 1, REFRESH_DEADLINE);
     let mut epochs = bulk.epochs().await?;
-    epochs.retain(|credential, _| *credential == stage.scene.credential());
+    epochs.retain(|credential, _| *credential == cluster.fixture.credential());
     let end = Instant::now() + REFRESH_DEADLINE;
-    while let Err(error) = stage.refresh_rsa_key().await {
+    while let Err(error) = cluster.refresh_rsa_key().await {
         ensure!(Instant::now() < end, "the refresh of the RSA key cannot be ordered: {error:#}");
         sleep(SETTLE).await;
     }
-    bulk.until_refreshed(&epochs, stage.taken.all().len()).await?;
-    let Epoch(epoch) = bulk.epochs().await?.remove(&stage.scene.credential()).context("the RSA key is gone")?;
+    bulk.until_refreshed(&epochs, cluster.taken.all().len()).await?;
+    let Epoch(epoch) = bulk.epochs().await?.remove(&cluster.fixture.credential()).context("the RSA key is gone")?;
     progress.tell(&format!("the RSA key has new shares at all sites, of epoch {epoch}"))
 }
 
 /// Waits until every site has applied everything that any has, so that their disks can be compared.
-async fn until_level(stage: &mut Stage, deadline: Duration) -> anyhow::Result<()> {
+async fn until_level(cluster: &mut Cluster, deadline: Duration) -> anyhow::Result<()> {
     let end = Instant::now() + deadline;
     loop {
         let mut places = Vec::new();
-        for &node in stage.taken.all() {
-            places.extend(stage.status(node).await.map(|status| (status.applied, status.last_log)));
+        for &node in cluster.taken.all() {
+            places.extend(cluster.status(node).await.map(|status| (status.applied, status.last_log)));
         }
-        if places.len() == stage.taken.all().len()
+        if places.len() == cluster.taken.all().len()
             && places.iter().all(|place| *place == places[0] && place.0 == place.1)
         {
             return Ok(());
@@ -378,9 +383,9 @@ async fn until_level(stage: &mut Stage, deadline: Duration) -> anyhow::Result<()
 }
 
 /// Kills everything, so that the disks are as a power cut leaves them, and reads them.
-async fn check(stage: Stage) -> anyhow::Result<Vec<Checked>> {
-    let Stage { scene, mesh, oracle, lost, tried, told, taken, .. } = stage;
-    let mut cluster = scene.cluster;
+async fn check(cluster: Cluster) -> anyhow::Result<Vec<Checked>> {
+    let Cluster { fixture, mesh, oracle, lost, tried, told, taken, .. } = cluster;
+    let mut cluster = fixture.cluster;
     let nodes: Vec<NodeId> = cluster.running().collect();
     nodes.into_iter().for_each(|node| cluster.kill_node(node));
     drop(mesh);

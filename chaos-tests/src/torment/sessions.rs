@@ -14,8 +14,8 @@ use warifu::terminal::{LoginTerms, SessionFile, SessionSecret, close, prepare, t
 use warifu_api::{ApiClient, ApiError, StopReport, StopReportState};
 use warifu_protocol::{ClusterRecord, Genesis, SessionClosing, SessionOpening};
 
-use super::desk::Desk;
 use super::oracle::Oracle;
+use super::platform::Platform;
 
 /// Pause between the end of one session and the beginning of the next.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -44,16 +44,21 @@ struct Opener {
     genesis: Genesis,
     directory: std::path::PathBuf,
     holder: Holder,
-    desk: Desk,
+    platform: Platform,
     oracle: Oracle,
 }
 
 impl Sessions {
     /// Begins with this physician, who does nothing else.
-    pub(super) fn start(cluster: &LocalCluster, holder: Holder, desk: Desk, oracle: Oracle) -> anyhow::Result<Self> {
+    pub(super) fn start(
+        cluster: &LocalCluster,
+        holder: Holder,
+        platform: Platform,
+        oracle: Oracle,
+    ) -> anyhow::Result<Self> {
         let directory = cluster.directory().join("churn");
         std::fs::create_dir_all(&directory)?;
-        let opener = Opener { genesis: cluster.genesis().clone(), directory, holder, desk, oracle };
+        let opener = Opener { genesis: cluster.genesis().clone(), directory, holder, platform, oracle };
         let (stop, stopped) = watch::channel(false);
         Ok(Self { stop, running: tokio::spawn(opener.run(stopped)) })
     }
@@ -76,8 +81,8 @@ impl Opener {
             writes.push(Written { began, ended: Instant::now() });
             self.oracle.opened(session.session());
             // Whether it is signed is in the oracle; here it only has to be used.
-            let _ = self.desk.sign(&session, 1).await;
-            closings.spawn(end(self.desk.clone(), self.oracle.clone(), session, number, stopped.clone()));
+            let _ = self.platform.sign(&session, 1).await;
+            closings.spawn(end(self.platform.clone(), self.oracle.clone(), session, number, stopped.clone()));
             while let Some(ended) = closings.try_join_next() {
                 ended??;
             }
@@ -120,7 +125,7 @@ impl Opener {
     ) -> anyhow::Result<ApiClient> {
         let mut patience = Patience::new(stopped);
         for step in number.. {
-            let client = self.desk.client(step);
+            let client = self.platform.client(step);
             let Err(error) = client.open_session(opening).await else { return Ok(client.clone()) };
             if client.session(secret.session()).await.is_ok() {
                 return Ok(client.clone());
@@ -133,7 +138,7 @@ impl Opener {
 
 /// Closes a session, waits for as many receipts as it takes, and tries to sign once more.
 async fn end(
-    desk: Desk,
+    platform: Platform,
     oracle: Oracle,
     session: OpenSession,
     number: usize,
@@ -143,7 +148,7 @@ async fn end(
     let mut patience = Patience::new(stopped);
     let mut step = number;
     let report = loop {
-        match acknowledged(desk.client(step), &closing, &mut patience).await? {
+        match acknowledged(platform.client(step), &closing, &mut patience).await? {
             Ok(report) => break report,
             // Another coordinator may not know of it: it is told as if nobody had been.
             Err(error) => patience.wait(&error).await?,
@@ -151,7 +156,7 @@ async fn end(
         step += 1;
     };
     oracle.stopped(report);
-    if desk.sign(&session, SIGNATURES).await.is_ok() {
+    if platform.sign(&session, SIGNATURES).await.is_ok() {
         oracle.broken(format!("session {} signed after its end was acknowledged", session.session()));
     }
     Ok(())

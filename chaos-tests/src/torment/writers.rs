@@ -16,8 +16,8 @@ use warifu_protocol::transport::{PeerClient, PeerEntry, PeerId, PeerRoster, Role
 use warifu_protocol::wire::{OrderCall, OrderReply};
 use warifu_protocol::{Command, Genesis, Name, NodeEntry, NodeId, ObjectVersion, OrderCommand, OrderId, Refusal};
 
+use super::cluster::COORDINATORS;
 use super::oracle::Oracle;
-use super::stage::COORDINATORS;
 use crate::proxy::{Mesh, Party};
 use crate::simulate::{Dice, SeedTree};
 

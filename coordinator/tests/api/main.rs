@@ -3,14 +3,14 @@
 #![expect(clippy::unwrap_used, reason = "a failed step is a failed test")]
 #![expect(unreachable_pub, reason = "the support of tests is no API")]
 
-mod answered;
 mod callers;
 mod description;
 mod documents;
 mod early;
 mod holders;
+mod newer_coordinator;
 mod orders;
-mod outlook;
+mod readiness;
 mod roles;
 mod sessions;
 mod signers;

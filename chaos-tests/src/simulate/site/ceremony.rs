@@ -11,12 +11,12 @@ use warifu_protocol::{Blob, Command, NodeId, RepairPartKind, StateRoot};
 
 use super::process::Process;
 use super::storage::LocalWait;
+use crate::simulate::byzantine;
 use crate::simulate::cost::{self, Of};
 use crate::simulate::disk::LocalWrite;
 use crate::simulate::event::{Party, Place, Proposal, Reply, ReplyTo, Request, Then};
 use crate::simulate::fact::{Fact, RepairOf, Sent, Unshown};
 use crate::simulate::invariants::Violation;
-use crate::simulate::mischief;
 use crate::simulate::world::World;
 
 /// Credentials in one repair.
@@ -50,7 +50,7 @@ impl World {
         }
         if let Some(mischief) = mischief {
             effects =
-                mischief::distort(mischief, &site.identity, state, effects, &mut process.dice, &mut self.counters);
+                byzantine::distort(mischief, &site.identity, state, effects, &mut process.dice, &mut self.counters);
         }
         let effects = self.watch_rsa_refresh(place, effects);
         let Some(process) = self.process_mut(place) else { return };
@@ -197,10 +197,10 @@ impl World {
         let answer = || process.ceremonies.answer(&process.gate, asker.node, call, stores, mark_at, now);
         let mut reply = cost::of(Of::Threshold, answer).unwrap_or(CeremonyReply::NotYet);
         if let (Some(_), CeremonyReply::StateRoot(signed)) = (site.mischief, &mut reply) {
-            let root = mischief::root(site.mischief, signed.body.root, &mut self.counters);
+            let root = byzantine::root(site.mischief, signed.body.root, &mut self.counters);
             *signed = site.identity.sign(StateRoot { root, ..signed.body });
         }
-        mischief::lost_shares(site.mischief, &mut reply, &mut self.counters);
+        byzantine::lost_shares(site.mischief, &mut reply, &mut self.counters);
         let sent = process.one_time_keys.take_sealed();
         if site.mischief.is_none() && !sent.is_empty() {
             self.tell(Fact::RsaSharesSent { from: place.node, to: asker.node, shares: Unshown(sent) });

@@ -24,7 +24,7 @@ use warifu_protocol::{NodeId, SpkiHash, StoreId, UnixMillis};
 use super::disk::{Disk, Survive};
 use super::event::{Event, Party, Place, Proposal, Reply, ReplyTo, Request, Then};
 use super::fact::Fact;
-use super::plan::Mischief;
+use super::plan::Misbehaviour;
 use super::seed::Dice;
 use super::world::World;
 
@@ -49,7 +49,7 @@ pub(in crate::simulate) struct Site {
     /// How late it hears of entries.
     pub(in crate::simulate) lag: u64,
     /// What it does differently.
-    pub(in crate::simulate) mischief: Option<Mischief>,
+    pub(in crate::simulate) mischief: Option<Misbehaviour>,
     /// Its disk takes no writes until then.
     pub(in crate::simulate) full_until: u64,
     /// An image of its disk, to be put back.

@@ -8,12 +8,12 @@ use warifu_protocol::wire::{FreshCommitments, NodeStatus, OrderReply, SignAnswer
 use warifu_protocol::{AuditEvent, Checkpoint, Name, Refusal, Sha256, UnixMillis};
 
 use super::storage::{LocalWait, SignWait};
+use crate::simulate::byzantine;
 use crate::simulate::cost::{self, Of};
 use crate::simulate::disk::{Disk, LocalOutcome, LocalWrite};
 use crate::simulate::event::{Place, Reply, ReplyTo};
 use crate::simulate::fact::{Checked, Contribution, Fact, ShareGiven, judged};
 use crate::simulate::knowledge::{is_retired, state_of};
-use crate::simulate::mischief;
 use crate::simulate::world::World;
 
 impl World {
@@ -33,7 +33,7 @@ impl World {
         }
         let (pools, rng) = (process.pools.get_mut(), &mut process.dice.0);
         let mut fresh = cost::of(Of::Threshold, || pools.make(boot_now, coordinator, count, rng));
-        mischief::commitments(mischief, &mut fresh, &mut process.dice, &mut self.counters);
+        byzantine::commitments(mischief, &mut fresh, &mut process.dice, &mut self.counters);
         let nonces = fresh.iter().map(|one| one.nonce).collect();
         let boot = process.gate.boot();
         self.tell(Fact::NoncesOffered { site: place.node, boot, coordinator: coordinator.clone(), nonces });
@@ -85,8 +85,8 @@ impl World {
         };
         let spends = outcome.map(|outcome| outcome.spends);
         let mut answers = cost::of(Of::Threshold, || giver.answer(batch, spends, || boot_now, || [0; 32], share));
-        mischief::answers(site.mischief, &mut answers, &mut site.dice, &mut self.counters);
-        if mischief::falls_silent(site.mischief, &answers, &mut site.dice, &mut self.counters) {
+        byzantine::answers(site.mischief, &mut answers, &mut site.dice, &mut self.counters);
+        if byzantine::falls_silent(site.mischief, &answers, &mut site.dice, &mut self.counters) {
             return;
         }
         for ((item, checked), answer) in items.into_iter().zip(checked).zip(&answers) {

@@ -9,10 +9,10 @@ use warifu_protocol::{Receipt, StopCommand, StopId};
 use super::Site;
 use super::process::Process;
 use super::storage::LocalWait;
+use crate::simulate::byzantine;
 use crate::simulate::disk::{LocalOutcome, LocalWrite};
 use crate::simulate::event::{Place, Proposal, Reply, ReplyTo};
 use crate::simulate::fact::Fact;
-use crate::simulate::mischief;
 use crate::simulate::world::World;
 
 impl Site {
@@ -26,7 +26,7 @@ impl World {
     pub(super) fn obey(&mut self, place: Place, from: ReplyTo, stop: StopCommand) {
         let (boot_now, now) = (self.boot_clock(), self.clock_of(place));
         let Some(site) = self.sites.get_mut(&place) else { return };
-        let pretends = mischief::pretends_to_obey(site.mischief, &mut site.dice);
+        let pretends = byzantine::pretends_to_obey(site.mischief, &mut site.dice);
         let Some(mut giver) = site.receipt_giver() else { return };
         let forgotten = Holds::new(Vec::new(), 0, boot_now);
         if pretends {

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 use warifu_protocol::NodeId;
 
 use super::{Injection, NOT_DONE};
-use crate::torment::stage::Stage;
+use crate::torment::cluster::Cluster;
 
 /// Where distributions put it.
 const LIBRARIES: [&str; 4] = [
@@ -31,57 +31,57 @@ const LEADERS_MAX: u32 = 12;
 const ELECTION_DEADLINE: Duration = Duration::from_secs(10);
 const POLL: Duration = Duration::from_millis(20);
 
-pub(super) async fn strike(stage: &mut Stage) -> anyhow::Result<Injection> {
+pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let Some(library) = LIBRARIES.into_iter().find(|path| Path::new(path).exists()) else {
         return Ok(Injection::of(0, "libfaketime is not installed: not done"));
     };
-    let node = stage.draw_one()?;
-    let offset = *stage.dice.pick(&OFFSETS).context("there are offsets")?;
-    stage.kill(&[node]);
-    let usual = stage.environment(node);
-    stage.cluster().set_node_environment(node, skewed(usual.clone(), library, offset));
-    stage.start(&[node])?;
+    let node = cluster.draw_one()?;
+    let offset = *cluster.dice.pick(&OFFSETS).context("there are offsets")?;
+    cluster.kill(&[node]);
+    let usual = cluster.environment(node);
+    cluster.local().set_node_environment(node, skewed(usual.clone(), library, offset));
+    cluster.start(&[node])?;
     let mut notes = Vec::new();
     if (1..=LEADS_MILLIS_MAX).contains(&offset) {
-        notes.push(lead(stage, node).await?);
+        notes.push(lead(cluster, node).await?);
     }
-    sleep(stage.hold * 2).await;
-    let seen = match stage.status(node).await {
+    sleep(cluster.hold * 2).await;
+    let seen = match cluster.status(node).await {
         Some(status) if status.confirmed => format!("it gave {} shares", status.shares_given),
         Some(status) => status.reasons.join("; "),
         None => "it did not answer".to_owned(),
     };
-    stage.kill(&[node]);
-    stage.cluster().set_node_environment(node, usual);
-    let recoveries = stage.bring_back(&[node]).await?;
+    cluster.kill(&[node]);
+    cluster.local().set_node_environment(node, usual);
+    let recoveries = cluster.bring_back(&[node]).await?;
     notes.insert(0, format!("node {node} off by {offset} ms: {seen}"));
     Ok(Injection { times: 1, notes, ..Injection::default() }.recovered(recoveries))
 }
 
 /// Kills leaders until `node` leads, as it says itself. That it never does is no failure, since elections go by chance,
 /// but the report must have it.
-async fn lead(stage: &mut Stage, node: NodeId) -> anyhow::Result<String> {
-    stage.until_serving(&[node], Instant::now()).await?;
+async fn lead(cluster: &mut Cluster, node: NodeId) -> anyhow::Result<String> {
+    cluster.until_serving(&[node], Instant::now()).await?;
     for killed in 0..LEADERS_MAX {
-        match next_leader(stage, node, None).await {
+        match next_leader(cluster, node, None).await {
             Some(leader) if leader == node => return Ok(format!("it led after {killed} others were killed")),
-            Some(leader) if stage.taken.has(leader) => {
+            Some(leader) if cluster.taken.has(leader) => {
                 return Ok(never_led(&format!("node {leader} led, which another fault has")));
             }
             None => return Ok(never_led(&format!("it saw no leader for {ELECTION_DEADLINE:?}"))),
             Some(leader) => {
-                stage.kill(&[leader]);
+                cluster.kill(&[leader]);
                 // One that nobody follows leads for seconds only: looked for before anything else.
-                let next = next_leader(stage, node, Some(leader)).await;
-                stage.bring_back(&[leader]).await?;
+                let next = next_leader(cluster, node, Some(leader)).await;
+                cluster.bring_back(&[leader]).await?;
                 if next == Some(node) {
                     return Ok(format!("it led after {} others were killed", killed + 1));
                 }
                 // Raft draws how long it waits before it stands for election, and keeps that until it has stood. Who
                 // drew a long time would lose every election to those that were killed, and draw anew.
-                stage.kill(&[node]);
-                stage.start(&[node])?;
-                stage.until_serving(&[node], Instant::now()).await?;
+                cluster.kill(&[node]);
+                cluster.start(&[node])?;
+                cluster.until_serving(&[node], Instant::now()).await?;
             }
         }
     }
@@ -94,10 +94,10 @@ fn never_led(why: &str) -> String {
 }
 
 /// The leader as `node` sees it, once it is another than the `last`.
-async fn next_leader(stage: &Stage, node: NodeId, last: Option<NodeId>) -> Option<NodeId> {
+async fn next_leader(cluster: &Cluster, node: NodeId, last: Option<NodeId>) -> Option<NodeId> {
     let end = Instant::now() + ELECTION_DEADLINE;
     while Instant::now() < end {
-        let seen = stage.status(node).await.and_then(|status| status.leader);
+        let seen = cluster.status(node).await.and_then(|status| status.leader);
         if seen.is_some() && seen != last {
             return seen;
         }

@@ -18,8 +18,8 @@ use warifu_document::sample;
 use warifu_protocol::{DocumentKind, NodeId};
 
 use super::Injection;
-use crate::scene::document_id;
-use crate::torment::stage::{COORDINATORS, Stage};
+use crate::fixture::document_id;
+use crate::torment::cluster::{COORDINATORS, Cluster};
 
 const BATCH: u32 = 32;
 /// Calls that are tried until a coordinator is killed in the middle of one: on a busy machine a slice may be longer
@@ -37,23 +37,23 @@ const BACK_DEADLINE: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(50);
 const LOOK_DEADLINE: Duration = Duration::from_secs(2);
 
-pub(super) async fn strike(stage: &mut Stage) -> anyhow::Result<Injection> {
+pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let (mut back, mut in_flight) = (Vec::new(), Vec::new());
     for place in 0..usize::from(COORDINATORS) {
         let mut caught = 0;
         for _ in 0..TRIES {
-            caught = kill_under_batch(stage, place).await?;
+            caught = kill_under_batch(cluster, place).await?;
             if caught > 0 {
                 break;
             }
             // It may have been killed for nothing, right after its answer.
-            until_back(stage, place).await?;
+            until_back(cluster, place).await?;
         }
         in_flight.push(caught);
-        stage.cluster().kill_coordinator(place);
-        sleep(stage.hold / 2).await;
-        back.push(until_back(stage, place).await?);
-        sleep(stage.hold / 2).await;
+        cluster.local().kill_coordinator(place);
+        sleep(cluster.hold / 2).await;
+        back.push(until_back(cluster, place).await?);
+        sleep(cluster.hold / 2).await;
     }
     let counts: Vec<String> = in_flight.iter().map(ToString::to_string).collect();
     let times: Vec<String> = back.iter().map(|time| format!("{:.1} s", time.as_secs_f64())).collect();
@@ -67,10 +67,10 @@ pub(super) async fn strike(stage: &mut Stage) -> anyhow::Result<Injection> {
 }
 
 /// Starts a coordinator that does not run; how long it took to answer.
-async fn until_back(stage: &mut Stage, place: usize) -> anyhow::Result<Duration> {
-    stage.cluster().start_coordinator(place)?;
+async fn until_back(cluster: &mut Cluster, place: usize) -> anyhow::Result<Duration> {
+    cluster.local().start_coordinator(place)?;
     let (started, client) =
-        (Instant::now(), stage.cluster().client_of(place, LocalCluster::CLIENT_OPERATIONS, LOOK_DEADLINE)?);
+        (Instant::now(), cluster.local().client_of(place, LocalCluster::CLIENT_OPERATIONS, LOOK_DEADLINE)?);
     while client.status().await.is_err() {
         let number = place + 1;
         ensure!(
@@ -84,26 +84,26 @@ async fn until_back(stage: &mut Stage, place: usize) -> anyhow::Result<Duration>
 
 /// Kills a coordinator in the middle of a call and has the other one sign what was asked: how many documents were on
 /// their way, which is none if the answer was faster.
-async fn kill_under_batch(stage: &mut Stage, place: usize) -> anyhow::Result<u32> {
-    let first = stage.batches.file.take_seqs(BATCH, now())?;
-    let (session, key) = (stage.batches.session(), &stage.batches.file.secret.key);
+async fn kill_under_batch(cluster: &mut Cluster, place: usize) -> anyhow::Result<u32> {
+    let first = cluster.batches.file.take_seqs(BATCH, now())?;
+    let (session, key) = (cluster.batches.session(), &cluster.batches.file.secret.key);
     let prepared =
         |seq| Prepared::new(sample::prescription(&document_id()), DocumentKind::Prescription, session, seq, key, now());
     let batch: Vec<Prepared> = (first..first + BATCH).map(prepared).collect::<Result<_, _>>()?;
-    let (desk, anchors) = (stage.desk.clone(), stage.batches.anchors.clone());
-    let before = shares_given(stage).await;
+    let (platform, anchors) = (cluster.platform.clone(), cluster.batches.anchors.clone());
+    let before = shares_given(cluster).await;
     let call = {
-        let (desk, batch, anchors) = (desk.clone(), batch.clone(), anchors.clone());
-        tokio::spawn(async move { desk.sign_batch(place, &batch, &anchors).await })
+        let (platform, batch, anchors) = (platform.clone(), batch.clone(), anchors.clone());
+        tokio::spawn(async move { platform.sign_batch(place, &batch, &anchors).await })
     };
-    let is_shared = until_shares(stage, place, &before, &call).await?;
+    let is_shared = until_shares(cluster, place, &before, &call).await?;
     if is_shared {
-        stage.cluster().kill_coordinator(place);
+        cluster.local().kill_coordinator(place);
     }
     let (unsigned, in_flight) = match call.await.context("the call's task panicked")? {
         Ok(unsigned) => (unsigned, 0),
         Err(ApiError::Unreachable { .. } | ApiError::Deadline { .. }) => {
-            let again = desk.sign_batch(place + 1, &batch, &anchors).await;
+            let again = platform.sign_batch(place + 1, &batch, &anchors).await;
             let again =
                 again.context("the other coordinator does not sign what the one that was killed was asked for")?;
             (again, if is_shared { BATCH } else { 0 })
@@ -115,10 +115,10 @@ async fn kill_under_batch(stage: &mut Stage, place: usize) -> anyhow::Result<u32
 }
 
 /// How many shares each node that runs has given.
-async fn shares_given(stage: &Stage) -> BTreeMap<NodeId, u64> {
+async fn shares_given(cluster: &Cluster) -> BTreeMap<NodeId, u64> {
     let mut given = BTreeMap::new();
-    for node in stage.taken.free() {
-        given.extend(stage.status(node).await.map(|status| (node, status.shares_given)));
+    for node in cluster.taken.free() {
+        given.extend(cluster.status(node).await.map(|status| (node, status.shares_given)));
     }
     given
 }
@@ -126,21 +126,21 @@ async fn shares_given(stage: &Stage) -> BTreeMap<NodeId, u64> {
 /// Has a coordinator run in slices until some node has given as many shares more as one batch takes of it, and leaves
 /// it standing still then; false, and it runs on, if there is an answer before, or none has in time.
 async fn until_shares<T>(
-    stage: &Stage,
+    cluster: &Cluster,
     place: usize,
     before: &BTreeMap<NodeId, u64>,
     call: &JoinHandle<T>,
 ) -> anyhow::Result<bool> {
     let end = Instant::now() + SHARES_DEADLINE;
     while !call.is_finished() && Instant::now() < end {
-        stage.signal_coordinator(place, Signal::STOP)?;
+        cluster.signal_coordinator(place, Signal::STOP)?;
         sleep(STANDSTILL).await;
-        let given = shares_given(stage).await;
+        let given = shares_given(cluster).await;
         let more = given.iter().filter_map(|(node, shares)| Some(shares.saturating_sub(*before.get(node)?)));
         if more.max().unwrap_or_default() >= BATCH.into() && !call.is_finished() {
             return Ok(true);
         }
-        stage.signal_coordinator(place, Signal::CONT)?;
+        cluster.signal_coordinator(place, Signal::CONT)?;
         sleep(SLICE).await;
     }
     Ok(false)

@@ -10,7 +10,7 @@ use warifu_protocol::NodeId;
 use super::{Injection, NO_SHIM};
 use crate::preload::{Fault, Loss, Occasion};
 use crate::site::page;
-use crate::torment::stage::Stage;
+use crate::torment::cluster::Cluster;
 
 /// How long an fsync takes on a slow disk, in milliseconds: longer than an election, shorter than what anybody would
 /// call dead.
@@ -41,19 +41,19 @@ pub(super) enum Kind {
     Slow,
 }
 
-pub(super) async fn strike(stage: &mut Stage, kind: Kind) -> anyhow::Result<Injection> {
-    let node = stage.draw_one()?;
-    let at_start = stage.dice.permille(AT_START_PERMILLE);
+pub(super) async fn strike(cluster: &mut Cluster, kind: Kind) -> anyhow::Result<Injection> {
+    let node = cluster.draw_one()?;
+    let at_start = cluster.dice.permille(AT_START_PERMILLE);
     if at_start {
-        stage.kill(&[node]);
+        cluster.kill(&[node]);
     }
-    let failing = FailingDisk::begin(stage, node, kind)?;
+    let failing = FailingDisk::begin(cluster, node, kind)?;
     if at_start {
-        stage.start(&[node])?;
+        cluster.start(&[node])?;
     }
     let Some(failing) = failing else { return Ok(Injection::of(0, NO_SHIM)) };
-    sleep(stage.hold * 2).await;
-    failing.end(stage).await
+    sleep(cluster.hold * 2).await;
+    failing.end(cluster).await
 }
 
 #[derive(Debug)]
@@ -67,47 +67,47 @@ pub(super) struct FailingDisk {
 
 impl FailingDisk {
     /// Has it fail from now on, or soon; nothing without the shim.
-    pub(super) fn begin(stage: &mut Stage, node: NodeId, kind: Kind) -> anyhow::Result<Option<Self>> {
-        let fault = *stage.dice.pick(kind.faults()).context("there are kinds")?;
-        let file = *stage.dice.pick(&FILES).context("there are files")?;
-        let nth = stage.dice.between(1, SYNCS_MAX);
-        let Some(disk) = stage.disks.get(&node) else { return Ok(None) };
+    pub(super) fn begin(cluster: &mut Cluster, node: NodeId, kind: Kind) -> anyhow::Result<Option<Self>> {
+        let fault = *cluster.dice.pick(kind.faults()).context("there are kinds")?;
+        let file = *cluster.dice.pick(&FILES).context("there are files")?;
+        let nth = cluster.dice.between(1, SYNCS_MAX);
+        let Some(disk) = cluster.disks.get(&node) else { return Ok(None) };
         let before = disk.counts()?.fired;
         disk.arm(fault, &Occasion { nth, file, lasting: kind != Kind::Fails })?;
         Ok(Some(Self { node, fault, file, before }))
     }
 
     /// Ends it as people would: the machine is turned off, the disk mended, the machine turned on.
-    pub(super) async fn end(self, stage: &mut Stage) -> anyhow::Result<Injection> {
+    pub(super) async fn end(self, cluster: &mut Cluster) -> anyhow::Result<Injection> {
         let Self { node, fault, file, before } = self;
-        let disk = stage.disks.get(&node).context("it was there")?;
+        let disk = cluster.disks.get(&node).context("it was there")?;
         let fired = disk.counts()?.fired - before;
         if fault.pause().is_some() {
             disk.disarm()?;
         }
-        let said = if fired > 0 { self.word(stage).await } else { "it did not come to that".to_owned() };
-        stage.kill(&[node]);
-        let loss = Loss::Pieces(stage.dice.below(u64::MAX));
-        let disk = stage.disks.get(&node).context("it was there")?;
+        let said = if fired > 0 { self.word(cluster).await } else { "it did not come to that".to_owned() };
+        cluster.kill(&[node]);
+        let loss = Loss::Pieces(cluster.dice.below(u64::MAX));
+        let disk = cluster.disks.get(&node).context("it was there")?;
         disk.disarm()?;
         disk.cut_power(loss)?;
-        let recoveries = stage.bring_back(&[node]).await?;
+        let recoveries = cluster.bring_back(&[node]).await?;
         let note = format!("{fault:?} of {} at node {node}: {said}", file.unwrap_or("any store"));
         Ok(Injection::of(u32::try_from(fired)?, note).recovered(recoveries))
     }
 
     /// What the node makes of it. A promise is broken if it is not clear: a slow disk is served from, one without power
     /// ends the process, and of any other fault the node speaks, on its page or as its last words.
-    async fn word(&self, stage: &mut Stage) -> String {
+    async fn word(&self, cluster: &mut Cluster) -> String {
         let Self { node, fault, .. } = *self;
-        if stage.cluster().node_process(node).is_none() {
+        if cluster.local().node_process(node).is_none() {
             return "it was killed with all others".to_owned();
         }
         let (end, mut said) = (Instant::now() + WORD_DEADLINE, String::new());
         let is_clear = loop {
-            let ended = stage.cluster().check_node(node).err().map(|ended| ended.to_string());
+            let ended = cluster.local().check_node(node).err().map(|ended| ended.to_string());
             let is_over = ended.is_some() || Instant::now() >= end;
-            let page = if ended.is_some() { ended } else { page(&stage.scene.cluster, node, "/readyz").await };
+            let page = if ended.is_some() { ended } else { page(&cluster.fixture.cluster, node, "/readyz").await };
             said = page.unwrap_or(said);
             let is_clear = match fault {
                 Fault::CutBeforeSync | Fault::CutAfterSync => said.contains("SIGKILL"),
@@ -121,13 +121,13 @@ impl FailingDisk {
         };
         let counts_it = |line: &str| line.strip_prefix("warifu_node_stores_failed ").is_some_and(|count| count != "0");
         if said.contains("has failed")
-            && let Some(metrics) = page(&stage.scene.cluster, node, "/metrics").await
+            && let Some(metrics) = page(&cluster.fixture.cluster, node, "/metrics").await
             && !metrics.lines().any(counts_it)
         {
-            stage.told.violations.push(format!("node {node} says it of {fault:?}, and its metrics do not"));
+            cluster.told.violations.push(format!("node {node} says it of {fault:?}, and its metrics do not"));
         }
         let word: String = said.lines().last().unwrap_or_default().chars().take(SAID_MAX).collect();
-        stage.told.look(is_clear, || format!("node {node} says nothing clear of {fault:?}: {word}"));
+        cluster.told.look(is_clear, || format!("node {node} says nothing clear of {fault:?}: {word}"));
         word
     }
 }

@@ -19,8 +19,8 @@ use serde::Serialize;
 use tokio::time::Instant;
 use warifu_protocol::NodeId;
 
+use super::cluster::Cluster;
 use super::plan::Planned;
-use super::stage::Stage;
 use crate::proxy::Faults;
 use second::Second;
 
@@ -158,7 +158,7 @@ impl Nemesis {
     }
 
     /// Whether untidy lines may come on top.
-    pub const fn bears_weather(self) -> bool {
+    pub const fn bears_link_faults(self) -> bool {
         matches!(
             self,
             Self::Killed
@@ -187,48 +187,48 @@ impl Nemesis {
     }
 
     /// Does it, and takes it back.
-    async fn strike(self, stage: &mut Stage) -> anyhow::Result<Injection> {
+    async fn strike(self, cluster: &mut Cluster) -> anyhow::Result<Injection> {
         match self {
-            Self::Killed => processes::killed(stage).await,
-            Self::Paused => processes::paused(stage).await,
-            Self::LeaderKilled => processes::leader_killed(stage).await,
-            Self::SiteLoss => processes::site_loss(stage).await,
-            Self::TooManyLost => processes::too_many_lost(stage).await,
-            Self::EverythingKilled => processes::everything_killed(stage).await,
-            Self::PowerCut => power_cut::strike(stage).await,
-            Self::LeaderIsolated => network::leader_isolated(stage).await,
-            Self::LeaderNearlyAlone => network::leader_nearly_alone(stage).await,
-            Self::Split => network::split(stage).await,
-            Self::Deaf => network::deaf(stage).await,
-            Self::Flapping => network::flapping(stage).await,
-            Self::SlowSites => network::slow_sites(stage).await,
-            Self::SlowLink => network::slow_link(stage).await,
-            Self::WideArea => network::everywhere(stage, Faults::WIDE_AREA).await,
-            Self::Untidy => network::everywhere(stage, Faults::UNTIDY).await,
-            Self::Storm => network::storm(stage).await,
-            Self::OneWay => network::one_way(stage).await,
-            Self::CoordinatorKilled => coordinator_killed::strike(stage).await,
-            Self::RollingRestart => processes::rolling_restart(stage).await,
-            Self::RollingUpgrade => processes::rolling_upgrade(stage).await,
-            Self::DiskWiped => disk_wiped::strike(stage).await,
-            Self::OldDisk => old_disk::strike(stage).await,
-            Self::DiskFull => disk::strike(stage, disk::Kind::Full).await,
-            Self::DiskFails => disk::strike(stage, disk::Kind::Fails).await,
-            Self::DiskSlow => disk::strike(stage, disk::Kind::Slow).await,
-            Self::ClockSkew => clock_skew::strike(stage).await,
-            Self::Revoked => revoked::strike(stage).await,
+            Self::Killed => processes::killed(cluster).await,
+            Self::Paused => processes::paused(cluster).await,
+            Self::LeaderKilled => processes::leader_killed(cluster).await,
+            Self::SiteLoss => processes::site_loss(cluster).await,
+            Self::TooManyLost => processes::too_many_lost(cluster).await,
+            Self::EverythingKilled => processes::everything_killed(cluster).await,
+            Self::PowerCut => power_cut::strike(cluster).await,
+            Self::LeaderIsolated => network::leader_isolated(cluster).await,
+            Self::LeaderNearlyAlone => network::leader_nearly_alone(cluster).await,
+            Self::Split => network::split(cluster).await,
+            Self::Deaf => network::deaf(cluster).await,
+            Self::Flapping => network::flapping(cluster).await,
+            Self::SlowSites => network::slow_sites(cluster).await,
+            Self::SlowLink => network::slow_link(cluster).await,
+            Self::WideArea => network::everywhere(cluster, Faults::WIDE_AREA).await,
+            Self::Untidy => network::everywhere(cluster, Faults::UNTIDY).await,
+            Self::Storm => network::storm(cluster).await,
+            Self::OneWay => network::one_way(cluster).await,
+            Self::CoordinatorKilled => coordinator_killed::strike(cluster).await,
+            Self::RollingRestart => processes::rolling_restart(cluster).await,
+            Self::RollingUpgrade => processes::rolling_upgrade(cluster).await,
+            Self::DiskWiped => disk_wiped::strike(cluster).await,
+            Self::OldDisk => old_disk::strike(cluster).await,
+            Self::DiskFull => disk::strike(cluster, disk::Kind::Full).await,
+            Self::DiskFails => disk::strike(cluster, disk::Kind::Fails).await,
+            Self::DiskSlow => disk::strike(cluster, disk::Kind::Slow).await,
+            Self::ClockSkew => clock_skew::strike(cluster).await,
+            Self::Revoked => revoked::strike(cluster).await,
         }
     }
 }
 
 impl Planned {
     /// Does what is planned, and takes it back.
-    pub(super) async fn strike(self, stage: &mut Stage) -> anyhow::Result<Injection> {
-        let Some(kind) = self.second else { return self.nemesis.strike(stage).await };
-        let second = Second::begin(stage, kind).await?;
-        let mut injection = self.nemesis.strike(stage).await?;
+    pub(super) async fn strike(self, cluster: &mut Cluster) -> anyhow::Result<Injection> {
+        let Some(kind) = self.second else { return self.nemesis.strike(cluster).await };
+        let second = Second::begin(cluster, kind).await?;
+        let mut injection = self.nemesis.strike(cluster).await?;
         let Injection { times, recoveries, healed, notes, second_times: _, dark: _, excused: _ } =
-            second.end(stage).await?;
+            second.end(cluster).await?;
         injection.second_times = Some(times);
         injection.recoveries.extend(recoveries);
         injection.healed = injection.healed.max(healed);
@@ -239,13 +239,13 @@ impl Planned {
 
 /// Starts these nodes, without which fewer than t were there since `down`, and waits until they serve.
 async fn end_darkness(
-    stage: &mut Stage,
+    cluster: &mut Cluster,
     nodes: &[NodeId],
     down: Instant,
     note: impl Into<String>,
 ) -> anyhow::Result<Injection> {
-    let (missing, started) = (stage.taken.missing(stage.taken.free().len() - nodes.len()), Instant::now());
-    let recoveries = stage.bring_back(nodes).await?;
+    let (missing, started) = (cluster.taken.missing(cluster.taken.free().len() - nodes.len()), Instant::now());
+    let recoveries = cluster.bring_back(nodes).await?;
     Ok(Injection::of(nodes.len() as u32, note).darkened(down, started, &recoveries, missing))
 }
 

@@ -9,7 +9,7 @@ use warifu_protocol::NodeId;
 use super::{Injection, named};
 use crate::proxy::{Faults, Flapping, Party, SLOW_BITS_PER_SECOND};
 use crate::site::{bring_large_crl, metric};
-use crate::torment::stage::Stage;
+use crate::torment::cluster::Cluster;
 
 /// How long a flapping line is up and down.
 const UP: Duration = Duration::from_millis(700);
@@ -22,28 +22,28 @@ const CRL_BYTES: u32 = 600_000;
 const POLL: Duration = Duration::from_millis(100);
 
 /// The leader hears no other node and is not heard by them; coordinators reach it as before.
-pub(super) async fn leader_isolated(stage: &mut Stage) -> anyhow::Result<Injection> {
-    let leader = stage.leader().await?;
-    stage.among(&[Party::Node(leader)], &Stage::parties(stage.taken.all()), Faults::CUT);
-    over(stage, format!("leader {leader}")).await
+pub(super) async fn leader_isolated(cluster: &mut Cluster) -> anyhow::Result<Injection> {
+    let leader = cluster.leader().await?;
+    cluster.among(&[Party::Node(leader)], &Cluster::parties(cluster.taken.all()), Faults::CUT);
+    over(cluster, format!("leader {leader}")).await
 }
 
 /// The leader reaches one node, which alone reaches two others; the fifth reaches nobody. Coordinators reach all. The
 /// one in the middle must lead, and the nodes' pages must show it and nobody else.
-pub(super) async fn leader_nearly_alone(stage: &mut Stage) -> anyhow::Result<Injection> {
-    let leader = stage.leader().await?;
-    let drawn = stage.draw(stage.taken.all().len(), Some(leader));
+pub(super) async fn leader_nearly_alone(cluster: &mut Cluster) -> anyhow::Result<Injection> {
+    let leader = cluster.leader().await?;
+    let drawn = cluster.draw(cluster.taken.all().len(), Some(leader));
     let &[leader, middle, one, other, ..] = drawn.as_slice() else { bail!("{} nodes are free", drawn.len()) };
-    let nodes = Stage::parties(stage.taken.all());
-    stage.among(&nodes, &nodes, Faults::CUT);
+    let nodes = Cluster::parties(cluster.taken.all());
+    cluster.among(&nodes, &nodes, Faults::CUT);
     for reached in [leader, one, other] {
-        stage.mesh.weather().set_both(Party::Node(middle), Party::Node(reached), Faults::CLEAR);
+        cluster.mesh.link_faults().set_both(Party::Node(middle), Party::Node(reached), Faults::CLEAR);
     }
     let since = Instant::now();
     loop {
         let mut shown = Vec::new();
-        for node in stage.taken.free() {
-            if metric(&stage.scene.cluster, node, "warifu_node_raft_leader").await == Some(1.0) {
+        for node in cluster.taken.free() {
+            if metric(&cluster.fixture.cluster, node, "warifu_node_raft_leader").await == Some(1.0) {
                 shown.push(node);
             }
         }
@@ -58,64 +58,64 @@ pub(super) async fn leader_nearly_alone(stage: &mut Stage) -> anyhow::Result<Inj
     }
     let note =
         format!("leader {leader} reached node {middle} only, which led after {:.1} s", since.elapsed().as_secs_f64());
-    over(stage, note).await
+    over(cluster, note).await
 }
 
 /// The nodes fall into two parts; coordinators reach both.
-pub(super) async fn split(stage: &mut Stage) -> anyhow::Result<Injection> {
-    let minority = stage.draw(stage.taken.spare(), None);
-    let majority: Vec<NodeId> = stage.taken.all().iter().copied().filter(|node| !minority.contains(node)).collect();
-    stage.among(&Stage::parties(&minority), &Stage::parties(&majority), Faults::CUT);
-    over(stage, format!("{} | {}", named(&minority), named(&majority))).await
+pub(super) async fn split(cluster: &mut Cluster) -> anyhow::Result<Injection> {
+    let minority = cluster.draw(cluster.taken.spare(), None);
+    let majority: Vec<NodeId> = cluster.taken.all().iter().copied().filter(|node| !minority.contains(node)).collect();
+    cluster.among(&Cluster::parties(&minority), &Cluster::parties(&majority), Faults::CUT);
+    over(cluster, format!("{} | {}", named(&minority), named(&majority))).await
 }
 
 /// A site is heard by all and hears nobody.
-pub(super) async fn deaf(stage: &mut Stage) -> anyhow::Result<Injection> {
-    let nodes = stage.draw(1, None);
-    for other in stage.mesh.parties() {
-        for deaf in Stage::parties(&nodes).into_iter().filter(|deaf| *deaf != other) {
-            stage.mesh.weather().set(other, deaf, Faults::CUT);
+pub(super) async fn deaf(cluster: &mut Cluster) -> anyhow::Result<Injection> {
+    let nodes = cluster.draw(1, None);
+    for other in cluster.mesh.parties() {
+        for deaf in Cluster::parties(&nodes).into_iter().filter(|deaf| *deaf != other) {
+            cluster.mesh.link_faults().set(other, deaf, Faults::CUT);
         }
     }
-    over(stage, named(&nodes)).await
+    over(cluster, named(&nodes)).await
 }
 
 /// The lines of one site come and go.
-pub(super) async fn flapping(stage: &mut Stage) -> anyhow::Result<Injection> {
-    let nodes = stage.draw(1, None);
+pub(super) async fn flapping(cluster: &mut Cluster) -> anyhow::Result<Injection> {
+    let nodes = cluster.draw(1, None);
     let faults = Faults { flapping: Some(Flapping { up: UP, down: DOWN }), ..Faults::CLEAR };
-    stage.among(&Stage::parties(&nodes), &stage.mesh.parties(), faults);
-    over(stage, named(&nodes)).await
+    cluster.among(&Cluster::parties(&nodes), &cluster.mesh.parties(), faults);
+    over(cluster, named(&nodes)).await
 }
 
 /// Bad lines to as many sites as may be away.
-pub(super) async fn slow_sites(stage: &mut Stage) -> anyhow::Result<Injection> {
-    let nodes = stage.draw(stage.taken.spare(), None);
-    stage.among(&Stage::parties(&nodes), &stage.mesh.parties(), Faults::WIDE_AREA);
-    over(stage, named(&nodes)).await
+pub(super) async fn slow_sites(cluster: &mut Cluster) -> anyhow::Result<Injection> {
+    let nodes = cluster.draw(cluster.taken.spare(), None);
+    cluster.among(&Cluster::parties(&nodes), &cluster.mesh.parties(), Faults::WIDE_AREA);
+    over(cluster, named(&nodes)).await
 }
 
 /// One site has the slowest link that the manual allows, and a CRL has to cross it.
-pub(super) async fn slow_link(stage: &mut Stage) -> anyhow::Result<Injection> {
-    let node = if stage.dice.permille(500) { stage.leader().await? } else { stage.draw_one()? };
-    stage.mesh.weather().throttle(Party::Node(node), SLOW_BITS_PER_SECOND);
+pub(super) async fn slow_link(cluster: &mut Cluster) -> anyhow::Result<Injection> {
+    let node = if cluster.dice.permille(500) { cluster.leader().await? } else { cluster.draw_one()? };
+    cluster.mesh.link_faults().throttle(Party::Node(node), SLOW_BITS_PER_SECOND);
     let since = Instant::now();
-    let outcome = match bring_large_crl(&stage.scene.cluster, CRL_BYTES).await {
+    let outcome = match bring_large_crl(&cluster.fixture.cluster, CRL_BYTES).await {
         Ok(()) => format!("a CRL came in within {:.1} s", since.elapsed().as_secs_f64()),
         // Earlier faults may not have healed.
-        Err(error) if stage.is_restless => format!("a CRL did not come in: {error}"),
+        Err(error) if cluster.is_restless => format!("a CRL did not come in: {error}"),
         Err(error) => return Err(error.context(format!("a CRL, with node {node} on a slow link"))),
     };
-    over(stage, format!("node {node}; {outcome}")).await
+    over(cluster, format!("node {node}; {outcome}")).await
 }
 
 /// Each directed pair has faults of its own, and some are cut: nobody promises that enough sites hear each other
 /// meanwhile.
-pub(super) async fn storm(stage: &mut Stage) -> anyhow::Result<Injection> {
-    let (parties, from) = (stage.mesh.parties(), Instant::now());
+pub(super) async fn storm(cluster: &mut Cluster) -> anyhow::Result<Injection> {
+    let (parties, from) = (cluster.mesh.parties(), Instant::now());
     for one in &parties {
         for other in parties.iter().filter(|other| *other != one) {
-            let mut below = |most| stage.dice.below(most);
+            let mut below = |most| cluster.dice.below(most);
             let faults = Faults {
                 loss_permille: below(300) as u32,
                 duplicate_permille: below(300) as u32,
@@ -126,36 +126,36 @@ pub(super) async fn storm(stage: &mut Stage) -> anyhow::Result<Injection> {
                 cut: below(10) == 0,
                 flapping: None,
             };
-            stage.mesh.weather().set(*one, *other, faults);
+            cluster.mesh.link_faults().set(*one, *other, faults);
         }
     }
-    let mut injection = over(stage, "every line").await?;
+    let mut injection = over(cluster, "every line").await?;
     injection.excused.push((from, Instant::now()));
     Ok(injection)
 }
 
 /// The leader does not hear other nodes, or is not heard by them.
-pub(super) async fn one_way(stage: &mut Stage) -> anyhow::Result<Injection> {
-    let (leader, is_deaf) = (stage.leader().await?, stage.dice.permille(500));
-    for other in stage.taken.all().iter().filter(|other| **other != leader) {
+pub(super) async fn one_way(cluster: &mut Cluster) -> anyhow::Result<Injection> {
+    let (leader, is_deaf) = (cluster.leader().await?, cluster.dice.permille(500));
+    for other in cluster.taken.all().iter().filter(|other| **other != leader) {
         let (from, to) = if is_deaf { (*other, leader) } else { (leader, *other) };
-        stage.mesh.weather().set(Party::Node(from), Party::Node(to), Faults::CUT);
+        cluster.mesh.link_faults().set(Party::Node(from), Party::Node(to), Faults::CUT);
     }
-    over(stage, format!("leader {leader} {}", if is_deaf { "hears nobody" } else { "is heard by nobody" })).await
+    over(cluster, format!("leader {leader} {}", if is_deaf { "hears nobody" } else { "is heard by nobody" })).await
 }
 
-pub(super) async fn everywhere(stage: &mut Stage, faults: Faults) -> anyhow::Result<Injection> {
-    stage.everywhere(faults);
-    over(stage, "every line").await
+pub(super) async fn everywhere(cluster: &mut Cluster, faults: Faults) -> anyhow::Result<Injection> {
+    cluster.everywhere(faults);
+    over(cluster, "every line").await
 }
 
 /// Holds for twice the usual time, and clears up.
-async fn over(stage: &mut Stage, note: impl Into<String>) -> anyhow::Result<Injection> {
-    sleep(stage.hold * 2).await;
-    stage.mesh.weather().clear();
-    if stage.is_restless {
+async fn over(cluster: &mut Cluster, note: impl Into<String>) -> anyhow::Result<Injection> {
+    sleep(cluster.hold * 2).await;
+    cluster.mesh.link_faults().clear();
+    if cluster.is_restless {
         return Ok(Injection::of(1, note));
     }
-    let healed = stage.until_all_serve().await?;
+    let healed = cluster.until_all_serve().await?;
     Ok(Injection::of(1, note).healed_after(healed))
 }

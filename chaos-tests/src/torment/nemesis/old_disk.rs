@@ -9,34 +9,34 @@ use tokio::time::{Instant, sleep};
 
 use super::Injection;
 use crate::torment::checker::{TriedDisk, audit_size};
-use crate::torment::stage::Stage;
+use crate::torment::cluster::Cluster;
 
 /// How often the node on its old disk is looked at.
 const POLL: Duration = Duration::from_millis(100);
 
-pub(super) async fn strike(stage: &mut Stage) -> anyhow::Result<Injection> {
-    let node = stage.draw_one()?;
-    let directory = stage.cluster().node_directory(node);
+pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
+    let node = cluster.draw_one()?;
+    let directory = cluster.local().node_directory(node);
     let (data, yesterday, today) = (directory.join("data"), directory.join("yesterday"), directory.join("today"));
-    stage.kill(&[node]);
+    cluster.kill(&[node]);
     copy_files(&data, &yesterday)?;
-    let (copy, cluster) = (yesterday.clone(), stage.cluster().genesis().cluster());
-    let copied = tokio::task::spawn_blocking(move || audit_size(node, &copy, cluster)).await??;
-    let first = stage.bring_back(&[node]).await?;
-    sleep(stage.hold).await;
+    let (copy, id) = (yesterday.clone(), cluster.local().genesis().cluster());
+    let copied = tokio::task::spawn_blocking(move || audit_size(node, &copy, id)).await??;
+    let first = cluster.bring_back(&[node]).await?;
+    sleep(cluster.hold).await;
 
-    stage.kill(&[node]);
+    cluster.kill(&[node]);
     std::fs::rename(&data, &today)?;
     std::fs::rename(&yesterday, &data)?;
-    stage.start(&[node])?;
+    cluster.start(&[node])?;
     let (started, mut ended) = (Instant::now(), None);
-    while started.elapsed() < stage.hold * 2 {
-        if let Some(status) = stage.status(node).await {
+    while started.elapsed() < cluster.hold * 2 {
+        if let Some(status) = cluster.status(node).await {
             ensure!(!status.confirmed, "node {node} was confirmed on its old disk");
             let given = status.shares_given;
             ensure!(given == 0, "node {node} gave {given} signature shares on its old disk");
         }
-        if let Err(error) = stage.cluster().check_node(node) {
+        if let Err(error) = cluster.local().check_node(node) {
             ended = Some(error.to_string());
             break;
         }
@@ -47,12 +47,12 @@ pub(super) async fn strike(stage: &mut Stage) -> anyhow::Result<Injection> {
         Some(words) => anyhow::bail!("node {node} on its old disk ended for another reason: {words}"),
         None => "it stayed up, unconfirmed",
     };
-    stage.kill(&[node]);
-    let tried = directory.join(format!("tried-{}", stage.tried.len() + 1));
+    cluster.kill(&[node]);
+    let tried = directory.join(format!("tried-{}", cluster.tried.len() + 1));
     std::fs::rename(&data, &tried)?;
-    stage.tried.push(TriedDisk { node, data: tried, copied });
+    cluster.tried.push(TriedDisk { node, data: tried, copied });
     std::fs::rename(&today, &data)?;
-    let second = stage.bring_back(&[node]).await?;
+    let second = cluster.bring_back(&[node]).await?;
     Ok(Injection::of(1, format!("node {node} on its old disk: no share; {end}")).recovered(first).recovered(second))
 }
 

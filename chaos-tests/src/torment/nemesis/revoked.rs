@@ -5,31 +5,31 @@ use warifu_protocol::OrderCommand;
 
 use super::Injection;
 use crate::proxy::Faults;
+use crate::torment::cluster::Cluster;
 use crate::torment::sessions::is_acknowledged;
-use crate::torment::stage::Stage;
 
 /// Documents that are tried afterwards.
 const TRIES: u32 = 5;
 
-pub(super) async fn strike(stage: &mut Stage) -> anyhow::Result<Injection> {
-    let Some((holder, session)) = stage.condemned.take() else {
+pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
+    let Some((holder, session)) = cluster.condemned.take() else {
         return Ok(Injection::of(0, "the key was revoked before: not done again"));
     };
-    stage.everywhere(Faults::UNTIDY);
-    let before = stage.desk.sign(&session, 1).await;
+    cluster.everywhere(Faults::UNTIDY);
+    let before = cluster.platform.sign(&session, 1).await;
     ensure!(before.is_ok(), "its key does not sign before: {before:?}");
     let credential = holder.credential;
-    let answer = stage.cluster().order(OrderCommand::Revoke { credential }, None).await?;
+    let answer = cluster.local().order(OrderCommand::Revoke { credential }, None).await?;
     let report = answer.stop.context("a revocation is a stop")?;
     ensure!(is_acknowledged(&report), "every site is there, and receipts are missing: {:?}", report.missing);
     let receipts = report.receipts.len();
-    stage.oracle.stopped(report);
+    cluster.oracle.stopped(report);
     for seq in 2..2 + TRIES {
-        if stage.desk.sign(&session, seq).await.is_ok() {
-            stage.oracle.broken(format!("credential {credential} signed after its revocation was acknowledged"));
+        if cluster.platform.sign(&session, seq).await.is_ok() {
+            cluster.oracle.broken(format!("credential {credential} signed after its revocation was acknowledged"));
         }
     }
-    stage.mesh.weather().clear();
-    let healed = stage.until_all_serve().await?;
+    cluster.mesh.link_faults().clear();
+    let healed = cluster.until_all_serve().await?;
     Ok(Injection::of(1, format!("{receipts} receipts; {TRIES} documents tried afterwards")).healed_after(healed))
 }

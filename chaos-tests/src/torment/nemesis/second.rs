@@ -6,7 +6,7 @@ use warifu_protocol::NodeId;
 
 use super::disk::{FailingDisk, Kind};
 use super::{Injection, NO_SHIM, Nemesis};
-use crate::torment::stage::Stage;
+use crate::torment::cluster::Cluster;
 
 #[derive(Debug)]
 pub(super) struct Second {
@@ -24,45 +24,45 @@ enum What {
 
 impl Second {
     /// Begins it at a follower: a leader that hangs is replaced, and one that others are to torment must be there.
-    pub(super) async fn begin(stage: &mut Stage, kind: Nemesis) -> anyhow::Result<Self> {
-        let leader = stage.leader().await?;
-        let followers: Vec<NodeId> = stage.taken.free().into_iter().filter(|node| *node != leader).collect();
-        let node = *stage.dice.pick(&followers).context("there are followers")?;
-        let mut disk = |kind| anyhow::Ok(FailingDisk::begin(stage, node, kind)?.map_or(What::NotDone, What::Disk));
+    pub(super) async fn begin(cluster: &mut Cluster, kind: Nemesis) -> anyhow::Result<Self> {
+        let leader = cluster.leader().await?;
+        let followers: Vec<NodeId> = cluster.taken.free().into_iter().filter(|node| *node != leader).collect();
+        let node = *cluster.dice.pick(&followers).context("there are followers")?;
+        let mut disk = |kind| anyhow::Ok(FailingDisk::begin(cluster, node, kind)?.map_or(What::NotDone, What::Disk));
         let what = match kind {
             Nemesis::DiskFull => disk(Kind::Full)?,
             Nemesis::DiskFails => disk(Kind::Fails)?,
             Nemesis::DiskSlow => disk(Kind::Slow)?,
             Nemesis::Paused => {
-                stage.signal(&[node], Signal::STOP)?;
+                cluster.signal(&[node], Signal::STOP)?;
                 What::Paused
             }
             _ => {
-                stage.kill(&[node]);
+                cluster.kill(&[node]);
                 What::Killed
             }
         };
         if !matches!(what, What::NotDone) {
-            stage.taken.take(node);
+            cluster.taken.take(node);
         }
         Ok(Self { node, what })
     }
 
     /// Takes it back, and waits until the site serves.
-    pub(super) async fn end(self, stage: &mut Stage) -> anyhow::Result<Injection> {
+    pub(super) async fn end(self, cluster: &mut Cluster) -> anyhow::Result<Injection> {
         let Self { node, what } = self;
-        stage.taken.give_back(node);
+        cluster.taken.give_back(node);
         match what {
             What::NotDone => Ok(Injection::of(0, NO_SHIM)),
-            What::Disk(failing) => failing.end(stage).await,
-            What::Paused if stage.cluster().node_process(node).is_some() => {
-                stage.signal(&[node], Signal::CONT)?;
-                let healed = stage.until_all_serve().await?;
+            What::Disk(failing) => failing.end(cluster).await,
+            What::Paused if cluster.local().node_process(node).is_some() => {
+                cluster.signal(&[node], Signal::CONT)?;
+                let healed = cluster.until_all_serve().await?;
                 Ok(Injection::of(1, format!("node {node} paused")).healed_after(healed))
             }
             // One that was paused is gone where everything was killed.
             What::Paused | What::Killed => {
-                Ok(Injection::of(1, format!("node {node} killed")).recovered(stage.bring_back(&[node]).await?))
+                Ok(Injection::of(1, format!("node {node} killed")).recovered(cluster.bring_back(&[node]).await?))
             }
         }
     }

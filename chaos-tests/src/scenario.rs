@@ -13,10 +13,10 @@ use warifu_protocol::{CredentialId, Epoch, NodeId, OfficerRole};
 
 use crate::command::{ClusterOptions, Outcome, Progress};
 use crate::commands::{Commands, text};
+use crate::fixture::{Fixture, NODES, THRESHOLD};
 use crate::measure::{LoadAverage, load_average, write_load_averages};
 use crate::open_loop::{Attempts, Load, Phase};
 use crate::plot::{Plot, page};
-use crate::scene::{NODES, Scene, THRESHOLD};
 use crate::sign_latency::Goal;
 use crate::site::Bulk;
 
@@ -40,17 +40,17 @@ pub(crate) struct Rates {
     pub(crate) rsa: u32,
 }
 
-pub(crate) struct Story {
-    pub(crate) scene: Scene,
+pub(crate) struct Scenario {
+    pub(crate) fixture: Fixture,
     pub(crate) commands: Commands,
     pub(crate) program: PathBuf,
     progress: Progress,
     steps: Vec<(Step, Instant, Instant)>,
 }
 
-impl Story {
+impl Scenario {
     /// Founds a cluster, has so many documents a second signed, and tells the steps meanwhile.
-    pub(crate) async fn tell(
+    pub(crate) async fn run(
         progress: Progress,
         options: &ClusterOptions,
         rates: Rates,
@@ -61,27 +61,27 @@ impl Story {
         let program = options.program()?;
         let directory = options.common.working_directory(progress)?;
         progress.tell("founding a cluster")?;
-        let mut scene = Scene::set(&directory.path().join("cluster"), &program).await?;
+        let mut fixture = Fixture::set(&directory.path().join("cluster"), &program).await?;
         let count = |rate: u32| (rate * LOAD_SECONDS).div_ceil(SESSION_SIGNATURES_MAX).min(SESSIONS_MAX) as usize;
-        let sessions = scene.log_in_often(count(rates.ed25519)).await?;
+        let sessions = fixture.log_in_often(count(rates.ed25519)).await?;
         if rates.rsa > 0 {
-            scene.take_rsa_doctor().await?;
+            fixture.take_rsa_doctor().await?;
         }
-        let rsa_sessions = scene.log_in_often(count(rates.rsa)).await?;
-        let commands = Commands::of(&scene.cluster, &program);
-        let mut story = Self { scene, commands, program, progress, steps: Vec::new() };
+        let rsa_sessions = fixture.log_in_often(count(rates.rsa)).await?;
+        let commands = Commands::of(&fixture.cluster, &program);
+        let mut scenario = Self { fixture, commands, program, progress, steps: Vec::new() };
         let loads = [(sessions, rates.ed25519), (rsa_sessions, rates.rsa)].into_iter().filter(|(_, rate)| *rate > 0);
         let loads = loads.map(|(sessions, rate)| Load::start(sessions, rate)).collect::<anyhow::Result<Vec<_>>>()?;
         let started = Instant::now();
         sleep(QUIET).await;
-        let told = steps(&mut story).await;
+        let told = steps(&mut scenario).await;
         sleep(QUIET).await;
         let (ended, spent) = (Instant::now(), loads.iter().any(Load::is_spent));
         let mut attempts = Attempts::default();
         for load in loads {
             attempts = attempts.and(load.stop().await?);
         }
-        let Self { scene, steps, .. } = story;
+        let Self { fixture, steps, .. } = scenario;
         if let Some(path) = plot {
             let marks: Vec<_> = steps
                 .iter()
@@ -99,7 +99,7 @@ impl Story {
             let (step, result) = ("sign all the while".to_owned(), NUMBERS_SPENT.to_owned());
             steps.push(Step { step, seconds: 0.0, result, holds: false, signing: None });
         }
-        tokio::task::spawn_blocking(move || scene.cluster.stop()).await?;
+        tokio::task::spawn_blocking(move || fixture.cluster.stop()).await?;
         Ok(Report {
             program: progress.0,
             nodes: NODES,
@@ -122,7 +122,7 @@ impl Story {
         self.progress.tell(name)?;
         let from = Instant::now();
         let outcome = work(self).await.and_then(|result| {
-            self.scene.cluster.check_processes()?;
+            self.fixture.cluster.check_processes()?;
             Ok(result)
         });
         let until = Instant::now();
@@ -136,7 +136,7 @@ impl Story {
 
     /// Bulk work in ceremonies of so many credentials.
     pub(crate) fn bulk(&self, batch: u32) -> Bulk<'_> {
-        self.scene.bulk(self.progress, batch, BULK_DEADLINE)
+        self.fixture.bulk(self.progress, batch, BULK_DEADLINE)
     }
 
     /// A step in which nothing happens but signing.
@@ -154,23 +154,23 @@ impl Story {
         if count == 0 {
             return Ok(());
         }
-        let directory = self.scene.cluster.directory().join(format!("second-keys-{first}"));
+        let directory = self.fixture.cluster.directory().join(format!("second-keys-{first}"));
         std::fs::create_dir_all(&directory)?;
-        let made = async |story: &mut Self| {
+        let made = async |scenario: &mut Self| {
             // One after the other, since the cluster signs meanwhile.
             tokio::task::block_in_place(|| {
                 for number in first..first + count {
-                    story.scene.cluster.deposit_second_key(&directory, &format!("second-{number}"))?;
+                    scenario.fixture.cluster.deposit_second_key(&directory, &format!("second-{number}"))?;
                 }
                 anyhow::Ok(())
             })?;
             Ok(format!("{count} keys with certificates in a directory"))
         };
         self.step("holders have RSA keys", made).await?;
-        let imported = async |story: &mut Self| {
+        let imported = async |scenario: &mut Self| {
             let start = Instant::now();
             let import = ["credential", "import", "--rsa-key", text(&directory)?];
-            story.commands.approved(OfficerRole::SecurityOfficer, &import).await?;
+            scenario.commands.approved(OfficerRole::SecurityOfficer, &import).await?;
             Ok(format!("{count} keys: {:.1} a second", f64::from(count) / start.elapsed().as_secs_f64()))
         };
         self.step("import of RSA keys", imported).await

@@ -29,7 +29,7 @@ const SESSIONS_OF_ONE: u32 = 12;
 /// otherwise.
 const UNLIMITED: &str = "\n[limits]\nrequests_per_second = 100000\nrequests_burst = 100000\n";
 
-pub(crate) struct Scene {
+pub(crate) struct Fixture {
     pub(crate) cluster: LocalCluster,
     doctor: Holder,
     sessions: u32,
@@ -40,7 +40,7 @@ pub(crate) struct Scene {
     is_rsa: bool,
 }
 
-impl Scene {
+impl Fixture {
     /// Founds and starts the cluster; enrols, certifies and binds.
     pub(crate) async fn set(directory: &Path, program: &Path) -> anyhow::Result<Self> {
         Self::open(Self::found(directory, program, 1).await?).await

@@ -12,19 +12,19 @@ use warifu_protocol::{
 };
 
 use super::counters::Counters;
-use super::plan::Mischief;
+use super::plan::Misbehaviour;
 use super::seed::Dice;
 
 /// Changes the answers of a batch.
 pub(super) fn answers(
-    mischief: Option<Mischief>,
+    mischief: Option<Misbehaviour>,
     answers: &mut [SignAnswer],
     dice: &mut Dice,
     counters: &mut Counters,
 ) {
     for answer in answers {
         match mischief {
-            Some(Mischief::FalseShares) => {
+            Some(Misbehaviour::FalseShares) => {
                 if let SignAnswer::CommittedShare { share, commitment } = answer {
                     if dice.permille(500) {
                         *share = dice.bytes();
@@ -43,7 +43,7 @@ pub(super) fn answers(
                     counters.injected("false part", 1);
                 }
             }
-            Some(Mischief::Refuses) => {
+            Some(Misbehaviour::Refuses) => {
                 counters.injected("share refused by a liar", u64::from(gives(answer)));
                 *answer = SignAnswer::Refused(Refusal::SessionClosed);
             }
@@ -62,25 +62,25 @@ const KEPT_BACK: u32 = 700;
 /// Whether it keeps its answer to a batch back, although its coordinator waits for shares with the commitments that it
 /// gave.
 pub(super) fn falls_silent(
-    mischief: Option<Mischief>,
+    mischief: Option<Misbehaviour>,
     answers: &[SignAnswer],
     dice: &mut Dice,
     counters: &mut Counters,
 ) -> bool {
     let shares = answers.iter().filter(|answer| gives(answer)).count() as u64;
-    let is_silent = mischief == Some(Mischief::FallsSilent) && shares > 0 && dice.permille(KEPT_BACK);
+    let is_silent = mischief == Some(Misbehaviour::FallsSilent) && shares > 0 && dice.permille(KEPT_BACK);
     counters.injected("signature share withheld", if is_silent { shares } else { 0 });
     is_silent
 }
 
 /// Changes fresh commitments.
 pub(super) fn commitments(
-    mischief: Option<Mischief>,
+    mischief: Option<Misbehaviour>,
     fresh: &mut [FreshCommitments],
     dice: &mut Dice,
     counters: &mut Counters,
 ) {
-    if mischief == Some(Mischief::FalseCommitments) && fresh.len() > 1 {
+    if mischief == Some(Misbehaviour::FalseCommitments) && fresh.len() > 1 {
         let place = dice.below(fresh.len() as u64 - 1) as usize;
         let mut other = fresh[place].commitments.clone();
         if dice.permille(500)
@@ -95,8 +95,8 @@ pub(super) fn commitments(
 }
 
 /// Changes a state root.
-pub(super) fn root(mischief: Option<Mischief>, root: Sha256, counters: &mut Counters) -> Sha256 {
-    if mischief != Some(Mischief::FalseRoot) {
+pub(super) fn root(mischief: Option<Misbehaviour>, root: Sha256, counters: &mut Counters) -> Sha256 {
+    if mischief != Some(Misbehaviour::FalseRoot) {
         return root;
     }
     counters.injected("false root", 1);
@@ -104,15 +104,15 @@ pub(super) fn root(mischief: Option<Mischief>, root: Sha256, counters: &mut Coun
 }
 
 /// Changes the shares of RSA keys that another site lacks and asks for, or gives none.
-pub(super) fn lost_shares(mischief: Option<Mischief>, reply: &mut CeremonyReply, counters: &mut Counters) {
+pub(super) fn lost_shares(mischief: Option<Misbehaviour>, reply: &mut CeremonyReply, counters: &mut Counters) {
     let CeremonyReply::Shares(shares) = reply else { return };
     match mischief {
-        Some(Mischief::FalseRepair) => {
+        Some(Misbehaviour::FalseRepair) => {
             let sealed = shares.iter_mut().flatten().filter_map(|sealed| sealed.0.first_mut());
             let changed = sealed.map(|byte| *byte ^= 1).count();
             counters.injected("false share for a site that lost it", changed as u64);
         }
-        Some(Mischief::Withholds) => {
+        Some(Misbehaviour::Withholds) => {
             counters.injected("secret withheld in a ceremony", 1);
             *reply = CeremonyReply::NotYet;
         }
@@ -121,13 +121,13 @@ pub(super) fn lost_shares(mischief: Option<Mischief>, reply: &mut CeremonyReply,
 }
 
 /// Whether it gives a receipt for a stop that it does not hold: every liar does so now and then.
-pub(super) fn pretends_to_obey(mischief: Option<Mischief>, dice: &mut Dice) -> bool {
-    mischief == Some(Mischief::FalseReceipts) || (mischief.is_some() && dice.permille(500))
+pub(super) fn pretends_to_obey(mischief: Option<Misbehaviour>, dice: &mut Dice) -> bool {
+    mischief == Some(Misbehaviour::FalseReceipts) || (mischief.is_some() && dice.permille(500))
 }
 
 /// Changes what the ceremonies ask for.
 pub(super) fn distort(
-    mischief: Mischief,
+    mischief: Misbehaviour,
     identity: &NodeIdentity,
     state: &MemoryStore,
     effects: Vec<CeremonyEffect>,
@@ -138,22 +138,22 @@ pub(super) fn distort(
     let mut count = |what, is_changed| counters.injected(what, u64::from(is_changed));
     for effect in effects {
         match (mischief, effect) {
-            (Mischief::Withholds, CeremonyEffect::SendRound2 { .. } | CeremonyEffect::SendRepair { .. })
+            (Misbehaviour::Withholds, CeremonyEffect::SendRound2 { .. } | CeremonyEffect::SendRepair { .. })
                 if dice.permille(700) =>
             {
                 count("secret withheld in a ceremony", true);
             }
-            (Mischief::FalseRound1, CeremonyEffect::Propose(Command::CeremonyRound1(signed))) => {
+            (Misbehaviour::FalseRound1, CeremonyEffect::Propose(Command::CeremonyRound1(signed))) => {
                 let packages =
                     |body: &mut warifu_protocol::Round1| count("false round-1 package", flip_first(&mut body.packages));
                 distorted.push(CeremonyEffect::Propose(Command::CeremonyRound1(changed(identity, signed, packages))));
             }
-            (Mischief::FalseConfirm, CeremonyEffect::Propose(Command::CeremonyConfirm(signed))) => {
+            (Misbehaviour::FalseConfirm, CeremonyEffect::Propose(Command::CeremonyConfirm(signed))) => {
                 let body = |body: &mut warifu_protocol::CeremonyConfirm| body.transcript = Sha256::new(dice.bytes());
                 count("false confirmation", true);
                 distorted.push(CeremonyEffect::Propose(Command::CeremonyConfirm(changed(identity, signed, body))));
             }
-            (Mischief::FalseConfirm, CeremonyEffect::Propose(Command::ImportConfirmed(signed)))
+            (Misbehaviour::FalseConfirm, CeremonyEffect::Propose(Command::ImportConfirmed(signed)))
                 if dice.permille(500) =>
             {
                 let body = |body: &mut warifu_protocol::ImportConfirm| body.transcript = Sha256::new(dice.bytes());
@@ -161,7 +161,7 @@ pub(super) fn distort(
                 distorted.push(CeremonyEffect::Propose(Command::ImportConfirmed(changed(identity, signed, body))));
             }
             // It says that it has its shares of a dealt key, and stores none.
-            (Mischief::FalseConfirm, CeremonyEffect::StorePending { ceremony, shares, .. })
+            (Misbehaviour::FalseConfirm, CeremonyEffect::StorePending { ceremony, shares, .. })
                 if is_dealt(state, ceremony) =>
             {
                 let credentials = shares.iter().map(|share| share.credential).collect();
@@ -170,19 +170,19 @@ pub(super) fn distort(
                 distorted.push(CeremonyEffect::Propose(Command::KeysReady(identity.sign(ready))));
             }
             // The key was fine; nobody gets it now.
-            (Mischief::AccusesFalsely, CeremonyEffect::Propose(Command::ImportConfirmed(signed)))
+            (Misbehaviour::AccusesFalsely, CeremonyEffect::Propose(Command::ImportConfirmed(signed)))
                 if dice.permille(500) =>
             {
                 let abort = ImportAbort { ceremony: signed.body.ceremony, cause: ImportFailure::PacketUnusable };
                 count("import given up falsely", true);
                 distorted.push(CeremonyEffect::Propose(Command::ImportAborted(identity.sign(abort))));
             }
-            (Mischief::FalseRound2, CeremonyEffect::SendRound2 { to, message }) if dice.permille(400) => {
+            (Misbehaviour::FalseRound2, CeremonyEffect::SendRound2 { to, message }) if dice.permille(400) => {
                 let message =
                     changed(identity, message, |body| count("false round-2 package", flip_first(&mut body.packages)));
                 distorted.push(CeremonyEffect::SendRound2 { to, message });
             }
-            (Mischief::FalseRepair, CeremonyEffect::SendRepair { to, mut message }) if dice.permille(400) => {
+            (Misbehaviour::FalseRepair, CeremonyEffect::SendRepair { to, mut message }) if dice.permille(400) => {
                 let mut body = message.part.body.clone();
                 if let (Some(scalar), Some(hash)) = (message.scalars.first_mut(), body.hashes.first_mut()) {
                     scalar[0] ^= 1;
@@ -195,7 +195,7 @@ pub(super) fn distort(
             (_, effect) => distorted.push(effect),
         }
     }
-    if mischief == Mischief::AccusesFalsely && dice.permille(100) {
+    if mischief == Misbehaviour::AccusesFalsely && dice.permille(100) {
         let accusation = false_accusation(identity, state);
         count("false accusation", accusation.is_some());
         distorted.extend(accusation);
@@ -250,41 +250,44 @@ mod tests {
         let share = |byte| SignAnswer::CommittedShare { share: [byte; 32], commitment: [byte; 32] };
         let honest = [share(1), SignAnswer::Refused(Refusal::ShareMissing), share(2)];
         let batch = |mischief| counted(&|dice, counters| answers(mischief, &mut honest.clone(), dice, counters));
-        let false_shares = batch(Some(Mischief::FalseShares));
+        let false_shares = batch(Some(Misbehaviour::FalseShares));
         assert_eq!(false_shares.iter().map(|(_, times)| times).sum::<u64>(), 2, "{false_shares:?}");
-        let refused = batch(Some(Mischief::Refuses));
+        let refused = batch(Some(Misbehaviour::Refuses));
         assert_eq!(refused, [("share refused by a liar", 2)], "what was refused anyway is not its doing");
-        assert_eq!(batch(Some(Mischief::FalseRoot)), []);
+        assert_eq!(batch(Some(Misbehaviour::FalseRoot)), []);
         assert_eq!(batch(None), []);
         let kept_back = |mischief| {
             counted(&|dice, counters| {
-                while !falls_silent(Some(mischief), &honest, dice, counters) && mischief == Mischief::FallsSilent {}
+                while !falls_silent(Some(mischief), &honest, dice, counters) && mischief == Misbehaviour::FallsSilent {}
                 assert!(!falls_silent(Some(mischief), &honest[1..2], dice, counters), "there is nothing to keep back");
             })
         };
-        assert_eq!(kept_back(Mischief::FallsSilent), [("signature share withheld", 2)]);
-        assert_eq!(kept_back(Mischief::Withholds), []);
+        assert_eq!(kept_back(Misbehaviour::FallsSilent), [("signature share withheld", 2)]);
+        assert_eq!(kept_back(Misbehaviour::Withholds), []);
         let part = |mischief| {
             counted(&|dice, counters| {
                 let mut batch = [SignAnswer::Part(Blob(vec![1, 2]))];
                 answers(Some(mischief), &mut batch, dice, counters);
-                assert_eq!(batch[0] == SignAnswer::Part(Blob(vec![1, 2])), mischief != Mischief::FalseShares);
+                assert_eq!(batch[0] == SignAnswer::Part(Blob(vec![1, 2])), mischief != Misbehaviour::FalseShares);
             })
         };
-        assert_eq!((part(Mischief::FalseShares), part(Mischief::FalseRoot)), (vec![("false part", 1)], Vec::new()));
+        assert_eq!(
+            (part(Misbehaviour::FalseShares), part(Misbehaviour::FalseRoot)),
+            (vec![("false part", 1)], Vec::new())
+        );
         let lost = |mischief| {
             counted(&|_, counters| {
                 let mut reply = CeremonyReply::Shares(vec![vec![Blob(vec![1, 2])], Vec::new()]);
                 lost_shares(Some(mischief), &mut reply, counters);
             })
         };
-        assert_eq!(lost(Mischief::FalseRepair), [("false share for a site that lost it", 1)]);
-        assert_eq!(lost(Mischief::FalseShares), []);
+        assert_eq!(lost(Misbehaviour::FalseRepair), [("false share for a site that lost it", 1)]);
+        assert_eq!(lost(Misbehaviour::FalseShares), []);
         let offered = |number: u8| {
             counted(&|dice, counters| {
                 let one = |pair| FreshCommitments { nonce: NonceId::new([pair; 16]), commitments: Blob(vec![pair]) };
                 let mut fresh: Vec<_> = (0..number).map(one).collect();
-                commitments(Some(Mischief::FalseCommitments), &mut fresh, dice, counters);
+                commitments(Some(Misbehaviour::FalseCommitments), &mut fresh, dice, counters);
             })
         };
         assert_eq!(offered(1), [], "there is no other to mix it up with");

@@ -13,20 +13,20 @@ use warifu_pki::TrustAnchor;
 use warifu_protocol::DocumentKind;
 
 use super::oracle::{Oracle, Outcome};
+use crate::fixture::document_id;
 use crate::open_loop::NotSigned;
-use crate::scene::document_id;
 
 /// Longer than a coordinator tries.
 const CALL_DEADLINE: Duration = Duration::from_secs(8);
 
 /// Clients of one platform at all coordinators. Cheap to clone.
 #[derive(Debug, Clone)]
-pub(super) struct Desk {
+pub(super) struct Platform {
     clients: Vec<ApiClient>,
     oracle: Oracle,
 }
 
-impl Desk {
+impl Platform {
     /// The clinic's.
     pub(super) fn new(cluster: &LocalCluster, coordinators: u8, oracle: Oracle) -> anyhow::Result<Self> {
         let client = |place| Ok(cluster.client_of(place, LocalCluster::CLIENT_CLINIC, CALL_DEADLINE)?);

@@ -10,8 +10,8 @@ use warifu_node::config::NodeConfig;
 use warifu_protocol::NodeEntry;
 
 use super::namespaces::Namespaces;
+use crate::fixture::append;
 use crate::proxy::{Mesh, Party};
-use crate::scene::append;
 
 /// Opens the proxies of a founded cluster and names them in the configurations, before anything is started; with
 /// namespaces, each node listens in its own and nowhere else.

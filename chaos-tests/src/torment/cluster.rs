@@ -13,13 +13,13 @@ use warifu_protocol::wire::NodeStatus;
 use warifu_protocol::{NodeId, OrderCommand, versions};
 
 use super::checker::{Checked, TriedDisk};
-use super::desk::Desk;
+use super::faulted_sites::FaultedSites;
 use super::oracle::Oracle;
-use super::taken::Taken;
+use super::platform::Platform;
 use crate::commands::Commands;
+use crate::fixture::Fixture;
 use crate::preload::Disk;
 use crate::proxy::{Faults, Mesh, Party};
-use crate::scene::Scene;
 use crate::simulate::Dice;
 use crate::site::numbered_holder;
 
@@ -30,12 +30,12 @@ const LEADER_DEADLINE: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(50);
 pub(super) const COORDINATORS: u8 = 2;
 
-pub(super) struct Stage {
-    pub(super) scene: Scene,
+pub(super) struct Cluster {
+    pub(super) fixture: Fixture,
     pub(super) mesh: Mesh,
     pub(super) commands: Commands,
     pub(super) dice: Dice,
-    pub(super) desk: Desk,
+    pub(super) platform: Platform,
     pub(super) oracle: Oracle,
     /// A physician whose key is to be revoked, and a session of theirs.
     pub(super) condemned: Option<(Holder, OpenSession)>,
@@ -51,7 +51,7 @@ pub(super) struct Stage {
     /// Nodes that run the program of the next version.
     pub(super) upgraded: BTreeSet<NodeId>,
     /// Sites that another fault of this round has.
-    pub(super) taken: Taken,
+    pub(super) taken: FaultedSites,
     /// The nodes' disks, if they can forget and fail.
     pub(super) disks: BTreeMap<NodeId, Disk>,
     /// Whether nodes say what became of their disks.
@@ -62,14 +62,14 @@ pub(super) struct Stage {
     pub(super) is_restless: bool,
 }
 
-impl Stage {
-    pub(super) const fn cluster(&mut self) -> &mut LocalCluster {
-        &mut self.scene.cluster
+impl Cluster {
+    pub(super) const fn local(&mut self) -> &mut LocalCluster {
+        &mut self.fixture.cluster
     }
 
     /// Has a key made for somebody new, which every site must know from then on. What fails may have been done.
     pub(super) async fn make_key(&self, number: u64) -> anyhow::Result<()> {
-        if let Ok(keys) = self.scene.cluster.enrol(&[numbered_holder("key", number)?]).await {
+        if let Ok(keys) = self.fixture.cluster.enrol(&[numbered_holder("key", number)?]).await {
             self.oracle.made(keys);
         }
         Ok(())
@@ -77,7 +77,10 @@ impl Stage {
 
     /// Orders new shares of the RSA key that signs, and does not wait for them. What fails may have been done.
     pub(super) async fn refresh_rsa_key(&self) -> anyhow::Result<()> {
-        self.scene.cluster.order(OrderCommand::Refresh { credentials: vec![self.scene.credential()] }, None).await?;
+        self.fixture
+            .cluster
+            .order(OrderCommand::Refresh { credentials: vec![self.fixture.credential()] }, None)
+            .await?;
         Ok(())
     }
 
@@ -107,7 +110,7 @@ impl Stage {
         let end = Instant::now() + LEADER_DEADLINE;
         loop {
             let mut newest = None;
-            for node in self.scene.cluster.running().filter(|node| !self.taken.has(*node)) {
+            for node in self.fixture.cluster.running().filter(|node| !self.taken.has(*node)) {
                 if let Some(status) = self.status(node).await
                     && newest.as_ref().is_none_or(|before: &NodeStatus| before.term <= status.term)
                 {
@@ -129,7 +132,7 @@ impl Stage {
 
     /// How a node says that it is, at its own socket.
     pub(super) async fn status(&self, node: NodeId) -> Option<NodeStatus> {
-        self.scene.cluster.node_status(node).await
+        self.fixture.cluster.node_status(node).await
     }
 
     /// What a node has in its environment when nothing is done to it.
@@ -143,17 +146,17 @@ impl Stage {
 
     /// Refuses to go on when a process has ended by itself at which no other fault is.
     pub(super) fn check_processes(&mut self) -> anyhow::Result<()> {
-        Ok(self.scene.cluster.check_processes_but(self.taken.nodes())?)
+        Ok(self.fixture.cluster.check_processes_but(self.taken.nodes())?)
     }
 
     /// SIGKILL.
     pub(super) fn kill(&mut self, nodes: &[NodeId]) {
-        nodes.iter().for_each(|node| self.cluster().kill_node(*node));
+        nodes.iter().for_each(|node| self.local().kill_node(*node));
     }
 
     pub(super) fn start(&mut self, nodes: &[NodeId]) -> anyhow::Result<()> {
         for node in nodes {
-            self.cluster().start_node(*node)?;
+            self.local().start_node(*node)?;
         }
         Ok(())
     }
@@ -168,7 +171,7 @@ impl Stage {
     /// SIGSTOP or SIGCONT.
     pub(super) fn signal(&self, nodes: &[NodeId], signal: Signal) -> anyhow::Result<()> {
         for node in nodes {
-            let process = self.scene.cluster.node_process(*node).context("the node runs")?;
+            let process = self.fixture.cluster.node_process(*node).context("the node runs")?;
             signal_process(process, signal).with_context(|| format!("node {node} cannot be signalled"))?;
         }
         Ok(())
@@ -176,7 +179,7 @@ impl Stage {
 
     /// The same of the coordinator at this place, from 0.
     pub(super) fn signal_coordinator(&self, place: usize, signal: Signal) -> anyhow::Result<()> {
-        let process = self.scene.cluster.coordinator_process(place).context("the coordinator runs")?;
+        let process = self.fixture.cluster.coordinator_process(place).context("the coordinator runs")?;
         signal_process(process, signal).with_context(|| format!("coordinator {} cannot be signalled", place + 1))
     }
 
@@ -184,7 +187,7 @@ impl Stage {
     pub(super) fn among(&self, parties: &[Party], others: &[Party], faults: Faults) {
         for one in parties {
             for other in others.iter().filter(|other| *other != one) {
-                self.mesh.weather().set_both(*one, *other, faults);
+                self.mesh.link_faults().set_both(*one, *other, faults);
             }
         }
     }

@@ -7,13 +7,13 @@ use warifu_protocol::NodeId;
 
 /// Sites that another fault of this round has: nobody else touches them, waits for them, or counts on them.
 #[derive(Debug)]
-pub(super) struct Taken {
+pub(super) struct FaultedSites {
     nodes: Vec<NodeId>,
     threshold: usize,
     taken: BTreeSet<NodeId>,
 }
 
-impl Taken {
+impl FaultedSites {
     pub(super) const fn new(nodes: Vec<NodeId>, threshold: usize) -> Self {
         Self { nodes, threshold, taken: BTreeSet::new() }
     }
@@ -61,7 +61,7 @@ mod tests {
     #[test]
     fn with_a_second_fault_no_more_than_n_minus_t_sites_are_away_in_sum_and_none_has_two_faults() {
         let nodes: Vec<NodeId> = (1..=5).filter_map(NodeId::new).collect();
-        let mut taken = Taken::new(nodes.clone(), 3);
+        let mut taken = FaultedSites::new(nodes.clone(), 3);
         for (count, node) in nodes.iter().take(2).enumerate() {
             assert_eq!(taken.spare() + count, 2);
             taken.take(*node);

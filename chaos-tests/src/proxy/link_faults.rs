@@ -30,8 +30,8 @@ impl fmt::Display for Party {
 
 /// The faults of every directed pair, changed while traffic goes on. All is clear at first.
 #[derive(Debug, Default)]
-pub struct Weather {
-    pairs: RwLock<BTreeMap<(Party, Party), Front>>,
+pub struct LinkFaults {
+    pairs: RwLock<BTreeMap<(Party, Party), PairFaults>>,
     /// The slow links of parties: for what each sends, and for what it receives.
     bottlenecks: Mutex<BTreeMap<Party, [Bottleneck; 2]>>,
     pub(super) counts: Mutex<Injected>,
@@ -39,7 +39,7 @@ pub struct Weather {
 
 /// Faults and since when they are on.
 #[derive(Debug, Clone, Copy)]
-struct Front {
+struct PairFaults {
     faults: Faults,
     since: Instant,
 }
@@ -59,10 +59,10 @@ pub struct Injected {
     pub overflowed: u64,
 }
 
-impl Weather {
+impl LinkFaults {
     /// Puts these faults on what `from` sends to `to`, in place of those before.
     pub fn set(&self, from: Party, to: Party, faults: Faults) {
-        self.pairs.write().insert((from, to), Front { faults, since: Instant::now() });
+        self.pairs.write().insert((from, to), PairFaults { faults, since: Instant::now() });
     }
 
     pub fn set_both(&self, one: Party, other: Party, faults: Faults) {

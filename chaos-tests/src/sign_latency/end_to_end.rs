@@ -14,9 +14,9 @@ use warifu_document::{canonical_digest, sample};
 use warifu_prescription::{SignatureFields, render};
 use warifu_protocol::{DocumentKind, Request, SignedRequest, UnixMillis};
 
+use crate::fixture::{Fixture, document_id};
 use crate::measure::{Latencies, PerDocument, Spread};
 use crate::numbers::Numbers;
-use crate::scene::{Scene, document_id};
 
 /// Documents signed before those that are measured: connections are open, and the coordinator has commitments of every
 /// node.
@@ -101,17 +101,17 @@ pub(super) async fn sequential(session: &mut OpenSession, count: u32) -> anyhow:
 /// `time`. Ends early when the sessions' numbers are spent, and late for callers that had no answer in that time: their
 /// first counts.
 pub(crate) async fn throughput(
-    scene: &Scene,
+    fixture: &Fixture,
     sessions: Vec<OpenSession>,
     callers: (u32, u32),
     time: Duration,
 ) -> anyhow::Result<Throughput> {
-    saturate(scene, &Numbers::of(sessions)?, callers, (WARM_UP_TIME, time)).await
+    saturate(fixture, &Numbers::of(sessions)?, callers, (WARM_UP_TIME, time)).await
 }
 
 /// As [`throughput`], under numbers that others use too.
 pub(super) async fn saturate(
-    scene: &Scene,
+    fixture: &Fixture,
     numbers: &Numbers,
     (clients, batch): (u32, u32),
     (warm_up, time): (Duration, Duration),
@@ -152,14 +152,14 @@ pub(super) async fn saturate(
         });
     }
     tokio::time::sleep_until(from.into()).await;
-    let before = scene.spent();
+    let before = fixture.spent();
     let (mut latencies, mut retried, mut documents, mut rate) = (Latencies::default(), 0, 0.0, 0.0);
     while let Some(caller) = callers.join_next().await {
         let (more, again, signed, own) = caller.context("a caller panicked")??;
         latencies.add(&more);
         (retried, documents, rate) = (retried + again, documents + signed, rate + own);
     }
-    let cost = scene.spent().since(before, documents as u64);
+    let cost = fixture.spent().since(before, documents as u64);
     Ok(Throughput { clients, batch, documents_per_second: rate, call: latencies.spread(), retried, cost })
 }
 
