@@ -54,21 +54,21 @@ impl Admission {
 
     /// Whether a command that was tried can be logged.
     #[must_use]
-    pub const fn allows(self, tried: Tried) -> bool {
+    pub const fn allows(self, tried: DryRun) -> bool {
         !tried.is_refused && (self.within_bytes || tried.is_stop)
     }
 }
 
 /// What a command came to when it was tried on applied state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Tried {
+pub struct DryRun {
     /// It is refused, or no command at all.
     pub is_refused: bool,
     /// It ends somebody's signing.
     pub is_stop: bool,
 }
 
-impl Tried {
+impl DryRun {
     /// Tries a command that was sent. Reads the store: for a blocking thread.
     ///
     /// # Errors
@@ -134,7 +134,7 @@ impl<P: Ord + Clone + fmt::Display> Budgets<P> {
             return Ok(());
         }
         let (state, command) = (state.cloned(), command.to_vec());
-        let tried = crate::blocking::run(move || Tried::on(&state?.view().ok()?, clock::now(), &command).ok());
+        let tried = crate::blocking::run(move || DryRun::on(&state?.view().ok()?, clock::now(), &command).ok());
         match tried.await {
             Ok(Some(tried)) if admission.allows(tried) => Ok(()),
             tried => {
@@ -200,7 +200,7 @@ mod tests {
     #[test]
     fn what_is_sound_is_logged_whoever_brings_it_and_a_stop_even_when_the_bytes_are_spent() {
         let admission = |within_bytes, is_trusted| Admission { within_bytes, is_trusted };
-        let tried = |is_refused, is_stop| Tried { is_refused, is_stop };
+        let tried = |is_refused, is_stop| DryRun { is_refused, is_stop };
         assert!(
             admission(true, true).is_free() && !admission(false, true).is_free() && !admission(true, false).is_free()
         );

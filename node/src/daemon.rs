@@ -18,7 +18,7 @@ use crate::background::retention::Retention;
 use crate::background::shred::ShredService;
 use crate::clock::{self, ClockWatch};
 use crate::cluster::current::{CurrentCluster, OwnKeys};
-use crate::cluster::leader_news::LeaderNews;
+use crate::cluster::leader_changes::LeaderChanges;
 use crate::cluster::membership;
 use crate::cluster::stale_leader::{self, StaleEntries};
 use crate::config::NodeConfig;
@@ -33,7 +33,7 @@ use crate::metrics::NodeMetrics;
 use crate::raft::{RaftConfig, RaftHandle};
 use crate::replicated::{Inspector, NodeRaft, NodeState, members};
 use crate::service::{
-    CeremonyService, ConfirmService, NodeContext, NodeRpc, OrderService, Refusals, SignService, SnapshotJudge,
+    CeremonyService, ConfirmService, NodeContext, NodeRpc, OrderService, Refusals, SignService, SnapshotVerifier,
     StopService,
 };
 use crate::state::StateDatabase;
@@ -151,7 +151,7 @@ impl Node {
         let holds = Arc::new(Holds::new(held, rank, started));
         let context = NodeContext { identity, current, state, local, gate, holds, peers, metrics };
         let NodeContext { current, state, local, gate, holds, peers, metrics, .. } = context.clone();
-        let judge = SnapshotJudge::new(context.clone(), &data);
+        let judge = SnapshotVerifier::new(context.clone(), &data);
         let replicated = NodeState::new(
             id,
             state.clone(),
@@ -290,7 +290,7 @@ impl Node {
         let mut clocks = ClockWatch::start();
         let mut interval = tokio::time::interval(WATCH_INTERVAL);
         let mut offered = (tokio::time::Instant::now(), 0);
-        let mut news = LeaderNews::default();
+        let mut news = LeaderChanges::default();
         loop {
             interval.tick().await;
             let raft = self.raft.status();

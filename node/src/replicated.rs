@@ -41,7 +41,7 @@ use crate::raft::{
     AppliedEntry, AppliedPayload, AppliedState, InspectEntries, InspectRefusal, InspectedEntry, InspectedPayload,
     LogPosition, MembershipView, ReplicatedState, RosterNode, StateError, StateSnapshot,
 };
-use crate::service::{Announced, SnapshotJudge};
+use crate::service::{Announced, SnapshotVerifier};
 use crate::state::{EntryBytes, FrozenState, StateDatabase, applied_event};
 
 /// The kind of a node's start.
@@ -73,7 +73,7 @@ pub struct NodeState {
     position: Mutex<Option<AppliedState>>,
     current: Arc<CurrentCluster>,
     spool: PathBuf,
-    judge: Option<SnapshotJudge>,
+    judge: Option<SnapshotVerifier>,
 }
 
 impl NodeState {
@@ -107,7 +107,7 @@ impl NodeState {
 
     /// With what snapshots are judged by; without it none is taken.
     #[must_use]
-    pub fn judged_by(self, judge: SnapshotJudge) -> Self {
+    pub fn judged_by(self, judge: SnapshotVerifier) -> Self {
         Self { judge: Some(judge), ..self }
     }
 

@@ -17,7 +17,7 @@ use thief::Thief;
 use warifu_core::signer::ShareRecord;
 use warifu_node::clock;
 use warifu_node::kek::{FileKek, KekGeneration, KekProvider, Pkcs11Kek, Pkcs11Settings};
-use warifu_node::local::{BackupError, LocalStore, LocalStoreError, ShareStanding, SweepCursor, Swept};
+use warifu_node::local::{BackupError, LocalStore, LocalStoreError, ShareStatus, SweepCursor, Swept};
 use warifu_node::store::{Database, DatabaseOptions};
 use warifu_protocol::{ClusterId, CredentialId, Epoch};
 use warifu_testkit::{USER_PIN, node, with_softhsm};
@@ -153,11 +153,11 @@ fn a_share_of_a_destroyed_credential_that_is_found_is_buried_again() {
     let package = must_deal();
     let share = |number, epoch| ShareRecord::new(credential(number), Epoch(epoch), &package);
     runtime.block_on(store.store_shares(&[share(1, 2), share(3, 1), share(3, 2), share(4, 1), share(4, 2)])).unwrap();
-    let standing = |of, epoch: Epoch| -> Result<ShareStanding, LocalStoreError> {
+    let standing = |of, epoch: Epoch| -> Result<ShareStatus, LocalStoreError> {
         Ok(match of {
-            _ if of == credential(3) => ShareStanding::Destroyed,
-            _ if epoch.0 < 2 => ShareStanding::Over,
-            _ => ShareStanding::Lives,
+            _ if of == credential(3) => ShareStatus::Destroyed,
+            _ if epoch.0 < 2 => ShareStatus::Over,
+            _ => ShareStatus::Lives,
         })
     };
     let mut cursor = SweepCursor::default();

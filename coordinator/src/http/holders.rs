@@ -11,7 +11,7 @@ use axum::{Extension, Json};
 use warifu_api::{ApiVersion, CardShown, HolderCredential, Problem};
 use warifu_pki::{Certificate, named_issuers, serial_digest};
 use warifu_protocol::limits::INTERMEDIATES_MAX;
-use warifu_protocol::wire::{CredentialView, HolderView, Read, View, Whose};
+use warifu_protocol::wire::{CredentialSelector, CredentialView, HolderView, Read, View};
 use warifu_protocol::{Fault, Name, Refusal, Sha256};
 
 use super::answer::{ProblemAnswer, malformed};
@@ -33,7 +33,7 @@ pub(super) async fn credential_by_card(
     let Received { value: shown, .. } = body.json::<CardShown>(&app, &caller.client).await?;
     let card = parse(shown.card_certificate.as_slice())?;
     for digest in digests(&app, &card, &shown)? {
-        if let Some(view) = find(&app, Whose::Card(digest)).await?
+        if let Some(view) = find(&app, CredentialSelector::Card(digest)).await?
             && is_card_of(&card, &view.credential)
         {
             return Ok(Json(seen(view.credential, version)));
@@ -53,7 +53,7 @@ pub(super) async fn credential_of_holder(
     Path(holder): Path<String>,
 ) -> Result<Json<HolderCredential>, ProblemAnswer> {
     let holder: Name = holder.parse().map_err(|error| malformed(format!("{error}")))?;
-    let (view, now) = (find(&app, Whose::Holder(holder.clone())).await?, wall_now());
+    let (view, now) = (find(&app, CredentialSelector::Holder(holder.clone())).await?, wall_now());
     let works_here = |view: &HolderView| {
         view.workplaces.iter().any(|place| place.counts_at(now) && caller.client.has_facility(&place.facility))
     };
@@ -68,7 +68,7 @@ pub(super) async fn credential_of_holder(
     }
 }
 
-async fn find(app: &App, whose: Whose) -> Result<Option<HolderView>, Problem> {
+async fn find(app: &App, whose: CredentialSelector) -> Result<Option<HolderView>, Problem> {
     match app.nodes.read(&Read::CredentialOf(whose)).await.map_err(|error| read_problem(&error))? {
         Some(View::CredentialOf(view)) => Ok(Some(*view)),
         Some(_) | None => Ok(None),

@@ -22,8 +22,8 @@ pub mod keys;
 pub mod limits;
 pub mod note;
 pub mod order;
+mod order_descriptions;
 pub mod order_spec;
-mod order_words;
 pub mod packet;
 pub mod peer;
 pub mod policy;
@@ -73,7 +73,7 @@ pub use session::{
     CardClosing, OpenSession, Purpose, SessionClosing, SessionEnquiry, SessionOpening, SignedEnquiry, Statement,
     card_closing_message, closing_message,
 };
-pub use since::Effect;
+pub use since::FeatureGate;
 pub use stop::*;
 pub use subject::*;
 pub use versions::{LOG_ENTRY_VERSION, LOG_ENTRY_VERSION_FIRST, log_entry_version};

@@ -9,7 +9,7 @@ use crate::versions::LOG_ENTRY_VERSION_FIRST;
 use crate::wire::ObjectRef;
 use crate::{
     AuthenticatorKind, Blob, BoundCardApproval, CertificateHash, CommandClass, CredentialId, OrderCommand, Sha256,
-    StopKind, StopObject, order_words,
+    StopKind, StopObject, order_descriptions,
 };
 
 /// What an order is.
@@ -197,21 +197,21 @@ impl OrderCommand {
             }
             Self::UpdatePolicy { policy } => {
                 let object = OrderObject::Existing(ObjectRef::Policy);
-                OrderSpec::new("policy-updated", first, CommandClass::Policy, object, move || order_words::policy(policy))
+                OrderSpec::new("policy-updated", first, CommandClass::Policy, object, move || order_descriptions::policy(policy))
             }
             Self::UpdateAnchors { anchors } => {
                 let object = OrderObject::Existing(ObjectRef::Anchors);
-                OrderSpec::new("anchors-updated", first, CommandClass::Anchors, object, move || order_words::anchors(anchors))
+                OrderSpec::new("anchors-updated", first, CommandClass::Anchors, object, move || order_descriptions::anchors(anchors))
             }
             Self::UpdateRoster { nodes, coordinators, officers } => {
                 let object = OrderObject::Existing(ObjectRef::Roster);
                 OrderSpec::new("roster-updated", first, CommandClass::Roster, object, move || {
-                    order_words::roster(nodes, coordinators, officers)
+                    order_descriptions::roster(nodes, coordinators, officers)
                 })
             }
             Self::ReplaceStore { node, store } => {
                 let object = OrderObject::Existing(ObjectRef::Roster);
-                OrderSpec::new("store-replaced", first, CommandClass::Repair, object, move || order_words::replace_store(node, *store))
+                OrderSpec::new("store-replaced", first, CommandClass::Repair, object, move || order_descriptions::replace_store(node, *store))
             }
             // A refresh changes nothing that another order could be about.
             Self::Refresh { credentials } => {
@@ -234,10 +234,10 @@ impl OrderCommand {
             }
             Self::Import { import } => {
                 let object = OrderObject::New(ObjectRef::Credential(import.enrolment.credential));
-                OrderSpec::new("import-ordered", first, CommandClass::Import, object, move || order_words::import(import))
+                OrderSpec::new("import-ordered", first, CommandClass::Import, object, move || order_descriptions::import(import))
             }
             Self::DealKeys { keys } => {
-                OrderSpec::new("dealing-ordered", 2, CommandClass::Import, OrderObject::Unversioned, move || order_words::deal_keys(keys))
+                OrderSpec::new("dealing-ordered", 2, CommandClass::Import, OrderObject::Unversioned, move || order_descriptions::deal_keys(keys))
             }
             // Two operators vouch for who the holder is, as for a first card. The approval table is part of every
             // genesis and stored policy, whose encoding has no room for a row of its own.

@@ -3,7 +3,7 @@
 //!
 //! In a log entry or frame of an earlier version it is what the programs of that version make of it: bytes that cannot
 //! be decoded. So programs of two versions come to the same state, and nobody is sent what it cannot read. Something
-//! new that an entry of an earlier kind brings about is an [`Effect`]: it comes about in entries of its version and
+//! new that an entry of an earlier kind brings about is an [`FeatureGate`]: it comes about in entries of its version and
 //! later ones. The matches name every kind, so that whoever adds one must say since when there is one. A stored type
 //! does not grow: what is new gets records and tables of its own.
 
@@ -11,7 +11,7 @@ use crate::versions::LOG_ENTRY_VERSION_FIRST;
 use crate::wire::{OrderCall, OrderReply, Read, SignAnswer, SignCall, SignItem, SignReply, SignWork, View};
 use crate::{Blob, Command, CredentialChange, StopCommand};
 
-/// Length of commitments without their eighths: a header and two points.
+/// Length of commitments without their cofactor witnesses: a header and two points.
 const COMMITMENTS_BYTES: usize = 5 + 2 * 32;
 
 /// Version of frames since which sites take requests that were [signed together](crate::SignedRequest::sign_all).
@@ -26,7 +26,7 @@ pub const DEALING_ROSTER_SINCE: u16 = 3;
 
 /// Something that applying an entry does since a later version than the entry's kind exists.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Effect {
+pub enum FeatureGate {
     /// A login ends the sessions that the same credential has at the same terminal.
     LoginReplaces,
     /// A site that is new to a key waits for an epoch of which removed sites have no shares.
@@ -50,7 +50,7 @@ pub enum Effect {
     StepDeadlines,
 }
 
-impl Effect {
+impl FeatureGate {
     /// Whether entries of this version bring it about.
     #[must_use]
     pub const fn is_in(self, version: u16) -> bool {
@@ -173,8 +173,8 @@ impl SignWork {
 impl SignItem {
     /// The version of frames since which it can be asked for.
     fn since(&self) -> u8 {
-        let has_eighths = self.signers.iter().any(|signer| signer.commitments.len() > COMMITMENTS_BYTES);
-        if has_eighths { 2 } else { self.work.since() }
+        let has_witnesses = self.signers.iter().any(|signer| signer.commitments.len() > COMMITMENTS_BYTES);
+        if has_witnesses { 2 } else { self.work.since() }
     }
 }
 
@@ -183,7 +183,7 @@ impl SignReply {
     #[must_use]
     pub fn in_version(mut self, version: u8) -> Self {
         if version < 2 {
-            self.commitments.iter_mut().for_each(|fresh| leave_eighths_out(&mut fresh.commitments));
+            self.commitments.iter_mut().for_each(|fresh| omit_witnesses(&mut fresh.commitments));
             for answer in &mut self.answers {
                 if let SignAnswer::CommittedShare { share, .. } = answer {
                     *answer = SignAnswer::Share(*share);
@@ -194,7 +194,7 @@ impl SignReply {
     }
 }
 
-fn leave_eighths_out(commitments: &mut Blob) {
+fn omit_witnesses(commitments: &mut Blob) {
     commitments.0.truncate(COMMITMENTS_BYTES);
 }
 
@@ -217,7 +217,7 @@ impl SignCall {
                 if let SignWork::CsrAt { credential, .. } = item.work {
                     item.work = SignWork::Csr { credential };
                 }
-                item.signers.iter_mut().for_each(|signer| leave_eighths_out(&mut signer.commitments));
+                item.signers.iter_mut().for_each(|signer| omit_witnesses(&mut signer.commitments));
             }
         }
         self

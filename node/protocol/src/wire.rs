@@ -94,7 +94,7 @@ pub struct SignerCommitments {
 pub struct FreshCommitments {
     /// Names the nonce pair.
     pub nonce: NonceId,
-    /// `round1::SigningCommitments` as frost-core serializes them. In frames of version 2 an eighth of each of the two
+    /// `round1::SigningCommitments` as frost-core serializes them. In frames of version 2 a cofactor witness of each of the two
     /// points may follow, which shows that they are in the prime-order group.
     pub commitments: Blob,
 }
@@ -205,14 +205,14 @@ pub enum Read {
     /// [`crate::limits::CRLS_PER_REPLY_MAX`].
     CrlsAfter(Option<CrlPlace>),
     /// The credential of a holder or of a card, and where its holder works.
-    CredentialOf(Whose),
+    CredentialOf(CredentialSelector),
     /// What the active CRLs say of at most [`crate::limits::REVOCATION_QUERIES_MAX`] certificates.
     Revocations(Vec<RevocationQuery>),
 }
 
 /// By what a credential is looked for.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub enum Whose {
+pub enum CredentialSelector {
     /// The CA's identifier of the holder.
     Holder(crate::Name),
     /// A card that is bound or about to be: the digest of its issuer's key and its serial, which the registry knows it

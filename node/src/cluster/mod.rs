@@ -2,7 +2,7 @@
 
 pub mod admission;
 pub mod current;
-pub mod leader_news;
+pub mod leader_changes;
 pub mod membership;
 pub mod peer_watch;
 pub mod replacement;

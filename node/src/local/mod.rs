@@ -20,7 +20,7 @@ pub use check::LocalDamage;
 pub use marks::Mark;
 pub use meta::{BOOTS_KEPT_MAX, StartRecord, StoreMeta, draw_boot};
 pub use rotation::Shredded;
-pub use superseded::{ShareStanding, Swept};
+pub use superseded::{ShareStatus, Swept};
 pub use sweep::SweepCursor;
 pub use vault::{KEK_DEADLINE, KekStatus};
 pub use warifu_core::site::{AuditWrite, HoldEnd, HoldRecord, SpendOutcome};

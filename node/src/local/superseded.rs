@@ -12,7 +12,7 @@ use super::{LocalStore, LocalStoreError};
 
 /// What the registry says of a share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ShareStanding {
+pub enum ShareStatus {
     /// It signs, may sign again, or is of an epoch that is still to come.
     Lives,
     /// Its epoch is over, or no key ever came of it.
@@ -59,16 +59,16 @@ impl LocalStore {
         &self,
         cursor: &mut SweepCursor,
         now: UnixMillis,
-        standing: impl Fn(CredentialId, Epoch) -> Result<ShareStanding, E>,
+        standing: impl Fn(CredentialId, Epoch) -> Result<ShareStatus, E>,
     ) -> Result<Swept, E> {
         let (page, is_last) = self.next_page(SHARES, cursor)?;
         let (mut over, mut destroyed) = (Vec::new(), BTreeSet::new());
         for key in page {
             let Some((credential, epoch)) = parse_share_key(&key) else { continue };
             match standing(credential, epoch)? {
-                ShareStanding::Lives => {}
-                ShareStanding::Over => over.push(key),
-                ShareStanding::Destroyed => {
+                ShareStatus::Lives => {}
+                ShareStatus::Over => over.push(key),
+                ShareStatus::Destroyed => {
                     destroyed.insert(credential);
                 }
             }

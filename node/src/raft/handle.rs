@@ -13,10 +13,10 @@ use warifu_protocol::transport::PeerClient;
 
 use super::config::RaftConfig;
 use super::inspect::InspectEntries;
+use super::liveness::LeaderLiveness;
 use super::log_store::RaftLog;
 use super::network::Network;
 use super::propose::{self, ProposeError, Proposed};
-use super::pulse::Pulse;
 use super::service::RaftService;
 use super::slow_leader::{self, SlowAppends};
 use super::snapshot::SnapshotDirectory;
@@ -39,7 +39,7 @@ struct Inner<S: ReplicatedState, I> {
     client: PeerClient,
     snapshots: Arc<SnapshotDirectory>,
     state: Arc<S>,
-    pulse: Arc<Pulse>,
+    liveness: Arc<LeaderLiveness>,
     silence_max: Duration,
     /// Ends with the last handle.
     _background: JoinSet<()>,
@@ -136,7 +136,8 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
         let slow_appends = Arc::new(SlowAppends::default());
         let network = Network { me: config.node, client: client.clone(), slow_appends: Arc::clone(&slow_appends) };
         let me = u64::from(config.node.get());
-        let (silence_max, pulse) = (config.silence_max(), Arc::new(Pulse::new(config.silence_max(), config.probe())));
+        let (silence_max, liveness) =
+            (config.silence_max(), Arc::new(LeaderLiveness::new(config.silence_max(), config.probe())));
         let raft = Raft::new(me, Arc::new(settings), network, log.clone(), machine)
             .await
             .map_err(|error| raft_error(&error))?;
@@ -152,7 +153,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
                 client,
                 snapshots,
                 state,
-                pulse,
+                liveness,
                 silence_max,
                 _background: background,
             }),
@@ -183,7 +184,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
             inspector: Arc::clone(&self.inner.inspector),
             snapshots: Arc::clone(&self.inner.snapshots),
             state: Arc::clone(&self.inner.state),
-            pulse: Arc::clone(&self.inner.pulse),
+            liveness: Arc::clone(&self.inner.liveness),
         }
     }
 
@@ -305,7 +306,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
         let has_majority = if is_elected {
             metrics.last_quorum_acked.is_some_and(|acked| acked.elapsed() <= self.inner.silence_max)
         } else {
-            elected.is_some_and(|leader| self.inner.pulse.is_led_by(leader, Instant::now()))
+            elected.is_some_and(|leader| self.inner.liveness.is_led_by(leader, Instant::now()))
         };
         RaftStatus {
             leader: metrics.current_leader.filter(|_| has_majority).and_then(node_id),

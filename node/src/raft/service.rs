@@ -14,9 +14,9 @@ use warifu_protocol::transport::{BodyError, BodyStream, RpcRefusal};
 
 use super::config::{SNAPSHOT_BYTES_MAX, TERM_LEAD_MAX};
 use super::inspect::{InspectEntries, InspectRefusal, InspectedEntry, InspectedPayload, examine};
+use super::liveness::LeaderLiveness;
 use super::messages::{self, ProposeReply, RaftRequest, SnapshotHead};
 use super::propose;
-use super::pulse::Pulse;
 use super::snapshot::{SnapshotDirectory, SnapshotFile};
 use super::state::{AppliedState, LogPosition, MembershipView, ReplicatedState, encode_membership};
 use super::state_machine::StateMachine;
@@ -32,7 +32,7 @@ pub struct RaftService<S: ReplicatedState, I> {
     pub(super) inspector: Arc<I>,
     pub(super) snapshots: Arc<SnapshotDirectory>,
     pub(super) state: Arc<S>,
-    pub(super) pulse: Arc<Pulse>,
+    pub(super) liveness: Arc<LeaderLiveness>,
 }
 
 impl<S: ReplicatedState, I> std::fmt::Debug for RaftService<S, I> {
@@ -53,7 +53,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftService<S, I> {
                 let (request, cut) = self.check_append(from, request)?;
                 let last = request.entries.last().map(RaftEntry::log_id);
                 // Before it is followed, which waits for the disk.
-                self.pulse.heard(
+                self.liveness.heard(
                     request.vote.leader_id,
                     request.leader_commit.map(|committed| committed.index),
                     Instant::now(),

@@ -11,7 +11,7 @@ use warifu_protocol::{Command, CredentialId, Epoch, UnixMillis};
 use warifu_threshold::ed25519::KeyPackage;
 
 use super::ceremony::CeremonyService;
-use crate::local::{LocalStore, LocalStoreError, ShareStanding, SweepCursor};
+use crate::local::{LocalStore, LocalStoreError, ShareStatus, SweepCursor};
 use crate::state::StateView;
 use crate::store::StoreError;
 
@@ -61,13 +61,13 @@ pub(crate) fn share_standing(
     view: &StateView,
     credential: CredentialId,
     epoch: Epoch,
-) -> Result<ShareStanding, LocalStoreError> {
+) -> Result<ShareStatus, LocalStoreError> {
     let failed = |error: StateStoreError| StoreError::Corrupt { what: "a credential", detail: error.reason };
     Ok(match view.credential(credential).map_err(failed)? {
-        Some(record) if record.state == CredentialState::Destroyed => ShareStanding::Destroyed,
-        Some(record) if !view.is_epoch_over(&record, epoch).map_err(failed)? => ShareStanding::Lives,
+        Some(record) if record.state == CredentialState::Destroyed => ShareStatus::Destroyed,
+        Some(record) if !view.is_epoch_over(&record, epoch).map_err(failed)? => ShareStatus::Lives,
         // Of a credential that is not there no key came: its key generation or import was given up.
-        Some(_) | None => ShareStanding::Over,
+        Some(_) | None => ShareStatus::Over,
     })
 }
 

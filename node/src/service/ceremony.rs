@@ -10,16 +10,16 @@ use tokio::task::{AbortHandle, JoinSet};
 use warifu_core::ceremony::{CeremonyEffect, CeremonyError, SystemKeys};
 use warifu_core::registry::{Registry as _, RsaRefreshReads as _};
 use warifu_core::site::gate::Gate;
-use warifu_core::site::{Ceremonies, CeremoniesStep, DELIVERY_MILLIS, Leave, Parcel, SHARES_REST_MILLIS};
+use warifu_core::site::{Ceremonies, CeremoniesStep, DELIVERY_MILLIS, Parcel, SHARES_REST_MILLIS, StepBudget};
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderReply, PacketAnswer};
 use warifu_protocol::{Blob, Command, CredentialId, Epoch, ImportPacket, KeyPacket, NodeId, OrderId, SealingKey};
 
-use super::asking::Asking;
 use super::background::Sweep;
 use super::context::NodeContext;
 use super::in_flight::InFlight;
 use super::order::OrderService;
+use super::outstanding::OutstandingRequest;
 use super::refusals::Call;
 use crate::background::Bulk;
 use crate::background::bulk::BulkThread;
@@ -49,7 +49,7 @@ pub struct CeremonyService {
     /// Rings when the next step should not wait for its tick: a message of another node was taken, which may be the
     /// last that a ceremony waits for, or there is more to read.
     again: Notify,
-    asking: Asking,
+    asking: OutstandingRequest,
     in_flight: InFlight,
     /// The latest request for lost shares. Only its answer counts, so an earlier one is cancelled to free the link.
     shares_request: Mutex<Option<AbortHandle>>,
@@ -71,7 +71,7 @@ impl CeremonyService {
     pub fn new(context: NodeContext, orders: Arc<OrderService>, bulk: Bulk, batch: usize, sealing: SealingKey) -> Self {
         let ceremonies =
             Ceremonies::new(context.identity.clone(), context.gate.boot(), sealing, SystemKeys, SHARES_REST_MILLIS);
-        let (sweep, again, asking) = (Mutex::default(), Notify::new(), Asking::default());
+        let (sweep, again, asking) = (Mutex::default(), Notify::new(), OutstandingRequest::default());
         Self {
             context,
             orders,
@@ -214,11 +214,11 @@ impl CeremonyService {
         let (NodeContext { gate, metrics, local, .. }, pace) = (&self.context, &self.bulk.pace);
         let (started, now) = (Instant::now(), clock::now());
         let held = pace.held(now);
-        let begins = usize::from(held.is_zero());
-        let may_ask = begins > 0 && !self.asking.is_under_way();
-        let leave = Leave { begins, may_ask, leads: self.orders.leads(), batch: self.batch };
-        let CeremoniesStep { effects, begins_wait, is_counting, failures } =
-            self.ceremonies.step(gate, now, &view, local.as_ref(), &mut OsRng, leave);
+        let starts = usize::from(held.is_zero());
+        let may_ask = starts > 0 && !self.asking.is_under_way();
+        let budget = StepBudget { starts, may_ask, leads: self.orders.leads(), batch: self.batch };
+        let CeremoniesStep { effects, starts_wait, is_counting, failures } =
+            self.ceremonies.step(gate, now, &view, local.as_ref(), &mut OsRng, budget);
         for (what, cause) in failures {
             tracing::error!(error = &*cause as &dyn std::error::Error, "{what}");
         }
@@ -241,14 +241,14 @@ impl CeremonyService {
             || is_open(view.rsa_refresh().map(|open| open.is_some()))
             || is_open(view.open_repairs().map(|open| !open.is_empty()))
             || is_open(view.open_imports(1).map(|open| !open.is_empty()));
-        if begins_wait && begins == 0 {
+        if starts_wait && starts == 0 {
             metrics.background_held.inc();
         }
         // Looking whether there is something to do is no work to rest from: rests would feed themselves.
         if !effects.is_empty() {
             pace.worked(clock::now(), started.elapsed());
         }
-        Step { effects, is_busy, held: begins_wait.then_some(held) }
+        Step { effects, is_busy, held: starts_wait.then_some(held) }
     }
 
     /// Carries effects out: shares are stored before anything that follows them, in order; what is proposed goes on

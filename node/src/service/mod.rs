@@ -1,7 +1,6 @@
 //! What the node does for coordinators and other nodes.
 
 mod all_cores;
-mod asking;
 mod background;
 mod ceremony;
 mod confirm;
@@ -10,10 +9,11 @@ mod crls;
 mod health;
 mod in_flight;
 mod order;
+mod outstanding;
 mod refusals;
 mod rpc;
 mod sign;
-mod snapshot_judge;
+mod snapshot_verifier;
 mod stop;
 
 pub use all_cores::AllCores;
@@ -26,5 +26,5 @@ pub use order::OrderService;
 pub use refusals::Refusals;
 pub use rpc::NodeRpc;
 pub use sign::SignService;
-pub use snapshot_judge::{Announced, SnapshotJudge, SnapshotRefused, explain};
+pub use snapshot_verifier::{Announced, SnapshotRefused, SnapshotVerifier, explain};
 pub use stop::StopService;

@@ -7,7 +7,7 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use rand_core::OsRng;
 use warifu_core::signer::{KeyShare, NoncePools, ShareRecord};
-use warifu_core::site::{MapItems as _, REFUSALS_AUDITED_PER_SECOND, RateBound, ShareGiver, unconfirmed};
+use warifu_core::site::{MapItems as _, REFUSALS_AUDITED_PER_SECOND, RateBound, ShareIssuer, unconfirmed};
 use warifu_protocol::limits::{COMMITMENTS_PER_REPLY_MAX, SIGN_BATCH_MAX};
 use warifu_protocol::wire::{FreshCommitments, NotYet, SignAnswer, SignCall, SignItem, SignReply, SignWork};
 use warifu_protocol::{AuditEntry, AuditEvent, CredentialId, Epoch, Name, NodeId, Refusal};
@@ -221,9 +221,9 @@ impl SignService {
         }
     }
 
-    fn giver(&self) -> ShareGiver<'_, AllCores> {
+    fn giver(&self) -> ShareIssuer<'_, AllCores> {
         let Self { node, gate, holds, pools, refusals, .. } = self;
-        ShareGiver { node: *node, gate, holds, pools, refusals, mapper: AllCores }
+        ShareIssuer { node: *node, gate, holds, pools, refusals, mapper: AllCores }
     }
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch;
-use warifu_core::site::ReceiptGiver;
+use warifu_core::site::ReceiptIssuer;
 use warifu_protocol::wire::{StopAnswer, StopReceipts};
 use warifu_protocol::{Name, PeerId, StopCommand, StopId, StopObject};
 
@@ -155,8 +155,8 @@ impl StopService {
         Ok((view, self.raft.status().applied.map_or(0, |position| position.index)))
     }
 
-    fn giver(&self) -> ReceiptGiver<'_> {
+    fn giver(&self) -> ReceiptIssuer<'_> {
         let NodeContext { identity, local, gate, holds, .. } = &self.context;
-        ReceiptGiver { identity, store: local.meta().store, gate, holds }
+        ReceiptIssuer { identity, store: local.meta().store, gate, holds }
     }
 }

@@ -4,7 +4,7 @@ mod census;
 mod snapshot;
 mod store;
 
-pub use snapshot::{Examined, FrozenState, PairWriter, SnapshotError};
+pub use snapshot::{FrozenState, PairWriter, SnapshotError, SnapshotSummary};
 pub use store::StateView;
 
 use std::collections::{BTreeMap, BTreeSet};

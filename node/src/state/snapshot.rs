@@ -31,7 +31,7 @@ const KEY_BYTES_MAX: usize = 1 << 10;
 const VALUE_BYTES_MAX: usize = 1 << 20;
 const _: () = assert!(LOG_ENTRY_BYTES_MAX <= VALUE_BYTES_MAX);
 
-/// The tables that [`Examined`] is read from. All others are only hashed.
+/// The tables that [`SnapshotSummary`] is read from. All others are only hashed.
 const EXAMINED: [u8; 3] = [table::CLUSTER, table::MEMBERSHIP_PLAN, table::ROSTER_ORDER];
 /// Memory for cached pages while a snapshot is examined: all that an honest one has in [`EXAMINED`].
 const SCRATCH_CACHE_BYTES: usize = 32 * 1024 * 1024;
@@ -62,7 +62,7 @@ pub enum SnapshotError {
 
 /// What a snapshot says, of which its sender is the only witness until others are asked.
 #[derive(Debug)]
-pub struct Examined {
+pub struct SnapshotSummary {
     /// The state root that its content has.
     pub root: warifu_protocol::Sha256,
     pub cluster: ClusterRecord,
@@ -120,7 +120,12 @@ impl StateDatabase {
     ///
     /// # Errors
     /// When the snapshot is malformed or of another cluster, or a store fails.
-    pub fn examine_snapshot(&self, content: impl Read, scratch: &Path, after: u64) -> Result<Examined, SnapshotError> {
+    pub fn examine_snapshot(
+        &self,
+        content: impl Read,
+        scratch: &Path,
+        after: u64,
+    ) -> Result<SnapshotSummary, SnapshotError> {
         let cleared = || match std::fs::remove_file(scratch) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error),
             Ok(()) | Err(_) => Ok(()),
@@ -136,7 +141,7 @@ impl StateDatabase {
             let view = WriteView::open(&transaction)?;
             load_examined(&view, PairReader::new(content)?)?;
             self.check_cluster(&view)?;
-            let examined = Examined {
+            let examined = SnapshotSummary {
                 root: state_root::root(&view).map_err(corrupt)?,
                 cluster: view.cluster().map_err(corrupt)?,
                 plans: view.membership_plans().map_err(corrupt)?,

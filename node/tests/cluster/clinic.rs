@@ -97,7 +97,7 @@ impl Holder {
         for signer in &item.signers {
             all.insert(
                 identifier(signer.node),
-                SigningCommitments::deserialize(Commitments::without_eighths(signer.commitments.as_slice()))?,
+                SigningCommitments::deserialize(Commitments::without_witnesses(signer.commitments.as_slice()))?,
             );
             match answer(&clinic.cluster, signer.node, &item).await? {
                 SignAnswer::CommittedShare { share, .. } => {

@@ -16,7 +16,7 @@ use warifu_protocol::{
 };
 use warifu_testkit::{eventually, until, until_some};
 use warifu_threshold::PublicKeyBytes;
-use warifu_threshold::rsa::{Gathering, KeySize, KeyState, Members, Part, SecretKey, SiteSet};
+use warifu_threshold::rsa::{Gathering, KeySize, KeyState, Members, PartialSignature, SecretKey, SiteSet};
 
 use crate::health::until_counted;
 use crate::kek::custody;
@@ -116,7 +116,7 @@ async fn sign(
             other => anyhow::bail!("node {node} gives no part: {other:?}"),
         };
         let part = until_some("a part", ask).await?;
-        gathering.take(node, Part::decode(state.key(), part.as_slice())?)?;
+        gathering.take(node, PartialSignature::decode(state.key(), part.as_slice())?)?;
     }
     Ok(gathering.signature()?)
 }

@@ -140,7 +140,7 @@ pub(crate) async fn csr(cluster: &TestCluster, credential: &CredentialView, node
     for signer in &item.signers {
         all.insert(
             identifier(signer.node),
-            SigningCommitments::deserialize(Commitments::without_eighths(signer.commitments.as_slice()))?,
+            SigningCommitments::deserialize(Commitments::without_witnesses(signer.commitments.as_slice()))?,
         );
         match answer(cluster, signer.node, &item).await? {
             SignAnswer::CommittedShare { share, .. } => {

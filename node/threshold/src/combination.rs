@@ -10,7 +10,7 @@ use frost_ed25519::round2::SignatureShare;
 
 use crate::ed25519::{Commitments, PublicPackage, Signers, aggregate, identifier, signing_package, site_of, under};
 use crate::group_key::{GroupKey, Public};
-use crate::rsa::{Blame, CombineError, Gathering, KeyState, Part, Proof, SiteSet};
+use crate::rsa::{Blame, CombineError, Gathering, KeyState, PartialSignature, Proof, SiteSet};
 
 /// One set of signers at work on one message. A set is fixed by what its signers were told of each other.
 pub struct Combination {
@@ -220,7 +220,7 @@ fn multiplied(
     trial: &mut Option<Box<Trial>>,
 ) -> Combined {
     let is_wrong = |(site, part): &(&u8, &Vec<u8>)| {
-        !Part::decode(state.key(), part).is_ok_and(|part| gathering.take(**site, part).is_ok())
+        !PartialSignature::decode(state.key(), part).is_ok_and(|part| gathering.take(**site, part).is_ok())
     };
     let culprits = given.iter().filter(is_wrong).fold(SiteSet::EMPTY, |sites, (site, _)| sites.with(*site));
     if !culprits.is_empty() {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use warifu_core::registry::{CredentialRecord, Registry as _};
 use warifu_protocol::wire::{CredentialState, SignWork};
-use warifu_protocol::{Command, CredentialId, Effect, LogEntry, SessionId, TerminalId};
+use warifu_protocol::{Command, CredentialId, FeatureGate, LogEntry, SessionId, TerminalId};
 
 use super::{Fact, Ground, Invariant};
 
@@ -25,7 +25,7 @@ impl Promise {
         };
         let statement = opening.statement;
         let before = self.latest.insert((statement.credential, statement.terminal), statement.session());
-        if Effect::LoginReplaces.is_in(version) {
+        if FeatureGate::LoginReplaces.is_in(version) {
             self.replaced.extend(before.map(|before| (before, index)));
         }
     }

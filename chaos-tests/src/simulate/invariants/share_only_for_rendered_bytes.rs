@@ -203,7 +203,7 @@ impl Known {
             return Ok(read.clone());
         }
         let read = |signer: &SignerCommitments| {
-            let bytes = Commitments::without_eighths(signer.commitments.as_slice());
+            let bytes = Commitments::without_witnesses(signer.commitments.as_slice());
             Ok((identifier(signer.node), SigningCommitments::deserialize(bytes)?))
         };
         let read: BTreeMap<_, _> = signers.iter().map(read).collect::<Result<_, frost_ed25519::Error>>()?;

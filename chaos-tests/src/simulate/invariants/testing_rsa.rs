@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use warifu_core::registry::CredentialKey;
 use warifu_protocol::Blob;
-use warifu_threshold::rsa::{Gathering, KeyState, Members, Part, Shares, SiteSet};
+use warifu_threshold::rsa::{Gathering, KeyState, Members, PartialSignature, Shares, SiteSet};
 
 use crate::simulate::dealings::trial_key;
 use crate::simulate::seed::SeedTree;
@@ -54,7 +54,7 @@ impl RsaDealt {
         let mut gathering = Gathering::new(&self.state, signers(), message).expect("signers");
         for site in 1..=3 {
             gathering
-                .take(site, Part::decode(self.state.key(), &self.part(site, message)).expect("a part"))
+                .take(site, PartialSignature::decode(self.state.key(), &self.part(site, message)).expect("a part"))
                 .expect("the first");
         }
         gathering.signature().expect("a signature")

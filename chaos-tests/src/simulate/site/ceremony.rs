@@ -4,7 +4,7 @@ use frost_ed25519::keys::dkg::round2;
 use warifu_core::ceremony::CeremonyEffect;
 use warifu_core::registry::{CredentialRecord, MemoryStore, Registry as _, RepairRecord, RsaRefreshReads as _};
 use warifu_core::signer::{KeyShare, ShareRecord};
-use warifu_core::site::{CeremoniesStep, DELIVERY_MILLIS, Leave, Parcel};
+use warifu_core::site::{CeremoniesStep, DELIVERY_MILLIS, Parcel, StepBudget};
 use warifu_node::state::mark;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CredentialState, OrderReply};
 use warifu_protocol::{Blob, Command, NodeId, RepairPartKind, StateRoot};
@@ -37,9 +37,9 @@ impl World {
             return;
         }
         let Process { ceremonies, gate, dice, .. } = process;
-        let leave = Leave { begins: usize::MAX, may_ask: true, leads, batch: REPAIR_BATCH };
+        let budget = StepBudget { starts: usize::MAX, may_ask: true, leads, batch: REPAIR_BATCH };
         let CeremoniesStep { mut effects, failures, .. } =
-            cost::of_arithmetic(|| ceremonies.step(gate, now, state, shares, &mut dice.0, leave));
+            cost::of_arithmetic(|| ceremonies.step(gate, now, state, shares, &mut dice.0, budget));
         // What a step seals are seeds of a refresh, and no shares for the next caller.
         process.one_time_keys.take_sealed();
         let mut over = Vec::new();

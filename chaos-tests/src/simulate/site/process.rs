@@ -11,7 +11,7 @@ use warifu_core::site::gate::Gate;
 use warifu_core::site::holds::Holds;
 use warifu_core::site::{
     ANSWER_MILLIS, Admission, AuditWrite, Ceremonies, Confirming, HoldRecord, OwnStart, REFUSALS_AUDITED_PER_SECOND,
-    RateBound, ShareGiver,
+    RateBound, ShareIssuer,
 };
 use warifu_node::service::AllCores;
 use warifu_protocol::{AuditEntry, AuditEvent, BootId, NodeId};
@@ -70,9 +70,9 @@ impl Process {
         self.admission.is_some()
     }
 
-    pub(super) const fn share_giver(&self, node: NodeId) -> ShareGiver<'_, AllCores> {
+    pub(super) const fn share_giver(&self, node: NodeId) -> ShareIssuer<'_, AllCores> {
         let Self { gate, holds, pools, refusals, .. } = self;
-        ShareGiver { node, gate, holds, pools, refusals, mapper: AllCores }
+        ShareIssuer { node, gate, holds, pools, refusals, mapper: AllCores }
     }
 
     /// Whether a store has failed: nothing is written until the next start.

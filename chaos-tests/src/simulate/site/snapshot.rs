@@ -11,7 +11,7 @@ use warifu_core::registry::{
 use warifu_core::site::{ANSWER_MILLIS, RETRY_MILLIS};
 use warifu_node::raft::{MembershipView, RosterNode};
 use warifu_node::service::explain;
-use warifu_node::state::{Examined, mark};
+use warifu_node::state::{SnapshotSummary, mark};
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CredentialState};
 use warifu_protocol::{AuthenticatorKind, NodeId, Sha256};
 
@@ -172,14 +172,14 @@ impl World {
 }
 
 /// What a snapshot's content comes to, with the tree that it makes.
-fn examine(sent: &MemoryStore, after: u64) -> Option<(MemoryStore, Examined)> {
+fn examine(sent: &MemoryStore, after: u64) -> Option<(MemoryStore, SnapshotSummary)> {
     let pairs = sent.scan(&[table::HASHED_FROM], &[u8::MAX], usize::MAX).ok()?;
     let mut registry = MemoryStore::default();
     let mut overlay = Overlay::new(&registry);
     let root = state_root::load(&mut overlay, pairs).ok()?;
     let changes: BTreeMap<_, _> = overlay.into_changes();
     registry.write(&changes);
-    let examined = Examined {
+    let examined = SnapshotSummary {
         root,
         cluster: registry.cluster().ok()?,
         plans: registry.membership_plans().ok()?,

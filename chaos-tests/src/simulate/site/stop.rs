@@ -2,7 +2,7 @@
 //! whoever leads.
 
 use warifu_core::site::holds::Holds;
-use warifu_core::site::{HoldEnd, ReceiptGiver};
+use warifu_core::site::{HoldEnd, ReceiptIssuer};
 use warifu_protocol::wire::{OrderReply, StopAnswer};
 use warifu_protocol::{Receipt, StopCommand, StopId};
 
@@ -16,9 +16,9 @@ use crate::simulate::fact::Fact;
 use crate::simulate::world::World;
 
 impl Site {
-    fn receipt_giver(&self) -> Option<ReceiptGiver<'_>> {
+    fn receipt_issuer(&self) -> Option<ReceiptIssuer<'_>> {
         let Process { gate, holds, .. } = self.process.as_ref()?;
-        Some(ReceiptGiver { identity: &self.identity, store: self.disk.local.starts.store, gate, holds })
+        Some(ReceiptIssuer { identity: &self.identity, store: self.disk.local.starts.store, gate, holds })
     }
 }
 
@@ -27,7 +27,7 @@ impl World {
         let (boot_now, now) = (self.boot_clock(), self.clock_of(place));
         let Some(site) = self.sites.get_mut(&place) else { return };
         let pretends = byzantine::pretends_to_obey(site.mischief, &mut site.dice);
-        let Some(mut giver) = site.receipt_giver() else { return };
+        let Some(mut giver) = site.receipt_issuer() else { return };
         let forgotten = Holds::new(Vec::new(), 0, boot_now);
         if pretends {
             giver.holds = &forgotten;
@@ -103,7 +103,7 @@ impl World {
     fn settle_holds(&mut self, place: Place, stops: &[(StopId, StopCommand)]) {
         let (now, boot_now) = (self.clock_of(place), self.boot_clock());
         let Some(site) = self.sites.get(&place) else { return };
-        let Some(giver) = site.receipt_giver() else { return };
+        let Some(giver) = site.receipt_issuer() else { return };
         let state = (&site.disk.state.registry, site.disk.state.applied);
         let ended = giver.settle(stops, state, boot_now).unwrap_or_default();
         if !ended.is_empty() {

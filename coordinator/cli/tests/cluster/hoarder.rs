@@ -110,7 +110,7 @@ impl Hoarder {
         for signer in &begun.item.signers {
             commitments.insert(
                 identifier(signer.node)?,
-                SigningCommitments::deserialize(Commitments::without_eighths(signer.commitments.as_slice()))?,
+                SigningCommitments::deserialize(Commitments::without_witnesses(signer.commitments.as_slice()))?,
             );
             shares.insert(identifier(signer.node)?, round2::SignatureShare::deserialize(&begun.shares[&signer.node])?);
         }

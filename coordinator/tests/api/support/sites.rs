@@ -20,9 +20,9 @@ use warifu_prescription::{SignatureFields, render};
 use warifu_protocol::health::{KeyAlgorithm, KeyGroup, NodeHealth};
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{
-    Applied, AuthenticatorView, CredentialState, CredentialView, CrlDetails, CrlView, FreshCommitments, HolderView,
-    NodeStatus, NotYet, OrderCall, OrderReply, PacketAnswer, Read, SessionView, SignAnswer, SignCall, SignItem,
-    SignReply, SignWork, StopAnswer, StopReceipts, Verdict, View, Whose, Workplace,
+    Applied, AuthenticatorView, CredentialSelector, CredentialState, CredentialView, CrlDetails, CrlView,
+    FreshCommitments, HolderView, NodeStatus, NotYet, OrderCall, OrderReply, PacketAnswer, Read, SessionView,
+    SignAnswer, SignCall, SignItem, SignReply, SignWork, StopAnswer, StopReceipts, Verdict, View, Workplace,
 };
 use warifu_protocol::{
     AuthenticatorKind, Blob, BootId, CardClosing, CeremonyId, CertificateHash, Checkpoint, ClusterId, ClusterRecord,
@@ -474,8 +474,8 @@ impl Sites {
             }),
             Read::CredentialOf(whose) => {
                 let is_it = match whose {
-                    Whose::Holder(holder) => credential.holder == *holder,
-                    Whose::Card(_) => !credential.authenticators.is_empty(),
+                    CredentialSelector::Holder(holder) => credential.holder == *holder,
+                    CredentialSelector::Card(_) => !credential.authenticators.is_empty(),
                 };
                 // Every site says the same.
                 let last_login = UnixMillis(UNIX_EPOCH.elapsed().expect("after 1970").as_secs() / 3_600 * 3_600_000);

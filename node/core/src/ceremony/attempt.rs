@@ -22,7 +22,7 @@ use crate::registry::{
 use crate::signer::ShareRecord;
 
 /// What an attempt needs to know of its surroundings in one step.
-pub(super) struct Scene<'a, S> {
+pub(super) struct StepContext<'a, S> {
     pub(super) state: &'a S,
     pub(super) identity: &'a NodeIdentity,
     pub(super) ceremony: CeremonyId,
@@ -86,8 +86,8 @@ struct Blame {
 }
 
 impl Blame {
-    fn of<S>(scene: &Scene<'_, S>, blame: dkg::Blame) -> Self {
-        let credential = scene.record.credentials.get(blame.place).copied();
+    fn of<S>(context: &StepContext<'_, S>, blame: dkg::Blame) -> Self {
+        let credential = context.record.credentials.get(blame.place).copied();
         Self { culprit: blame.culprit.and_then(NodeId::new), credential }
     }
 }
@@ -100,10 +100,10 @@ impl Attempt {
 
     /// Takes up an attempt in which this node had said something before it restarted. The secrets are gone with the
     /// memory that held them: either everything was done, or the attempt cannot end well.
-    pub(super) fn resume<S: StateStore>(scene: &Scene<'_, S>) -> Self {
-        let mut attempt = Self::at(scene.record.attempt, Stage::Confirmed);
-        if !scene.record.confirmed.contains(&scene.identity.node()) {
-            attempt.give_up(scene);
+    pub(super) fn resume<S: StateStore>(context: &StepContext<'_, S>) -> Self {
+        let mut attempt = Self::at(context.record.attempt, Stage::Confirmed);
+        if !context.record.confirmed.contains(&context.identity.node()) {
+            attempt.give_up(context);
         }
         attempt
     }
@@ -125,26 +125,26 @@ impl Attempt {
     /// attempt's end.
     pub(super) fn step<S: StateStore>(
         &mut self,
-        scene: &Scene<'_, S>,
+        context: &StepContext<'_, S>,
         past_deadline: bool,
         shares: &impl OpenShare,
         effects: &mut Vec<CeremonyEffect>,
     ) -> Result<(), CeremonyError> {
-        if scene.record.step == CeremonyStep::Switch {
-            return self.switch(scene, past_deadline, effects);
+        if context.record.step == CeremonyStep::Switch {
+            return self.switch(context, past_deadline, effects);
         }
-        self.finish_round1(scene)?;
-        self.finish_round2(scene, shares)?;
-        if matches!(self.stage, Stage::Confirm { .. }) && scene.record.confirmed.contains(&scene.identity.node()) {
+        self.finish_round1(context)?;
+        self.finish_round2(context, shares)?;
+        if matches!(self.stage, Stage::Confirm { .. }) && context.record.confirmed.contains(&context.identity.node()) {
             self.enter(Stage::Confirmed);
         }
-        self.emit(scene, effects);
+        self.emit(context, effects);
         // By this node's clock only: the registry goes by the log's time, so nothing is dropped before the attempt has
         // really ended.
-        if past_deadline && is_due(self.overdue_said_at, scene.now, PROPOSE_RETRY_MILLIS) {
-            self.overdue_said_at = Some(scene.now);
-            let body = CeremonyOverdue { ceremony: scene.ceremony, attempt: self.number };
-            effects.push(CeremonyEffect::Propose(Command::CeremonyOverdue(scene.identity.sign(body))));
+        if past_deadline && is_due(self.overdue_said_at, context.now, PROPOSE_RETRY_MILLIS) {
+            self.overdue_said_at = Some(context.now);
+            let body = CeremonyOverdue { ceremony: context.ceremony, attempt: self.number };
+            effects.push(CeremonyEffect::Propose(Command::CeremonyOverdue(context.identity.sign(body))));
         }
         Ok(())
     }
@@ -152,7 +152,7 @@ impl Attempt {
     /// Holds a message whose sender, signature and bounds have been checked.
     pub(super) fn hold<S: StateStore>(
         &mut self,
-        scene: &Scene<'_, S>,
+        context: &StepContext<'_, S>,
         message: NodeSigned<Round2>,
     ) -> Result<Held, CeremonyError> {
         match self.stage {
@@ -164,9 +164,9 @@ impl Attempt {
         if let Some((held, _)) = self.incoming.get(&message.node) {
             return Ok(if *held == hash { Held::Taken } else { Held::Different });
         }
-        if scene.record.round2.contains(&message.node) {
-            let logged: NodeSigned<Round2Hashes> = scene.message(CeremonyMessage::Round2Hashes, message.node)?;
-            if hash_for(&logged.body, scene.identity.node()) != Some(hash) {
+        if context.record.round2.contains(&message.node) {
+            let logged: NodeSigned<Round2Hashes> = context.message(CeremonyMessage::Round2Hashes, message.node)?;
+            if hash_for(&logged.body, context.identity.node()) != Some(hash) {
                 self.contradicting.entry(message.node).or_insert(message);
                 return Ok(Held::Different);
             }
@@ -179,25 +179,25 @@ impl Attempt {
         self.outgoing.acknowledged(to);
     }
 
-    fn finish_round1<S: StateStore>(&mut self, scene: &Scene<'_, S>) -> Result<(), CeremonyError> {
-        let own = scene.identity.node();
+    fn finish_round1<S: StateStore>(&mut self, context: &StepContext<'_, S>) -> Result<(), CeremonyError> {
+        let own = context.identity.node();
         let Stage::Round1 { secrets, message } = &mut self.stage else { return Ok(()) };
-        if !scene.record.round1.contains(&own) {
+        if !context.record.round1.contains(&own) {
             return Ok(());
         }
-        let logged: NodeSigned<Round1> = scene.message(CeremonyMessage::Round1, own)?;
+        let logged: NodeSigned<Round1> = context.message(CeremonyMessage::Round1, own)?;
         if logged != *message {
             // Said before a restart and logged after it: nobody has its secrets.
-            self.give_up(scene);
+            self.give_up(context);
             return Ok(());
         }
-        if scene.record.step == CeremonyStep::Round1 {
+        if context.record.step == CeremonyStep::Round1 {
             return Ok(());
         }
-        let others: Vec<NodeSigned<Round1>> = scene.messages_of_others(CeremonyMessage::Round1)?;
+        let others: Vec<NodeSigned<Round1>> = context.messages_of_others(CeremonyMessage::Round1)?;
         let sent: Vec<_> =
             others.iter().map(|message| (message.node.get(), message.body.packages.as_slice())).collect();
-        match dkg::part2(scene.record.kind.into(), std::mem::take(secrets), &sent) {
+        match dkg::part2(context.record.kind.into(), std::mem::take(secrets), &sent) {
             Ok((secrets, mut made)) => {
                 let packages = |made: &mut Vec<Zeroizing<Vec<u8>>>| {
                     made.iter_mut().map(|package| Blob(std::mem::take(&mut **package))).collect()
@@ -205,31 +205,31 @@ impl Attempt {
                 let made: Vec<(NodeId, Vec<Blob>)> =
                     made.iter_mut().filter_map(|(to, made)| Some((NodeId::new(*to)?, packages(made)))).collect();
                 let hashes = made.iter().map(|(to, packages)| (*to, round2_hash(packages))).collect();
-                let (ceremony, attempt) = (scene.ceremony, self.number);
-                let message = scene.identity.sign(Round2Hashes { ceremony, attempt, hashes });
+                let (ceremony, attempt) = (context.ceremony, self.number);
+                let message = context.identity.sign(Round2Hashes { ceremony, attempt, hashes });
                 self.enter(Stage::Round2 { secrets, message });
                 for (to, packages) in made {
-                    self.outgoing.put(to, scene.identity.sign(Round2 { ceremony, attempt, to, packages }));
+                    self.outgoing.put(to, context.identity.sign(Round2 { ceremony, attempt, to, packages }));
                 }
             }
-            Err(blame) => self.accuse(scene, Blame::of(scene, blame), None),
+            Err(blame) => self.accuse(context, Blame::of(context, blame), None),
         }
         Ok(())
     }
 
     fn finish_round2<S: StateStore>(
         &mut self,
-        scene: &Scene<'_, S>,
+        context: &StepContext<'_, S>,
         shares: &impl OpenShare,
     ) -> Result<(), CeremonyError> {
-        let own = scene.identity.node();
+        let own = context.identity.node();
         let Stage::Round2 { secrets, message } = &self.stage else { return Ok(()) };
-        if scene.record.step != CeremonyStep::Confirm {
+        if context.record.step != CeremonyStep::Confirm {
             return Ok(());
         }
-        let hashes: Vec<NodeSigned<Round2Hashes>> = scene.messages(CeremonyMessage::Round2Hashes)?;
+        let hashes: Vec<NodeSigned<Round2Hashes>> = context.messages(CeremonyMessage::Round2Hashes)?;
         if !hashes.contains(message) {
-            self.give_up(scene);
+            self.give_up(context);
             return Ok(());
         }
         let mut complete = true;
@@ -239,11 +239,11 @@ impl Attempt {
                 Some(_) => self.incoming.remove(&logged.node).map(|(_, message)| message),
                 None => self.contradicting.remove(&logged.node),
             };
-            match (contradicting, scene.record.credentials.first().copied()) {
+            match (contradicting, context.record.credentials.first().copied()) {
                 // It signed one thing for this node and another for the log; which credential does not matter.
                 (Some(message), Some(credential)) => {
                     self.accuse(
-                        scene,
+                        context,
                         Blame { culprit: Some(logged.node), credential: Some(credential) },
                         Some(message),
                     );
@@ -257,13 +257,13 @@ impl Attempt {
         }
         let received: BTreeMap<_, _> =
             std::mem::take(&mut self.incoming).into_iter().map(|(node, (_, message))| (node, message)).collect();
-        let old = match scene.record.kind {
+        let old = match context.record.kind {
             CeremonyKind::Generate => Vec::new(),
-            CeremonyKind::Refresh => match scene.refreshed(shares)? {
+            CeremonyKind::Refresh => match context.refreshed(shares)? {
                 Some(old) => old,
                 // A share is missing or damaged here.
                 None => {
-                    self.give_up(scene);
+                    self.give_up(context);
                     return Ok(());
                 }
             },
@@ -274,25 +274,25 @@ impl Attempt {
             Ok(keys) => {
                 let mut public_key_packages = Vec::with_capacity(keys.len());
                 let mut made = Vec::with_capacity(keys.len());
-                for (credential, (key_package, public)) in scene.record.credentials.iter().zip(&keys) {
+                for (credential, (key_package, public)) in context.record.credentials.iter().zip(&keys) {
                     let public =
-                        public.encode().map_err(|source| CeremonyError::Own { ceremony: scene.ceremony, source })?;
+                        public.encode().map_err(|source| CeremonyError::Own { ceremony: context.ceremony, source })?;
                     public_key_packages.push(public.into());
-                    let epoch = scene.new_epoch(*credential)?;
+                    let epoch = context.new_epoch(*credential)?;
                     made.push(ShareRecord::new(*credential, epoch, key_package));
                 }
-                let message = scene.identity.sign(CeremonyConfirm {
-                    ceremony: scene.ceremony,
+                let message = context.identity.sign(CeremonyConfirm {
+                    ceremony: context.ceremony,
                     attempt: self.number,
-                    transcript: transcript(&scene.messages(CeremonyMessage::Round1)?, &hashes),
+                    transcript: transcript(&context.messages(CeremonyMessage::Round1)?, &hashes),
                     public_key_packages,
                 });
                 self.enter(Stage::Confirm { shares: made, message });
             }
             Err(blame) => {
-                let blame = Blame::of(scene, blame);
+                let blame = Blame::of(context, blame);
                 let evidence = blame.culprit.and_then(|culprit| received.get(&culprit).cloned());
-                self.accuse(scene, blame, evidence);
+                self.accuse(context, blame, evidence);
             }
         }
         Ok(())
@@ -301,45 +301,45 @@ impl Attempt {
     /// Both epochs sign: says that this node has the new one, then asks for the end of the old one.
     fn switch<S: StateStore>(
         &mut self,
-        scene: &Scene<'_, S>,
+        context: &StepContext<'_, S>,
         past_deadline: bool,
         effects: &mut Vec<CeremonyEffect>,
     ) -> Result<(), CeremonyError> {
-        let (record, ceremony, attempt) = (scene.record, scene.ceremony, self.number);
+        let (record, ceremony, attempt) = (context.record, context.ceremony, self.number);
         // The share of the old epoch that waits in memory for its confirmation is on the disk now.
         if !matches!(self.stage, Stage::Confirmed) {
             self.enter(Stage::Confirmed);
         }
-        if !is_due(self.proposed_at, scene.now, PROPOSE_RETRY_MILLIS) {
+        if !is_due(self.proposed_at, context.now, PROPOSE_RETRY_MILLIS) {
             return Ok(());
         }
-        let command = if !record.receipts.contains(&scene.identity.node()) {
-            Command::EpochReceived(scene.identity.sign(EpochReceipt { ceremony, attempt }))
+        let command = if !record.receipts.contains(&context.identity.node()) {
+            Command::EpochReceived(context.identity.sign(EpochReceipt { ceremony, attempt }))
         } else if past_deadline || record.receipts == record.participants {
             // One after the other: what the others say after the first is refused, and takes room in the log.
-            let before = record.participants.iter().take_while(|node| **node != scene.identity.node()).count() as u64;
-            let since = *self.ending_since.get_or_insert(scene.now);
-            if scene.now.distance(since) < before * PROPOSE_RETRY_MILLIS {
+            let before = record.participants.iter().take_while(|node| **node != context.identity.node()).count() as u64;
+            let since = *self.ending_since.get_or_insert(context.now);
+            if context.now.distance(since) < before * PROPOSE_RETRY_MILLIS {
                 return Ok(());
             }
             // Looked at no more often than it is asked for: it reads every credential.
-            if keeps_old_epoch(scene.state, record)?.is_some() {
-                self.proposed_at = Some(scene.now);
+            if keeps_old_epoch(context.state, record)?.is_some() {
+                self.proposed_at = Some(context.now);
                 return Ok(());
             }
-            Command::EpochRetired(scene.identity.sign(EpochRetired { ceremony, attempt }))
+            Command::EpochRetired(context.identity.sign(EpochRetired { ceremony, attempt }))
         } else {
             return Ok(());
         };
-        self.proposed_at = Some(scene.now);
+        self.proposed_at = Some(context.now);
         effects.push(CeremonyEffect::Propose(command));
         Ok(())
     }
 
     /// Asks for what is neither in the log nor acknowledged, at most once in each retry interval.
-    fn emit<S: StateStore>(&mut self, scene: &Scene<'_, S>, effects: &mut Vec<CeremonyEffect>) {
-        let own = scene.identity.node();
-        let record = scene.record;
+    fn emit<S: StateStore>(&mut self, context: &StepContext<'_, S>, effects: &mut Vec<CeremonyEffect>) {
+        let own = context.identity.node();
+        let record = context.record;
         let command = match &self.stage {
             Stage::Round1 { message, .. } if !record.round1.contains(&own) => {
                 Some(Command::CeremonyRound1(message.clone()))
@@ -352,11 +352,11 @@ impl Attempt {
             Stage::Round1 { .. } | Stage::Round2 { .. } | Stage::Confirmed => None,
         };
         if let Some(command) = command
-            && is_due(self.proposed_at, scene.now, PROPOSE_RETRY_MILLIS)
+            && is_due(self.proposed_at, context.now, PROPOSE_RETRY_MILLIS)
         {
-            self.proposed_at = Some(scene.now);
+            self.proposed_at = Some(context.now);
             if let Stage::Confirm { shares, .. } = &self.stage {
-                let (ceremony, attempt, shares) = (scene.ceremony, self.number, shares.clone());
+                let (ceremony, attempt, shares) = (context.ceremony, self.number, shares.clone());
                 effects.push(CeremonyEffect::StorePending { ceremony, attempt, shares });
             }
             effects.push(CeremonyEffect::Propose(command));
@@ -364,21 +364,26 @@ impl Attempt {
         // Whoever has confirmed has everybody's packages.
         self.outgoing.retain(|to| !record.confirmed.contains(&to));
         effects.extend(
-            self.outgoing.due(scene.now).into_iter().map(|(to, message)| CeremonyEffect::SendRound2 { to, message }),
+            self.outgoing.due(context.now).into_iter().map(|(to, message)| CeremonyEffect::SendRound2 { to, message }),
         );
     }
 
     /// Tells the others whose package is wrong, with the proof: its round-2 message, or its round-1 message in the log.
     /// Where that cannot be told, the attempt is given up without an accusation.
-    fn accuse<S: StateStore>(&mut self, scene: &Scene<'_, S>, blame: Blame, evidence: Option<NodeSigned<Round2>>) {
-        let (ceremony, attempt, credential) = (scene.ceremony, self.number, blame.credential);
+    fn accuse<S: StateStore>(
+        &mut self,
+        context: &StepContext<'_, S>,
+        blame: Blame,
+        evidence: Option<NodeSigned<Round2>>,
+    ) {
+        let (ceremony, attempt, credential) = (context.ceremony, self.number, blame.credential);
         let command = match (blame.culprit, credential) {
             (Some(culprit), Some(credential)) => {
                 let body =
                     CeremonyAccusation { ceremony, attempt, culprit, credential, round2: evidence.map(Box::new) };
-                Command::CeremonyAccused(scene.identity.sign(body))
+                Command::CeremonyAccused(context.identity.sign(body))
             }
-            (_, credential) => Command::CeremonyAbort(scene.identity.sign(CeremonyAbort {
+            (_, credential) => Command::CeremonyAbort(context.identity.sign(CeremonyAbort {
                 ceremony,
                 attempt,
                 culprit: None,
@@ -389,9 +394,9 @@ impl Attempt {
     }
 
     /// For reasons of this node's own, such as a restart.
-    fn give_up<S: StateStore>(&mut self, scene: &Scene<'_, S>) {
-        let body = CeremonyAbort { ceremony: scene.ceremony, attempt: self.number, culprit: None, credential: None };
-        self.end(Command::CeremonyAbort(scene.identity.sign(body)));
+    fn give_up<S: StateStore>(&mut self, context: &StepContext<'_, S>) {
+        let body = CeremonyAbort { ceremony: context.ceremony, attempt: self.number, culprit: None, credential: None };
+        self.end(Command::CeremonyAbort(context.identity.sign(body)));
     }
 
     /// Drops every secret of the attempt and tells the others.
@@ -408,7 +413,7 @@ impl Attempt {
     }
 }
 
-impl<S: StateStore> Scene<'_, S> {
+impl<S: StateStore> StepContext<'_, S> {
     /// What this node has of the keys that are refreshed; `None` when it lacks a share.
     fn refreshed(&self, shares: &impl OpenShare) -> Result<Option<Vec<(KeyPackage, PublicPackage)>>, CeremonyError> {
         let mut old = Vec::with_capacity(self.record.credentials.len());

@@ -1,7 +1,7 @@
 //! What this node lacks: found by reading through the credentials, again and again, a page at a time.
 
 use warifu_protocol::limits::REPAIRS_OPEN_MAX;
-use warifu_protocol::{CredentialId, Effect, NodeId, UnixMillis};
+use warifu_protocol::{CredentialId, FeatureGate, NodeId, UnixMillis};
 
 use super::walk::{Walk, Wanted};
 use crate::registry::{CredentialRecord, Registry, StateStore, StateStoreError, log_version};
@@ -68,7 +68,7 @@ impl Backlog {
             return Ok(Vec::new());
         }
         let stores = state.store_numbers()?;
-        let (threshold, waits) = (state.cluster()?.threshold, Effect::NewSitesWait.is_in(log_version(state)?));
+        let (threshold, waits) = (state.cluster()?.threshold, FeatureGate::NewSitesWait.is_in(log_version(state)?));
         let may_be_given =
             |record: &CredentialRecord| !waits || !record.waits_for_refresh(self.node, &stores, threshold);
         let wanted = Wanted {

@@ -9,10 +9,10 @@ use warifu_protocol::wire::{CeremonyReply, Round2};
 use warifu_protocol::{Blob, CeremonyId, NodeId, NodeSigned, Refusal, Round1, UnixMillis};
 use warifu_threshold::ed25519::dkg::{ROUND2_PACKAGE_BYTES_MAX, part1};
 
-use super::attempt::{Attempt, Held, Scene};
-use super::begins::Begins;
+use super::attempt::{Attempt, Held, StepContext};
 use super::effect::{CeremonyEffect, CeremonyError};
 use super::shares::OpenShare;
+use super::start_quota::StartQuota;
 use crate::identity::NodeIdentity;
 use crate::registry::{CeremonyRecord, CeremonyStep, Registry, StateStore, StateStoreError};
 
@@ -38,26 +38,26 @@ pub const DEADLINE_GRACE_MILLIS: u64 = 1_000;
 pub struct Dkg {
     identity: NodeIdentity,
     attempts: BTreeMap<CeremonyId, Attempt>,
-    begins: Begins,
+    quota: StartQuota,
 }
 
 impl Dkg {
     /// Starts with nothing under way, free to begin what there is.
     #[must_use]
     pub const fn new(identity: NodeIdentity) -> Self {
-        Self { identity, attempts: BTreeMap::new(), begins: Begins::free() }
+        Self { identity, attempts: BTreeMap::new(), quota: StartQuota::free() }
     }
 
     /// Lets steps begin so many attempts until this is called again. One that has half of its time behind it is begun
     /// in any case, and what is under way goes on.
-    pub const fn allow_begins(&mut self, count: usize) {
-        self.begins.allow(count);
+    pub const fn allow_starts(&mut self, count: usize) {
+        self.quota.allow(count);
     }
 
     /// Whether attempts wait because no more may be begun.
     #[must_use]
-    pub const fn begins_wait(&self) -> bool {
-        self.begins.waiting()
+    pub const fn starts_wait(&self) -> bool {
+        self.quota.waiting()
     }
 
     /// Brings every open ceremony as far as applied state allows and says what is to be done.
@@ -87,20 +87,20 @@ impl Dkg {
             if full || !record.participants.contains(&self.identity.node()) {
                 continue;
             }
-            let scene = Scene { state, identity: &self.identity, ceremony: *ceremony, record, now };
+            let context = StepContext { state, identity: &self.identity, ceremony: *ceremony, record, now };
             let past_deadline = now >= record.deadline.plus(DEADLINE_GRACE_MILLIS);
             let attempt = match self.attempts.entry(*ceremony) {
                 Entry::Occupied(attempt) => attempt.into_mut(),
                 Entry::Vacant(place) => {
                     // What a restart cut off is told at once; that is no work.
                     let is_new = !record.round1.contains(&self.identity.node());
-                    if is_new && !self.begins.take(now, record.deadline, cluster.policy.ceremony_millis_max) {
+                    if is_new && !self.quota.take(now, record.deadline, cluster.policy.ceremony_millis_max) {
                         continue;
                     }
-                    place.insert(begin(&scene, threshold, rng)?)
+                    place.insert(begin(&context, threshold, rng)?)
                 }
             };
-            attempt.step(&scene, past_deadline, shares, &mut effects)?;
+            attempt.step(&context, past_deadline, shares, &mut effects)?;
         }
         Ok(effects)
     }
@@ -152,11 +152,12 @@ impl Dkg {
         if record.confirmed.contains(&own) {
             return Ok(CeremonyReply::Taken);
         }
-        let scene = Scene { state, identity: &self.identity, ceremony, record: &record, now: UnixMillis::default() };
+        let context =
+            StepContext { state, identity: &self.identity, ceremony, record: &record, now: UnixMillis::default() };
         let Some(attempt) = self.attempts.get_mut(&ceremony).filter(|attempt| attempt.number == number) else {
             return Ok(CeremonyReply::NotYet);
         };
-        Ok(match attempt.hold(&scene, message)? {
+        Ok(match attempt.hold(&context, message)? {
             Held::Taken => CeremonyReply::Taken,
             Held::GivenUp => refused(Refusal::CeremonyStep),
             Held::Different => refused(Refusal::Malformed {
@@ -181,13 +182,13 @@ impl fmt::Debug for Dkg {
 }
 
 fn begin<S: StateStore>(
-    scene: &Scene<'_, S>,
+    context: &StepContext<'_, S>,
     threshold: u16,
     rng: &mut impl CryptoRngCore,
 ) -> Result<Attempt, CeremonyError> {
-    let (identity, record, ceremony) = (scene.identity, scene.record, scene.ceremony);
+    let (identity, record, ceremony) = (context.identity, context.record, context.ceremony);
     if record.round1.contains(&identity.node()) {
-        return Ok(Attempt::resume(scene));
+        return Ok(Attempt::resume(context));
     }
     let (participants, keys) = (record.participants.len(), record.credentials.len());
     let (secrets, packages) = part1(record.kind.into(), identity.node().get(), participants, threshold, keys, rng)

@@ -32,7 +32,6 @@
 
 mod attempt;
 mod backlog;
-mod begins;
 mod dealings;
 mod dkg;
 mod due_refreshes;
@@ -43,6 +42,7 @@ mod retry;
 mod rsa;
 mod rsa_repairs;
 mod shares;
+mod start_quota;
 mod transcript;
 mod walk;
 

@@ -9,7 +9,7 @@ use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::AUTHENTICATORS_MAX;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{
-    AuthenticatorKind, Binding, Blob, BoundCardApproval, CertificateHash, CredentialId, Effect, OrderId, Refusal,
+    AuthenticatorKind, Binding, Blob, BoundCardApproval, CertificateHash, CredentialId, FeatureGate, OrderId, Refusal,
     UnixMillis,
 };
 
@@ -189,7 +189,7 @@ fn check<S: StateStore>(
         let named = checked.certificate.subject();
         let subject = named.to_subject_fields().map_err(|_| Refusal::CardSubjectMismatch)?;
         if subject != credential.subject
-            || (named.has_more_than_a_holder() && !Effect::MoreInCertificates.is_in(context.version))
+            || (named.has_more_than_a_holder() && !FeatureGate::MoreInCertificates.is_in(context.version))
         {
             return Err(Refusal::CardSubjectMismatch.into());
         }

@@ -1,7 +1,7 @@
 //! What every rule of the registry is given, and how it ends without a change.
 
 use warifu_pki::Profile;
-use warifu_protocol::{Effect, OrderId, Refusal, UnixMillis};
+use warifu_protocol::{FeatureGate, OrderId, Refusal, UnixMillis};
 
 use super::reader::read;
 use super::records::ClusterRecord;
@@ -15,7 +15,7 @@ pub(super) struct Context<'a> {
     pub(super) index: u64,
     /// Time of the entry: the largest so far.
     pub(super) now: UnixMillis,
-    /// Version of the entry, which says what it may bring about: [`warifu_protocol::Effect`].
+    /// Version of the entry, which says what it may bring about: [`warifu_protocol::FeatureGate`].
     pub(super) version: u16,
     pub(super) cluster: &'a ClusterRecord,
     pub(super) verified: Option<&'a VerifiedCard>,
@@ -34,14 +34,14 @@ impl Context<'_> {
 
     /// Gives the step of a key generation, refresh or repair that begins with this entry its own deadline.
     pub(super) const fn renew(&self, deadline: &mut UnixMillis) {
-        if Effect::StepDeadlines.is_in(self.version) {
+        if FeatureGate::StepDeadlines.is_in(self.version) {
             *deadline = self.step_deadline();
         }
     }
 }
 
 pub(super) const fn profile_of(version: u16) -> Profile {
-    if Effect::WiderProfile.is_in(version) { Profile::Current } else { Profile::First }
+    if FeatureGate::WiderProfile.is_in(version) { Profile::Current } else { Profile::First }
 }
 
 /// Reads, changes and writes one record.

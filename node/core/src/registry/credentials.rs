@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{
-    AnchorKind, Blob, CeremonyId, CredentialId, Effect, Enrolment, OrderId, Origin, Refusal, SubjectFields, UnixMillis,
+    AnchorKind, Blob, CeremonyId, CredentialId, Enrolment, FeatureGate, OrderId, Origin, Refusal, SubjectFields,
+    UnixMillis,
 };
 
 use super::bindings;
@@ -108,7 +109,7 @@ pub(super) fn install_certificate<S: StateStore>(
     let checked =
         check_signing_certificate(&certificate, &group_key, &credential.subject, &intermediates, &anchors, context.now)
             .map_err(|error| refused(&error))?;
-    if checked.has_more && !Effect::MoreInCertificates.is_in(context.version) {
+    if checked.has_more && !FeatureGate::MoreInCertificates.is_in(context.version) {
         let reason = "its subject or hcRole has more than the programs of some sites read: it can be installed once all sites are upgraded";
         return Err(Refusal::CertificateRefused { reason: reason.to_owned() }.into());
     }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    CertificateHash, Command, CredentialChange, CredentialEvent, CredentialId, Effect, Name, NodeId, Note,
+    CertificateHash, Command, CredentialChange, CredentialEvent, CredentialId, FeatureGate, Name, NodeId, Note,
     OrderCommand, OrderId, Origin, UnixMillis,
 };
 
@@ -52,7 +52,7 @@ pub(super) fn note<S: StateStore>(
             continue;
         };
         let mut changes = compare(old.as_ref(), &new);
-        if Effect::CardsInHistory.is_in(version)
+        if FeatureGate::CardsInHistory.is_in(version)
             && let Some(old) = &old
         {
             // Before the state that follows from it.

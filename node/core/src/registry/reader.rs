@@ -3,7 +3,7 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use warifu_protocol::limits::{DEALING_KEYS_MAX, REPAIRS_OPEN_MAX, SESSIONS_OPEN_MAX};
-use warifu_protocol::wire::{HolderView, ObjectRef, Whose, Workplace};
+use warifu_protocol::wire::{CredentialSelector, HolderView, ObjectRef, Workplace};
 use warifu_protocol::{
     CeremonyId, CertificateHash, CredentialEvent, CredentialId, Epoch, Name, NodeId, NodeSigned, ObjectVersion,
     OpenSession, Order, OrderCommand, OrderId, OrderObject, RepairCommitments, SessionId, Sha256, SpkiHash, TerminalId,
@@ -143,10 +143,10 @@ pub trait Registry: StateStore {
     ///
     /// # Errors
     /// When the store fails.
-    fn holder_view(&self, whose: &Whose) -> Result<Option<HolderView>, StateStoreError> {
+    fn holder_view(&self, whose: &CredentialSelector) -> Result<Option<HolderView>, StateStoreError> {
         let id = match whose {
-            Whose::Holder(holder) => self.credential_of(holder)?,
-            Whose::Card(digest) => match self.serial_owner(*digest)? {
+            CredentialSelector::Holder(holder) => self.credential_of(holder)?,
+            CredentialSelector::Card(digest) => match self.serial_owner(*digest)? {
                 Some(SerialOwner::Card(credential)) => Some(credential),
                 Some(SerialOwner::Certificate(_) | SerialOwner::Authority(_)) | None => None,
             },

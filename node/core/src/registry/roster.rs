@@ -6,7 +6,9 @@
 //! node itself grants no vote before its applied state names it a voter on its store.
 
 use warifu_protocol::wire::Applied;
-use warifu_protocol::{BootId, ClusterRecord, CredentialId, Effect, NodeId, Order, OrderCommand, Refusal, StoreId};
+use warifu_protocol::{
+    BootId, ClusterRecord, CredentialId, FeatureGate, NodeId, Order, OrderCommand, Refusal, StoreId,
+};
 
 use super::ceremony::{refreshes_due, repairs, rounds, rsa_refresh};
 use super::context::{ApplyAbort, Context};
@@ -35,7 +37,7 @@ pub(super) fn revise<S: StateStore>(
         }
         OrderCommand::UpdateRoster { .. } => {
             plan::follow(state, &revised, order.body.digest(), None)??;
-            if Effect::RsaRefresh.is_in(context.version) {
+            if FeatureGate::RsaRefresh.is_in(context.version) {
                 check_rsa_fits(state, &revised)??;
             }
             for gone in context.cluster.node_ids().into_iter().filter(|id| revised.node(*id).is_none()) {

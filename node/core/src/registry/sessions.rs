@@ -10,8 +10,8 @@
 use warifu_protocol::limits::{SESSIONS_OPEN_MAX, STATEMENT_AGE_MILLIS_MAX};
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{
-    CardClosing, CertificateHash, CredentialId, Effect, PublicKey, Refusal, SessionClosing, SessionId, SessionOpening,
-    Statement,
+    CardClosing, CertificateHash, CredentialId, FeatureGate, PublicKey, Refusal, SessionClosing, SessionId,
+    SessionOpening, Statement,
 };
 
 use super::bindings;
@@ -81,13 +81,13 @@ pub(super) fn open<S: StateStore>(
         return Err(Refusal::CardUnbound.into());
     }
     clear_ended(state, context)?;
-    if Effect::LoginReplaces.is_in(context.version) {
+    if FeatureGate::LoginReplaces.is_in(context.version) {
         replace(state, statement)?;
     }
     if running_sessions(state, context, credential_id)? >= SESSIONS_OPEN_MAX {
         return Err(Refusal::SessionsTooMany { limit: SESSIONS_OPEN_MAX as u64 }.into());
     }
-    if Effect::LoginRemembered.is_in(context.version) {
+    if FeatureGate::LoginRemembered.is_in(context.version) {
         workplaces::remember(state, context, statement)?;
     }
     write(state, session, &SessionRecord { statement: statement.clone(), card, closed: false });

@@ -53,9 +53,9 @@ pub struct Ceremonies<K = SealingKey, M: OneTimeKeys = SystemKeys> {
 
 /// What the shell lets one step do.
 #[derive(Clone, Copy, Debug)]
-pub struct Leave {
+pub struct StepBudget {
     /// Ceremonies that may be begun. What is under way goes on.
-    pub begins: usize,
+    pub starts: usize,
     /// Whether repairs and refreshes may be asked for. What to ask for next is told from applied state, which does not
     /// show what is on its way.
     pub may_ask: bool,
@@ -71,7 +71,7 @@ pub struct CeremoniesStep {
     /// What is to be done, in this order.
     pub effects: Vec<CeremonyEffect>,
     /// Whether something was not begun because no more might be.
-    pub begins_wait: bool,
+    pub starts_wait: bool,
     /// Whether the next step may follow at once, to go on counting what this node lacks.
     pub is_counting: bool,
     /// What cannot go on here, in words, and why. The other parts do.
@@ -139,34 +139,34 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         state: &S,
         local: &impl OwnShares,
         rng: &mut impl CryptoRngCore,
-        leave: Leave,
+        budget: StepBudget,
     ) -> CeremoniesStep {
         let mut step = CeremoniesStep::default();
         if !gate.is_open() {
             self.rsa_refreshes.lock().forget();
             return step;
         }
-        let Leave { begins, may_ask, leads, batch } = leave;
+        let StepBudget { starts, may_ask, leads, batch } = budget;
         {
             let mut dkg = self.dkg.lock();
-            dkg.allow_begins(begins);
+            dkg.allow_starts(starts);
             step.take("a ceremony cannot go on here", dkg.step(now, state, local, rng));
-            step.begins_wait |= dkg.begins_wait();
+            step.starts_wait |= dkg.starts_wait();
         }
         step.take("an import cannot go on here", self.imports.lock().step(now, state));
         step.take("a dealing cannot go on here", self.dealings.lock().step(now, state, local));
         step.take("lost shares of RSA keys cannot be asked for", self.rsa_repairs.lock().step(now, state, local));
         {
             let mut refreshes = self.rsa_refreshes.lock();
-            refreshes.allow_begins(begins);
+            refreshes.allow_starts(starts);
             step.take("a refresh of RSA keys cannot go on here", refreshes.step(now, state, local, rng));
-            step.begins_wait |= refreshes.begins_wait();
+            step.starts_wait |= refreshes.starts_wait();
         }
         {
             let mut repairs = self.repairs.lock();
-            repairs.allow_begins(begins);
+            repairs.allow_starts(starts);
             step.take("a repair cannot go on here", repairs.step(now, state, local, rng));
-            step.begins_wait |= repairs.begins_wait();
+            step.starts_wait |= repairs.starts_wait();
         }
         {
             let mut backlog = self.backlog.lock();

@@ -32,7 +32,7 @@ pub trait MapItems: Sync {
 
 /// What of the node every item is judged by.
 #[derive(Clone, Copy)]
-pub struct ShareGiver<'a, M> {
+pub struct ShareIssuer<'a, M> {
     /// This node.
     pub node: NodeId,
     /// Whether it may sign at all.
@@ -60,7 +60,7 @@ enum Step {
     Prepared(Prepared),
 }
 
-impl<M: MapItems> ShareGiver<'_, M> {
+impl<M: MapItems> ShareIssuer<'_, M> {
     /// Checks and renders in parallel, takes nonces one after the other, and says what must be on disk before
     /// [`Self::answer`] is called.
     ///

@@ -17,7 +17,7 @@ use warifu_core::registry::{
 };
 use warifu_core::signer::{self, CheckContext, KeyShare, MonotonicMillis, ShareRecord};
 use warifu_core::site::gate::{Confirmed, Gate};
-use warifu_core::site::{Ceremonies, Leave, OwnShares, Parcel};
+use warifu_core::site::{Ceremonies, OwnShares, Parcel, StepBudget};
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, SignAnswer, SignItem, SignWork, SignerCommitments};
 use warifu_protocol::{
     Blob, BootId, Command, Consent, CredentialId, Epoch, LOG_ENTRY_VERSION, NodeId, NodeStarted, NonceId, OrderCommand,
@@ -25,7 +25,7 @@ use warifu_protocol::{
 };
 use warifu_testkit::{World, identity, node};
 use warifu_threshold::ed25519::KeyPackage;
-use warifu_threshold::rsa::{Gathering, KeySize, Members, Part, SecretKey, Shares};
+use warifu_threshold::rsa::{Gathering, KeySize, Members, PartialSignature, SecretKey, Shares};
 use zeroize::Zeroizing;
 
 use crate::roster::{new_keys, reach, replacement, roster, without};
@@ -276,9 +276,9 @@ impl Sites {
         if site.sweeps {
             site.disk.0.retain(|(id, epoch), _| !world.store.is_epoch_over(&world.credential(*id), *epoch).unwrap());
         }
-        let leave = Leave { begins: usize::MAX, may_ask: true, leads, batch: 64 };
+        let budget = StepBudget { starts: usize::MAX, may_ask: true, leads, batch: 64 };
         let step =
-            site.ceremonies.step(&site.gate, self.world.now, &self.world.store, &site.disk, &mut self.rng, leave);
+            site.ceremonies.step(&site.gate, self.world.now, &self.world.store, &site.disk, &mut self.rng, budget);
         assert!(step.failures.is_empty(), "{:?}", step.failures);
         for effect in step.effects {
             match (self.mischief)(&self.sites[&number].identity, effect) {
@@ -384,7 +384,7 @@ impl Sites {
                 [0; 32],
             );
             let Ok(SignAnswer::Part(part)) = given else { panic!("site {number} gives no part: {given:?}") };
-            gathering.take(*number, Part::decode(key.key(), part.as_slice()).unwrap()).unwrap();
+            gathering.take(*number, PartialSignature::decode(key.key(), part.as_slice()).unwrap()).unwrap();
         }
         gathering.signature().unwrap();
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use warifu_core::registry::{Overlay, Registry, StoreNumbers, VerifiedCard, apply_verified, table};
 use warifu_pki::{CertificateKey, SignatureAlgorithm, enquiry};
 use warifu_protocol::limits::{SESSION_MILLIS_MAX, SESSIONS_OPEN_MAX, STATEMENT_AGE_MILLIS_MAX, WORKPLACE_MILLIS};
-use warifu_protocol::wire::{Applied, Whose};
+use warifu_protocol::wire::{Applied, CredentialSelector};
 use warifu_protocol::{
     Blob, CardClosing, Challenge, ClusterId, Command, CredentialId, LogEntry, OrderCommand, Refusal, SessionClosing,
     SessionEnquiry, SessionId, SessionOpening, SignedEnquiry, Statement, TerminalId, card_closing_message,
@@ -388,7 +388,8 @@ fn a_p256_session_key_and_terminal_will_do() {
 fn a_holder_is_found_by_card_and_by_name_with_the_facilities_of_the_last_year() {
     let (mut world, [physician, pharmacist]) = World::ready();
     let record = world.credential(physician.credential);
-    let (by_name, by_card) = (Whose::Holder(record.holder), Whose::Card(record.authenticators[0].serial_digest));
+    let (by_name, by_card) =
+        (CredentialSelector::Holder(record.holder), CredentialSelector::Card(record.authenticators[0].serial_digest));
     let workplaces = |world: &World| {
         let [named, shown] = [&by_name, &by_card].map(|whose| world.store.holder_view(whose).unwrap().unwrap());
         assert_eq!((named.credential.credential, &named), (physician.credential, &shown));

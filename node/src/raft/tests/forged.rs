@@ -76,9 +76,9 @@ const FALSE_TERM: u64 = TERM_LEAD_MAX / 2;
 /// Answers every request with a later vote than its own: in turn one of the last term, and one that says that the asker
 /// leads.
 #[derive(Default)]
-struct LiarsAnswers(AtomicUsize);
+struct ForgedVotes(AtomicUsize);
 
-impl RpcHandler for LiarsAnswers {
+impl RpcHandler for ForgedVotes {
     async fn handle(&self, peer: PeerId, _: Role, _: u8, request: Bytes) -> Result<Vec<u8>, RpcRefusal> {
         let PeerId::Node(asker) = peer else { return Err(RpcRefusal::unsupported("only nodes")) };
         let asker = u64::from(asker.get());
@@ -97,7 +97,7 @@ async fn a_member_cannot_run_away_with_the_term_by_its_answers() {
     let leader = cluster.leader().await;
     let liar = cluster.follower_of(leader);
     cluster.stop_node(liar).await;
-    let answers = Arc::new(LiarsAnswers::default());
+    let answers = Arc::new(ForgedVotes::default());
     let server = cluster.server(liar, &answers).await;
     let asked = || answers.0.load(Ordering::Relaxed);
     cluster.eventually("the leader asks it", || asked() >= 4).await;

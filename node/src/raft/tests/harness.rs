@@ -222,7 +222,7 @@ pub(super) const fn roster_hash() -> Sha256 {
 /// Which nodes hear which. A request, or the answer to one, that is lost keeps its caller waiting for longer than any
 /// call of raft does.
 #[derive(Default)]
-pub(super) struct Lines {
+pub(super) struct Links {
     cut: Mutex<BTreeSet<(NodeId, NodeId)>>,
     delay: Mutex<Option<Delay>>,
 }
@@ -230,7 +230,7 @@ pub(super) struct Lines {
 /// How long a request of so many bytes from this node takes to arrive.
 type Delay = Box<dyn Fn(NodeId, usize) -> Duration + Send>;
 
-impl Lines {
+impl Links {
     const LOST: Duration = Duration::from_secs(4);
 
     /// What the first sends does not reach the second any more.
@@ -271,7 +271,7 @@ impl Lines {
 struct Handler {
     me: NodeId,
     service: OnceLock<RaftService<Ledger, Gate>>,
-    lines: Arc<Lines>,
+    lines: Arc<Links>,
 }
 
 impl Handler {
@@ -330,7 +330,7 @@ pub(super) struct Cluster {
     roster: Arc<PeerRoster>,
     tune: fn(&mut RaftConfig),
     pub(super) stuck: Arc<Stuck>,
-    pub(super) lines: Arc<Lines>,
+    pub(super) lines: Arc<Links>,
 }
 
 impl Cluster {

@@ -24,7 +24,7 @@ type Outgoing = BTreeMap<u8, Vec<Zeroizing<Vec<u8>>>>;
 
 /// What the keys are made from.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Making {
+pub enum KeySource {
     /// New keys.
     Generate,
     /// New shares of keys that there are.
@@ -52,7 +52,7 @@ pub struct Round2Secrets(Vec<(round2::SecretPackage, Round1Packages)>);
 /// # Errors
 /// When the participants are too few for the threshold.
 pub fn part1(
-    making: Making,
+    making: KeySource,
     own: u8,
     participants: usize,
     threshold: u16,
@@ -64,8 +64,8 @@ pub fn part1(
     let mut packages = Vec::with_capacity(count);
     for _ in 0..count {
         let (secret, package) = match making {
-            Making::Generate => dkg::part1(identifier(own), max_signers, threshold, &mut *rng)?,
-            Making::Refresh => refresh::refresh_dkg_part1(identifier(own), max_signers, threshold, &mut *rng)?,
+            KeySource::Generate => dkg::part1(identifier(own), max_signers, threshold, &mut *rng)?,
+            KeySource::Refresh => refresh::refresh_dkg_part1(identifier(own), max_signers, threshold, &mut *rng)?,
         };
         packages.push(package.serialize()?);
         secrets.push(secret);
@@ -78,7 +78,7 @@ pub fn part1(
 /// # Errors
 /// [`Blame`].
 pub fn part2<P: AsRef<[u8]>>(
-    making: Making,
+    making: KeySource,
     secrets: Round1Secrets,
     others: &Sent<'_, P>,
 ) -> Result<(Round2Secrets, Outgoing), Blame> {
@@ -94,8 +94,8 @@ pub fn part2<P: AsRef<[u8]>>(
             );
         }
         let made = match making {
-            Making::Generate => dkg::part2(secret, &round1),
-            Making::Refresh => refresh::refresh_dkg_part2(secret, &round1),
+            KeySource::Generate => dkg::part2(secret, &round1),
+            KeySource::Refresh => refresh::refresh_dkg_part2(secret, &round1),
         };
         let (secret, packages) = made.map_err(|error| blame(place, &error))?;
         for (recipient, _) in others {
@@ -144,9 +144,9 @@ pub fn part3<P: AsRef<[u8]>>(
 /// Whether part 2 at `recipient` accepts this round-1 package of `sender`. The answer is that of frost-core's own
 /// check, which needs some polynomial of the recipient's to run at all; any does.
 #[must_use]
-pub fn round1_is_right(making: Making, sender: u8, recipient: u8, threshold: u16, package: &[u8]) -> bool {
+pub fn round1_is_right(making: KeySource, sender: u8, recipient: u8, threshold: u16, package: &[u8]) -> bool {
     let Some(package) = read_round1(making, package, threshold) else { return false };
-    if making == Making::Refresh {
+    if making == KeySource::Refresh {
         // Nobody can choose the constant, so there is nothing to prove the knowledge of.
         return true;
     }
@@ -157,29 +157,29 @@ pub fn round1_is_right(making: Making, sender: u8, recipient: u8, threshold: u16
 
 /// Whether part 3 at `recipient` accepts this round-2 package of the sender of that round-1 package.
 #[must_use]
-pub fn round2_is_right(making: Making, recipient: u8, threshold: u16, round1: &[u8], package: &[u8]) -> bool {
+pub fn round2_is_right(making: KeySource, recipient: u8, threshold: u16, round1: &[u8], package: &[u8]) -> bool {
     let (Some(round1), Ok(package)) = (read_round1(making, round1, threshold), round2::Package::deserialize(package))
     else {
         return false;
     };
     match making {
-        Making::Generate => {
+        KeySource::Generate => {
             SecretShare::new(identifier(recipient), *package.signing_share(), round1.commitment().clone())
                 .verify()
                 .is_ok()
         }
-        Making::Refresh => zero_package_fits(recipient, &round1, &package),
+        KeySource::Refresh => zero_package_fits(recipient, &round1, &package),
     }
 }
 
 /// A round-1 package for this threshold. frost-core finds a polynomial of another degree too, but does not say whose it
 /// is. A refresh adds polynomials without a constant, to which there is no commitment.
-fn read_round1(making: Making, bytes: &[u8], threshold: u16) -> Option<round1::Package> {
+fn read_round1(making: KeySource, bytes: &[u8], threshold: u16) -> Option<round1::Package> {
     let package = round1::Package::deserialize(bytes).ok()?;
     let degree = package.commitment().serialize().ok()?.len();
     let expected = match making {
-        Making::Generate => usize::from(threshold),
-        Making::Refresh => usize::from(threshold) - 1,
+        KeySource::Generate => usize::from(threshold),
+        KeySource::Refresh => usize::from(threshold) - 1,
     };
     (degree == expected).then_some(package)
 }

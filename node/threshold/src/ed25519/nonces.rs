@@ -30,22 +30,22 @@ pub struct Commitments {
 impl Commitments {
     /// As frost-core serializes them: a header of 5 bytes and two points.
     pub const BYTES: usize = HEADER_BYTES + 2 * POINT_BYTES;
-    /// The same, followed by an eighth of each point.
+    /// The same, followed by a cofactor witness for each point: the point divided by 8.
     ///
     /// RFC 9591 section 6.1 asks of whoever reads a point to check that it is in the prime-order group, which takes a
     /// scalar multiplication. Eight times a point of the curve always is in that group, and each point of the group is
     /// eight times another. So whoever is shown a point whose eightfold has the encoding that was sent knows the same,
     /// by three doublings.
-    pub const BYTES_WITH_EIGHTHS: usize = Self::BYTES + 2 * POINT_BYTES;
+    pub const BYTES_WITH_WITNESSES: usize = Self::BYTES + 2 * POINT_BYTES;
 
-    /// Reads the serialized commitments of a signer, with eighths or without.
+    /// Reads the serialized commitments of a signer, with or without cofactor witnesses.
     #[must_use]
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        let (points, eighths) = bytes.strip_prefix(HEADER.as_slice())?.split_first_chunk::<{ 2 * POINT_BYTES }>()?;
-        let [hiding, binding] = if eighths.is_empty() {
+        let (points, witnesses) = bytes.strip_prefix(HEADER.as_slice())?.split_first_chunk::<{ 2 * POINT_BYTES }>()?;
+        let [hiding, binding] = if witnesses.is_empty() {
             [read_point(&point_at(points, 0)?)?, read_point(&point_at(points, 1)?)?]
         } else {
-            eightfold(eighths.try_into().ok()?, points)?
+            eightfold(witnesses.try_into().ok()?, points)?
         };
         Some(Self { hiding, binding, encoded: *points })
     }
@@ -54,12 +54,12 @@ impl Commitments {
     /// read.
     #[must_use]
     pub fn have_form(bytes: &[u8]) -> bool {
-        [Self::BYTES, Self::BYTES_WITH_EIGHTHS].contains(&bytes.len()) && bytes.starts_with(HEADER.as_slice())
+        [Self::BYTES, Self::BYTES_WITH_WITNESSES].contains(&bytes.len()) && bytes.starts_with(HEADER.as_slice())
     }
 
-    /// The part of serialized commitments that programs read which know no eighths.
+    /// The part of serialized commitments that versions without cofactor witnesses read.
     #[must_use]
-    pub fn without_eighths(bytes: &[u8]) -> &[u8] {
+    pub fn without_witnesses(bytes: &[u8]) -> &[u8] {
         bytes.get(..Self::BYTES).unwrap_or(bytes)
     }
 
@@ -84,9 +84,9 @@ fn read_point(bytes: &[u8; POINT_BYTES]) -> Option<EdwardsPoint> {
     (times_order_less_one == -point).then_some(point)
 }
 
-/// The points that `encoded` has the canonical encodings of, if they are eight times `eighths` and none is the identity.
-fn eightfold(eighths: &[u8; 2 * POINT_BYTES], encoded: &[u8; 2 * POINT_BYTES]) -> Option<[EdwardsPoint; 2]> {
-    let read = |place| Some(CompressedEdwardsY(point_at(eighths, place)?).decompress()?.mul_by_cofactor());
+/// The points that `encoded` has the canonical encodings of, if they are eight times `witnesses` and none is the identity.
+fn eightfold(witnesses: &[u8; 2 * POINT_BYTES], encoded: &[u8; 2 * POINT_BYTES]) -> Option<[EdwardsPoint; 2]> {
+    let read = |place| Some(CompressedEdwardsY(point_at(witnesses, place)?).decompress()?.mul_by_cofactor());
     let points = [read(0)?, read(1)?];
     (!points.iter().any(|point| point.is_identity()) && encode(points) == *encoded).then_some(points)
 }
@@ -101,7 +101,7 @@ pub struct Nonces {
     pub(super) hiding: Box<Zeroizing<Scalar>>,
     pub(super) binding: Box<Zeroizing<Scalar>>,
     commitments: Box<Commitments>,
-    eighths: [u8; 2 * POINT_BYTES],
+    witnesses: [u8; 2 * POINT_BYTES],
 }
 
 impl Nonces {
@@ -114,14 +114,14 @@ impl Nonces {
             Box::new(scalar)
         };
         let (hiding, binding) = (scalar(), scalar());
-        let eighth = |nonce: &Scalar| EdwardsPoint::mul_base(&Zeroizing::new(nonce * *EIGHTH));
-        let eighths = [eighth(&hiding), eighth(&binding)];
-        let [hides, binds] = eighths.map(|point| point.mul_by_cofactor());
-        let encoded: [u8; 4 * POINT_BYTES] = encode([hides, binds, eighths[0], eighths[1]]);
-        let (points, eighths) = encoded.split_at(2 * POINT_BYTES);
+        let witness = |nonce: &Scalar| EdwardsPoint::mul_base(&Zeroizing::new(nonce * *EIGHTH));
+        let witnesses = [witness(&hiding), witness(&binding)];
+        let [hides, binds] = witnesses.map(|point| point.mul_by_cofactor());
+        let encoded: [u8; 4 * POINT_BYTES] = encode([hides, binds, witnesses[0], witnesses[1]]);
+        let (points, witnesses) = encoded.split_at(2 * POINT_BYTES);
         let half = |bytes: &[u8]| bytes.try_into().expect("half of four points");
         let commitments = Box::new(Commitments { hiding: hides, binding: binds, encoded: half(points) });
-        Self { hiding, binding, commitments, eighths: half(eighths) }
+        Self { hiding, binding, commitments, witnesses: half(witnesses) }
     }
 
     /// The commitments to them.
@@ -130,10 +130,10 @@ impl Nonces {
         *self.commitments
     }
 
-    /// The same, serialized with their eighths.
+    /// The same, serialized with their cofactor witnesses.
     #[must_use]
     pub fn encoded_commitments(&self) -> Vec<u8> {
-        [HEADER.as_slice(), &self.commitments.encoded, &self.eighths].concat()
+        [HEADER.as_slice(), &self.commitments.encoded, &self.witnesses].concat()
     }
 }
 
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn commitments_are_those_of_frost_core_and_read_alike_with_eighths_and_without() {
+    fn commitments_are_those_of_frost_core_and_read_alike_with_witnesses_and_without() {
         let mut rng = ChaCha20Rng::seed_from_u64(3);
         let hedge = NonceHedge::new(&mut rng);
         for _ in 0..8 {
@@ -202,9 +202,9 @@ mod tests {
             let nonces = hedge.draw(&mut rng);
             assert_eq!(nonces.commitments().of_frost(), *theirs.commitments());
             let encoded = nonces.encoded_commitments();
-            assert_eq!(encoded.len(), Commitments::BYTES_WITH_EIGHTHS);
+            assert_eq!(encoded.len(), Commitments::BYTES_WITH_WITNESSES);
             assert_eq!(Commitments::decode(&encoded), Some(nonces.commitments()));
-            let first = Commitments::without_eighths(&encoded);
+            let first = Commitments::without_witnesses(&encoded);
             assert_eq!(first, theirs.commitments().serialize().expect("serializes"));
             assert_eq!(Commitments::decode(first), Some(nonces.commitments()));
         }
@@ -235,29 +235,29 @@ mod tests {
     }
 
     #[test]
-    fn no_eighth_makes_a_commitment_of_a_point_outside_of_the_group() {
-        let eighth = ED25519_BASEPOINT_POINT * Scalar::from(7_u64);
-        let good = eighth.mul_by_cofactor();
-        let with = |point: EdwardsPoint, eighth: EdwardsPoint| {
+    fn no_witness_makes_a_commitment_of_a_point_outside_of_the_group() {
+        let witness = ED25519_BASEPOINT_POINT * Scalar::from(7_u64);
+        let good = witness.mul_by_cofactor();
+        let with = |point: EdwardsPoint, witness: EdwardsPoint| {
             Commitments::decode(
-                &[plain(point, good), encode::<2, 64>([eighth, ED25519_BASEPOINT_POINT]).to_vec()].concat(),
+                &[plain(point, good), encode::<2, 64>([witness, ED25519_BASEPOINT_POINT]).to_vec()].concat(),
             )
         };
         let other = ED25519_BASEPOINT_POINT.mul_by_cofactor();
-        let both = |point, eighth| {
-            let bytes = [plain(point, other), encode::<2, 64>([eighth, ED25519_BASEPOINT_POINT]).to_vec()].concat();
+        let both = |point, witness| {
+            let bytes = [plain(point, other), encode::<2, 64>([witness, ED25519_BASEPOINT_POINT]).to_vec()].concat();
             Commitments::decode(&bytes)
         };
-        assert_eq!(with(good, eighth), None, "the second is not eight times what it is said to be");
+        assert_eq!(with(good, witness), None, "the second is not eight times what it is said to be");
         for small in EIGHT_TORSION {
-            // An eighth is not unique, and all of them show the same point.
-            let read = both(good, eighth + small).expect("eight times it is the point");
+            // A witness is not unique, and all of them show the same point.
+            let read = both(good, witness + small).expect("eight times it is the point");
             assert_eq!((read.hiding, read.binding), (good, other));
             assert_eq!(both(small, small), None, "a point of small order, or the identity");
-            assert_eq!(both(small, eighth), None);
+            assert_eq!(both(small, witness), None);
             if !small.is_identity() {
-                assert_eq!(both(good + small, eighth), None);
-                assert_eq!(both(good + small, eighth + small), None);
+                assert_eq!(both(good + small, witness), None);
+                assert_eq!(both(good + small, witness + small), None);
             }
         }
     }

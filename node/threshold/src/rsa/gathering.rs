@@ -15,7 +15,7 @@ pub struct Gathering {
     x: Element,
     /// The part that needs no secret.
     public: Element,
-    parts: BTreeMap<u8, Part>,
+    parts: BTreeMap<u8, PartialSignature>,
 }
 
 /// A part that is not taken.
@@ -95,7 +95,7 @@ impl Gathering {
     ///
     /// # Errors
     /// It is not the first one of a signer.
-    pub fn take(&mut self, site: u8, part: Part) -> Result<(), PartError> {
+    pub fn take(&mut self, site: u8, part: PartialSignature) -> Result<(), PartError> {
         if !self.signers.contains(site) {
             return Err(PartError::NotSigning(site));
         }

@@ -2,7 +2,7 @@
 //!
 //! Signatures are ordinary ones (PKCS#1 v1.5 with SHA-256, exponent 65537), under a key that verifiers may know
 //! already. d is cut into a public number and one share for each set of n - t + 1 members; exactly these sites hold
-//! it. So t sites have every share between them, and t - 1 lack one. Each site sends one [`Part`], without rounds or
+//! it. So t sites have every share between them, and t - 1 lack one. Each site sends one [`PartialSignature`], without rounds or
 //! nonces.
 //!
 //! The scheme is replicated additive sharing of d over the integers. It is put together here from published parts, and
@@ -60,7 +60,7 @@ pub use public_key::{KeyId, PublicKey, PublicKeyError, SignatureInvalid};
 pub use repair::{RepairError, RepairShare};
 pub use secret_key::{SecretKey, SecretKeyError};
 pub use shares::{Ready, Shares, SharesError};
-pub use sign::{Part, SignError};
+pub use sign::{PartialSignature, SignError};
 pub use sites::{Members, MembersError, SHARES_MAX, SITE_MAX, SignersError, SiteSet, SiteSetError};
 pub use size::KeySize;
 pub use state::KeyState;

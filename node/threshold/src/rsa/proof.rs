@@ -9,7 +9,7 @@ use super::group::{Comb, Element};
 use super::number::{Secret, append, expand, hash, integer};
 use super::public_key::PublicKey;
 use super::shares::Shares;
-use super::sign::{Part, SignError};
+use super::sign::{PartialSignature, SignError};
 use super::sites::SiteSet;
 use super::size::KeySize;
 use super::state::KeyState;
@@ -78,7 +78,7 @@ impl Proof {
         signers: SiteSet,
         site: u8,
         x: &Element,
-        part: &Part,
+        part: &PartialSignature,
     ) -> Result<(), ProofError> {
         let (key, group) = (state.key(), state.key().group());
         if !self.commitments.iter().all(|commitment| group.contains(commitment)) {
@@ -192,7 +192,7 @@ mod tests {
         let x = state.key().encode_message(b"m");
         let mut exponent = own.exponent(&state, signers, b"m").expect("a signer");
         for expected in [Ok(()), Err(ProofError::Part)] {
-            let part = Part(state.key().group().power(&x, &exponent));
+            let part = PartialSignature(state.key().group().power(&x, &exponent));
             let proof = prove(state.key(), own.shares.values(), &exponent, &x, &mut rng);
             assert_eq!(proof.check(&state, signers, 1, &x, &part), expected);
             exponent.wrapping_add_assign(crypto_bigint::Limb::ONE);
@@ -214,7 +214,7 @@ mod tests {
             let challenge = challenge(key, &group.product(&images), &x, &part, &commitments);
             let answer = nonce.wrapping_add(exponent.wrapping_mul(&challenge));
             let proof = Proof { images: images.clone(), commitments: commitments.clone(), answer, size };
-            assert_eq!(proof.check(&state, signers, 1, &x, &Part(part)), expected);
+            assert_eq!(proof.check(&state, signers, 1, &x, &PartialSignature(part)), expected);
         }
     }
 }

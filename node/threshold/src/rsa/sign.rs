@@ -13,7 +13,7 @@ use super::state::{KeyState, TEST_LINE};
 
 /// One signer's part of a signature. It shows nothing that the signature does not show, and needs no secrecy.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Part(pub(super) Element);
+pub struct PartialSignature(pub(super) Element);
 
 /// Why a site does not sign. Only this goes back to the coordinator.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -43,7 +43,7 @@ pub enum SignError {
     TooLong,
 }
 
-impl Part {
+impl PartialSignature {
     /// In as many bytes as the key has.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
@@ -63,9 +63,9 @@ impl Part {
     }
 }
 
-impl std::fmt::Debug for Part {
+impl std::fmt::Debug for PartialSignature {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Part")
+        f.write_str("PartialSignature")
     }
 }
 
@@ -81,10 +81,10 @@ impl Shares {
     ///
     /// # Errors
     /// See [`SignError`].
-    pub fn part(&self, state: &KeyState, signers: SiteSet, message: &[u8]) -> Result<Part, SignError> {
+    pub fn part(&self, state: &KeyState, signers: SiteSet, message: &[u8]) -> Result<PartialSignature, SignError> {
         let exponent = self.exponent(state, signers, message)?;
         let key = state.key();
-        Ok(Part(key.group().power(&key.encode_message(message), &exponent)))
+        Ok(PartialSignature(key.group().power(&key.encode_message(message), &exponent)))
     }
 
     /// The sum of the shares that this site uses among these signers, after every check that a signature needs.

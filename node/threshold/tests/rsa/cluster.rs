@@ -5,7 +5,9 @@ use std::sync::OnceLock;
 
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;
-use warifu_threshold::rsa::{CombineError, Gathering, KeySize, KeyState, Members, Part, SecretKey, Shares, SiteSet};
+use warifu_threshold::rsa::{
+    CombineError, Gathering, KeySize, KeyState, Members, PartialSignature, SecretKey, Shares, SiteSet,
+};
 
 pub(crate) fn random(seed: u64) -> ChaCha20Rng {
     ChaCha20Rng::seed_from_u64(seed)
@@ -60,11 +62,11 @@ impl Cluster {
         Self { state, shares }
     }
 
-    pub(crate) fn parts(&self, signers: SiteSet, message: &[u8]) -> BTreeMap<u8, Part> {
+    pub(crate) fn parts(&self, signers: SiteSet, message: &[u8]) -> BTreeMap<u8, PartialSignature> {
         signers.iter().map(|site| (site, self.shares[&site].part(&self.state, signers, message).unwrap())).collect()
     }
 
-    pub(crate) fn gather(&self, signers: SiteSet, message: &[u8], parts: BTreeMap<u8, Part>) -> Gathering {
+    pub(crate) fn gather(&self, signers: SiteSet, message: &[u8], parts: BTreeMap<u8, PartialSignature>) -> Gathering {
         let mut gathering = Gathering::new(&self.state, signers, message).unwrap();
         parts.into_iter().for_each(|(site, part)| gathering.take(site, part).unwrap());
         gathering

@@ -2,7 +2,7 @@
 
 use rand_core::RngCore as _;
 use warifu_threshold::rsa::{
-    KeyOrder, KeyState, Packet, Part, Proof, PublicKey, PublicKeyError, RepairShare, SecretKey, Shares,
+    KeyOrder, KeyState, Packet, PartialSignature, Proof, PublicKey, PublicKeyError, RepairShare, SecretKey, Shares,
 };
 
 use crate::cluster::{Cluster, key, members, random, set};
@@ -24,7 +24,7 @@ fn decoders(cluster: &Cluster) -> Vec<Decoder<'_>> {
         (dealt.packets[&1].encode().to_vec(), Box::new(|bytes| Some(Packet::decode(bytes).ok()?.encode().to_vec()))),
         (shares.encode().to_vec(), Box::new(|bytes| Some(Shares::decode(bytes).ok()?.encode().to_vec()))),
         (repair.encode().to_vec(), Box::new(|bytes| Some(RepairShare::decode(bytes).ok()?.encode().to_vec()))),
-        (part.encode(), Box::new(|bytes| Some(Part::decode(own, bytes).ok()?.encode()))),
+        (part.encode(), Box::new(|bytes| Some(PartialSignature::decode(own, bytes).ok()?.encode()))),
         (proof.encode(), Box::new(|bytes| Some(Proof::decode(own, bytes).ok()?.encode()))),
     ]
 }

@@ -4,8 +4,8 @@ use std::fmt::{Debug, Display};
 
 use rand_core::{CryptoRng, RngCore, SeedableRng as _};
 use warifu_threshold::rsa::{
-    CombineError, KeyState, Members, MembersError, Packet, Part, RepairError, RepairShare, SecretKey, Shares,
-    SharesError, SignError,
+    CombineError, KeyState, Members, MembersError, Packet, PartialSignature, RepairError, RepairShare, SecretKey,
+    Shares, SharesError, SignError,
 };
 use zeroize::ZeroizeOnDrop;
 
@@ -96,7 +96,7 @@ fn nothing_that_does_not_verify_is_released() {
     let signers = set(&[1, 3]);
     let mut parts = cluster.parts(signers, b"m");
     let two = [&[0; 255][..], &[2]].concat();
-    parts.insert(1, Part::decode(cluster.state.key(), &two).unwrap());
+    parts.insert(1, PartialSignature::decode(cluster.state.key(), &two).unwrap());
     assert_eq!(cluster.gather(signers, b"m", parts).signature(), Err(CombineError::WrongPart));
     // Right parts, and a coordinator that was told a wrong delta: the byte before the three marks.
     let mut bytes = cluster.state.encode();

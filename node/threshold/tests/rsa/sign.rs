@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use aws_lc_rs::signature::{RSA_PKCS1_2048_8192_SHA256, RsaPublicKeyComponents};
 use crypto_bigint::BoxedUint;
 use warifu_threshold::rsa::{
-    Blame, CombineError, Gathering, KeySize, Part, PartError, Proof, SecretKey, SignError, SiteSet,
+    Blame, CombineError, Gathering, KeySize, PartError, PartialSignature, Proof, SecretKey, SignError, SiteSet,
 };
 
 use crate::cluster::{Cluster, key, members, random, set, signer_sets};
@@ -108,14 +108,14 @@ fn a_coordinator_takes_the_first_part_of_each_signer_and_waits_for_all() {
     assert_eq!(others.signature(), gathering.signature());
 }
 
-struct Quarrel {
+struct Dispute {
     cluster: Cluster,
     signers: SiteSet,
-    parts: BTreeMap<u8, Part>,
+    parts: BTreeMap<u8, PartialSignature>,
     proofs: BTreeMap<u8, Proof>,
 }
 
-impl Quarrel {
+impl Dispute {
     fn new() -> Self {
         let (cluster, signers) = (Cluster::import(key(0), members(3, 5), 1), set(&[1, 2, 4]));
         let proof =
@@ -131,7 +131,7 @@ impl Quarrel {
 
 #[test]
 fn a_signer_whose_part_is_wrong_is_named() {
-    let mut quarrel = Quarrel::new();
+    let mut quarrel = Dispute::new();
     let other = quarrel.cluster.parts(quarrel.signers, b"other");
     quarrel.parts.insert(2, other[&2].clone());
     assert_eq!(
@@ -148,7 +148,7 @@ fn a_signer_whose_part_is_wrong_is_named() {
 
 #[test]
 fn a_signer_without_a_proof_is_named_and_one_that_refuses_is_not() {
-    let mut quarrel = Quarrel::new();
+    let mut quarrel = Dispute::new();
     assert_eq!(quarrel.blame(&[]), Blame::Key);
     quarrel.proofs.remove(&4);
     assert_eq!(quarrel.blame(&[]), Blame::Signers(set(&[4])));
@@ -160,7 +160,7 @@ fn a_signer_without_a_proof_is_named_and_one_that_refuses_is_not() {
 
 #[test]
 fn a_signer_that_uses_other_shares_and_proves_it_is_named() {
-    let mut quarrel = Quarrel::new();
+    let mut quarrel = Dispute::new();
     // Another dealing of the same key: all is consistent but for the marks.
     let dealt = key(0).deal(members(3, 5), &mut random(77));
     let state = dealt.order.check(1).unwrap();
@@ -176,18 +176,21 @@ fn a_part_has_one_form_though_its_negative_would_do_as_well() {
     let own = cluster.state.key();
     let part = cluster.shares[&1].part(&cluster.state, set(&[1, 2]), b"m").unwrap().encode();
     let [modulus, value] = [own.modulus(), part].map(|bytes| BoxedUint::from_be_slice_vartime(&bytes));
-    assert!(Part::decode(own, &value.to_be_bytes()).is_ok());
-    assert!(Part::decode(own, &modulus.wrapping_sub(&value).to_be_bytes()).is_err());
-    assert!(Part::decode(own, &modulus.to_be_bytes()).is_err() && Part::decode(own, &[0; 256]).is_err());
+    assert!(PartialSignature::decode(own, &value.to_be_bytes()).is_ok());
+    assert!(PartialSignature::decode(own, &modulus.wrapping_sub(&value).to_be_bytes()).is_err());
+    assert!(
+        PartialSignature::decode(own, &modulus.to_be_bytes()).is_err()
+            && PartialSignature::decode(own, &[0; 256]).is_err()
+    );
 }
 
 #[test]
 fn parts_and_proofs_are_read_back_as_they_were() {
-    let quarrel = Quarrel::new();
+    let quarrel = Dispute::new();
     let own = quarrel.cluster.state.key();
     for (site, part) in &quarrel.parts {
         let proof = &quarrel.proofs[site];
-        assert_eq!(Part::decode(own, &part.encode()).as_ref(), Ok(part));
+        assert_eq!(PartialSignature::decode(own, &part.encode()).as_ref(), Ok(part));
         assert_eq!(Proof::decode(own, &proof.encode()).as_ref(), Ok(proof));
         let mut long = proof.encode();
         let answer = long.len() - 180;

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, VecDeque};
 use rand_core::{CryptoRng, RngCore};
 use serde_json::Value;
 use warifu_threshold::rsa::refresh::{Attempt, Dealing};
-use warifu_threshold::rsa::{Gathering, KeyOrder, KeyState, Members, Packet, Part, SecretKey, Shares, SiteSet};
+use warifu_threshold::rsa::{
+    Gathering, KeyOrder, KeyState, Members, Packet, PartialSignature, SecretKey, Shares, SiteSet,
+};
 
 use crate::cluster::{Cluster, set, signer_sets};
 use crate::refresh::Dealt;
@@ -48,7 +50,7 @@ fn what_all_sites_see_of_a_key_keeps_its_form() {
     let message = vector["message"].as_str().unwrap().as_bytes();
     let mut gathering = Gathering::new(&state, set(&[1, 2]), message).unwrap();
     for (site, part) in (1..).zip(vector["parts"].as_array().unwrap()) {
-        gathering.take(site, Part::decode(state.key(), &bytes(part)).unwrap()).unwrap();
+        gathering.take(site, PartialSignature::decode(state.key(), &bytes(part)).unwrap()).unwrap();
     }
     assert_eq!(gathering.signature().unwrap(), bytes(&vector["signature"]));
 }

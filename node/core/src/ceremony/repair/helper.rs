@@ -10,7 +10,7 @@ use warifu_threshold::ed25519::repair::{draw_deltas, sigma};
 use warifu_threshold::ed25519::site_of_share;
 use zeroize::Zeroizing;
 
-use super::repairs::Scene;
+use super::repairs::StepContext;
 use crate::ceremony::retry::{Outbox, PROPOSE_RETRY_MILLIS, is_due};
 use crate::ceremony::{CeremonyEffect, CeremonyError, OpenShare};
 use crate::registry::{Registry, StateStore};
@@ -18,7 +18,7 @@ use crate::registry::{Registry, StateStore};
 /// Scalars in the order of the credentials.
 type Scalars = Zeroizing<Vec<[u8; 32]>>;
 
-pub(super) struct Helping {
+pub(super) struct HelperAttempt {
     pub(super) attempt: u32,
     stage: Stage,
     proposed_at: Option<UnixMillis>,
@@ -40,58 +40,58 @@ enum Stage {
     GivenUp,
 }
 
-impl Helping {
+impl HelperAttempt {
     /// Begins with this node's deltas, or gives up when it has a share too few or had begun before a restart.
     pub(super) fn begin<S: StateStore>(
-        scene: &Scene<'_, S>,
+        context: &StepContext<'_, S>,
         shares: &impl OpenShare,
         rng: &mut impl CryptoRngCore,
     ) -> Result<Self, CeremonyError> {
         let mut helping = Self {
-            attempt: scene.record.attempt,
+            attempt: context.record.attempt,
             stage: Stage::GivenUp,
             proposed_at: None,
             deltas: Outbox::empty(),
             sigma: Outbox::empty(),
         };
-        if !scene.record.committed.contains(&scene.identity.node())
-            && let Some((commitments, deltas)) = draw(scene, shares, rng)?
+        if !context.record.committed.contains(&context.identity.node())
+            && let Some((commitments, deltas)) = draw(context, shares, rng)?
         {
-            let body = RepairCommitments { ceremony: scene.ceremony, attempt: helping.attempt, commitments };
-            helping.stage = Stage::Commit { message: scene.identity.sign(body), deltas };
+            let body = RepairCommitments { ceremony: context.ceremony, attempt: helping.attempt, commitments };
+            helping.stage = Stage::Commit { message: context.identity.sign(body), deltas };
         }
         Ok(helping)
     }
 
     pub(super) fn step<S: StateStore>(
         &mut self,
-        scene: &Scene<'_, S>,
+        context: &StepContext<'_, S>,
         effects: &mut Vec<CeremonyEffect>,
     ) -> Result<(), CeremonyError> {
-        self.send_deltas(scene)?;
-        self.send_sigma(scene);
+        self.send_deltas(context)?;
+        self.send_sigma(context);
         let command = match &self.stage {
-            Stage::Commit { message, .. } if !scene.is_past_deadline(1) => {
+            Stage::Commit { message, .. } if !context.is_past_deadline(1) => {
                 Some(Command::RepairCommitted(message.clone()))
             }
-            Stage::GivenUp => Some(scene.abort(Vec::new())),
-            Stage::Gather { deltas } if scene.is_past_deadline(1) => {
+            Stage::GivenUp => Some(context.abort(Vec::new())),
+            Stage::Gather { deltas } if context.is_past_deadline(1) => {
                 let silent =
-                    scene.record.helpers.iter().copied().filter(|helper| !deltas.contains_key(helper)).collect();
-                Some(scene.abort(silent))
+                    context.record.helpers.iter().copied().filter(|helper| !deltas.contains_key(helper)).collect();
+                Some(context.abort(silent))
             }
-            Stage::Commit { .. } => Some(scene.abort(Vec::new())),
+            Stage::Commit { .. } => Some(context.abort(Vec::new())),
             // The receiver itself has been given the time to say what it lacks.
-            Stage::Done if scene.is_past_deadline(3) => Some(scene.abort(Vec::new())),
+            Stage::Done if context.is_past_deadline(3) => Some(context.abort(Vec::new())),
             Stage::Gather { .. } | Stage::Done => None,
         };
         if let Some(command) = command
-            && is_due(self.proposed_at, scene.now, PROPOSE_RETRY_MILLIS)
+            && is_due(self.proposed_at, context.now, PROPOSE_RETRY_MILLIS)
         {
-            self.proposed_at = Some(scene.now);
+            self.proposed_at = Some(context.now);
             effects.push(CeremonyEffect::Propose(command));
         }
-        let due = self.deltas.due(scene.now).into_iter().chain(self.sigma.due(scene.now));
+        let due = self.deltas.due(context.now).into_iter().chain(self.sigma.due(context.now));
         effects.extend(due.map(|(to, message)| CeremonyEffect::SendRepair { to, message }));
         Ok(())
     }
@@ -117,13 +117,13 @@ impl Helping {
 
     /// When all helpers' commitments are in the log, each gets its delta: whoever could still choose its own would see
     /// the others' first.
-    fn send_deltas<S: StateStore>(&mut self, scene: &Scene<'_, S>) -> Result<(), CeremonyError> {
-        let own = scene.identity.node();
+    fn send_deltas<S: StateStore>(&mut self, context: &StepContext<'_, S>) -> Result<(), CeremonyError> {
+        let own = context.identity.node();
         let Stage::Commit { message, deltas } = &mut self.stage else { return Ok(()) };
-        if scene.record.committed != scene.record.helpers {
+        if context.record.committed != context.record.helpers {
             return Ok(());
         }
-        if scene.state.repair_commitments(scene.ceremony, own)?.as_ref() != Some(message) {
+        if context.state.repair_commitments(context.ceremony, own)?.as_ref() != Some(message) {
             // Said before a restart and logged after it: nobody has its deltas.
             self.enter(Stage::GivenUp);
             return Ok(());
@@ -133,7 +133,7 @@ impl Helping {
             if to == own {
                 kept.insert(own, scalars);
             } else {
-                self.deltas.put(to, part(scene, to, RepairPartKind::Delta, &scalars));
+                self.deltas.put(to, part(context, to, RepairPartKind::Delta, &scalars));
             }
         }
         self.enter(Stage::Gather { deltas: kept });
@@ -141,17 +141,17 @@ impl Helping {
     }
 
     /// When all deltas are here, their sum goes to the receiver.
-    fn send_sigma<S: StateStore>(&mut self, scene: &Scene<'_, S>) {
+    fn send_sigma<S: StateStore>(&mut self, context: &StepContext<'_, S>) {
         let Stage::Gather { deltas } = &self.stage else { return };
-        if !scene.record.helpers.iter().all(|helper| deltas.contains_key(helper)) {
+        if !context.record.helpers.iter().all(|helper| deltas.contains_key(helper)) {
             return;
         }
-        let mut sigmas = Zeroizing::new(Vec::with_capacity(scene.record.credentials.len()));
-        for place in 0..scene.record.credentials.len() {
+        let mut sigmas = Zeroizing::new(Vec::with_capacity(context.record.credentials.len()));
+        for place in 0..context.record.credentials.len() {
             sigmas.extend(sigma(deltas.values().filter_map(|scalars| scalars.get(place))).as_deref());
         }
-        let receiver = scene.record.receiver;
-        self.sigma.put(receiver, part(scene, receiver, RepairPartKind::Sigma, &sigmas));
+        let receiver = context.record.receiver;
+        self.sigma.put(receiver, part(context, receiver, RepairPartKind::Sigma, &sigmas));
         self.enter(Stage::Done);
     }
 
@@ -165,27 +165,27 @@ impl Helping {
 /// help.
 #[expect(clippy::type_complexity, reason = "two halves of one result, taken apart at once")]
 fn draw<S: StateStore>(
-    scene: &Scene<'_, S>,
+    context: &StepContext<'_, S>,
     shares: &impl OpenShare,
     rng: &mut impl CryptoRngCore,
 ) -> Result<Option<(Vec<Vec<[u8; 32]>>, BTreeMap<NodeId, Scalars>)>, CeremonyError> {
-    let (own, ceremony) = (scene.identity.node(), scene.ceremony);
-    let helpers: Vec<u8> = scene.record.helpers.iter().map(|helper| helper.get()).collect();
-    let count = scene.record.credentials.len();
+    let (own, ceremony) = (context.identity.node(), context.ceremony);
+    let helpers: Vec<u8> = context.record.helpers.iter().map(|helper| helper.get()).collect();
+    let count = context.record.credentials.len();
     let mut commitments = Vec::with_capacity(count);
     // Reserved in full, so that no part is left behind in a buffer that was outgrown.
     let room = || Zeroizing::new(Vec::with_capacity(count));
-    let mut deltas: BTreeMap<NodeId, Scalars> = scene.record.helpers.iter().map(|helper| (*helper, room())).collect();
-    for (credential, epoch) in &scene.record.credentials {
+    let mut deltas: BTreeMap<NodeId, Scalars> = context.record.helpers.iter().map(|helper| (*helper, room())).collect();
+    for (credential, epoch) in &context.record.credentials {
         let Some(share) =
             shares.open_share(*credential, *epoch).filter(|share| site_of_share(share) == Some(own.get()))
         else {
             return Ok(None);
         };
-        let drawn = draw_deltas(&share, &helpers, scene.record.receiver.get(), rng)
+        let drawn = draw_deltas(&share, &helpers, context.record.receiver.get(), rng)
             .map_err(|source| CeremonyError::Own { ceremony, source })?;
         let mut points = Vec::with_capacity(helpers.len());
-        for (helper, (point, scalar)) in scene.record.helpers.iter().zip(&drawn) {
+        for (helper, (point, scalar)) in context.record.helpers.iter().zip(&drawn) {
             points.push(*point);
             if let Some(scalars) = deltas.get_mut(helper) {
                 scalars.push(**scalar);
@@ -196,8 +196,13 @@ fn draw<S: StateStore>(
     Ok(Some((commitments, deltas)))
 }
 
-fn part<S: StateStore>(scene: &Scene<'_, S>, to: NodeId, kind: RepairPartKind, scalars: &[[u8; 32]]) -> RepairScalars {
+fn part<S: StateStore>(
+    context: &StepContext<'_, S>,
+    to: NodeId,
+    kind: RepairPartKind,
+    scalars: &[[u8; 32]],
+) -> RepairScalars {
     let hashes = scalars.iter().map(|scalar| Sha256::new(sha256(scalar))).collect();
-    let body = RepairPart { ceremony: scene.ceremony, attempt: scene.record.attempt, to, kind, hashes };
-    RepairScalars { part: scene.identity.sign(body), scalars: scalars.to_vec() }
+    let body = RepairPart { ceremony: context.ceremony, attempt: context.record.attempt, to, kind, hashes };
+    RepairScalars { part: context.identity.sign(body), scalars: scalars.to_vec() }
 }

@@ -7,7 +7,7 @@ use warifu_threshold::ed25519::repair::put_together;
 use warifu_threshold::ed25519::{PublicPackage, verifying_share};
 use zeroize::Zeroizing;
 
-use super::repairs::Scene;
+use super::repairs::StepContext;
 use crate::ceremony::retry::{PROPOSE_RETRY_MILLIS, is_due};
 use crate::ceremony::{CeremonyEffect, CeremonyError};
 use crate::registry::{Registry, StateStore};
@@ -41,44 +41,45 @@ impl Receiving {
     /// `lost` says that an earlier process of this node was sent parts that this one does not have.
     pub(super) fn step<S: StateStore>(
         &mut self,
-        scene: &Scene<'_, S>,
+        context: &StepContext<'_, S>,
         lost: bool,
         effects: &mut Vec<CeremonyEffect>,
     ) -> Result<(), CeremonyError> {
-        if self.repaired.is_none() && scene.record.helpers.iter().all(|helper| self.sigmas.contains_key(helper)) {
-            let shares = self.put_together(scene)?;
+        if self.repaired.is_none() && context.record.helpers.iter().all(|helper| self.sigmas.contains_key(helper)) {
+            let shares = self.put_together(context)?;
             self.sigmas.clear();
-            let message = scene.identity.sign(RepairConfirm { ceremony: scene.ceremony, attempt: self.attempt });
+            let message = context.identity.sign(RepairConfirm { ceremony: context.ceremony, attempt: self.attempt });
             self.repaired = Some((shares, message));
             self.proposed_at = None;
         }
-        if !is_due(self.proposed_at, scene.now, PROPOSE_RETRY_MILLIS) {
+        if !is_due(self.proposed_at, context.now, PROPOSE_RETRY_MILLIS) {
             return Ok(());
         }
         if let Some((shares, message)) = &self.repaired {
-            let (ceremony, attempt, shares) = (scene.ceremony, self.attempt, shares.clone());
+            let (ceremony, attempt, shares) = (context.ceremony, self.attempt, shares.clone());
             effects.push(CeremonyEffect::StorePending { ceremony, attempt, shares });
             effects.push(CeremonyEffect::Propose(Command::RepairConfirmed(message.clone())));
-        } else if lost || scene.is_past_deadline(2) {
+        } else if lost || context.is_past_deadline(2) {
             let silent =
-                scene.record.helpers.iter().copied().filter(|helper| !self.sigmas.contains_key(helper)).collect();
-            effects.push(CeremonyEffect::Propose(scene.abort(silent)));
+                context.record.helpers.iter().copied().filter(|helper| !self.sigmas.contains_key(helper)).collect();
+            effects.push(CeremonyEffect::Propose(context.abort(silent)));
         } else {
             return Ok(());
         }
-        self.proposed_at = Some(scene.now);
+        self.proposed_at = Some(context.now);
         Ok(())
     }
 
     /// The shares, each compared with this node's verifying share.
-    fn put_together<S: StateStore>(&self, scene: &Scene<'_, S>) -> Result<Vec<ShareRecord>, CeremonyError> {
-        let (ceremony, own) = (scene.ceremony, scene.identity.node());
+    fn put_together<S: StateStore>(&self, context: &StepContext<'_, S>) -> Result<Vec<ShareRecord>, CeremonyError> {
+        let (ceremony, own) = (context.ceremony, context.identity.node());
         let unfit = || CeremonyError::SharesUnfit { ceremony };
-        let basis = scene.state.repair_basis(ceremony)?;
-        let mut shares = Vec::with_capacity(scene.record.credentials.len());
-        for (place, ((credential, epoch), expected)) in scene.record.credentials.iter().zip(&basis.receiver).enumerate()
+        let basis = context.state.repair_basis(ceremony)?;
+        let mut shares = Vec::with_capacity(context.record.credentials.len());
+        for (place, ((credential, epoch), expected)) in
+            context.record.credentials.iter().zip(&basis.receiver).enumerate()
         {
-            let record = scene.state.credential(*credential)?.ok_or_else(unfit)?;
+            let record = context.state.credential(*credential)?.ok_or_else(unfit)?;
             let key = record.key.ok_or_else(unfit)?;
             let public = PublicPackage::decode(key.public_key_package.as_slice()).map_err(|_| unfit())?;
             let column = self.sigmas.values().filter_map(|scalars| scalars.get(place));

@@ -13,10 +13,10 @@ use warifu_protocol::{
 };
 use warifu_threshold::ed25519::repair::scalar_fits;
 
-use super::helper::Helping;
+use super::helper::HelperAttempt;
 use super::receiver::Receiving;
-use crate::ceremony::begins::Begins;
 use crate::ceremony::retry::{PROPOSE_RETRY_MILLIS, is_due};
+use crate::ceremony::start_quota::StartQuota;
 use crate::ceremony::{CeremonyEffect, CeremonyError, OpenShare};
 use crate::identity::NodeIdentity;
 use crate::registry::{Registry, RepairRecord, StateStore, due_commitments};
@@ -29,7 +29,7 @@ pub const REPAIR_GRACE_MILLIS: u64 = 1_000;
 const HELPED_MAX: usize = 2 * REPAIRS_OPEN_MAX;
 
 /// What an attempt needs to know of its surroundings in one step.
-pub(super) struct Scene<'a, S> {
+pub(super) struct StepContext<'a, S> {
     pub(super) state: &'a S,
     pub(super) identity: &'a NodeIdentity,
     pub(super) ceremony: CeremonyId,
@@ -49,12 +49,12 @@ pub struct Repairs {
     identity: NodeIdentity,
     /// This process of the node.
     boot: BootId,
-    helping: BTreeMap<CeremonyId, Helping>,
+    helping: BTreeMap<CeremonyId, HelperAttempt>,
     receiving: BTreeMap<CeremonyId, Receiving>,
     /// Repairs of this node's own, with the first attempt of which this process has heard everything that it was sent.
     heard_from: BTreeMap<CeremonyId, u32>,
     accusations: BTreeMap<(CeremonyId, NodeId), Accusation>,
-    begins: Begins,
+    quota: StartQuota,
 }
 
 struct Accusation {
@@ -75,20 +75,20 @@ impl Repairs {
             receiving: BTreeMap::new(),
             heard_from: BTreeMap::new(),
             accusations: BTreeMap::new(),
-            begins: Begins::free(),
+            quota: StartQuota::free(),
         }
     }
 
     /// Lets steps begin to help in so many attempts until this is called again. One that has half of its time behind it
     /// is begun in any case, and what is under way goes on.
-    pub const fn allow_begins(&mut self, count: usize) {
-        self.begins.allow(count);
+    pub const fn allow_starts(&mut self, count: usize) {
+        self.quota.allow(count);
     }
 
     /// Whether attempts wait because no more may be begun.
     #[must_use]
-    pub const fn begins_wait(&self) -> bool {
-        self.begins.waiting()
+    pub const fn starts_wait(&self) -> bool {
+        self.quota.waiting()
     }
 
     /// The command that asks for this node's shares of these credentials, ascending and at most
@@ -128,23 +128,23 @@ impl Repairs {
         self.receiving.retain(|id, receiving| is_current(id, receiving.attempt));
         self.accusations.retain(|(id, _), accusation| is_current(id, accusation.attempt));
         for (ceremony, record) in &open {
-            let scene = Scene { state, identity: &self.identity, ceremony: *ceremony, record, now };
+            let context = StepContext { state, identity: &self.identity, ceremony: *ceremony, record, now };
             if record.receiver == own {
                 let first = if record.boot == self.boot { 1 } else { record.attempt + 1 };
                 let first = *self.heard_from.entry(*ceremony).or_insert(first);
                 let receiving = self.receiving.entry(*ceremony).or_insert_with(|| Receiving::new(record.attempt));
                 // What an earlier process of this node was sent is lost, and was acknowledged.
-                receiving.step(&scene, record.attempt < first, &mut effects)?;
+                receiving.step(&context, record.attempt < first, &mut effects)?;
             } else if record.helpers.contains(&own) {
                 if !self.helping.contains_key(ceremony) {
                     let full = self.helping.len() >= HELPED_MAX;
-                    if full || !self.begins.take(now, record.deadline, ceremony_millis_max) {
+                    if full || !self.quota.take(now, record.deadline, ceremony_millis_max) {
                         continue;
                     }
-                    self.helping.insert(*ceremony, Helping::begin(&scene, shares, rng)?);
+                    self.helping.insert(*ceremony, HelperAttempt::begin(&context, shares, rng)?);
                 }
                 if let Some(helping) = self.helping.get_mut(ceremony) {
-                    helping.step(&scene, &mut effects)?;
+                    helping.step(&context, &mut effects)?;
                 }
             }
         }
@@ -252,7 +252,7 @@ impl fmt::Debug for Repairs {
     }
 }
 
-impl<S: StateStore> Scene<'_, S> {
+impl<S: StateStore> StepContext<'_, S> {
     pub(super) fn abort(&self, silent: Vec<NodeId>) -> Command {
         let body = RepairAbort { ceremony: self.ceremony, attempt: self.record.attempt, silent };
         Command::RepairAborted(self.identity.sign(body))

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
-use warifu_protocol::{Command, CredentialId, Effect, Epoch, NodeId, RsaRefresh, RsaRefreshMessage, UnixMillis};
+use warifu_protocol::{Command, CredentialId, Epoch, FeatureGate, NodeId, RsaRefresh, RsaRefreshMessage, UnixMillis};
 
 use crate::ceremony::walk::{Walk, Wanted};
 use crate::identity::NodeIdentity;
@@ -61,7 +61,7 @@ impl DueRsaRefreshes {
         limit: Option<usize>,
     ) -> Result<Option<Command>, StateStoreError> {
         let rules = RefreshRules::read(state)?;
-        if rules.is_idle_for_rsa() || !Effect::RsaRefresh.is_in(log_version(state)?) {
+        if rules.is_idle_for_rsa() || !FeatureGate::RsaRefresh.is_in(log_version(state)?) {
             self.walk.idle(now);
             return Ok(None);
         }

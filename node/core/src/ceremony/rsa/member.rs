@@ -26,7 +26,7 @@ use crate::signer::{KeyShare, ShareRecord};
 const SEEDS_WAIT_DIVISOR: u64 = 4;
 
 /// What one step goes by.
-pub(super) struct Surroundings<'a, S, O> {
+pub(super) struct StepContext<'a, S, O> {
     pub(super) state: &'a S,
     pub(super) shares: &'a O,
     pub(super) record: &'a RsaRefreshRecord,
@@ -93,7 +93,7 @@ const fn fault_of(site: NodeId) -> Stop {
 impl<K: OpenPacket> Member<K> {
     /// Makes the one-time key and, at a dealer, the seeds.
     pub(super) fn begin<S: StateStore, O: OpenShare>(
-        around: &Surroundings<'_, S, O>,
+        around: &StepContext<'_, S, O>,
         maker: &mut impl OneTimeKeys<Key = K>,
         rng: &mut impl CryptoRngCore,
     ) -> Result<Self, StateStoreError> {
@@ -107,7 +107,7 @@ impl<K: OpenPacket> Member<K> {
     }
 
     /// The log has this node's one-time key, and the process that made it is gone.
-    pub(super) fn after_restart<S, O>(around: &Surroundings<'_, S, O>) -> Self {
+    pub(super) fn after_restart<S, O>(around: &StepContext<'_, S, O>) -> Self {
         Self::at(match around.record.step {
             RsaRefreshStep::Confirm { outcome } if !around.is_awaited() => Stage::Confirming(outcome),
             _ => Stage::Aborting(RsaRefreshFault::Own),
@@ -131,7 +131,7 @@ impl<K: OpenPacket> Member<K> {
     /// Goes as far as the log and the seeds allow. Returns this member's message that the log still lacks.
     pub(super) fn step<S: StateStore, O: OpenShare>(
         &mut self,
-        around: &Surroundings<'_, S, O>,
+        around: &StepContext<'_, S, O>,
         maker: &impl OneTimeKeys,
         effects: &mut Vec<CeremonyEffect>,
     ) -> Result<Option<RsaRefreshMessage>, StateStoreError> {
@@ -165,7 +165,7 @@ impl<K: OpenPacket> Member<K> {
     fn advance<S: StateStore, O: OpenShare>(
         &mut self,
         stage: Stage<K>,
-        around: &Surroundings<'_, S, O>,
+        around: &StepContext<'_, S, O>,
         maker: &impl OneTimeKeys,
     ) -> Result<Stage<K>, Stop> {
         let step = around.record.step;
@@ -219,7 +219,7 @@ impl<K: OpenPacket> Member<K> {
     fn seal<S: StateStore, O>(
         &mut self,
         dealing: &Dealing,
-        around: &Surroundings<'_, S, O>,
+        around: &StepContext<'_, S, O>,
         maker: &impl OneTimeKeys,
     ) -> Result<(), Stop> {
         for member in around.record.members.iter().copied().filter(|member| *member != around.own) {
@@ -243,13 +243,13 @@ impl<K> Stage<K> {
     }
 }
 
-impl<S, O> Surroundings<'_, S, O> {
+impl<S, O> StepContext<'_, S, O> {
     fn is_awaited(&self) -> bool {
         self.record.awaited.contains(&self.own)
     }
 }
 
-impl<S: StateStore, O: OpenShare> Surroundings<'_, S, O> {
+impl<S: StateStore, O: OpenShare> StepContext<'_, S, O> {
     fn deal(&self, rng: &mut impl CryptoRngCore) -> Result<Dealing, Stop> {
         let mut keys = Vec::with_capacity(self.record.keys.len());
         for (id, epoch) in &self.record.keys {

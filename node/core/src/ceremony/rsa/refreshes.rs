@@ -7,13 +7,13 @@ use warifu_protocol::limits::KEY_PACKET_BYTES_MAX;
 use warifu_protocol::wire::CeremonyReply;
 use warifu_protocol::{Blob, Command, Epoch, NodeId, Refusal, RsaRefresh, RsaRefreshMessage, UnixMillis};
 
-use super::member::{Member, Surroundings};
-use crate::ceremony::begins::Begins;
+use super::member::{Member, StepContext};
 use crate::ceremony::dealings::{OneTimeKeys, SystemKeys};
 use crate::ceremony::dkg::DEADLINE_GRACE_MILLIS;
 use crate::ceremony::effect::{CeremonyEffect, CeremonyError};
 use crate::ceremony::retry::{PROPOSE_RETRY_MILLIS, is_due};
 use crate::ceremony::shares::OpenShare;
+use crate::ceremony::start_quota::StartQuota;
 use crate::identity::NodeIdentity;
 use crate::registry::{
     Registry as _, RsaRefreshReads as _, RsaRefreshRecord, RsaRefreshStep, StateStore, StateStoreError, site_set,
@@ -32,7 +32,7 @@ const PIECES_RETRY_MILLIS: u64 = 4 * PROPOSE_RETRY_MILLIS;
 pub struct RsaRefreshes<M: OneTimeKeys = SystemKeys> {
     identity: NodeIdentity,
     maker: M,
-    begins: Begins,
+    quota: StartQuota,
     /// The attempt that was open at the last step.
     seen: Option<RsaRefreshRecord>,
     member: Option<Member<M::Key>>,
@@ -45,18 +45,18 @@ impl<M: OneTimeKeys> RsaRefreshes<M> {
     /// Starts with nothing under way.
     #[must_use]
     pub const fn new(identity: NodeIdentity, maker: M) -> Self {
-        Self { identity, maker, begins: Begins::free(), seen: None, member: None, proposed: None, overdue_at: None }
+        Self { identity, maker, quota: StartQuota::free(), seen: None, member: None, proposed: None, overdue_at: None }
     }
 
-    /// As [`Dkg::allow_begins`](crate::ceremony::Dkg::allow_begins).
-    pub const fn allow_begins(&mut self, count: usize) {
-        self.begins.allow(count);
+    /// As [`Dkg::allow_starts`](crate::ceremony::Dkg::allow_begins).
+    pub const fn allow_starts(&mut self, count: usize) {
+        self.quota.allow(count);
     }
 
     /// Whether an attempt waits because none may be begun.
     #[must_use]
-    pub const fn begins_wait(&self) -> bool {
-        self.begins.waiting()
+    pub const fn starts_wait(&self) -> bool {
+        self.quota.waiting()
     }
 
     /// Wipes all secrets, as a restart would. A node that cannot follow the log cannot tell when the attempt ends.
@@ -94,12 +94,12 @@ impl<M: OneTimeKeys> RsaRefreshes<M> {
         let cluster = state.cluster()?;
         let (attempt, step_millis) = (record.attempt()?, cluster.policy.ceremony_millis_max);
         let around =
-            Surroundings { state, shares, record: &record, attempt, cluster: cluster.cluster, own, now, step_millis };
+            StepContext { state, shares, record: &record, attempt, cluster: cluster.cluster, own, now, step_millis };
         if self.member.is_none() {
             let is_new = record.step == RsaRefreshStep::Keys && record.awaited.contains(&own);
             if !is_new {
                 self.member = Some(Member::after_restart(&around));
-            } else if self.begins.take(now, record.deadline, step_millis) {
+            } else if self.quota.take(now, record.deadline, step_millis) {
                 self.member = Some(Member::begin(&around, &mut self.maker, rng)?);
             }
         }

@@ -1,6 +1,5 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
-mod begins;
 mod cluster;
 mod import;
 mod key_generation;
@@ -8,5 +7,6 @@ mod messages;
 mod mischief;
 mod refresh;
 mod repair;
+mod start_quota;
 
 pub(super) use cluster::{CREDENTIALS, Cluster, START, identity, node};

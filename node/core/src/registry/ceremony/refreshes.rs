@@ -17,8 +17,8 @@
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
-    Blob, CeremonyId, CredentialId, Effect, EpochReceipt, EpochRetired, NodeId, NodeSigned, NodeStatement, OrderId,
-    Refusal,
+    Blob, CeremonyId, CredentialId, EpochReceipt, EpochRetired, FeatureGate, NodeId, NodeSigned, NodeStatement,
+    OrderId, Refusal,
 };
 
 use super::{rounds, rsa_refresh};
@@ -50,7 +50,7 @@ pub(in crate::registry) fn start<S: StateStore>(
     let mut others = Vec::new();
     for id in ids {
         match state.credential(*id)?.filter(|record| record.needs_shares() && record.is_rsa()) {
-            Some(record) if Effect::RsaRefresh.is_in(context.version) => {
+            Some(record) if FeatureGate::RsaRefresh.is_in(context.version) => {
                 rsa_refresh::order(state, context, *id, &record)?;
             }
             Some(_) | None => others.push(*id),

@@ -6,7 +6,7 @@ use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, REPAIR_ATTEMPTS_MAX, REPAIRS_OPEN_MAX};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
-    Blob, CeremonyId, CredentialId, Effect, Epoch, NodeId, NodeSigned, Refusal, RepairAbort, RepairAccusation,
+    Blob, CeremonyId, CredentialId, Epoch, FeatureGate, NodeId, NodeSigned, Refusal, RepairAbort, RepairAccusation,
     RepairCommitments, RepairConfirm, RepairPartKind, RepairStart, Sha256, SharesFound, SharesLost,
 };
 use warifu_threshold::ed25519::PublicPackage;
@@ -53,7 +53,7 @@ pub(in crate::registry) fn start<S: StateStore>(
         if !record.is_share_missing(receiver, &stores) {
             return Err(Refusal::ShareNotMissing { node: receiver, credential: *id }.into());
         }
-        if Effect::NewSitesWait.is_in(context.version)
+        if FeatureGate::NewSitesWait.is_in(context.version)
             && record.waits_for_refresh(receiver, &stores, context.cluster.threshold)
         {
             let needs = "new shares: a site that has left has some of these".to_owned();

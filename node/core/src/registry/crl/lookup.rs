@@ -1,7 +1,7 @@
 //! Active CRLs, found by what they cover. A CA may have one for each of thousands of distribution points, as JPKI has
 //! for municipalities: what a login or a document asks costs the same then as with one.
 //!
-//! The first list that comes in by an entry with [`Effect::ListsFound`] makes the index for all that are there. Until
+//! The first list that comes in by an entry with [`FeatureGate::ListsFound`] makes the index for all that are there. Until
 //! then a CA's lists are gone through, of which the first release saw [`Registry::crls_of`].
 
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use warifu_pki::{Certificate, CrlNumber, ListedAt};
 use warifu_protocol::limits::{CRLS_AT_POINT_MAX, CRLS_MAX};
 use warifu_protocol::wire::CrlPlace;
-use warifu_protocol::{Effect, Policy, Refusal, SessionId, Sha256, SpkiHash};
+use warifu_protocol::{FeatureGate, Policy, Refusal, SessionId, Sha256, SpkiHash};
 
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::reader::{Registry, decode, encode, key, prefix_end, read, table};
@@ -239,7 +239,7 @@ fn tally_or_index<S: StateStore>(
     context: &Context<'_>,
 ) -> Result<Option<CrlTally>, StateStoreError> {
     let kept = crl_tally(state)?;
-    if kept.is_some() || !Effect::ListsFound.is_in(context.version) {
+    if kept.is_some() || !FeatureGate::ListsFound.is_in(context.version) {
         return Ok(kept);
     }
     let mut tally = CrlTally::default();

@@ -14,9 +14,9 @@ use warifu_protocol::limits::{
 use warifu_protocol::wire::{Applied, CrlsTaken};
 use warifu_protocol::{Blob, CrlSet, OrderId, Refusal, Sha256};
 
+use super::activation::{read_list, take};
 use super::issuers::{Issuers, refused};
 use super::lookup;
-use super::taking::{read_list, take};
 use super::uploads::{drop_chunks, gather, leave};
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::reader::{decode, encode, key, read, table};

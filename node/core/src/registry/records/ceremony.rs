@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use warifu_protocol::{Blob, BootId, CredentialId, Epoch, KeyImport, NodeId, Sha256, UnixMillis};
-use warifu_threshold::ed25519::dkg::Making;
+use warifu_threshold::ed25519::dkg::KeySource;
 
 use super::credential::Holding;
 
@@ -15,7 +15,7 @@ pub enum CeremonyKind {
     Refresh,
 }
 
-impl From<CeremonyKind> for Making {
+impl From<CeremonyKind> for KeySource {
     fn from(kind: CeremonyKind) -> Self {
         match kind {
             CeremonyKind::Generate => Self::Generate,

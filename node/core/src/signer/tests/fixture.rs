@@ -248,7 +248,7 @@ impl Fixture {
             .map(|signer| {
                 (
                     identifier(signer.node),
-                    SigningCommitments::deserialize(Commitments::without_eighths(signer.commitments.as_slice()))
+                    SigningCommitments::deserialize(Commitments::without_witnesses(signer.commitments.as_slice()))
                         .unwrap(),
                 )
             })

@@ -11,7 +11,7 @@ use crate::registry::CredentialKey;
 use crate::signer::{KeyShare, MonotonicMillis, SignError, UnusedNonces};
 use crate::site::gate::{Confirmed, Gate};
 use crate::site::holds::Holds;
-use crate::site::{MapItems, RateBound, ShareGiver, SpendOutcome};
+use crate::site::{MapItems, RateBound, ShareIssuer, SpendOutcome};
 use warifu_threshold::ed25519::{Commitments, identifier};
 use warifu_threshold::rsa::{KeySize, Members, SecretKey, Shares, SiteSet};
 
@@ -219,12 +219,12 @@ fn the_audit_event_names_what_will_be_signed() {
 }
 
 #[test]
-fn whoever_speaks_the_first_version_is_told_points_without_eighths_and_gets_its_share() {
+fn whoever_speaks_the_first_version_is_told_points_without_witnesses_and_gets_its_share() {
     let mut fixture = Fixture::new();
     let item = fixture.good_item();
     let lengths =
         |item: &SignItem| item.signers.iter().map(|signer| signer.commitments.len()).collect::<BTreeSet<usize>>();
-    assert_eq!(lengths(&item), [Commitments::BYTES_WITH_EIGHTHS].into());
+    assert_eq!(lengths(&item), [Commitments::BYTES_WITH_WITNESSES].into());
     let call = SignCall::SignBatch { items: vec![item], refill: 0 };
     assert_eq!(call.since(), 2);
     let earlier = call.in_first_version();
@@ -252,7 +252,7 @@ fn a_stop_does_not_wait_for_a_share_that_is_being_made_and_that_share_does_not_l
     let (gate, holds) = (&Gate::new(BootId::new([1; BootId::LEN])), &Holds::new(Vec::new(), 0, MONOTONIC));
     gate.confirm(gate.boot(), Confirmed { index: 1, by: Vec::new() });
     let pools = &fixture.pools.remove(&node(1)).unwrap().into();
-    let giver = ShareGiver { node: node(1), gate, holds, pools, refusals: &RateBound::new(1), mapper: InTurn };
+    let giver = ShareIssuer { node: node(1), gate, holds, pools, refusals: &RateBound::new(1), mapper: InTurn };
     let beside_stop_of = |object, item| {
         let (batch, _) = giver.prepare(|| Ok(fixture.store.clone()), &coordinator(), vec![item], NOW, MONOTONIC);
         let unseal = |_, _| {

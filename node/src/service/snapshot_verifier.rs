@@ -32,7 +32,7 @@ use crate::clock;
 use crate::cluster::membership::plan_members;
 use crate::local::AuditWrite;
 use crate::raft::MembershipView;
-use crate::state::{Examined, SnapshotError, mark};
+use crate::state::{SnapshotError, SnapshotSummary, mark};
 
 /// Why a snapshot is not installed. The state is as it was.
 #[derive(Debug, thiserror::Error)]
@@ -99,14 +99,14 @@ pub struct Announced {
 }
 
 /// Judges snapshots, one at a time.
-pub struct SnapshotJudge {
+pub struct SnapshotVerifier {
     context: NodeContext,
     scratch: PathBuf,
     turn: Semaphore,
     forgers: Mutex<BTreeMap<NodeId, Instant>>,
 }
 
-impl SnapshotJudge {
+impl SnapshotVerifier {
     /// Puts the parts together. `directory` takes the state that is computed, as long as that takes.
     #[must_use]
     pub fn new(context: NodeContext, directory: &Path) -> Self {
@@ -238,7 +238,7 @@ impl SnapshotJudge {
 /// [`SnapshotRefused::Unexplained`].
 pub fn explain(
     known: ClusterRecord,
-    examined: &Examined,
+    examined: &SnapshotSummary,
     members: &MembershipView,
 ) -> Result<ClusterRecord, SnapshotRefused> {
     let unexplained = |reason: String| SnapshotRefused::Unexplained { reason };

@@ -7,9 +7,9 @@ use warifu_protocol::{Command, RsaRefreshMessage};
 /// What to ask for next is told from applied state, which does not show what is on its way: nothing more is asked for
 /// until that is answered.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Asking(Arc<()>);
+pub(super) struct OutstandingRequest(Arc<()>);
 
-impl Asking {
+impl OutstandingRequest {
     /// Something to keep until the answer, for a command that asks for a ceremony.
     pub(super) fn begin(&self, command: &Command) -> Option<Self> {
         let asks = match command {

@@ -4,12 +4,12 @@ use warifu_protocol::NodeId;
 
 /// What was said of the leader last.
 #[derive(Debug, Default)]
-pub struct LeaderNews {
+pub struct LeaderChanges {
     told: Option<Option<NodeId>>,
     was_missing: bool,
 }
 
-impl LeaderNews {
+impl LeaderChanges {
     /// Notes who leads now, once a second. Whether that is to be said: not again, and not of a leader that is missing
     /// for a single look, as in every election.
     pub fn is_new(&mut self, leader: Option<NodeId>) -> bool {
@@ -31,7 +31,7 @@ mod tests {
     fn a_change_is_said_once_and_an_election_not_at_all() {
         let (first, second) = (NodeId::new(1), NodeId::new(2));
         let looks = [None, None, None, None, first, first, None, first, None, None, None, second];
-        let mut news = LeaderNews::default();
+        let mut news = LeaderChanges::default();
         let said: Vec<_> = looks.into_iter().filter(|leader| news.is_new(*leader)).collect();
         assert_eq!(said, [None, first, None, second]);
     }

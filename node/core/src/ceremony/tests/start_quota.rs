@@ -14,10 +14,10 @@ fn run_for_nearly_half(cluster: &mut Cluster) {
 #[test]
 fn all_wait_for_the_node_that_may_begin_nothing_and_half_of_the_time_later_it_begins_all_the_same() {
     let mut cluster = Cluster::new(31);
-    cluster.site(3).dkg.allow_begins(0);
+    cluster.site(3).dkg.allow_starts(0);
     run_for_nearly_half(&mut cluster);
     assert_eq!(cluster.record(1).round1, [1, 2, 4, 5].map(node));
-    assert!(cluster.site(3).dkg.begins_wait() && !cluster.site(2).dkg.begins_wait());
+    assert!(cluster.site(3).dkg.starts_wait() && !cluster.site(2).dkg.starts_wait());
     cluster.run_until(1, CeremonyStep::Done);
     assert_eq!(cluster.record(1).participants.len(), 5, "nobody went on without it");
     cluster.assert_signs([1, 3, 5]);
@@ -28,7 +28,7 @@ fn what_has_begun_goes_on_at_a_node_that_may_begin_nothing_more() {
     let mut cluster = Cluster::new(32);
     let before = cluster.now;
     cluster.tick();
-    (1..=5).for_each(|number| cluster.site(number).dkg.allow_begins(0));
+    (1..=5).for_each(|number| cluster.site(number).dkg.allow_starts(0));
     cluster.run_until(1, CeremonyStep::Done);
     assert!(cluster.now < before.plus(Policy::default().ceremony_millis_max / 2));
     cluster.assert_signs([2, 3, 4]);
@@ -40,13 +40,13 @@ fn a_helper_that_may_begin_nothing_holds_a_repair_up_for_half_of_its_time() {
     cluster.run_until(1, CeremonyStep::Done);
     assert_eq!(cluster.sites[&node(1)].store.ceremony(CEREMONY).unwrap().unwrap().attempt, 1);
     cluster.replace_store(2);
-    (1..=5).for_each(|number| cluster.site(number).repairs.allow_begins(0));
+    (1..=5).for_each(|number| cluster.site(number).repairs.allow_starts(0));
     cluster.propose_repair(2, &CREDENTIALS);
     cluster.tick();
     run_for_nearly_half(&mut cluster);
     let (_, record) = cluster.sites[&node(1)].store.open_repairs().unwrap().remove(0);
     assert!(record.committed.is_empty() && record.attempt == 1, "{record:?}");
-    assert!(record.helpers.iter().all(|helper| cluster.sites[helper].repairs.begins_wait()));
+    assert!(record.helpers.iter().all(|helper| cluster.sites[helper].repairs.starts_wait()));
     let holds =
         |cluster: &Cluster| CREDENTIALS.iter().all(|credential| cluster.holders(1, *credential).contains(&node(2)));
     cluster.run_while(|cluster| !holds(cluster));

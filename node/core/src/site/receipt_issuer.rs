@@ -16,7 +16,7 @@ use crate::signer::MonotonicMillis;
 
 /// What of the node every stop is judged by.
 #[derive(Clone, Copy)]
-pub struct ReceiptGiver<'a> {
+pub struct ReceiptIssuer<'a> {
     /// Who signs receipts.
     pub identity: &'a NodeIdentity,
     /// The store that keeps what they say.
@@ -27,7 +27,7 @@ pub struct ReceiptGiver<'a> {
     pub holds: &'a Holds,
 }
 
-impl ReceiptGiver<'_> {
+impl ReceiptIssuer<'_> {
     /// Judges a stop and obeys it in memory. Gives what must be on disk before [`HoldRecord::into_answer`] may be said.
     ///
     /// `kept` is what the disk has of the same stop. `open` gives a view of applied state with the index of its last

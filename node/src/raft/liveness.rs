@@ -13,7 +13,7 @@ use super::types::LeaderId;
 
 /// What a follower heard of the leader of the newest term.
 #[derive(Debug)]
-pub(super) struct Pulse {
+pub(super) struct LeaderLiveness {
     /// Silence after which nobody leads.
     silence_max: Duration,
     /// Silence as long as that of a leader without a majority. A shorter one is a busy machine.
@@ -35,7 +35,7 @@ struct Heard {
     has_majority: bool,
 }
 
-impl Pulse {
+impl LeaderLiveness {
     /// For a leader that is silent for `probe` and then shows itself for as long, by turns, when it has lost the
     /// majority.
     pub(super) fn new(silence_max: Duration, probe: Duration) -> Self {
@@ -83,9 +83,15 @@ mod tests {
 
     /// A follower that heard `leader` twice a second between these seconds, always with the same end of what is
     /// committed.
-    fn hear(pulse: &Pulse, start: Instant, leader: LeaderId, seconds: std::ops::Range<u64>, committed: u64) {
+    fn hear(
+        liveness: &LeaderLiveness,
+        start: Instant,
+        leader: LeaderId,
+        seconds: std::ops::Range<u64>,
+        committed: u64,
+    ) {
         for half in 2 * seconds.start..2 * seconds.end {
-            pulse.heard(
+            liveness.heard(
                 leader,
                 Some(committed),
                 start + Duration::from_millis(500) * u32::try_from(half).expect("few"),
@@ -95,14 +101,14 @@ mod tests {
 
     #[test]
     fn a_leader_that_falls_silent_is_none_and_one_that_only_probes_for_a_majority_stays_none() {
-        let (pulse, start) = (Pulse::new(SILENCE_MAX, PROBE), Instant::now());
-        let is_led = |at: u64| pulse.is_led_by(FIRST, start + Duration::from_secs(at));
+        let (liveness, start) = (LeaderLiveness::new(SILENCE_MAX, PROBE), Instant::now());
+        let is_led = |at: u64| liveness.is_led_by(FIRST, start + Duration::from_secs(at));
         assert!(!is_led(0), "it was never heard");
-        hear(&pulse, start, FIRST, 0..10, 7);
+        hear(&liveness, start, FIRST, 0..10, 7);
         assert!(is_led(10) && !is_led(12));
         for round in 0..5 {
             let from = 14 + round * 8;
-            hear(&pulse, start, FIRST, from..from + 4, 7);
+            hear(&liveness, start, FIRST, from..from + 4, 7);
             assert!(!is_led(from + 4), "round {round}");
         }
     }
@@ -111,11 +117,11 @@ mod tests {
     fn after_a_pause_a_leader_is_believed_for_what_it_commits_or_once_it_stays() {
         let start = Instant::now();
         for (committed, believed_after) in [(8, 1), (7, 7)] {
-            let pulse = Pulse::new(SILENCE_MAX, PROBE);
-            hear(&pulse, start, FIRST, 0..2, 7);
+            let liveness = LeaderLiveness::new(SILENCE_MAX, PROBE);
+            hear(&liveness, start, FIRST, 0..2, 7);
             let first = (10..20).find(|second| {
-                hear(&pulse, start, FIRST, *second..second + 1, committed);
-                pulse.is_led_by(FIRST, start + Duration::from_secs(second + 1))
+                hear(&liveness, start, FIRST, *second..second + 1, committed);
+                liveness.is_led_by(FIRST, start + Duration::from_secs(second + 1))
             });
             assert_eq!(first.map(|second| second + 1 - 10), Some(believed_after), "committed {committed}");
         }
@@ -123,21 +129,21 @@ mod tests {
 
     #[test]
     fn a_silence_that_is_shorter_than_a_pause_is_forgotten() {
-        let (pulse, start) = (Pulse::new(SILENCE_MAX, PROBE), Instant::now());
-        hear(&pulse, start, FIRST, 0..1, 7);
+        let (liveness, start) = (LeaderLiveness::new(SILENCE_MAX, PROBE), Instant::now());
+        hear(&liveness, start, FIRST, 0..1, 7);
         let at = |millis| start + Duration::from_millis(millis);
-        assert!(!pulse.is_led_by(FIRST, at(2_600)));
-        pulse.heard(FIRST, Some(7), at(3_400));
-        assert!(pulse.is_led_by(FIRST, at(3_400)));
+        assert!(!liveness.is_led_by(FIRST, at(2_600)));
+        liveness.heard(FIRST, Some(7), at(3_400));
+        assert!(liveness.is_led_by(FIRST, at(3_400)));
     }
 
     #[test]
     fn the_leader_of_a_newer_term_is_believed_at_once_and_an_older_one_no_more() {
-        let (pulse, start) = (Pulse::new(SILENCE_MAX, PROBE), Instant::now());
-        hear(&pulse, start, FIRST, 0..1, 7);
-        pulse.heard(NEXT, Some(7), start + Duration::from_secs(1));
-        hear(&pulse, start, FIRST, 1..2, 9);
+        let (liveness, start) = (LeaderLiveness::new(SILENCE_MAX, PROBE), Instant::now());
+        hear(&liveness, start, FIRST, 0..1, 7);
+        liveness.heard(NEXT, Some(7), start + Duration::from_secs(1));
+        hear(&liveness, start, FIRST, 1..2, 9);
         let now = start + Duration::from_secs(2);
-        assert!(pulse.is_led_by(NEXT, now) && !pulse.is_led_by(FIRST, now));
+        assert!(liveness.is_led_by(NEXT, now) && !liveness.is_led_by(FIRST, now));
     }
 }

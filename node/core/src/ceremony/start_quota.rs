@@ -4,12 +4,12 @@ use warifu_protocol::UnixMillis;
 
 /// What may be begun in a step. What is under way is not held up by it: others wait for it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct Begins {
+pub(super) struct StartQuota {
     left: usize,
     waiting: bool,
 }
 
-impl Begins {
+impl StartQuota {
     /// As many as there are.
     pub(super) const fn free() -> Self {
         Self { left: usize::MAX, waiting: false }
@@ -45,16 +45,16 @@ mod tests {
 
     #[test]
     fn so_many_are_begun_as_are_allowed_and_the_others_wait_for_half_of_their_time() {
-        let mut begins = Begins::free();
-        begins.allow(1);
+        let mut quota = StartQuota::free();
+        quota.allow(1);
         let deadline = NOW.plus(20_000);
-        assert!(begins.take(NOW, deadline, 20_000) && !begins.waiting());
-        assert!(!begins.take(NOW.plus(9_999), deadline, 20_000) && begins.waiting());
-        assert!(begins.take(NOW.plus(10_000), deadline, 20_000));
-        begins.allow(0);
-        assert!(!begins.waiting());
-        assert!(!begins.take(NOW, deadline, 20_000));
-        begins = Begins::free();
-        assert!((0..1_000).all(|_| begins.take(NOW, deadline, 20_000)));
+        assert!(quota.take(NOW, deadline, 20_000) && !quota.waiting());
+        assert!(!quota.take(NOW.plus(9_999), deadline, 20_000) && quota.waiting());
+        assert!(quota.take(NOW.plus(10_000), deadline, 20_000));
+        quota.allow(0);
+        assert!(!quota.waiting());
+        assert!(!quota.take(NOW, deadline, 20_000));
+        quota = StartQuota::free();
+        assert!((0..1_000).all(|_| quota.take(NOW, deadline, 20_000)));
     }
 }

@@ -10,7 +10,7 @@ use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{AnchorKind, Blob, Command, OrderCommand, OrderId, Refusal, Sha256};
 use warifu_testkit::{Ca, Card, DAY, World};
 
-use crate::list_sets::{card_of, list};
+use crate::crl_sets::{card_of, list};
 use crate::support::Steps as _;
 
 /// A list with so many entries that it comes in several pieces.
