@@ -1,4 +1,4 @@
-//! Every code of a problem that the coordinator itself makes stands in the guide for vendors.
+//! The error reference lists every problem code that the coordinator itself returns.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -24,7 +24,7 @@ fn the_guide_says_what_to_do_after_each_code() {
     let made = Regex::new(r#"Problem::new\(\s*[0-9a-z_.()]+,\s*"([a-z-]+)""#).unwrap();
     let codes: BTreeSet<&str> = made.captures_iter(&text).map(|found| found.get(1).unwrap().as_str()).collect();
     assert!(codes.len() > 20, "{codes:?}");
-    let guide = include_str!("../../api/README.md");
+    let guide = include_str!("../../api/errors.md");
     let missing: Vec<&&str> = codes.iter().filter(|code| !guide.contains(&format!("`{code}`"))).collect();
     assert!(missing.is_empty(), "{missing:?}");
 }
