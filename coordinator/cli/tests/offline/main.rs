@@ -3,4 +3,5 @@
 mod architecture;
 mod card_module;
 mod card_software;
+mod help;
 mod verify;

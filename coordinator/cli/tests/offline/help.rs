@@ -1,0 +1,48 @@
+//! Snapshots of every `--help` page. `UPDATE_EXPECT=1 cargo test -p warifu --test offline help` rewrites them.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use expect_test::expect_file;
+
+/// The daemons, which `warifu` embeds as hidden commands.
+const DAEMONS: [&str; 2] = ["__node", "__coordinator"];
+
+#[test]
+fn every_help_page_matches_its_snapshot() {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/help");
+    let top = page(&[]);
+    let mut snapshots = vec![("warifu.txt".to_owned(), top.clone())];
+    for noun in subcommands(&top).chain(DAEMONS) {
+        snapshots.push((format!("{}.txt", noun.trim_start_matches('_')), pages(&[noun])));
+    }
+    for (name, text) in &snapshots {
+        expect_file![directory.join(name)].assert_eq(text);
+    }
+    let files = fs::read_dir(&directory).expect("the snapshots' directory");
+    let files: BTreeSet<_> = files.map(|file| file.expect("an entry").file_name()).collect();
+    assert_eq!(files, snapshots.into_iter().map(|(name, _)| name.into()).collect(), "a snapshot has no command");
+}
+
+/// The pages of a command and of all commands under it.
+fn pages(command: &[&str]) -> String {
+    let own = page(command);
+    let below: String = subcommands(&own).map(|name| pages(&[command, &[name]].concat())).collect();
+    own + &below
+}
+
+fn page(command: &[&str]) -> String {
+    // Help shows the values of environment variables.
+    let output = Command::new(env!("CARGO_BIN_EXE_warifu")).args(command).arg("--help").env_clear().output();
+    let text = String::from_utf8(output.expect("warifu runs").stdout).expect("help is UTF-8");
+    assert!(text.contains("Usage:"), "{command:?} has no help");
+    let lines: String = text.lines().map(|line| format!("{}\n", line.trim_end())).collect();
+    format!("$ {}\n{lines}\n", [&["warifu"], command, &["--help"]].concat().join(" "))
+}
+
+fn subcommands(page: &str) -> impl Iterator<Item = &str> {
+    let section = page.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
+    section.filter_map(|line| line.strip_prefix("  ")?.split(' ').next()).filter(|name| !["", "help"].contains(name))
+}
