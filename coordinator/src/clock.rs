@@ -1,4 +1,4 @@
-//! The only place that looks at a clock.
+//! The only module that reads a clock.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -6,7 +6,7 @@ use tokio::time::Instant;
 use warifu_coordinator_core::MonotonicMillis;
 use warifu_protocol::UnixMillis;
 
-/// The time of day, which receipts are dated by.
+/// Returns the wall-clock time, by which receipts are dated.
 pub(crate) fn wall_now() -> UnixMillis {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     UnixMillis(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
@@ -32,7 +32,7 @@ impl Clock {
     }
 }
 
-/// Microseconds from `started` until now, for a measure.
+/// Returns the microseconds since `started`.
 pub(crate) fn micros_since(started: Instant) -> u64 {
     u64::try_from(started.elapsed().as_micros()).unwrap_or(u64::MAX)
 }

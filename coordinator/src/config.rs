@@ -1,4 +1,4 @@
-//! The configuration file. Every field has a unit, a default or none, and a consequence; unknown fields are refused.
+//! The configuration file. Each field documents its unit, its default and its effect. Unknown fields are refused.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -11,7 +11,7 @@ use warifu_protocol::{Name, NodeId, SpkiHash, text};
 /// Largest configuration file that is read: a thousand clients with facilities fit.
 pub const CONFIG_BYTES_MAX: u64 = 1024 * 1024;
 
-/// Configuration of one coordinator. Relative paths count from the file's own directory.
+/// Configuration of one coordinator. Relative paths are resolved from the file's directory.
 #[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
@@ -20,29 +20,28 @@ pub struct Config {
     /// Path of the signed `genesis.toml`.
     pub genesis: PathBuf,
     /// The orders that changed the roster since the genesis, as `warifu roster export` writes them. Default: none.
-    /// Needed when so many nodes changed that f + 1 of the genesis' ones cannot be asked any more; otherwise the
-    /// coordinator follows by itself.
+    /// Needed when fewer than f + 1 of the genesis' nodes remain; otherwise the coordinator follows roster changes
+    /// automatically.
     #[serde(default)]
     pub roster: Option<PathBuf>,
-    /// The TLS identity that the nodes know by the roster.
+    /// The TLS identity under which the roster lists this coordinator.
     pub identity: TlsFiles,
-    /// Addresses `host:port` of nodes where the genesis' ones do not work from here, by node id. Default: none. Who a
-    /// node is follows from the genesis alone.
+    /// Addresses (`host:port`) by node id, for nodes whose address in the genesis does not work from here. Default:
+    /// none. An address does not affect how a node is authenticated.
     #[serde(default)]
     pub node_addresses: BTreeMap<String, String>,
-    /// What clients connect to.
+    /// The listener for clients.
     pub https: Https,
     /// Where `/metrics`, `/healthz` and `/readyz` are served, over plain HTTP: an address that only the operator's
     /// network reaches.
     pub metrics: SocketAddr,
-    /// Who may connect. A client that is not named is refused in the TLS handshake.
+    /// The clients that may connect. Any other client is refused in the TLS handshake.
     #[serde(default)]
     pub clients: Vec<ClientEntry>,
-    /// Bounds that one coordinator may tune.
+    /// Tunable limits of this coordinator.
     #[serde(default)]
     pub limits: Limits,
-    /// How long running requests are waited for when the process is told to stop. Default 10 s; after it they are cut
-    /// off.
+    /// Time that running requests get to finish at shutdown, before they are aborted. Default 10 s.
     #[serde(default = "default_shutdown", with = "humantime_serde")]
     pub shutdown_deadline: Duration,
     /// The log.
@@ -56,7 +55,7 @@ pub struct Config {
 pub struct TlsFiles {
     /// The certificate, or a chain that begins with it.
     pub certificate: PathBuf,
-    /// The PKCS#8 private key; only its owner may be able to read it.
+    /// The PKCS#8 private key, which must be readable only by its owner.
     pub key: PathBuf,
 }
 
@@ -64,11 +63,11 @@ pub struct TlsFiles {
 #[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Https {
-    /// Address and port. Port 0 takes a free one, which the log names.
+    /// Address and port. Port 0 picks a free port, which is logged.
     pub listen: SocketAddr,
-    /// What clients verify: the certificate, or a chain that begins with it.
+    /// The server certificate, or a chain that begins with it.
     pub certificate: PathBuf,
-    /// The PKCS#8 private key; only its owner may be able to read it.
+    /// The PKCS#8 private key, which must be readable only by its owner.
     pub key: PathBuf,
 }
 
@@ -86,10 +85,10 @@ impl Https {
 pub struct ClientEntry {
     /// For logs and metrics.
     pub name: Name,
-    /// What it may do.
+    /// The client's role.
     pub role: ClientRole,
     /// SHA-256 of the DER SubjectPublicKeyInfo of its TLS certificate, hexadecimal. Names and dates in the certificate
-    /// do not count.
+    /// are ignored.
     pub spki: SpkiHash,
     /// For a platform: the facilities whose sessions it may open, see, close and sign with, and whose holders it finds.
     /// Default: none.
@@ -97,7 +96,7 @@ pub struct ClientEntry {
     pub facilities: BTreeSet<Name>,
 }
 
-/// What a client may do.
+/// The role of a client, which determines the requests that it may make.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ClientRole {
@@ -112,7 +111,7 @@ pub enum ClientRole {
 }
 
 impl ClientRole {
-    /// As the configuration writes it.
+    /// Returns the role's name in the configuration.
     #[must_use]
     pub const fn word(self) -> &'static str {
         match self {
@@ -124,17 +123,17 @@ impl ClientRole {
     }
 }
 
-/// Bounds that one coordinator may tune.
+/// Tunable limits of this coordinator.
 #[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Limits {
-    /// Documents that are being signed at the same time, 128 to 65,536; default 1,024. Beyond it callers get status
+    /// Documents that are being signed at the same time, 128 to 65,536; default 1,024. Beyond it clients get status
     /// 503.
     pub documents_in_flight: u32,
-    /// Calls per second of one client, 1 to 100,000; default 200. Beyond it, and beyond the burst, the client gets
+    /// Requests per second of one client, 1 to 100,000; default 200. Beyond it, and beyond the burst, the client gets
     /// status 429.
     pub requests_per_second: u32,
-    /// Calls that a client may make at once after a pause, at least 1; default 400.
+    /// Requests that a client may make at once after a pause, at least 1; default 400.
     pub requests_burst: u32,
     /// Open connections of clients; default 1,024. Further ones are closed.
     pub connections: u32,
@@ -183,35 +182,35 @@ pub enum ConfigError {
     #[error("cannot read {}", path.display())]
     File {
         path: PathBuf,
-        /// What the system said.
+        /// The operating system's error.
         source: std::io::Error,
     },
     /// Larger than any configuration.
-    #[error("{} has more than {CONFIG_BYTES_MAX} bytes", path.display())]
+    #[error("{} is larger than {CONFIG_BYTES_MAX} bytes", path.display())]
     TooLarge { path: PathBuf },
     /// Not TOML of the expected form.
-    #[error("configuration: {reason}")]
+    #[error("the configuration is invalid: {reason}")]
     Malformed {
-        /// What the parser says.
+        /// The parser's message.
         reason: String,
     },
     /// A value out of its range.
     #[error("configuration field `{field}` must be {allowed}")]
     OutOfRange {
         field: &'static str,
-        /// What it may be.
+        /// The allowed values.
         allowed: &'static str,
     },
     /// Two clients with one name or one key.
-    #[error("client {name} stands twice, by its name or its key")]
+    #[error("client {name} has the same name or key as another client in the configuration")]
     ClientTwice {
         /// The second one.
         name: Name,
     },
-    /// An address for something that is no node id.
-    #[error("`{id}` in `node_addresses` is no node id from 1 to 15")]
+    /// A key of `node_addresses` that is not a node id.
+    #[error("`{id}` in `node_addresses` is not a node id from 1 to 15")]
     NodeAddress {
-        /// What was found.
+        /// The invalid key.
         id: String,
     },
 }
@@ -220,7 +219,7 @@ impl Config {
     /// Reads and checks a file.
     ///
     /// # Errors
-    /// [`ConfigError`].
+    /// Fails if the file cannot be read or is invalid.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
         let file = |source| ConfigError::File { path: path.to_owned(), source };
         if std::fs::metadata(path).map_err(file)?.len() > CONFIG_BYTES_MAX {
@@ -232,10 +231,10 @@ impl Config {
         Ok(config)
     }
 
-    /// Whether its file has another configuration by now.
+    /// Returns true if the file now holds a different configuration.
     ///
     /// # Errors
-    /// [`ConfigError`]: the process would not start again with it.
+    /// Fails if the process could not restart with the file.
     pub fn has_changed(&self, path: &Path) -> Result<bool, ConfigError> {
         Ok(Self::load(path)? != *self)
     }
@@ -243,7 +242,7 @@ impl Config {
     /// Reads and checks TOML; paths stay as they are written.
     ///
     /// # Errors
-    /// [`ConfigError`], except those about files.
+    /// Fails if the text is not a valid configuration.
     pub fn from_toml(text: &str) -> Result<Self, ConfigError> {
         let config: Self =
             toml::from_str(text).map_err(|error| ConfigError::Malformed { reason: error.to_string() })?;
@@ -251,7 +250,7 @@ impl Config {
         Ok(config)
     }
 
-    /// The addresses that stand in for the genesis' ones.
+    /// Returns the addresses that override those in the genesis.
     #[must_use]
     pub fn addresses(&self) -> BTreeMap<NodeId, String> {
         self.node_addresses.iter().filter_map(|(id, address)| Some((parse_node(id)?, address.clone()))).collect()

@@ -1,4 +1,4 @@
-//! The process: what is started, in which order, and how it ends.
+//! Startup and shutdown of the coordinator process.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -28,49 +28,51 @@ use crate::nodes::{CallNode, Nodes, QuicNodes, Stops};
 #[command(
     name = "warifu-coordinator",
     version,
-    about = "Relays sessions, orders and documents to the nodes and gathers their signature shares."
+    about = "Run a Warifu coordinator, which relays logins, orders and signing requests to the nodes and combines their \
+         signature shares."
 )]
 pub struct Args {
-    /// Configuration file (TOML).
+    /// Path of the configuration file (TOML).
     #[arg(long)]
     pub config: PathBuf,
 }
 
-/// A coordinator that cannot start or go on.
+/// An error that keeps the coordinator from starting or running.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
     /// The configuration cannot be used.
     #[error(transparent)]
     Config(#[from] ConfigError),
     /// The genesis cannot be used.
-    #[error("genesis {}", path.display())]
+    #[error("cannot use the genesis {}", path.display())]
     Genesis {
         path: PathBuf,
-        /// What is wrong.
+        /// The cause.
         source: GenesisError,
     },
     /// The TLS identity cannot be used.
     #[error(transparent)]
     Identity(#[from] IdentityError),
     /// The roster cannot be used.
-    #[error("roster {}", path.display())]
+    #[error("cannot use the roster {}", path.display())]
     Roster {
         path: PathBuf,
-        /// What is wrong.
+        /// The cause.
         source: RosterFileError,
     },
     /// Genesis and roster name no coordinator of this name.
     #[error(
-        "the roster known here names no coordinator {name}; if an order added it, give `roster`, as `warifu roster export` writes it"
+        "the roster has no coordinator {name}; if an order added it, set `roster` in the configuration to the file \
+         that `warifu roster export` writes"
     )]
     NotInRoster {
         /// Name of the configuration.
         name: Name,
     },
     /// The roster gives this coordinator another key.
-    #[error("the roster known here gives {name} the key {expected}, the configured identity has {found}")]
+    #[error("the roster lists the key {expected} for coordinator {name}, but the configured identity has the key {found}")]
     OtherKey {
-        /// Which coordinator.
+        /// The coordinator's name.
         name: Name,
         /// In the roster.
         expected: SpkiHash,
@@ -87,29 +89,29 @@ pub enum RunError {
     #[error("cannot listen on {address}")]
     Listen {
         address: SocketAddr,
-        /// What the system said.
+        /// The operating system's error.
         source: std::io::Error,
     },
     /// Signals cannot be received, or threads not started.
-    #[error("the system refuses what the process needs")]
+    #[error("cannot start threads or install signal handlers")]
     System {
-        /// What it said.
+        /// The operating system's error.
         source: std::io::Error,
     },
 }
 
-/// A coordinator at work.
+/// A running coordinator.
 #[derive(Debug)]
 pub struct Running {
-    /// Where clients connect, with the port that was taken.
+    /// The bound address of the HTTPS listener.
     pub https: SocketAddr,
-    /// Where the operator's pages are.
+    /// The bound address of the metrics and health endpoints.
     pub metrics: SocketAddr,
     shown: Shown,
     stop: Stop,
 }
 
-/// What clients are shown in the handshake.
+/// The server's TLS state, for reloading the certificate.
 #[derive(Debug)]
 struct Shown {
     tls: RustlsConfig,
@@ -134,8 +136,8 @@ impl std::fmt::Debug for Stop {
     }
 }
 
-/// Runs a coordinator until `shutdown` ends, then lets running requests end. A SIGHUP has it read its HTTPS certificate
-/// again.
+/// Runs a coordinator until `shutdown` completes, then lets running requests finish. SIGHUP reloads the HTTPS
+/// certificate.
 ///
 /// # Errors
 /// [`RunError`] when it cannot start.
@@ -146,12 +148,12 @@ pub async fn run(config: Config, shutdown: impl Future<Output = ()>) -> Result<(
     let client = Arc::new(QuicNodes::new(&cluster, config.addresses(), &identity)?);
     let id = cluster.cluster;
     let running = start(config, cluster, Arc::clone(&client) as _).await?;
-    tracing::info!(https = %running.https, metrics = %running.metrics, cluster = %id, "the coordinator runs");
+    tracing::info!(https = %running.https, metrics = %running.metrics, cluster = %id, "the coordinator started");
     let renewals = async {
         while hangup.recv().await.is_some() {
             match running.renew_certificate() {
-                Ok(()) => tracing::info!("new connections are shown the HTTPS certificate as it is in its file now"),
-                Err(error) => tracing::error!(%error, "the HTTPS certificate from before stays"),
+                Ok(()) => tracing::info!("reloaded the HTTPS certificate for new connections"),
+                Err(error) => tracing::error!(%error, "cannot reload the HTTPS certificate; the previous one stays in use"),
             }
         }
         std::future::pending().await
@@ -160,13 +162,13 @@ pub async fn run(config: Config, shutdown: impl Future<Output = ()>) -> Result<(
         () = shutdown => {}
         () = renewals => {}
     }
-    tracing::info!("the coordinator stops");
+    tracing::info!("the coordinator is shutting down");
     running.stop().await;
     client.shutdown().await;
     Ok(())
 }
 
-/// Starts a coordinator with the given way to the nodes.
+/// Starts a coordinator with the given transport to the nodes.
 ///
 /// # Errors
 /// [`RunError`] when files cannot be used or addresses are taken.
@@ -204,7 +206,7 @@ pub async fn start(config: Config, cluster: ClusterRecord, calls: Arc<dyn CallNo
     let (router, ended) = (pages(Arc::clone(&app)), background.clone());
     let pages = tokio::spawn(async move {
         if let Err(error) = axum::serve(pages_listener, router).with_graceful_shutdown(ended.cancelled_owned()).await {
-            tracing::error!(%error, "the pages are not served any more");
+            tracing::error!(%error, "the metrics and health endpoints stopped");
         }
     });
     let stop = Stop { app, handle, server, background, pages, tasks, lingering, config };
@@ -215,7 +217,7 @@ impl Running {
     /// Reads the certificate and key of the HTTPS listener again, for new connections.
     ///
     /// # Errors
-    /// `TlsError` when they cannot be used; those from before stay.
+    /// Fails if they cannot be used. The previous ones then stay in use.
     pub fn renew_certificate(&self) -> Result<(), TlsError> {
         let Shown { tls, files, clients } = &self.shown;
         let (config, chain) = server_config(files, Arc::clone(clients))?;
@@ -224,20 +226,21 @@ impl Running {
         Ok(())
     }
 
-    /// Stops: not ready first, then no new connections, then running requests end or are cut off, then the rest.
+    /// Shuts down in this order: reports not ready, refuses new connections, finishes or aborts running requests, and
+    /// stops background tasks.
     pub async fn stop(self) {
         let Stop { app, handle, server, background, pages, tasks, lingering, config } = self.stop;
         app.begin_stopping();
         handle.graceful_shutdown(Some(config.shutdown_deadline));
         match server.await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::error!(%error, "the HTTPS server ended badly"),
-            Err(error) => tracing::error!(%error, "the HTTPS server ended badly"),
+            Ok(Err(error)) => tracing::error!(%error, "the HTTPS server failed"),
+            Err(error) => tracing::error!(%error, "the HTTPS server failed"),
         }
         background.cancel();
         tasks.close();
         tasks.wait().await;
-        // Time to read the last answers; whoever sends on would take all that there is.
+        // Give clients time to read the last responses. The wait is bounded, since a client may keep sending.
         lingering.close();
         let _ = timeout(2 * LINGER_QUIET, lingering.wait()).await;
         // A page that is being read is not worth waiting for.
@@ -245,10 +248,10 @@ impl Running {
     }
 }
 
-/// The program: reads the configuration, sets up the log, and runs until SIGTERM or SIGINT.
+/// Reads the configuration, sets up logging, and runs until SIGTERM or SIGINT.
 ///
 /// # Errors
-/// [`RunError`], for the caller to print.
+/// Fails if the coordinator cannot start. The caller prints the error.
 pub fn run_daemon(args: &Args) -> Result<(), RunError> {
     let config = Config::load(&args.config)?;
     start_log(&config.log);
@@ -271,15 +274,15 @@ pub fn run_daemon(args: &Args) -> Result<(), RunError> {
     })
 }
 
-/// Says at each SIGHUP what of the configuration is not in use: only the HTTPS certificate is read again.
+/// Warns at each SIGHUP if the configuration has changed, since only the HTTPS certificate is reloaded.
 async fn tell_changes(mut hangup: Signal, path: PathBuf, running: Config) {
     while hangup.recv().await.is_some() {
         match running.has_changed(&path) {
             Ok(false) => {}
-            Ok(true) => tracing::warn!("SIGHUP: the configuration has changed; restart the coordinator for it"),
+            Ok(true) => tracing::warn!("SIGHUP: the configuration has changed; restart the coordinator to apply it"),
             Err(error) => tracing::error!(
                 error = &error as &dyn std::error::Error,
-                "SIGHUP: the coordinator goes on, but would not start again with its configuration"
+                "SIGHUP: the configuration is invalid; the coordinator keeps running, but a restart would fail"
             ),
         }
     }

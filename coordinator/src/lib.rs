@@ -1,8 +1,8 @@
-//! Shell of the coordinator: HTTPS for platforms and the CA, QUIC client of the nodes, metrics.
+//! The coordinator's I/O layer: an HTTPS server for platforms and the CA, a QUIC client of the nodes, and metrics.
 //!
-//! Read in this order: [`config`], `daemon` (what runs), `http` (what is offered to whom), `signing` (a document's
-//! way), `nodes` (calls, batches, reads and proposals), `readiness`. The coordinator holds no secret of a credential and decides
-//! nothing that a node does not decide again.
+//! Read in this order: [`config`], `daemon` (startup and shutdown), `http` (routes and access control), `signing` (the
+//! path of a document), `nodes` (requests, batches, reads and proposals), `readiness`. The coordinator holds no secret
+//! of a credential, and the nodes check each of its decisions again.
 
 mod clock;
 pub mod config;

@@ -1,5 +1,5 @@
-//! Bounds of the coordinator's shell. Those of the HTTP interface are in `warifu_api::limits`, those of a node's frame
-//! in the protocol.
+//! Limits and timeouts of the coordinator's I/O layer. Those of the HTTP interface are in `warifu_api::limits`, and
+//! those of frames are in the protocol crate.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -13,47 +13,47 @@ use warifu_protocol::transport::Role;
 pub const SIGN_CALL_DEADLINE: Duration = Duration::from_millis(3_000);
 /// Time for a node to answer a call for commitments or for its status.
 pub const UPKEEP_CALL_DEADLINE: Duration = Duration::from_millis(1_000);
-/// How often each node's pool is looked at.
+/// Interval between checks of each node's commitment pool.
 pub const UPKEEP_EVERY: Duration = Duration::from_millis(100);
-/// How often a node that does not answer is tried.
+/// Interval between attempts to reach a node that does not respond.
 pub const UPKEEP_EVERY_SILENT: Duration = Duration::from_millis(500);
-/// How often each node is asked for its status.
+/// Interval between status requests to each node.
 pub const STATUS_EVERY: Duration = Duration::from_millis(1_000);
-/// How often readiness is decided for the log, which has a line for each change.
+/// Interval between readiness checks for the log, which records each change.
 pub const READINESS_LOGGED_EVERY: Duration = Duration::from_secs(2);
 /// Faulty keys that the status names; further ones are in the log and the metric only.
 pub const FAULTY_KEYS_MAX: usize = 8;
-/// How long the status names one after its last document: long enough for whoever the alert wakes.
+/// Time for which the status names a faulty key after its last document: long enough for an alerted operator to see it.
 pub const FAULTY_KEY_SHOWN_MILLIS: u64 = 60 * 60 * 1_000;
 /// Items that wait for one node; a further one counts as a failure of that node, and another set is tried.
 pub const NODE_QUEUE_MAX: usize = 1_024;
 /// Calls with items to one node at the same time: one that is computed, one on the way, and two for bursts. More only
 /// makes smaller batches.
 pub const NODE_CALLS_MAX: usize = 4;
-/// While a call is out, further items wait this long for company, since a frame with many items costs the node one disk
-/// write.
+/// While a request is in flight, further items wait this long to form a batch, since a frame costs the node one disk
+/// write however many items it has.
 pub const BATCH_WINDOW: Duration = Duration::from_millis(1);
 
-/// RSA signatures that are gathered at once, for each core here; further ones wait in line. One costs ten times what
-/// an Ed25519 signature does: a few hundred at the sites would all be late, be given to further sets, and be lost.
+/// Concurrent RSA signatures for each core of this machine; further ones are queued. One costs ten times as much as an
+/// Ed25519 signature. A few hundred at once would all be late at the nodes, be hedged to further sets, and fail.
 pub const RSA_TURNS_PER_CORE: usize = 16;
-/// Whatever the cores: 32 carry 600 signatures a second to sites that are 40 ms away, and 128 are a fifth of a second of
-/// work for a site with one core.
+/// Bounds on concurrent RSA signatures, whatever the cores: 32 sustain 600 signatures a second with nodes 40 ms away,
+/// and 128 are a fifth of a second of work for a node with one core.
 pub const RSA_TURNS: RangeInclusive<usize> = 32..=128;
-/// A signature that takes longer waits for a silent site, and lets the next one begin.
+/// A signature that takes longer is waiting for an unresponsive node, and releases its permit.
 pub const RSA_TURN_MAX: Duration = Duration::from_secs(1);
-/// Time in the line. With a signature's own deadline it is less than the 15 s that an agent waits.
+/// Longest wait in the queue. Together with a signature's own deadline it is less than the 15 s that an agent waits.
 pub const RSA_LINE_DEADLINE: Duration = Duration::from_secs(8);
-/// What is left of a request's age for its way here and for a terminal's clock.
+/// The part of a request's maximum age that is left for transport and for the terminal's clock offset.
 const REQUEST_AGE_SPARE_MILLIS: u64 = 5_000;
-// Sites still take a document's date when its last set is asked.
+// Nodes must still accept a document's signing time when its last signer set is asked.
 const _: () = assert!(
     RSA_LINE_DEADLINE.as_millis() as u64 + SIGNING_DEADLINE_MILLIS + REQUEST_AGE_SPARE_MILLIS
         <= RSA_REQUEST_AGE_MILLIS_MAX
 );
 
-/// A document up to this size is looked at on the thread that has it, which takes about 0.1 ms: less than the way to
-/// another one and back. So the documents of one call are ready together, and travel together.
+/// A document up to this size is parsed on the current thread. That takes about 0.1 ms, less than a switch to another
+/// thread and back, so the documents of one request are ready together and are sent in one batch.
 pub const QUICK_DOCUMENT_BYTES_MAX: usize = 32 * 1024;
 
 /// Time for a node to answer a read.
@@ -62,8 +62,8 @@ pub const READ_CALL_DEADLINE: Duration = Duration::from_millis(1_000);
 pub const READ_SETTLE: Duration = Duration::from_millis(500);
 /// Pause between two readings while they disagree.
 pub const READ_SETTLE_PAUSE: Duration = Duration::from_millis(30);
-/// Pause before a document that is short of signers looks whether its credential has more holders now. Pools that are
-/// only empty are full again sooner.
+/// Pause before a document that is short of signers checks whether more nodes now hold shares of its key. Pools that
+/// are merely empty refill sooner.
 pub const HOLDERS_LOOK_PAUSE: Duration = Duration::from_millis(100);
 /// Longest wait for large answers that are still arriving over slow links, while too few nodes agree.
 pub const READ_TRANSFER_DEADLINE: Duration = Duration::from_secs(10);
@@ -104,72 +104,73 @@ pub const STOP_GRACE: Duration = Duration::from_millis(100);
 pub const STOP_LOG_DEADLINE: Duration = Duration::from_millis(2_000);
 /// Pause before nodes that do not obey yet are sent the stop again.
 pub const STOP_PURSUE_PAUSE: Duration = Duration::from_secs(2);
-/// For how long they are: a node that is away longer hears of the stop from the log, before it may sign.
+/// Time for which the stop is resent. A node that is down for longer learns of the stop from the log before it may
+/// sign.
 pub const STOP_PURSUED_FOR: Duration = Duration::from_secs(600);
-/// Stops that are pursued at once; a further one is sent once, and again with each look at it.
+/// Stops that are resent concurrently. A further one is sent once, and again whenever its progress is queried.
 pub const STOP_PURSUED_MAX: usize = 256;
 /// Stops whose receipts are kept here, about 4 kilobytes each; those of others are asked for.
 pub const STOP_CACHE_ENTRIES: u64 = 4_096;
-/// For how long.
+/// Lifetime of a cached stop.
 pub const STOP_CACHE_LIFE: Duration = Duration::from_secs(3_600);
 
 /// Time for a node to open a packet of an import: it may be busy with a ceremony.
 pub const PACKET_CALL_DEADLINE: Duration = Duration::from_millis(3_000);
-/// Time after which packets are answered with what the nodes have said by then; whoever sent them sends them again.
+/// Time after which the coordinator returns the delivery results so far. The client then sends the packets again.
 pub const PACKETS_ANSWER_DEADLINE: Duration = Duration::from_millis(5_000);
-/// Time for a dealt key to come into use, until whoever deals it is told what is missing, and sends the same again.
+/// Time for a dealt key to come into use. After it the dealer is told what is missing, and repeats the request.
 pub const DEALT_KEY_DEADLINE: Duration = Duration::from_millis(25_000);
 /// Pause before a node that has not applied the order yet is tried again.
 pub const PACKET_PAUSE: Duration = Duration::from_millis(200);
 
-/// How often it is read how many RSA keys rest on how many sites: nodes count anew every few seconds.
+/// Interval between reads of the RSA key counts by number of share holders. Nodes recount every few seconds.
 pub const RSA_KEYS_EVERY: Duration = Duration::from_secs(10);
-/// How often the active CRLs are read while all are fresh; one that an order of this coordinator brought is read at
+/// Interval between reads of the active CRLs while all are fresh. A CRL uploaded through this coordinator is read at
 /// once.
 pub const CRLS_EVERY: Duration = Duration::from_secs(15);
-/// How often while one is stale or missing: a CA with a list for each municipality makes a quarter of a megabyte at
-/// every node.
+/// Interval between reads while a CRL is stale or missing. A CA with one CRL for each municipality costs every node a
+/// quarter of a megabyte for each read.
 pub const CRLS_EVERY_STALE: Duration = Duration::from_secs(5);
-/// How often it is looked whether they should be.
+/// Interval between checks whether the CRLs are due to be read.
 pub const CRLS_LOOKED_AT_EVERY: Duration = Duration::from_secs(1);
 
-/// How often the nodes are asked whether an order has changed the cluster.
+/// Interval between checks for orders that changed the cluster.
 pub const ROSTER_EVERY: Duration = Duration::from_secs(2);
 
 /// Sessions whose facts are kept, about 400 bytes each.
 pub const SESSION_CACHE_ENTRIES: u64 = 100_000;
 /// Credentials whose certificate and parsed key are kept, about 5 kilobytes each.
 pub const CREDENTIAL_CACHE_ENTRIES: u64 = 10_000;
-/// What is kept is read anew after this, whatever happens.
+/// Lifetime of a cached session or credential.
 pub const CACHE_LIFE: Duration = Duration::from_secs(600);
 
 /// Time for a client to finish its TLS handshake, and for the head of a request to arrive. When three quarters of the
 /// connections are taken, one that has no request for as long is closed.
 pub const CLIENT_HEAD_DEADLINE: Duration = Duration::from_secs(10);
-/// How long a connection may be without a request while there is room. Longer than the clients of common platforms keep
-/// an unused connection, 5 minutes at most, so that none is closed while a request is sent on it.
+/// Idle timeout of a connection while there are free slots. It exceeds the 5 minutes for which common HTTP clients keep
+/// an idle connection at most, so that none is closed just as a request is sent.
 pub const CLIENT_IDLE_MAX: Duration = Duration::from_secs(600);
 /// Time for the body of a request to arrive.
 pub const CLIENT_BODY_DEADLINE: Duration = Duration::from_secs(30);
 /// Bodies that are received or worked on at the same time; with the bound on one body this bounds the memory. Further
 /// callers wait for their turn until their body deadline.
 pub const BODIES_MAX: usize = 16;
-/// How many of them one client may have, so that a slow one cannot keep the others out.
+/// Bodies that one client may have at once, so that a slow client cannot block the others.
 pub const BODIES_PER_CLIENT_MAX: usize = 4;
 /// A small body counts as a part of one, down to this fraction: while the sites keep up, a platform has about a
 /// hundred calls of single documents under way.
 pub const PARTS_PER_BODY: usize = 32;
 /// Bytes of a body for each part. So few that small calls bring about as many documents as full ones do.
 pub const BODY_PART_BYTES: usize = 4 * 1024;
-/// What is left of a body when its answer is there is read and dropped up to this many bytes, so that the caller hears
-/// the answer instead of a broken connection.
+/// Most bytes of a request body that are drained after an early response, so that the client receives the response
+/// rather than a reset.
 pub const BODY_DROP_MAX: usize = 2 * warifu_api::limits::BODY_BYTES_MAX;
-/// For how long.
+/// Time limit for draining a body.
 pub const BODY_DROP_DEADLINE: Duration = Duration::from_secs(30);
 /// A connection that is closed is still read from until the client has been quiet for this long: more than a packet
 /// takes to any place.
 pub const LINGER_QUIET: Duration = Duration::from_secs(1);
-/// For how long at most; whoever sends on all the same does not want to know.
+/// Longest time for which a closed connection lingers, even if the client keeps sending.
 pub const LINGER_MAX: Duration = Duration::from_secs(10);
 /// Connections that linger at once; further ones are closed at once.
 pub const LINGERING_MAX: usize = 1_024;

@@ -1,5 +1,5 @@
-//! What operators measure. Labels are node ids, routes, statuses and closed sets of words; nothing names a holder,
-//! session or document.
+//! Prometheus metrics. Labels are node ids, routes, statuses and fixed sets of values; none names a holder, session or
+//! document.
 
 use parking_lot::Mutex;
 use prometheus::{
@@ -57,21 +57,21 @@ impl Metrics {
         let metrics = Self {
             registry: Registry::new(),
             requests: counters("requests_total", "HTTP requests by route and status.", &["route", "status"]),
-            request_seconds: histograms("request_seconds", "Time from a request's head to its answer.", &["route"]),
+            request_seconds: histograms("request_seconds", "Time from receiving a request's headers to the response.", &["route"]),
             signatures: counters("documents_total", "Documents by outcome.", &["outcome"]),
-            sign_seconds: histograms("sign_seconds", "Time to gather one signature.", &["outcome"]),
-            answers: counters("node_answers_total", "Answers of nodes to items, by result.", &["node", "result"]),
-            culprits: counters("culprits_total", "False signature shares or commitments, by node.", &["node"]),
+            sign_seconds: histograms("sign_seconds", "Time to produce one threshold signature.", &["outcome"]),
+            answers: counters("node_answers_total", "Responses of nodes to signing requests, by node and result.", &["node", "result"]),
+            culprits: counters("culprits_total", "Invalid signature shares or nonce commitments, by node.", &["node"]),
             hedges: IntCounter::new("warifu_coordinator_hedges_total", "Signer sets started because another was slow.")
                 .expect(VALID),
             retries: IntCounter::new("warifu_coordinator_retries_total", "Signer sets started because another failed.")
                 .expect(VALID),
-            pool: gauges("node_commitments", "Unused commitments, by node.", &["node"]),
-            node_up: gauges("node_up", "1 if the node answers.", &["node"]),
-            node_confirmed: gauges("node_confirmed", "1 if the node says that it is confirmed.", &["node"]),
+            pool: gauges("node_commitments", "Unused nonce commitments, by node.", &["node"]),
+            node_up: gauges("node_up", "1 if the node responds.", &["node"]),
+            node_confirmed: gauges("node_confirmed", "1 if the node reports that it is confirmed.", &["node"]),
             node_excluded: gauges(
                 "node_excluded",
-                "1 if the node is left out for a false share or a missing proof.",
+                "1 if the node is excluded for an invalid signature share or a missing proof.",
                 &["node"],
             ),
             node_latency: GaugeVec::new(opts("node_latency_seconds", "Smoothed latency, by node."), &["node"])
@@ -80,38 +80,38 @@ impl Metrics {
                 .expect(VALID),
             signing_possible: Gauge::with_opts(opts(
                 "signing_possible",
-                "1 if a document would be signed now; /readyz says why not.",
+                "1 if documents can be signed now. /readyz lists the reasons if not.",
             ))
             .expect(VALID),
             logins_possible: Gauge::with_opts(opts(
                 "logins_possible",
-                "1 if a holder could log in now; /readyz says why not.",
+                "1 if holders can log in now. /readyz lists the reasons if not.",
             ))
             .expect(VALID),
-            unproved: counters("proofs_missing_total", "RSA parts that a node did not prove, by node.", &["node"]),
+            unproved: counters("proofs_missing_total", "RSA partial signatures for which a node returned no proof, by node.", &["node"]),
             key_faults: IntCounter::with_opts(opts(
                 "key_faults_total",
-                "Documents for which proved parts made up no signature.",
+                "Documents whose proven partial signatures did not combine to a valid signature.",
             ))
             .expect(VALID),
             node_clock_offset: GaugeVec::new(
-                opts("node_clock_offset_seconds", "How far a node's clock is ahead of the coordinator's."),
+                opts("node_clock_offset_seconds", "Offset of a node's clock from the coordinator's; positive if the node is ahead."),
                 &["node"],
             )
             .expect(VALID),
-            node_lag: GaugeVec::new(opts("node_lag_seconds", "How long a node has lacked a log entry."), &["node"])
+            node_lag: GaugeVec::new(opts("node_lag_seconds", "Time for which a node has lacked a log entry that other nodes have applied."), &["node"])
                 .expect(VALID),
-            suite_possible: gauges("suite_signing_possible", "1 if a key of the suite would sign now.", &["suite"]),
+            suite_possible: gauges("suite_signing_possible", "1 if a key of the suite can sign now.", &["suite"]),
             suite_reserve: gauges(
                 "suite_reserve_sites",
-                "Sites that can be lost before a key cannot sign.",
+                "Further nodes that can fail while every key of the suite can still sign.",
                 &["suite"],
             ),
             suite_keys: gauges("suite_keys", "Keys in use; absent while they are not counted.", &["suite"]),
             suite_keys_unable: gauges("suite_keys_unable", "Keys that cannot sign now.", &["suite"]),
             certificate_expiry: gauges(
                 "certificate_expiry_timestamp_seconds",
-                "End of the HTTPS certificate, its issuers and the pinned CAs.",
+                "Expiry time of the HTTPS certificate, its issuers and the pinned CAs.",
                 &["kind", "subject"],
             ),
             exposing: Mutex::default(),
@@ -245,8 +245,8 @@ impl Metrics {
         }
     }
 
-    /// `report` is what the node has just said of itself, if it has. Commitments of one that is silent are worth
-    /// nothing.
+    /// Records a node's state. `report` is its latest health report, if it responded. The commitments of an
+    /// unresponsive node count as zero.
     pub(crate) fn observe_node(&self, node: NodeId, view: &NodeView, report: Option<&Report>) {
         let (label, status) = ([node.to_string()], report.map(|report| &report.health.status));
         self.node_lag.with_label_values(&label).set(report.map_or(0.0, |report| report.lag_millis as f64 / 1000.0));
@@ -297,7 +297,7 @@ fn histograms(name: &str, help: &str, labels: &[&str]) -> HistogramVec {
 }
 
 fn version() -> IntGaugeVec {
-    let info = gauges("info", "1, with the program's version.", &["version"]);
+    let info = gauges("info", "Always 1. The label gives the coordinator's version.", &["version"]);
     info.with_label_values(&[env!("CARGO_PKG_VERSION")]).set(1);
     info
 }

@@ -1,4 +1,4 @@
-//! Sets of CRLs, and what the active ones cover.
+//! Bodies for CRL sets and for the scopes of active CRLs.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -7,11 +7,11 @@ use warifu_protocol::{Sha256, UnixMillis};
 
 use crate::Problem;
 
-/// What became of the CRLs that a piece of a set completes.
+/// The results for the CRLs that one piece of a set completes.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct CrlPieceAnswer {
-    /// Place of the entry in the log; absent if the piece had been taken before. What became of its CRLs is not told
-    /// again: the list of active ones says it.
+    /// Log index of the entry; absent if the piece was accepted earlier. In that case the results are not repeated:
+    /// read the active CRLs instead.
     pub index: Option<u64>,
     /// The next piece; absent after the last.
     pub next: Option<u32>,
@@ -19,20 +19,20 @@ pub struct CrlPieceAnswer {
     pub active: u32,
     /// CRLs that were active already.
     pub unchanged: u32,
-    /// CRLs that are not taken; the others are, all the same.
+    /// CRLs that were refused. They do not affect the other CRLs.
     pub refused: Vec<RefusedCrl>,
 }
 
-/// A CRL that is not taken.
+/// A refused CRL.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct RefusedCrl {
     /// SHA-256 of the CRL.
     pub hash: Sha256,
-    /// Why.
+    /// The reason.
     pub problem: Problem,
 }
 
-/// Active CRLs with what each covers, in an order that stays.
+/// Active CRLs with their scopes, in a stable order.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct CrlDetailsAnswer {
     /// The CRLs.
@@ -46,7 +46,7 @@ pub struct CrlDetailsAnswer {
 pub struct ActiveCrl {
     /// The CA's subject.
     pub issuer: String,
-    /// The names of its distribution point; empty if it covers whatever its CA issued.
+    /// The names of its distribution point; empty if it covers all certificates of its CA.
     pub points: Vec<String>,
     /// CRLNumber, decimal.
     pub number: String,
@@ -56,7 +56,7 @@ pub struct ActiveCrl {
     pub this_update: UnixMillis,
     /// nextUpdate.
     pub next_update: UnixMillis,
-    /// Entries.
+    /// Number of revoked certificates.
     pub revoked: u64,
 }
 
@@ -64,7 +64,7 @@ pub struct ActiveCrl {
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CrlDetailsQuery {
-    /// `next` of the page before.
+    /// `next` of the previous page.
     pub after: Option<String>,
 }
 
@@ -76,7 +76,7 @@ pub struct RevocationsBody {
     pub certificates: Vec<RevocationQuery>,
 }
 
-/// What the active CRLs say of them.
+/// The revocation status of the certificates, according to the active CRLs.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct RevocationsAnswer {
     /// One for each certificate, in order.

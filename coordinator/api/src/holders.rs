@@ -1,4 +1,4 @@
-//! How a platform finds its holders' credentials.
+//! Bodies with which a platform finds its holders' credentials.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -7,7 +7,7 @@ use warifu_protocol::{Blob, CredentialId, Name, UnixMillis};
 
 use crate::Open;
 
-/// A card whose holder's credential is looked for.
+/// The card whose holder's credential is requested.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CardShown {
@@ -18,7 +18,7 @@ pub struct CardShown {
     pub intermediates: Vec<Blob>,
 }
 
-/// What a platform sees of a holder's credential.
+/// A holder's credential, as a platform sees it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct HolderCredential {
     /// Identifier, for the statement that opens a session.
@@ -28,7 +28,7 @@ pub struct HolderCredential {
     /// Its state; documents are signed while it is `active`.
     #[schema(value_type = CredentialState)]
     pub state: Open<CredentialState>,
-    /// The last second of its certificate; absent while it has none.
+    /// The last second in which its certificate is valid; absent while it has none.
     pub certificate_ends: Option<UnixMillis>,
     /// The common name in its certificate; absent while it has none. Since interface version 3.
     #[serde(default, skip_serializing_if = "Option::is_none")]

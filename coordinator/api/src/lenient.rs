@@ -1,12 +1,12 @@
-//! Reads answers as a newer coordinator may write them: fields that a type does not know are left out before it sees
-//! them. Types that calls and answers share can so refuse them in calls.
+//! Lenient deserialization of responses from newer coordinators. Unknown fields are dropped before a type sees them, so
+//! that types used in both directions can still refuse unknown fields in requests.
 
 use serde::de::value::{MapAccessDeserializer, MapDeserializer, SeqDeserializer};
 use serde::de::{DeserializeOwned, Error as _, IntoDeserializer, Visitor};
 use serde::{Deserializer, forward_to_deserialize_any};
 use serde_json::{Error, Map, Value};
 
-/// What is signed as a whole is read as it came: with a field more it would be something else.
+/// Signed objects are read strictly, because an additional field would change what was signed.
 const SIGNED: &str = "Order";
 
 pub(crate) fn read<T: DeserializeOwned>(answer: Value) -> Result<T, Error> {

@@ -1,8 +1,8 @@
 //! The coordinator's HTTP interface: paths, bodies, problem documents, and a client.
 //!
-//! Bodies are JSON in UTF-8; those of calls have closed sets of fields. Failures are problem documents (RFC 9457). Who
-//! may call what is said at each path in [`paths`]; callers prove themselves by a TLS client certificate. How answers
-//! grow without breaking the programs of earlier releases: [`version`].
+//! Bodies are JSON in UTF-8, and request bodies must not have unknown fields. Errors are problem documents (RFC 9457).
+//! Clients authenticate with a TLS client certificate, and [`paths`] lists the roles that may use each path.
+//! [`version`] describes how responses are extended without breaking clients of earlier releases.
 
 #![warn(missing_docs)]
 

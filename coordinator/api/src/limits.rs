@@ -1,18 +1,18 @@
-//! Bounds of the HTTP interface.
+//! Limits of the HTTP interface.
 
 use warifu_protocol::limits::{CRL_BYTES_MAX, SIGN_BATCH_MAX};
 
-/// Largest request body in bytes. A larger one is answered with status 413.
+/// Largest request body in bytes. A larger one is refused with status 413.
 pub const BODY_BYTES_MAX: usize = 32 * 1024 * 1024;
-/// Documents in one call; the nodes' own bound on a batch, so that a call is one frame for each of them.
+/// Documents in one request. This equals the nodes' batch limit, so that a request is one frame for each node.
 pub const DOCUMENTS_MAX: usize = SIGN_BATCH_MAX;
 /// Credentials on one page.
 pub const CREDENTIALS_PAGE_MAX: u16 = 1_000;
-/// Credentials on a page when the caller does not say.
+/// Credentials on a page when the client gives no limit.
 pub const CREDENTIALS_PAGE_DEFAULT: u16 = 100;
-/// Largest answer that the client reads: a batch of the largest documents with their signatures and JSON's escapes.
+/// Largest response that the client reads: a batch of the largest documents with their signatures and JSON escapes.
 pub const ANSWER_BYTES_MAX: usize = 2 * BODY_BYTES_MAX;
 
 const _: () = assert!(CRL_BYTES_MAX <= BODY_BYTES_MAX as u64);
-/// Orders about the cluster's changes that a client reads; a cluster is changed a few times a year.
+/// Most orders about cluster changes that a client reads. A cluster changes a few times a year.
 pub const ROSTER_ORDERS_MAX: usize = 10_000;

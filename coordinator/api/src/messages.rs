@@ -1,8 +1,8 @@
-//! Bodies of calls and answers. Objects of the protocol appear in them in their own JSON form.
+//! Request and response bodies. Protocol objects appear in them in their own JSON form.
 //!
-//! Whoever reads a call refuses fields that it does not know, since they would be ignored otherwise: each type of a
-//! call has `deny_unknown_fields`. Whoever reads an answer ignores them, and goes on where it does not know a value: no
-//! type of an answer has it. What somebody has signed is read as strictly in an answer as in a call.
+//! The coordinator refuses unknown fields in a request rather than ignoring them, so every request type has
+//! `deny_unknown_fields`. A client ignores unknown fields and tolerates unknown values in a response, so no response
+//! type has it. Signed objects are read strictly in both directions.
 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -21,7 +21,7 @@ use crate::{CredentialEvent, CredentialView, Open, Problem};
 pub struct SessionOpened {
     /// The session.
     pub session: SessionId,
-    /// Place of the entry in the log; absent if the session was open already, because the same opening had come before.
+    /// Log index of the entry; absent if an identical earlier request had already opened the session.
     pub index: Option<u64>,
 }
 
@@ -36,14 +36,14 @@ pub struct SessionAnswer {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OpenSessionsQuery {
-    /// Whose.
+    /// The credential.
     pub credential: CredentialId,
 }
 
 /// The open sessions of a credential, the earliest first.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct OpenSessionsAnswer {
-    /// Those that the caller may see; never more than a credential may have.
+    /// The sessions that the client may see; never more than the limit for one credential.
     pub sessions: Vec<OpenSession>,
 }
 
@@ -51,7 +51,7 @@ pub struct OpenSessionsAnswer {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SignBody {
-    /// 1 to [`DOCUMENTS_MAX`](crate::limits::DOCUMENTS_MAX) documents; each succeeds or fails by itself.
+    /// 1 to [`DOCUMENTS_MAX`](crate::limits::DOCUMENTS_MAX) documents; each succeeds or fails independently.
     #[schema(min_items = 1, max_items = 128)]
     pub documents: Vec<SignDocument>,
 }
@@ -60,34 +60,34 @@ pub struct SignBody {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SignDocument {
-    /// The whole document with an empty place for its signature.
+    /// The complete document with an empty signature element.
     pub xml: String,
-    /// The request that the session key signed. Its session and number are the idempotency key: the same request again
-    /// is signed again.
+    /// The request, signed by the session key. Its session and sequence number are the idempotency key: an identical
+    /// request is signed again.
     pub request: SignedRequest,
 }
 
-/// Documents to sign, each with what the caller says to it. In JSON, every [`SignBody`] is one.
+/// Documents to sign, each with its options. The JSON of every [`SignBody`] is valid for this type.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = SignBody)]
 #[serde(deny_unknown_fields)]
 pub struct DocumentsToSign {
-    /// 1 to [`DOCUMENTS_MAX`](crate::limits::DOCUMENTS_MAX) documents; each succeeds or fails by itself.
+    /// 1 to [`DOCUMENTS_MAX`](crate::limits::DOCUMENTS_MAX) documents; each succeeds or fails independently.
     #[schema(min_items = 1, max_items = 128)]
     pub documents: Vec<DocumentToSign>,
 }
 
-/// One document to sign, with what the caller says to it.
+/// One document to sign, with its options.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = SignDocument)]
 #[serde(deny_unknown_fields)]
 pub struct DocumentToSign {
-    /// The whole document, not signed yet. The place for its signature may be empty or missing.
+    /// The complete, unsigned document. The element that receives the signature may be empty or missing.
     pub xml: String,
-    /// The request that the session key signed. Its session and number are the idempotency key: the same request again
-    /// is signed again.
+    /// The request, signed by the session key. Its session and sequence number are the idempotency key: an identical
+    /// request is signed again.
     pub request: SignedRequest,
-    /// Sign a dispensing though the doctor's signature in it is missing, does not hold or cannot be checked.
+    /// Sign a dispensing even if the doctor's signature in it is missing, invalid or cannot be checked.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accept_unverified_prescription: bool,
 }
@@ -98,7 +98,7 @@ impl From<SignDocument> for DocumentToSign {
     }
 }
 
-/// What became of the documents, in the order of the call.
+/// The results for the documents, in the order of the request.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct SignAnswerBody {
     /// One for each document.
@@ -106,32 +106,32 @@ pub struct SignAnswerBody {
     pub results: Vec<SignResult>,
 }
 
-/// What became of one document.
+/// The result for one document.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "status", rename_all = "lowercase")]
 pub enum SignResult {
-    /// It is signed, and the signature was verified.
+    /// The document is signed, and the signature was verified.
     Signed {
         /// Session of the request.
         session: SessionId,
-        /// Number of the request.
+        /// Sequence number of the request.
         seq: u32,
         /// The document with its signature.
         xml: String,
-        /// The signature value: 64 bytes of Ed25519, or as many as an RSA key has.
+        /// The signature value: 64 bytes for Ed25519, or the size of the modulus for RSA.
         signature: Blob,
-        /// The sites that signed.
+        /// The nodes that signed.
         signers: Vec<NodeId>,
-        /// Sets of sites that were asked, 1 if nothing went wrong.
+        /// Number of signer sets that were tried; 1 if nothing went wrong.
         attempts: u32,
     },
-    /// It is not.
+    /// The document is not signed.
     Failed {
         /// Session of the request.
         session: SessionId,
-        /// Number of the request.
+        /// Sequence number of the request.
         seq: u32,
-        /// Why.
+        /// The reason.
         problem: Problem,
     },
 }
@@ -139,14 +139,14 @@ pub enum SignResult {
 /// A command was applied.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct OrderAnswer {
-    /// Place of the entry in the log; absent if the outcome of the first try was lost and the order was found applied
-    /// afterwards.
+    /// Log index of the entry; absent if the result of the first attempt was lost and the order was later found to be
+    /// applied.
     pub index: Option<u64>,
-    /// What it made.
+    /// The result of the command.
     #[serde(deserialize_with = "applied")]
     #[schema(value_type = crate::schema::Applied)]
     pub applied: Applied,
-    /// For what stops somebody: which nodes obey.
+    /// For a command that stops signing: the progress of the stop.
     #[serde(default)]
     pub stop: Option<StopReport>,
 }
@@ -160,14 +160,14 @@ pub struct PacketsBody {
     pub packets: Vec<ImportPacket>,
 }
 
-/// Where a dealing stands.
+/// The progress of a dealing.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct DealingAnswer {
     /// The dealing.
     pub dealing: DealingView,
 }
 
-/// One key of a dealing, cut into shares.
+/// One key of a dealing, split into shares.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DealKeyBody {
@@ -175,103 +175,104 @@ pub struct DealKeyBody {
     pub credential: CredentialId,
     /// Its public part, as the threshold suite encodes it.
     pub dealing: Blob,
-    /// One packet for each site.
+    /// One packet for each node.
     #[schema(min_items = 1)]
     pub packets: Vec<KeyPacket>,
 }
 
-/// A dealt key has signed, and is in use.
+/// A dealt key has produced its test signature and is in use.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct DealKeyAnswer {
     /// The credential that has it.
     pub credential: CredentialId,
 }
 
-/// What the nodes made of packets.
+/// The delivery results for packets.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct PacketsAnswer {
-    /// One for each packet, in the order of the call.
+    /// One for each packet, in the order of the request.
     pub deliveries: Vec<PacketDelivery>,
 }
 
-/// What became of one packet.
+/// The delivery result for one packet.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct PacketDelivery {
-    /// For whom.
+    /// The recipient.
     pub node: NodeId,
-    /// Whether the node has it. That its share is on its disk, its confirmation of the ceremony says.
+    /// Tells whether the node has received the packet. Only its confirmation of the ceremony shows that the share is on
+    /// disk.
     #[serde(deserialize_with = "packet_state")]
     pub state: PacketState,
-    /// Why not, if not.
+    /// The reason, if the packet was not accepted.
     pub problem: Option<Problem>,
 }
 
-/// What became of one packet.
+/// The delivery result for one packet.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum PacketState {
-    /// The node has it.
+    /// The node has accepted the packet.
     Taken,
-    /// Not yet, or not known: send it again.
+    /// The packet is not delivered yet, or the result is unknown. Send it again.
     Pending,
-    /// The node will never take it.
+    /// The node will never accept the packet.
     Refused,
 }
 
-/// How far a stop is.
+/// The progress of a stop.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct StopReport {
-    /// Hash of what its authors signed; `GET /v1/stops/{stop}` asks again.
+    /// Hash of the signed command. Use it with `GET /v1/stops/{stop}`.
     pub stop: StopId,
-    /// What may not sign.
+    /// The object that may no longer sign.
     pub object: StopObject,
-    /// How it ends.
+    /// The kind of stop, which determines how it ends.
     pub kind: StopKind,
-    /// How far it is.
+    /// The state of the stop.
     #[serde(deserialize_with = "stop_state")]
     pub state: StopReportState,
-    /// When what was given before can no longer be completed; absent while receipts are missing.
+    /// The time after which signatures begun earlier can no longer be completed; absent while receipts are missing.
     pub until: Option<UnixMillis>,
-    /// Receipts that it takes: n−t+1+f.
+    /// Number of receipts needed: n−t+1+f.
     pub needed: u64,
-    /// f: nodes that may lie without the receipts being worth less.
+    /// f: the number of Byzantine nodes that the receipts tolerate.
     pub liars: u8,
     /// The receipts, ascending by node.
     pub receipts: Vec<NodeSigned<Receipt>>,
-    /// Nodes without one; the stop is brought to them for a while.
+    /// Nodes without a receipt. The coordinator keeps sending them the stop for a while.
     pub missing: Vec<MissingReceipt>,
-    /// Place of the log entry that says so, if it is known to be in the log.
+    /// Log index of the stop, if it is known to be in the log.
     pub logged: Option<u64>,
-    /// For a destruction: the nodes that say that nothing is left.
+    /// For a destruction: the receipts of the nodes that have erased their shares.
     #[serde(default)]
     pub gone: Vec<NodeSigned<DestructionReceipt>>,
 }
 
-/// How far a stop is.
+/// The progress of a stop.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum StopReportState {
     /// Receipts are missing: t nodes could still start a signature.
     Incomplete,
-    /// No t nodes are left that would start one; what was given before dies at `until`.
+    /// Fewer than t nodes would start a signature. Signatures begun earlier can be completed up to `until`.
     Draining,
-    /// Nothing can be completed any more.
+    /// No signature can be completed any more.
     Done,
 }
 
-/// A node that has given no receipt.
+/// A node that has not returned a receipt.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct MissingReceipt {
-    /// Which.
+    /// The node.
     pub node: NodeId,
-    /// Why.
+    /// The reason.
     pub reason: String,
 }
 
 /// One stop.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct StopAnswerBody {
-    /// How far it is.
+    /// The state of the stop.
     pub stop: StopReport,
 }
 
@@ -291,10 +292,10 @@ pub struct CredentialsAnswer {
     pub next: Option<CredentialId>,
 }
 
-/// What happened to a credential, in order. Of a long life the beginning and the latest events are kept.
+/// The history of a credential, in order. A long history keeps only its first and its latest events.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct HistoryAnswer {
-    /// Whose.
+    /// The credential.
     pub credential: CredentialId,
     /// The events.
     pub events: Vec<CredentialEvent>,
@@ -303,7 +304,7 @@ pub struct HistoryAnswer {
 /// A certificate signing request (PKCS#10).
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct CsrAnswer {
-    /// Whose.
+    /// The credential.
     pub credential: CredentialId,
     /// PEM, `CERTIFICATE REQUEST`.
     pub pem: String,
@@ -314,7 +315,7 @@ pub struct CsrAnswer {
 /// An object's version.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct VersionAnswer {
-    /// To be written into the next order that changes it; 0 for an object that does not exist.
+    /// The version to put into the next order that changes the object; 0 if the object does not exist.
     pub version: ObjectVersion,
 }
 
@@ -325,11 +326,11 @@ pub struct CrlsAnswer {
     pub crls: Vec<CrlView>,
 }
 
-/// Orders that changed the cluster, in the order in which they were applied. Each is to be verified from the one
-/// before, back to the genesis.
+/// Orders that changed the cluster, in the order in which they were applied. Verify each against the previous one, back
+/// to the genesis.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct RosterAnswer {
-    /// Those after the revision that was asked for; empty when there are no more.
+    /// The orders after the requested revision; empty when there are no more.
     pub orders: Vec<Order>,
 }
 
@@ -345,72 +346,75 @@ pub struct CeremonyAnswer {
 pub struct StatusAnswer {
     /// The cluster.
     pub cluster: ClusterId,
-    /// Which coordinator answers.
+    /// The coordinator that responds.
     pub coordinator: Name,
-    /// Version of its program.
+    /// Its software version.
     pub version: String,
     /// t: nodes that a signature needs.
     pub threshold: u8,
     /// Nodes that can be asked for a share now.
     pub signers_ready: u64,
-    /// Why signing is not possible; empty if it is. Once there are RSA keys, that is decided by them.
+    /// The reasons why signing is not possible; empty if it is possible. Once RSA keys exist, they decide this.
     pub reasons: Vec<String>,
-    /// Why nobody can log in; empty if holders can. Since interface version 2.
+    /// The reasons why nobody can log in; empty if holders can log in. Since interface version 2.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login_reasons: Option<Vec<String>>,
-    /// What is refused to some holders while others are served. Since interface version 2.
+    /// Problems that affect only some holders. Since interface version 2.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused_to_some: Option<Vec<String>>,
-    /// RSA keys in use, by the number of sites that have their shares; absent until it is known. Since interface
+    /// RSA keys in use, grouped by the number of nodes that hold their shares; absent until known. Since interface
     /// version 2.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rsa_keys: Option<Vec<RsaKeysAtSites>>,
-    /// Whether every site takes requests that a session's key signed together. Since interface version 2.
+    /// True if every node accepts a batch of requests under one signature of the session key. Since interface version
+    /// 2.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tree_signatures: Option<bool>,
-    /// What a document of each suite would meet. Since interface version 3.
+    /// The readiness of each suite. Since interface version 3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suites: Option<Vec<crate::SuiteReport>>,
-    /// Conditions that need attention before they refuse anybody. Since interface version 3.
+    /// Conditions that need attention but do not cause refusals yet. Since interface version 3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warnings: Option<Vec<String>>,
-    /// The refreshes in the background, if enough nodes report them. Since interface version 3.
+    /// The progress of background refreshes, if enough nodes report it. Since interface version 3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refresh: Option<warifu_protocol::health::RefreshProgress>,
     /// Every node of the roster.
     pub nodes: Vec<NodeReport>,
 }
 
-/// RSA keys whose shares so many sites have. After a change of sites that is fewer than all, until the keys are refreshed.
+/// The RSA keys whose shares are held by a given number of nodes. After a roster change this is fewer than all nodes,
+/// until the keys are refreshed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct RsaKeysAtSites {
-    /// Sites that have the shares.
+    /// Number of nodes that hold the shares.
     pub sites: u8,
-    /// How many keys.
+    /// Number of keys.
     pub keys: u64,
 }
 
 /// One node as this coordinator sees it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct NodeReport {
-    /// Which.
+    /// The node.
     pub node: NodeId,
-    /// What it says of itself, if it answers.
+    /// The status that the node reports, if it responds.
     pub status: Option<NodeStatus>,
-    /// Why it does not answer, if it does not.
+    /// The error, if it does not respond.
     pub unreachable: Option<String>,
-    /// Whether it may be asked for shares now.
+    /// True if it can be asked for signature shares now.
     pub usable: bool,
-    /// Whether it is left out because it gave a false signature share, or no proof of one.
+    /// True if it is excluded for an invalid signature share or a missing proof.
     pub excluded: bool,
-    /// Its unused commitments here.
+    /// Its unused nonce commitments at this coordinator.
     pub commitments: u64,
-    /// Its latency here in microseconds, once measured.
+    /// Its latency from this coordinator in microseconds, once measured.
     pub latency_micros: Option<u64>,
-    /// Whether its clock is further off than the policy allows, if it answers. Since interface version 3.
+    /// True if its clock offset exceeds the policy's limit; absent if it does not respond. Since interface version 3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_wrong: Option<bool>,
-    /// How long it has lacked a log entry that others have applied, if it answers. Since interface version 3.
+    /// The time for which it has lacked a log entry that other nodes have applied; absent if it does not respond. Since
+    /// interface version 3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag_millis: Option<u64>,
 }
@@ -427,7 +431,7 @@ pub struct CredentialsQuery {
     pub limit: Option<u16>,
 }
 
-/// What every result says, also one of a kind that this program does not know.
+/// The fields of every result, including results of an unknown kind.
 #[derive(Deserialize)]
 struct AnyResult {
     session: SessionId,
@@ -441,8 +445,8 @@ fn results<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<SignResult>, D::Err
         Open::Unknown(result) => {
             let AnyResult { session, seq, status } = serde_json::from_value(result).map_err(D::Error::custom)?;
             let detail = format!(
-                "the coordinator says `{status}` of this document, which this program does not know; it may have been signed: install a newer \
-                 program and send the same request again"
+                "the coordinator returned the unknown status `{status}` for this document, which may have been \
+                 signed; upgrade this client and send the same request again"
             );
             Ok(SignResult::Failed {
                 session,
@@ -454,17 +458,17 @@ fn results<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<SignResult>, D::Err
     Vec::<Open<SignResult>>::deserialize(from)?.into_iter().map(known_or_failed).collect()
 }
 
-/// What an applied command made that this program does not know, it has no use for.
+/// Reads an unknown result as `Done`, since this client has no use for it.
 fn applied<'de, D: Deserializer<'de>>(from: D) -> Result<Applied, D::Error> {
     Open::deserialize(from).map(|applied| applied.known_or(Applied::Done))
 }
 
-/// What is not known counts as not done.
+/// Reads an unknown state as not finished.
 fn packet_state<'de, D: Deserializer<'de>>(from: D) -> Result<PacketState, D::Error> {
     Open::deserialize(from).map(|state| state.known_or(PacketState::Pending))
 }
 
-/// What is not known counts as not done.
+/// Reads an unknown state as not finished.
 fn stop_state<'de, D: Deserializer<'de>>(from: D) -> Result<StopReportState, D::Error> {
     Open::deserialize(from).map(|state| state.known_or(StopReportState::Incomplete))
 }

@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use warifu_protocol::{OfficerEntry, Policy};
 
-/// The officers and the policy as the coordinator knows them. Nobody has signed this: the roster's orders prove it.
+/// The officers and the policy as the coordinator knows them. This response is not signed; the roster's orders are the
+/// proof.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct OfficersAnswer {
     /// Everybody who may approve orders.

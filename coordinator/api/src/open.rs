@@ -1,4 +1,4 @@
-//! Values of answers that come from a set to which later programs may add.
+//! Response values from a set that later releases may extend.
 
 use std::fmt;
 
@@ -8,18 +8,18 @@ use serde_json::Value;
 
 use crate::lenient;
 
-/// A value that this program knows, or what a newer coordinator says in its place. People are shown either.
+/// A known value, or the unknown value that a newer coordinator sent. Both can be displayed.
 #[derive(Clone, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 pub enum Open<T> {
-    /// One that this program knows.
+    /// A value that this release knows.
     Known(T),
-    /// Another one, as it came.
+    /// Any other value, as it was received.
     Unknown(Value),
 }
 
 impl<T> Open<T> {
-    /// The value if it is known.
+    /// Returns the value if it is known.
     #[must_use]
     pub const fn known(&self) -> Option<&T> {
         match self {
@@ -28,7 +28,7 @@ impl<T> Open<T> {
         }
     }
 
-    /// The value if it is known, else this one.
+    /// Returns the value if it is known, and `other` otherwise.
     #[must_use]
     pub fn known_or(self, other: T) -> T {
         match self {
@@ -75,7 +75,7 @@ impl<T: fmt::Debug> fmt::Debug for Open<T> {
     }
 }
 
-/// A word without its quotation marks, anything else in JSON.
+/// Writes a string without quotation marks, and anything else as JSON.
 fn unknown(value: &Value, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     match value.as_str() {
         Some(word) => f.write_str(word),

@@ -1,15 +1,15 @@
-//! Paths, and the roles of clients that may call them.
+//! Paths, and the client roles that may use them.
 
-/// `POST` a `SessionOpening` (platform): opens a session at one of the caller's facilities. `GET` (any role; a platform
+/// `POST` a `SessionOpening` (platform): opens a session at one of the client's facilities. `GET` (any role; a platform
 /// for its own facilities): the open sessions of a credential; query `credential`.
 pub const SESSIONS: &str = "/v1/sessions";
 /// `POST` a `SignedEnquiry` (platform): all open sessions of the credential that the card opens sessions for.
 pub const SESSIONS_BY_CARD: &str = "/v1/sessions/by-card";
-/// `GET` (platform): a session at one of the caller's facilities.
+/// `GET` (platform): a session at one of the client's facilities.
 pub const SESSION: &str = "/v1/sessions/{session}";
 /// `POST` a `SessionClosing` (platform): closes it.
 pub const SESSION_CLOSE: &str = "/v1/sessions/{session}/close";
-/// `POST` a `CardClosing` (platform): closes it wherever it is open, by the card that opened it.
+/// `POST` a `CardClosing` (platform): closes a session at any facility, with a signature of the card that opened it.
 pub const SESSION_CLOSE_BY_CARD: &str = "/v1/sessions/{session}/close-by-card";
 /// `POST` [`SignBody`](crate::SignBody) (platform): signs documents.
 pub const SIGN: &str = "/v1/sign";
@@ -19,17 +19,17 @@ pub const ORDERS: &str = "/v1/orders";
 pub const CRL: &str = "/v1/crls/{order}";
 /// `POST` DER (ca): a piece, numbered from 0, of the set of CRLs that an applied order announced; may be repeated.
 pub const CRL_PIECE: &str = "/v1/crls/{order}/pieces/{piece}";
-/// `POST` [`PacketsBody`](crate::PacketsBody) (ca): brings the sealed packets of an applied import to the nodes; may be
-/// repeated.
+/// `POST` [`PacketsBody`](crate::PacketsBody) (ca): delivers the sealed packets of an applied import to the nodes; may
+/// be repeated.
 pub const IMPORT: &str = "/v1/imports/{order}";
-/// `GET` (ca): where a dealing of keys stands. `POST` [`DealKeyBody`](crate::DealKeyBody) (ca): deals one of its keys;
-/// may be repeated.
+/// `GET` (ca): the progress of a dealing of keys. `POST` [`DealKeyBody`](crate::DealKeyBody) (ca): deals one of its
+/// keys; may be repeated.
 pub const DEALING: &str = "/v1/dealings/{order}";
 /// `GET` (ca, operations, auditor): the active CRLs.
 pub const CRLS: &str = "/v1/crls";
-/// `GET` (ca, operations, auditor): a page of the active CRLs with what each covers; query `after`.
+/// `GET` (ca, operations, auditor): a page of the active CRLs with their scopes; query `after`.
 pub const CRL_DETAILS: &str = "/v1/crls/details";
-/// `POST` [`RevocationsBody`](crate::RevocationsBody) (ca): what the active CRLs say of some certificates.
+/// `POST` [`RevocationsBody`](crate::RevocationsBody) (ca): looks certificates up in the active CRLs.
 pub const REVOCATIONS: &str = "/v1/revocations";
 /// `GET` (ca, operations, auditor): a page of credentials; query `after`, `limit`.
 pub const CREDENTIALS: &str = "/v1/credentials";
@@ -37,9 +37,9 @@ pub const CREDENTIALS: &str = "/v1/credentials";
 pub const CREDENTIAL: &str = "/v1/credentials/{credential}";
 /// `POST` [`CardShown`](crate::CardShown) (platform): the credential that a card opens sessions for.
 pub const CREDENTIAL_BY_CARD: &str = "/v1/credentials/by-card";
-/// `GET` (platform): the credential of a holder who works at one of the caller's facilities.
+/// `GET` (platform): the credential of a holder who works at one of the client's facilities.
 pub const CREDENTIAL_OF_HOLDER: &str = "/v1/holders/{holder}/credential";
-/// `GET`: what happened to the credential.
+/// `GET`: the history of the credential.
 pub const HISTORY: &str = "/v1/credentials/{credential}/history";
 /// `GET` (ca): the credential's CSR, signed by its threshold key.
 pub const CSR: &str = "/v1/credentials/{credential}/csr";
@@ -48,13 +48,13 @@ pub const CSR: &str = "/v1/credentials/{credential}/csr";
 pub const OBJECT_VERSION: &str = "/v1/objects/{kind}/{id}/version";
 /// `GET` (ca, operations, auditor): orders that changed the cluster since the genesis; query `after`, a revision.
 pub const ROSTER: &str = "/v1/roster";
-/// `GET` (ca, operations, auditor): the present officers, and the policy that says how many of them an order needs.
+/// `GET` (ca, operations, auditor): the current officers, and the policy that sets how many approvals an order needs.
 pub const OFFICERS: &str = "/v1/officers";
 /// `GET` (ca, operations, auditor): a ceremony.
 pub const CEREMONY: &str = "/v1/ceremonies/{ceremony}";
-/// `GET` (any role; a platform for its own sessions): how far a stop is, and who obeys.
+/// `GET` (any role; a platform for its own sessions): the progress of a stop, with the nodes' receipts.
 pub const STOP: &str = "/v1/stops/{stop}";
-/// `GET` (any role): how the nodes are.
+/// `GET` (any role): the status of the cluster and its nodes.
 pub const STATUS: &str = "/v1/status";
 /// `GET` (any role): this interface in OpenAPI.
 pub const OPENAPI: &str = "/openapi.json";

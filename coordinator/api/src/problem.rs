@@ -8,34 +8,34 @@ use warifu_protocol::Fault;
 
 /// Media type of a problem document.
 pub const PROBLEM_CONTENT_TYPE: &str = "application/problem+json";
-/// What stands before the code in [`Problem::kind`].
+/// The prefix of the code in [`Problem::kind`].
 pub const PROBLEM_TYPE_PREFIX: &str = "urn:warifu:problem:";
 
-/// Why a call failed, for programs ([`Problem::code`], `fault`) and for people (`title`, `detail`).
+/// The reason why a request failed, for programs ([`Problem::code`], `fault`) and for people (`title`, `detail`).
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, ToSchema, thiserror::Error)]
 #[error("{detail} ({})", self.code())]
 pub struct Problem {
     /// `urn:warifu:problem:` and a stable code.
     #[serde(rename = "type")]
     pub kind: String,
-    /// The code in words.
+    /// The code in readable form.
     pub title: String,
     /// The HTTP status.
     pub status: u16,
-    /// What is wrong in this case, and what to do.
+    /// The cause of this failure, and what to do about it.
     pub detail: String,
-    /// Whose move it is.
+    /// The party that must act.
     pub fault: Fault,
-    /// When to try again, in seconds, if that may help.
+    /// Seconds to wait before a retry, if a retry may help.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub retry_after_seconds: Option<u32>,
-    /// Id of the request, as in the answer's `x-request-id` and in the coordinator's log.
+    /// Id of the request, as in the response's `x-request-id` header and in the coordinator's log.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub instance: Option<String>,
 }
 
 impl Problem {
-    /// A problem with this status and stable kebab-case code.
+    /// Creates a problem with this status and stable kebab-case code.
     #[must_use]
     pub fn new(status: u16, code: &str, fault: Fault, detail: impl Into<String>) -> Self {
         let mut title = code.replace('-', " ");
@@ -53,7 +53,7 @@ impl Problem {
         }
     }
 
-    /// The same problem with a time to try again.
+    /// Adds the time to wait before a retry.
     #[must_use]
     pub const fn retry_after(mut self, seconds: u32) -> Self {
         self.retry_after_seconds = Some(seconds);
@@ -68,8 +68,9 @@ impl Problem {
 }
 
 impl<'de> Deserialize<'de> for Problem {
-    /// Reads what anybody on the way may answer, as RFC 9457 sections 3.1 and 3.2 ask: members that are not known, or
-    /// not of their type, are ignored, and all may be missing. An object without any of them is something else.
+    /// Reads a problem document from any server or proxy, as RFC 9457 sections 3.1 and 3.2 require: unknown members and
+    /// members of the wrong type are ignored, and any member may be missing. An object with none of the members is not
+    /// a problem document.
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let members = Map::<String, Value>::deserialize(from)?;
         let text = |name: &str| members.get(name).and_then(Value::as_str).map(str::to_owned);

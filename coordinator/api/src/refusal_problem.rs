@@ -1,10 +1,10 @@
-//! How the cluster's refusals look over HTTP.
+//! Conversion of the cluster's refusals to HTTP problem documents.
 
 use warifu_protocol::{Fault, Refusal};
 
 use crate::Problem;
 
-/// A refusal that may pass by itself is worth another try after this many seconds.
+/// Seconds after which a client should retry a temporary refusal.
 const RETRY_AFTER_SECONDS: u32 = 1;
 
 impl From<&Refusal> for Problem {
@@ -22,42 +22,41 @@ impl From<&Refusal> for Problem {
     }
 }
 
-/// What whoever sent the call can do, where the refusal's own words, which are made for whoever runs a site as well, do
-/// not say it.
+/// Returns advice for the client where the refusal's own message, which node operators also read, gives none.
 const fn advice(refusal: &Refusal) -> Option<&'static str> {
     Some(match refusal {
         Refusal::WrongCluster { .. } => "use the genesis of the cluster that this address belongs to",
-        Refusal::Malformed { .. } => "the software that made it has to be corrected",
-        Refusal::SignatureInvalid { .. } => "have it signed again, with the key that the cluster knows",
+        Refusal::Malformed { .. } => "the software that created it must be fixed",
+        Refusal::SignatureInvalid { .. } => "sign it again with the key that is registered in the cluster",
         Refusal::FacilityUnknown { .. } | Refusal::TerminalUnknown { .. } => {
-            "have the CA's desk enrol it, or correct the terminal's settings"
+            "ask the CA's desk to enrol it, or correct the terminal's configuration"
         }
         Refusal::StatementTimes { .. } => "set the terminal's clock and log in again",
-        Refusal::SessionSignatures { .. } => "log in with such a number",
+        Refusal::SessionSignatures { .. } => "log in again with a number in that range",
         Refusal::StatementUsed => "log in again",
-        Refusal::OcspUnsupported => "leave the field `ocsp` out",
-        Refusal::SeqOutOfRange { .. } => "log in again for more documents",
-        Refusal::SeqUsed => "send this document with the next number",
+        Refusal::OcspUnsupported => "omit the field `ocsp`",
+        Refusal::SeqOutOfRange { .. } => "log in again to sign more documents",
+        Refusal::SeqUsed => "send this document with the next sequence number",
         Refusal::SigningTimeSkew { .. } => {
-            "set the terminal's clock, and send the document again with a new time and number"
+            "set the terminal's clock, and send the document again with a new signing time and sequence number"
         }
-        Refusal::SigningTimeFraction => "the software that made the request has to round it",
-        Refusal::RequestSignatureInvalid => "sign the request with the key that the login named, or log in again",
-        Refusal::RoleMissing { .. } => "somebody with that role has to sign it",
-        Refusal::CredentialUnknown { .. } => "compare it with the list of the CA's desk",
-        Refusal::CredentialState { .. } | Refusal::Stopped { .. } => "ask the CA's desk",
-        Refusal::CertificateRevoked | Refusal::CertificateNotValid => "the CA's desk has to install a new certificate",
-        Refusal::CardRefused { .. } => "use another card of the holder, or ask the CA's desk which cards it takes",
+        Refusal::SigningTimeFraction => "the software that created the request must round the signing time",
+        Refusal::RequestSignatureInvalid => "sign the request with the session key of the login, or log in again",
+        Refusal::RoleMissing { .. } => "somebody with that role must sign it",
+        Refusal::CredentialUnknown { .. } => "check the identifier with the CA's desk",
+        Refusal::CredentialState { .. } | Refusal::Stopped { .. } => "contact the CA's desk",
+        Refusal::CertificateRevoked | Refusal::CertificateNotValid => "the CA's desk must install a new certificate",
+        Refusal::CardRefused { .. } => "use another card of the holder, or ask the CA's desk which cards it accepts",
         Refusal::CardRevoked | Refusal::CardUnbound => {
-            "use another card of the holder, or have the CA's desk bind a new one"
+            "use another card of the holder, or ask the CA's desk to bind a new one"
         }
         Refusal::CardSignatureInvalid => "put the card on the reader again and log in again",
-        Refusal::CardSubjectMismatch => "use a card of the holder's own",
+        Refusal::CardSubjectMismatch => "use a card that belongs to the holder",
         Refusal::CrlMissing { .. } | Refusal::CrlStale { .. } => {
-            "this is for the CA's desk to do (`warifu crl fetch`); then send the same again"
+            "the CA's desk must do this (`warifu crl fetch`); then send the same request again"
         }
-        Refusal::OfficerUnknown { .. } | Refusal::ApprovalDuplicate { .. } => "have another officer approve it",
-        Refusal::ApprovalsMissing { .. } => "have more officers approve it",
+        Refusal::OfficerUnknown { .. } | Refusal::ApprovalDuplicate { .. } => "ask another officer to approve it",
+        Refusal::ApprovalsMissing { .. } => "ask more officers to approve it",
         _ => return None,
     })
 }

@@ -1,7 +1,7 @@
-//! The protocol's types in bodies, by the names that the description at [`paths::OPENAPI`](crate::paths::OPENAPI) has
-//! for them.
+//! The protocol types used in bodies, under their names in the description at
+//! [`paths::OPENAPI`](crate::paths::OPENAPI).
 //!
-//! How they look there is derived where they are, in `warifu_protocol`.
+//! Their schemas are derived where the types are defined, in `warifu_protocol`.
 
 use utoipa::ToSchema;
 pub use warifu_protocol::wire::{CeremonyView, CredentialState, CrlView, NodeStatus, SessionView};
@@ -14,11 +14,11 @@ pub use warifu_protocol::{
     SignedEnquiry, SignedRequest, Statement, StopKind, StopObject, SubjectFields, UnixMillis,
 };
 
-/// What an applied command made. A piece of a set of CRLs has an answer of its own, so that this one has less than the
-/// protocol's type.
+/// The result of an applied command. It has fewer variants than the protocol's type, because a piece of a CRL set has
+/// its own response.
 #[derive(ToSchema)]
 pub enum Applied {
-    /// Nothing that the caller must know.
+    /// The command has no result for the client.
     Done,
     /// A key-generation ceremony.
     CeremonyStarted(Id16),
@@ -35,7 +35,7 @@ pub enum Applied {
     CrlActive,
 }
 
-/// Bytes as they are.
+/// Raw bytes.
 #[derive(ToSchema)]
 #[schema(value_type = String, format = Binary, min_length = 1)]
 pub struct Binary(pub Vec<u8>);

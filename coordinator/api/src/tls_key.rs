@@ -1,13 +1,13 @@
-//! Private keys for TLS as CAs and programs save them.
+//! Reading of TLS private keys in the formats that CAs and tools produce.
 
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject as _;
 use warifu_protocol::text;
 
-/// Reads a private key that is not encrypted: PEM in any encoding, with whatever stands beside it, or DER.
+/// Reads an unencrypted private key: DER, or PEM in any text encoding and with any surrounding text.
 ///
 /// # Errors
-/// What is there instead, and what to do.
+/// The message names what the file contains instead, and what to do.
 pub fn read_tls_key(file: &[u8]) -> Result<PrivateKeyDer<'static>, String> {
     if file.first() == Some(&DER_SEQUENCE) {
         return PrivateKeyDer::try_from(file.to_vec()).map_err(|_| ENCRYPTED_OR_OTHER.to_owned());
@@ -19,15 +19,17 @@ pub fn read_tls_key(file: &[u8]) -> Result<PrivateKeyDer<'static>, String> {
         if has("ENCRYPTED") {
             ENCRYPTED.to_owned()
         } else if has("BEGIN CERTIFICATE") {
-            "it holds a certificate and no private key".to_owned()
+            "the file contains a certificate but no private key".to_owned()
         } else {
             error.to_string()
         }
     })
 }
 
-const ENCRYPTED: &str = "the key is encrypted, and nobody is asked for its passphrase: `openssl pkey -in FILE -out NEW` writes it without, for a file that its owner alone can read";
-const ENCRYPTED_OR_OTHER: &str = "it is no private key in DER, or an encrypted one: `openssl pkcs12 -in FILE -noenc` takes a key out of a .pfx or .p12 file, `openssl pkey -in FILE -out NEW` its encryption away";
+const ENCRYPTED: &str = "the key is encrypted, and Warifu does not prompt for its passphrase; decrypt it with `openssl pkey -in FILE -out \
+     NEW`, and make the new file readable only by its owner";
+const ENCRYPTED_OR_OTHER: &str = "the file is not an unencrypted private key in DER; extract the key from a .pfx or .p12 file with `openssl pkcs12 \
+     -in FILE -noenc`, or decrypt it with `openssl pkey -in FILE -out NEW`";
 /// First byte of a key that is not in PEM.
 const DER_SEQUENCE: u8 = 0x30;
 

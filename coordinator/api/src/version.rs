@@ -1,15 +1,15 @@
-//! Versions of the interface: how an answer gets a new field or value.
+//! Versions of the interface, and the rules for adding a field or value to a response.
 //!
-//! Programs of the first release refuse an answer with a field or a value that they do not know. What is new goes only
-//! to callers that ask for it by the header [`API_VERSION_HEADER`]; without it the answer is the first release's, byte
-//! for byte. [`ApiClient`](crate::ApiClient) always asks for [`API_VERSION`], and ignores what it does not know. New
-//! paths, new optional fields of requests and new codes of problems need none of this.
+//! Clients of the first release refuse a response with an unknown field or value. The coordinator therefore sends
+//! additions only to clients that ask for them with the header [`API_VERSION_HEADER`]. Without the header, the response
+//! has exactly the form of the first release. [`ApiClient`](crate::ApiClient) always asks for [`API_VERSION`] and
+//! ignores what it does not know. New paths, new optional request fields and new problem codes need no new version.
 //!
-//! **A new field of an answer** is an option that is not written when it is absent, and the handler gives it to callers
-//! that know its version. Its comment says so, since it becomes the description at `/openapi.json`. Types of
-//! `warifu_protocol` also travel between sites and never get a field: what is new stands beside them in the answer. **A
-//! new value** of a closed set is given to callers that know its version; the others get the nearest value that they
-//! know.
+//! **A new response field** is an `Option` that is omitted when absent, and the handler sets it for clients that know
+//! its version. Its doc comment names that version, because the comment becomes the description at `/openapi.json`.
+//! Types of `warifu_protocol` are also sent between nodes and never gain a field, so new fields go beside them in the
+//! response. **A new value** of a closed set goes to clients that know its version; the others get the nearest value
+//! that they know.
 //!
 //! ```
 //! use serde::{Deserialize, Serialize};
@@ -35,9 +35,9 @@
 
 use http::HeaderValue;
 
-/// Header by which a caller asks for a version of the interface, a number from 1; the answer names the version that it
-/// was given. Without it the version is 1. Whoever asks for a later version than the coordinator knows gets the newest
-/// that it knows.
+/// The header with which a client asks for a version of the interface, a number from 1. The response names the version
+/// that it uses. Without the header the version is 1. A client that asks for a later version than the coordinator knows
+/// gets the coordinator's newest.
 pub const API_VERSION_HEADER: &str = "warifu-api-version";
 
 /// The newest version, which [`ApiClient`](crate::ApiClient) asks for.
@@ -46,16 +46,16 @@ pub const API_VERSION: ApiVersion = ApiVersion::V3;
 /// A version of the interface. Later ones are greater.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum ApiVersion {
-    /// The first release's.
+    /// The version of the first release.
     V1,
-    /// Answers may have more fields and values than in the first release.
+    /// Responses may have more fields and values than in the first release.
     V2,
-    /// Answers may have more fields and values than in the second release.
+    /// Responses may have more fields and values than in the second release.
     V3,
 }
 
 impl ApiVersion {
-    /// The version for a caller whose header has this value; `None` if that is not a number from 1.
+    /// Returns the version for this header value, or `None` if the value is not a number from 1.
     #[must_use]
     pub fn asked_for(header: &HeaderValue) -> Option<Self> {
         let digits = header.to_str().ok().filter(|text| text.bytes().all(|byte| byte.is_ascii_digit()))?;
@@ -67,8 +67,7 @@ impl ApiVersion {
         }
     }
 
-    /// The version of frames between the programs that has the same kinds of things: what came with a version is new to
-    /// both.
+    /// Returns the version of the node protocol that introduced the same features.
     #[must_use]
     pub const fn in_frames(self) -> u8 {
         match self {

@@ -1,5 +1,5 @@
-//! Credentials and their history in answers. What sites tell each other of them is in `warifu_protocol::wire`, whose
-//! types never grow.
+//! Credentials and their history in responses. The forms that nodes exchange are in `warifu_protocol::wire`, whose
+//! types never gain fields.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -11,7 +11,7 @@ use warifu_protocol::{
 
 use crate::Open;
 
-/// What a credential shows; no certificate of a card, no serial.
+/// A credential, without its cards' certificates or serial numbers.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct CredentialView {
     /// Identifier.
@@ -27,7 +27,7 @@ pub struct CredentialView {
     pub version: ObjectVersion,
     /// Generation of its shares.
     pub epoch: Epoch,
-    /// Ceremony that made its key.
+    /// The ceremony that generated its key.
     pub ceremony: CeremonyId,
     /// Serialized FROST `PublicKeyPackage`, once generated.
     pub public_key_package: Option<Blob>,
@@ -37,12 +37,12 @@ pub struct CredentialView {
     pub authenticators: Vec<AuthenticatorView>,
     /// Cards whose binding has not taken effect yet.
     pub pending: Vec<PendingView>,
-    /// Nodes that hold a share of this epoch now, ascending: those that can sign.
+    /// The nodes that hold a share of this epoch and can therefore sign, in ascending order.
     pub holders: Vec<NodeId>,
-    /// Where its key comes from.
+    /// The origin of its key.
     #[schema(value_type = Origin)]
     pub origin: Open<Origin>,
-    /// When it is destroyed by itself, being revoked.
+    /// For a revoked credential: the time at which it is destroyed automatically.
     pub destroy_at: Option<UnixMillis>,
 }
 
@@ -51,38 +51,38 @@ pub struct CredentialView {
 pub struct AuthenticatorView {
     /// SHA-256 of its certificate.
     pub card: CertificateHash,
-    /// How it is recognised.
+    /// The kind of authenticator.
     #[schema(value_type = AuthenticatorKind)]
     pub kind: Open<AuthenticatorKind>,
-    /// Whether officers suspended it.
+    /// True if officers suspended it.
     pub suspended: bool,
 }
 
-/// A card whose binding takes effect by itself.
+/// A card whose binding takes effect after a waiting period.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct PendingView {
     /// SHA-256 of its certificate.
     pub card: CertificateHash,
-    /// How it is recognised.
+    /// The kind of authenticator.
     #[schema(value_type = AuthenticatorKind)]
     pub kind: Open<AuthenticatorKind>,
-    /// When it takes effect unless it is ended before.
+    /// The time at which the binding takes effect, unless it is cancelled first.
     pub effective_at: UnixMillis,
     /// The order that asked for it.
     pub order: OrderId,
 }
 
-/// Something that changed a credential.
+/// An event that changed a credential.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct CredentialEvent {
-    /// Log index of the entry that did it.
+    /// Log index of the entry that made the change.
     pub index: u64,
     /// Time of that entry.
     pub at: UnixMillis,
-    /// What changed.
+    /// The change.
     #[schema(value_type = CredentialChange)]
     pub change: Open<CredentialChange>,
-    /// The order behind it, if it was one.
+    /// The order that caused it, if any.
     pub order: Option<OrderId>,
     /// The officers who approved that order.
     pub officers: Vec<Name>,

@@ -1,5 +1,5 @@
-//! One signer set at work on one document. A set is fixed by what its signers were told of each other: if one signer
-//! fails, all of it is void.
+//! One signer set working on one document. Each signer's share depends on the other members of the set, so if one
+//! signer fails the whole attempt is void.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,11 +16,11 @@ pub(crate) struct Attempt {
     combination: Combination,
     signers: Vec<SignerCommitments>,
     answered: BTreeSet<NodeId>,
-    /// No signature can come of it; further answers may still say why.
+    /// True if the attempt can no longer produce a signature. Further responses may still explain why.
     pub(crate) is_void: bool,
     /// When its signers were chosen.
     pub(crate) started: MonotonicMillis,
-    /// When it is called slow; taken when it was.
+    /// The time at which the attempt counts as slow; `None` once that has been noted.
     pub(crate) overdue_at: Option<MonotonicMillis>,
 }
 
@@ -47,14 +47,14 @@ impl Attempt {
         SignItem { work: job.work.clone(), epoch: job.epoch, signers: self.signers.clone() }
     }
 
-    /// The same for the proofs. From now on answers are proofs.
+    /// Returns the item that asks for proofs. From now on, responses are proofs.
     pub(crate) fn proof_item(&mut self, job: &Job, overdue_at: MonotonicMillis) -> SignItem {
         self.answered.clear();
         self.overdue_at = Some(overdue_at);
         SignItem { work: SignWork::Proof(Box::new(job.work.clone())), ..self.item(job) }
     }
 
-    /// Whether its signers were asked for proofs.
+    /// Returns true if its signers were asked for proofs.
     pub(crate) const fn is_trial(&self) -> bool {
         self.combination.is_on_trial()
     }
@@ -67,17 +67,17 @@ impl Attempt {
         self.nodes().filter(|node| !self.answered.contains(node))
     }
 
-    /// Whether this is a signer's first answer; any other is ignored.
+    /// Returns true for a signer's first response. Any other is ignored.
     pub(crate) fn take_answer(&mut self, node: NodeId) -> bool {
         self.nodes().any(|signer| signer == node) && self.answered.insert(node)
     }
 
-    /// Takes what a signer gave for the signature.
+    /// Adds a signer's signature share.
     pub(crate) fn add(&mut self, node: NodeId, given: Vec<u8>) {
         self.combination.take(node.get(), given);
     }
 
-    /// Signers whose commitments are none.
+    /// Returns the signers whose commitments are invalid.
     pub(crate) fn without_commitments(&self) -> BTreeSet<NodeId> {
         nodes_of(self.combination.without_commitments())
     }
@@ -95,12 +95,12 @@ impl Attempt {
         self.combination.is_complete()
     }
 
-    /// What combining takes beside the signers' parts. It serves every set of the same job.
+    /// Precomputes what combining needs besides the partial signatures. The result serves every set of the same job.
     pub(crate) fn begin(&self, job: &Job) -> Option<Begun> {
         self.combination.begin(job.key.public(), &job.message)
     }
 
-    /// Puts the parts together and verifies the result. `begun` is of [`Self::begin`].
+    /// Combines the partial signatures and verifies the result. `begun` comes from [`Self::begin`].
     pub(crate) fn combine(&mut self, job: &Job, begun: Option<&Begun>) -> Combined {
         self.combination.combine(job.key.public(), &job.message, begun)
     }

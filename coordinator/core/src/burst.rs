@@ -1,7 +1,7 @@
-//! Documents that come in one call share their signers.
+//! Signer sets that are shared by the documents of one request.
 //!
-//! A frame costs its node a durable write, however many items it has. Spread over all nodes as they become ready, the
-//! documents of a call make many small frames; kept together, they make t.
+//! A frame costs its node one durable write, however many items it has. If the documents of a request were spread over
+//! all nodes, they would produce many small frames; with shared signers they produce t.
 
 use std::collections::VecDeque;
 
@@ -13,7 +13,8 @@ use crate::limits::{ANNOUNCED_MILLIS, SHARED_SET_DOCUMENTS_MAX, SHARED_SET_MILLI
 /// Documents that were announced and have no signers yet, and the signer set that the next of them joins.
 #[derive(Debug, Default)]
 pub(crate) struct Burst {
-    /// How many of each call, and until when they are expected: one that is refused never asks. The oldest first.
+    /// The number of documents of each request, oldest first, with the time until which they are expected. A refused
+    /// document never asks for signers.
     coming: VecDeque<(usize, MonotonicMillis)>,
     shared: Option<SharedSet>,
 }

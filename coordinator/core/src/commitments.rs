@@ -1,4 +1,4 @@
-//! Commitments that nodes gave ahead of use.
+//! Nonce commitments that nodes provide in advance.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -18,7 +18,7 @@ pub struct Commitments {
     bytes: Blob,
 }
 
-/// Bytes that are no commitments; the node that sent them is at fault.
+/// Bytes that are not valid commitments. The node that sent them is at fault.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the commitments for nonce {nonce} cannot be read")]
 pub struct CommitmentsMalformed {
@@ -27,10 +27,10 @@ pub struct CommitmentsMalformed {
 }
 
 impl Commitments {
-    /// Takes what a node sent.
+    /// Parses the commitments that a node sent.
     ///
     /// # Errors
-    /// [`CommitmentsMalformed`].
+    /// Fails if the bytes do not have the form of commitments.
     pub fn parse(fresh: FreshCommitments) -> Result<Self, CommitmentsMalformed> {
         if ed25519::Commitments::have_form(fresh.commitments.as_slice()) {
             Ok(Self { nonce: fresh.nonce, bytes: fresh.commitments })
@@ -71,7 +71,7 @@ impl Pool {
         self.unused.back().is_some_and(|entry| entry.is_alive(now))
     }
 
-    /// The oldest that is still alive.
+    /// Takes the oldest commitments that have not expired.
     pub(crate) fn take(&mut self, now: MonotonicMillis) -> Option<Commitments> {
         self.drop_expired(now);
         self.demand.count(now);
@@ -96,7 +96,7 @@ impl Pool {
         }
     }
 
-    /// So many will be taken soon.
+    /// Announces that `count` commitments will be taken soon.
     pub(crate) fn announce(&mut self, count: usize, now: MonotonicMillis) {
         self.demand.announce(count, now);
     }
@@ -106,7 +106,7 @@ impl Pool {
         self.nonces.clear();
     }
 
-    /// How many to ask for, so that `spare` are there without any demand; they count as expected until
+    /// Returns the number to request so that `spare` remain without any demand. They count as expected until
     /// [`Pool::arrived`].
     pub(crate) fn ask(&mut self, spare: usize, now: MonotonicMillis) -> usize {
         let most = if self.is_low(spare, now) { COMMITMENTS_PER_REPLY_MAX } else { 0 };
@@ -121,8 +121,8 @@ impl Pool {
         wanted
     }
 
-    /// Whether a call for commitments alone is worth it. Not sooner: demand seems highest just after a stall, when nodes
-    /// have no time to spare.
+    /// Returns true if a separate request for commitments is worth its cost. The pool must be half empty, because
+    /// demand looks highest just after a stall, when nodes have no time to spare.
     pub(crate) fn is_low(&self, spare: usize, now: MonotonicMillis) -> bool {
         self.lacks(spare, now) * 2 >= self.target(spare, now)
     }
@@ -153,7 +153,7 @@ impl Entry {
     }
 }
 
-/// How many were taken in the current window of time and in the one before.
+/// The numbers of commitments taken in the current and the previous time window.
 #[derive(Debug, Default)]
 struct Demand {
     window: u64,

@@ -1,4 +1,4 @@
-//! All nodes: their health, their commitments, and who of them signs next.
+//! The nodes' health and commitments, and the choice of signers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use crate::health::Health;
 use crate::limits::{HEDGE_MILLIS_MAX, HEDGE_MILLIS_MIN, SPARE_COMMITMENTS};
 use crate::{GroupKey, MonotonicMillis};
 
-/// What the coordinator knows of its nodes.
+/// The coordinator's knowledge of its nodes.
 ///
 /// - From the network: [`Fleet::add_commitments`], [`Fleet::call_started`], [`Fleet::call_answered`],
 ///   [`Fleet::call_failed`], [`Fleet::status_answered`].
@@ -41,35 +41,35 @@ pub enum NodeNote {
         /// In milliseconds.
         millis: u64,
     },
-    /// It does not know the nonces that it gave: it was restarted, or they are too old.
+    /// It does not know the nonces that it committed to: it was restarted, or they have expired.
     CommitmentsGone,
     /// It is overdue.
     Slow,
-    /// It gave a signature share, or commitments, that are false.
+    /// It returned an invalid signature share or invalid commitments.
     Culprit,
-    /// Its part may have been false, and it refused the proof or gave none in time.
+    /// Its partial signature may have been invalid, and it refused to prove it or did not do so in time.
     Unproved,
 }
 
 /// Fewer nodes than the threshold can be asked now.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{available} of the {needed} nodes that must sign can be asked now")]
+#[error("only {available} nodes are available, but a signature needs {needed}")]
 pub struct TooFewSigners {
     /// How many can.
     pub available: usize,
     pub needed: usize,
 }
 
-/// What there is to see of one node.
+/// The observable state of one node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NodeView {
-    /// Whether its last call was answered.
+    /// True if its last request got a response.
     pub answering: bool,
-    /// Whether it may be chosen now for a suite without commitments.
+    /// True if it may be chosen now for a suite without commitments.
     pub may_sign: bool,
-    /// Whether it may be chosen now for any suite.
+    /// True if it may be chosen now for any suite.
     pub usable: bool,
-    /// Whether it is left out for a false share or a missing proof.
+    /// True if it is excluded for an invalid share or a missing proof.
     pub excluded: bool,
     /// Unused commitments.
     pub commitments: usize,
@@ -99,8 +99,7 @@ impl Fleet {
         Self { nodes, spare, burst: Burst::default() }
     }
 
-    /// Takes over a changed roster: what is known of those that stay is kept, and those that left are never chosen
-    /// again.
+    /// Adopts a changed roster. The state of the remaining nodes is kept, and removed nodes are never chosen again.
     pub fn set_nodes(&mut self, nodes: impl IntoIterator<Item = NodeId>) {
         let mut before = std::mem::take(&mut self.nodes);
         self.nodes = nodes.into_iter().map(|node| (node, before.remove(&node).unwrap_or_default())).collect();
@@ -115,8 +114,8 @@ impl Fleet {
         }
     }
 
-    /// How many commitments to ask of this node now, 0 to `COMMITMENTS_PER_REPLY_MAX`. Whatever is asked for must be
-    /// reported by [`Fleet::add_commitments`], also when none came.
+    /// Returns the number of commitments to request from this node now, 0 to `COMMITMENTS_PER_REPLY_MAX`. The caller
+    /// must report every request with [`Fleet::add_commitments`], even if nothing arrived.
     pub fn commitments_wanted(&mut self, node: NodeId, now: MonotonicMillis) -> usize {
         match self.nodes.get_mut(&node) {
             Some(member) if !member.health.is_excluded(now) => member.pool.ask(self.spare, now),
@@ -141,8 +140,8 @@ impl Fleet {
         self.nodes.values().any(|member| member.pool.is_low(self.spare, now))
     }
 
-    /// So many signatures of t nodes each are about to be asked for: the pools are filled for them before they find
-    /// them empty, and they share their signers.
+    /// Announces `signatures` imminent signatures of t nodes each. The pools are filled for them in advance, and they
+    /// share their signers.
     pub fn announce(&mut self, signatures: usize, threshold: Threshold, now: MonotonicMillis) {
         let of_each = (signatures * usize::from(threshold.0)).div_ceil(self.nodes.len().max(1));
         for member in self.nodes.values_mut() {
@@ -174,15 +173,15 @@ impl Fleet {
         }
     }
 
-    /// The node said how it is, which took `micros`.
+    /// Records that the node responded to a status request after `micros`.
     pub fn status_answered(&mut self, node: NodeId, micros: u64) {
         if let Some(member) = self.nodes.get_mut(&node) {
             member.health.status_answered(micros);
         }
     }
 
-    /// It was not answered, or with nonsense. A node that went away took its nonces with it, and asking for new ones
-    /// tells when it is back.
+    /// Records a request that got no valid response. A node that went down has lost its nonces, and requesting new ones
+    /// shows when it is back.
     pub fn call_failed(&mut self, node: NodeId, items: u64, now: MonotonicMillis) {
         if let Some(member) = self.nodes.get_mut(&node) {
             member.health.call_failed(items, now);
@@ -197,7 +196,7 @@ impl Fleet {
         }
     }
 
-    /// The node said itself that it is confirmed and well.
+    /// Records that the node reports itself confirmed and healthy.
     pub fn ready(&mut self, node: NodeId) {
         if let Some(member) = self.nodes.get_mut(&node) {
             member.health.ready();
@@ -219,7 +218,7 @@ impl Fleet {
         }
     }
 
-    /// What there is to see of a node.
+    /// Returns the observable state of a node.
     #[must_use]
     pub fn view(&self, node: NodeId, now: MonotonicMillis) -> Option<NodeView> {
         self.nodes.get(&node).map(|member| NodeView {

@@ -1,4 +1,4 @@
-//! What answers and silence say about one node.
+//! The health of one node, estimated from its responses and timeouts.
 
 use crate::MonotonicMillis;
 use crate::limits::{
@@ -6,7 +6,7 @@ use crate::limits::{
     UNPROVED_MILLIS,
 };
 
-/// One node's health. Every bar has an end: a node that is well again is used again.
+/// One node's health. Every exclusion expires, so that a recovered node is used again.
 #[derive(Debug, Default)]
 pub(crate) struct Health {
     latency: Option<Latency>,
@@ -18,7 +18,7 @@ pub(crate) struct Health {
     unready_until: MonotonicMillis,
     suspected_until: MonotonicMillis,
     excluded_until: MonotonicMillis,
-    /// How often it was left out for want of a proof.
+    /// The number of times it was excluded for a missing proof.
     unproved: u32,
 }
 
@@ -42,8 +42,8 @@ impl Health {
         self.failed_until = MonotonicMillis::default();
         self.suspected_until = MonotonicMillis::default();
         if was_away {
-            // Neither its former life nor this answer, with its connection made anew, tells how fast it is: it is tried
-            // next, and measured.
+            // Neither its earlier latency nor this response, which included a new connection, shows how fast it is. It
+            // is tried next, and measured.
             self.latency = None;
             return;
         }
@@ -60,9 +60,9 @@ impl Health {
         });
     }
 
-    /// It said how it is, which took `micros`. That is the least that an answer takes, and speaks for a node that is
-    /// given no work since it was slow once: what is expected of it, and how far off that may be, halves towards it
-    /// each time, until it is given work and measured again.
+    /// Records a status response that took `micros`, the minimum for any response. This lets a node recover that gets
+    /// no work because it was slow once: each time, its expected latency moves halfway towards `micros` and its
+    /// deviation halves, until it gets work and is measured again.
     pub(crate) fn status_answered(&mut self, micros: u64) {
         if std::mem::take(&mut self.measured) || self.in_flight > 0 {
             return;
@@ -101,8 +101,8 @@ impl Health {
         self.excluded_until = now.plus(EXCLUSION_MILLIS);
     }
 
-    /// It did not prove its part in time. Those before are forgotten once it has been in use for as long as the longest
-    /// exclusion.
+    /// Excludes the node because it did not prove its partial signature in time. Earlier offences are forgotten once it
+    /// has been in use for as long as the longest exclusion.
     pub(crate) fn exclude_unproved(&mut self, now: MonotonicMillis) {
         if now > self.excluded_until.plus(EXCLUSION_MILLIS) {
             self.unproved = 0;

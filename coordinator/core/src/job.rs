@@ -1,4 +1,4 @@
-//! What is to be signed.
+//! Signing jobs: documents, CSRs and key tests.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use warifu_protocol::{CertificateHash, CredentialId, Epoch, ObjectVersion, Signe
 
 use crate::GroupKey;
 
-/// One signature to gather: what the nodes are asked, and the bytes that they must all come to by themselves.
+/// One signature to gather: the request to the nodes, and the message that each of them must derive independently.
 #[derive(Clone, Debug)]
 pub struct Job {
     pub(crate) work: SignWork,
@@ -27,7 +27,7 @@ pub struct DocumentJob {
     pub rendered: RenderedSignature,
 }
 
-/// Why there is nothing to gather.
+/// The reason why a job cannot be created.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum JobError {
     /// The fields cannot be rendered; the request or the certificate is at fault.
@@ -36,7 +36,7 @@ pub enum JobError {
         #[source]
         source: RenderError,
     },
-    /// No algorithm that is allowed makes so long a signature.
+    /// The signature is longer than any allowed algorithm produces.
     #[error("the request's signature has {size} bytes, more than {SIGNATURE_BYTES_MAX}")]
     SignatureTooLong {
         /// Its size.
@@ -48,7 +48,7 @@ impl Job {
     /// A holder's document. Renders the signature from the request and the certificate (DER), as every node does.
     ///
     /// # Errors
-    /// [`JobError`].
+    /// Fails if the request's signature is too long, or if the XML signature cannot be rendered.
     pub fn document(
         request: SignedRequest,
         certificate: &[u8],
@@ -77,13 +77,13 @@ impl Job {
         Ok(DocumentJob { job, rendered })
     }
 
-    /// Whether its signers do all their arithmetic once they are asked, as with RSA: they have no nonces made ahead.
+    /// Returns true if the signers do all their arithmetic on request, as with RSA, which has no precomputed nonces.
     #[must_use]
     pub fn is_costly(&self) -> bool {
         !self.key.suite().has_nonces()
     }
 
-    /// The first signature of a dealt key: over the line that it tests itself with.
+    /// Creates the job for the first signature of a dealt key, over its test message.
     #[must_use]
     pub const fn key_test(credential: CredentialId, line: Vec<u8>, epoch: Epoch, key: Arc<GroupKey>) -> Self {
         Self { work: SignWork::KeyTest { credential }, message: line, epoch, key }

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use warifu_protocol::{NodeId, Threshold};
 use warifu_threshold::{PublicKeyBytes, Suite};
 
-/// A credential's public key with what is public of its shares, and who has one. Parsing costs a check for each node,
-/// so it is kept.
+/// A credential's public key, the public data of its shares, and the nodes that hold them. It is cached, because
+/// parsing costs one check for each node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupKey {
     public: warifu_threshold::GroupKey,
@@ -14,17 +14,17 @@ pub struct GroupKey {
     share_nodes: BTreeSet<NodeId>,
 }
 
-/// Bytes that are no group key of this cluster.
+/// Bytes that are not a group key of this cluster.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum GroupKeyError {
-    /// Of no cluster.
+    /// The bytes are not a group key at all.
     #[error(transparent)]
     Malformed(#[from] warifu_threshold::GroupKeyError),
     /// Fewer holders than the threshold.
-    #[error("fewer nodes hold shares of the key than have to sign")]
+    #[error("fewer nodes hold shares of the key than a signature needs")]
     Holders,
     /// Made for another threshold.
-    #[error("the key was made for {found:?} signers, the cluster's threshold is {threshold}")]
+    #[error("the key was generated for {found:?} signers, but the cluster's threshold is {threshold}")]
     Threshold {
         /// Number in the package.
         found: Option<u16>,
@@ -34,10 +34,10 @@ pub enum GroupKeyError {
 }
 
 impl GroupKey {
-    /// Reads what a node's state has of the key.
+    /// Parses the key as the nodes' state stores it.
     ///
     /// # Errors
-    /// [`GroupKeyError`].
+    /// Fails if the bytes are malformed, have another threshold, or name fewer than t share holders.
     pub fn parse(bytes: &[u8], threshold: Threshold) -> Result<Self, GroupKeyError> {
         let public = warifu_threshold::GroupKey::decode(bytes)?;
         let found = public.threshold();
@@ -52,13 +52,13 @@ impl GroupKey {
         }
     }
 
-    /// The public key, as it stands in the CSR and in the certificate.
+    /// Returns the public key as it appears in the CSR and the certificate.
     #[must_use]
     pub fn public_key(&self) -> PublicKeyBytes {
         self.public.public_key()
     }
 
-    /// What it signs with.
+    /// Returns the key's suite.
     #[must_use]
     pub fn suite(&self) -> Suite {
         self.public.suite()

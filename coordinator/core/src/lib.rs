@@ -1,8 +1,8 @@
-//! The coordinator's decisions without its sockets: which nodes sign, with which commitments, what their answers amount
-//! to, whom to blame, when to try again.
+//! The coordinator's sans-IO core. It chooses signers and commitments, combines their responses, identifies faulty
+//! nodes and decides when to retry.
 //!
-//! Read in this order: [`Job`] (what is to be signed, under which [`GroupKey`]), [`Fleet`] (what is known of the
-//! nodes), [`Signing`] (one document on its way). Time and randomness are arguments, and what is to be done leaves as
+//! Read in this order: [`Job`] (the message to sign, and its [`GroupKey`]), [`Fleet`] (the state of the nodes),
+//! [`Signing`] (the state machine for one signature). Time and randomness are arguments, and I/O is returned as
 //! [`Effect`]s.
 
 #![warn(clippy::wildcard_enum_match_arm, clippy::indexing_slicing)]

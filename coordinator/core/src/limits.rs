@@ -12,16 +12,16 @@ pub const ATTEMPTS_MAX: u32 = 8;
 pub const HEDGES_MAX: u32 = 2;
 /// A set is not called slow before this: below it the hedge costs more than the wait.
 pub const HEDGE_MILLIS_MIN: u64 = 40;
-/// A set is called slow after this at the latest, also while answers are expected late: when a site dies then, all that
-/// asked it wait this long, and a clinic is not to wait for a second.
+/// The latest time at which a set counts as slow, even while responses are expected to be late. If a node dies then,
+/// every document that asked it waits this long, and a clinic should not wait a whole second.
 pub const HEDGE_MILLIS_MAX: u64 = 800;
-/// How long signers that answer others are waited for before others are asked as well: so much less than
-/// [`HEDGE_MILLIS_MAX`] that both together stay under a second.
+/// Longest wait for signers that are responding to other requests, before another set is started. It is below
+/// [`HEDGE_MILLIS_MAX`] by enough that the whole wait stays under a second.
 pub const BUSY_MILLIS_MAX: u64 = 600;
-/// How often it is looked whether they have answered others.
+/// Interval between checks whether those signers have responded to other requests.
 pub const BUSY_LOOK_MILLIS: u64 = 40;
-/// Time for the signers of a wrong RSA signature to prove their parts; who has not by then is left out for
-/// [`UNPROVED_MILLIS`].
+/// Time for the signers of an invalid RSA signature to prove their partial signatures. A signer that does not is
+/// excluded for [`UNPROVED_MILLIS`].
 pub const PROOF_MILLIS: u64 = 1_000;
 /// Pause before signers are looked for again when there were too few.
 pub const SIGNERS_RETRY_MILLIS: u64 = 20;
@@ -54,14 +54,14 @@ pub const BACKOFF_MILLIS_MAX: u64 = 2_000;
 pub const UNREADY_MILLIS: u64 = 1_000;
 /// A node that made a hedge necessary is taken only when there is no other for this long, or until it answers.
 pub const SUSPECT_MILLIS: u64 = 2_000;
-/// A node that gave a false signature share is not asked again for this long. An operator has to look at it; one that
-/// was repaired is back without a restart of the coordinator.
+/// Time for which a node is excluded after an invalid signature share. An operator must investigate it. A repaired node
+/// is used again without a restart of the coordinator.
 pub const EXCLUSION_MILLIS: u64 = 10 * 60 * 1_000;
-/// A node that gave no proof of its part of an RSA signature is left out for this long, and twice as long each
-/// further time up to [`EXCLUSION_MILLIS`]: it may be slow, or lie and keep silent.
+/// Time for which a node is excluded after it failed to prove its RSA partial signature, doubled each further time up
+/// to [`EXCLUSION_MILLIS`]. The node may be slow, or Byzantine and silent.
 pub const UNPROVED_MILLIS: u64 = 10_000;
-/// A credential of which nodes lack their shares is read anew after this: a node whose shares were repaired is asked
-/// for signature shares again, so that others may be away.
+/// Time after which a credential is read again while some nodes lack its shares. A repaired node is then used for
+/// signing again, so that others may fail.
 pub const LACKING_VIEW_LIFE_MILLIS: u64 = 3_000;
 /// The same while a document waits because it finds too few signers by that view.
 pub const LACKING_VIEW_LIFE_MILLIS_MIN: u64 = 250;

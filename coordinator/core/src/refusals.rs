@@ -1,4 +1,4 @@
-//! What nodes' refusals of one document amount to together.
+//! Aggregation of the nodes' refusals of one document.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use warifu_protocol::{Fault, NodeId, Refusal, StopObject};
 use crate::fleet::NodeNote;
 use crate::limits::UNREADY_MILLIS;
 
-/// What one refusal says.
+/// The subject of one refusal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Meaning {
     /// Something about the document, session or card, on which honest nodes agree.
@@ -41,7 +41,7 @@ pub(crate) struct Refusals {
 
 impl Refusals {
     pub(crate) fn add(&mut self, node: NodeId, refusal: Refusal) {
-        // Until the log has the end of a session, nodes that obey it have a word of their own for it.
+        // Until the log records that a session is closed, nodes that obey the closing use a different refusal.
         let is_closed = matches!(refusal, Refusal::Stopped { object: StopObject::Session(_) });
         self.by_node.insert(node, if is_closed { Refusal::SessionClosed } else { refusal });
     }
@@ -59,8 +59,7 @@ impl Refusals {
         self.by_node.contains_key(&node)
     }
 
-    /// The refusal that `quorum` nodes give with the same code, and who they are. The words are those of the first of
-    /// them.
+    /// Returns the refusal whose code `quorum` nodes share, and those nodes. The message is that of the first node.
     pub(crate) fn agreed(&self, quorum: usize) -> Option<(Refusal, Vec<NodeId>)> {
         let mut by_code: BTreeMap<String, (&Refusal, Vec<NodeId>)> = BTreeMap::new();
         for (node, refusal) in &self.by_node {
@@ -70,7 +69,7 @@ impl Refusals {
         Some((refusal.clone(), nodes))
     }
 
-    /// All of them in words, for the one who has to find out why nodes disagree.
+    /// Returns all refusals as text, for diagnosing why nodes disagree.
     pub(crate) fn describe(&self) -> Vec<String> {
         self.by_node.iter().map(|(node, refusal)| format!("node {node}: {refusal}")).collect()
     }

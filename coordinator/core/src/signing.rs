@@ -1,4 +1,4 @@
-//! One document on its way to a signature.
+//! The state machine that gathers one signature.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -17,22 +17,22 @@ use crate::limits::{
 };
 use crate::refusals::{Meaning, Refusals, meaning};
 
-const KEY_FAULTY: &str = "the shares of this key do not make up a signature: tell the CA's security officers";
+const KEY_FAULTY: &str = "the shares of this key do not combine to a valid signature; inform the CA's security officers";
 
 /// Numbers the signer sets of one [`Signing`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct AttemptId(u32);
 
-/// What of the cluster matters for one signature.
+/// The cluster parameters that one signature depends on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Rules {
     pub nodes: usize,
     pub threshold: Threshold,
-    /// f: how many nodes may lie.
+    /// f: the number of Byzantine nodes tolerated.
     pub liars: u8,
 }
 
-/// What the shell has to do, in this order.
+/// An action that the I/O layer must perform, in the order returned.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Effect {
     /// Ask a node; its answer goes to [`Signing::handle_answer`], its failure to [`Signing::handle_failure`].
@@ -53,37 +53,38 @@ pub enum Effect {
 pub struct Signed {
     /// Over the job's message, verified.
     pub signature: Vec<u8>,
-    /// Who signed.
+    /// The nodes that signed.
     pub signers: Vec<NodeId>,
     /// Signer sets that were started.
     pub attempts: u32,
-    /// How many of these because another was slow.
+    /// The number of these that were hedges for a slow set.
     pub hedges: u32,
 }
 
-/// Why there is no signature.
+/// The reason why there is no signature.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum SignFailure {
     /// Enough nodes refuse for the same reason that at least one honest one does, or that no set of others is left.
     #[error("{refusal}")]
     Refused {
         refusal: Refusal,
-        /// Who said so.
+        /// The nodes that refused.
         nodes: Vec<NodeId>,
     },
     /// The nodes know another certificate, epoch or key of this credential than the coordinator does. Read it anew and
     /// start again.
-    #[error("the nodes have another view of the credential than the coordinator")]
+    #[error("the coordinator's view of the credential differs from the nodes'")]
     ViewStale,
     /// Too few nodes could be asked, or answered, or agreed, within the deadline and the number of attempts.
-    #[error("no {threshold} nodes gave signature shares within {attempts} attempts and {millis} ms{}", describe(.refusals))]
+    #[error("the coordinator did not get signature shares from {threshold} nodes within {attempts} attempts and {millis} \
+         ms{}", describe(.refusals))]
     Unavailable {
         threshold: u8,
         /// Sets that were started.
         attempts: u32,
         /// Time taken.
         millis: u64,
-        /// What nodes said.
+        /// The nodes' refusals.
         refusals: Vec<String>,
     },
 }
@@ -194,9 +195,10 @@ impl Signing {
         }
     }
 
-    /// Whether all that is waited for is nodes that answer others meanwhile, or have got so much to do since that they
-    /// cannot have answered: they will answer this as well, and another set would only add to their work. That lasts
-    /// [`BUSY_MILLIS_MAX`]; a node that is gone says nothing, and is replaced once what it has got would be done.
+    /// Returns true if every awaited node is merely busy: it is responding to other requests, or has too much queued to
+    /// have responded yet. Such nodes will respond, and another set would only add to their load. The wait lasts at
+    /// most [`BUSY_MILLIS_MAX`]. A node that is down responds to nothing, and is replaced once its queue should have
+    /// been done.
     fn waits_for_busy_nodes(&self, fleet: &Fleet, now: MonotonicMillis) -> bool {
         let mut live = self.attempts.values().filter(|attempt| !attempt.is_void).peekable();
         live.peek().is_some()
@@ -225,7 +227,7 @@ impl Signing {
     /// Takes a node's answer.
     pub fn handle_answer(&mut self, attempt: AttemptId, node: NodeId, answer: SignAnswer, now: MonotonicMillis) {
         let is_trial = self.attempts.get(&attempt).is_some_and(Attempt::is_trial);
-        // A part that comes once more says nothing about itself.
+        // A repeated partial signature is not a proof.
         if (is_trial && matches!(answer, SignAnswer::Part(_))) || !self.is_awaited(attempt, node) {
             return;
         }
@@ -334,7 +336,7 @@ impl Signing {
         self.combine(id, now);
     }
 
-    /// Puts a set's parts together once all are there.
+    /// Combines a set's partial signatures once all have arrived.
     fn combine(&mut self, id: AttemptId, now: MonotonicMillis) {
         if self.attempts.get(&id).is_none_or(|attempt| attempt.is_void || !attempt.is_complete()) {
             return;
@@ -384,8 +386,8 @@ impl Signing {
             // The next set must be another one.
             self.avoid.extend(attempt.nodes().next().map(|node| (node, now.plus(UNREADY_MILLIS))));
         }
-        // At least one of t signers is honest. If no proof holds, the cause is the document or the load, and to
-        // exclude them all would let one liar stop every other document.
+        // At least one of t signers is honest. If no proof is valid, the cause is the document or the load, and
+        // excluding all signers would let one Byzantine node stop every other document.
         if verdict.unproved.len() + verdict.culprits.len() < usize::from(self.rules.threshold.0) {
             for node in nodes_of(verdict.unproved) {
                 self.leave_out(node, NodeNote::Unproved, now);
@@ -396,7 +398,7 @@ impl Signing {
     }
 
     fn accuse(&mut self, id: AttemptId, culprits: BTreeSet<NodeId>, now: MonotonicMillis) {
-        // That every signer lies at once is less likely than that this coordinator has the wrong public shares.
+        // It is more likely that this coordinator has the wrong public shares than that every signer is faulty.
         if culprits.len() == usize::from(self.rules.threshold.0) {
             return self.finish(Err(SignFailure::ViewStale));
         }
@@ -501,8 +503,8 @@ impl Signing {
         self.attempts.values().any(|attempt| !attempt.is_void)
     }
 
-    /// Whether a set proved all of its parts and they still made up no signature. The shell must raise an alarm about
-    /// the key.
+    /// Returns true if a set proved all of its partial signatures and they still did not combine to a valid signature.
+    /// The caller must raise an alarm for the key.
     #[must_use]
     pub const fn is_key_faulty(&self) -> bool {
         self.is_key_faulty

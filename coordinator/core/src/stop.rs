@@ -1,4 +1,4 @@
-//! A stop as the nodes have answered so far: who obeys, who is missing, and when it is over.
+//! The progress of a stop: the nodes that obey, those that are missing, and the time at which it is complete.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use warifu_protocol::{
     StopKind, StopObject, UnixMillis, check_gone, check_receipt,
 };
 
-/// Whose receipts count, and how many it takes.
+/// The nodes whose receipts count, and the number needed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct StopRules {
     pub cluster: ClusterId,
@@ -47,14 +47,14 @@ struct Missing {
     refusal: Option<Refusal>,
 }
 
-/// How far a stop is.
+/// The state of a stop.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum StopState {
     /// Too few receipts: t nodes could still start a signature.
     Incomplete,
     /// No t nodes are left that would start one; shares given before may still be completed until then.
     Draining {
-        /// When the last nonce of before is dead.
+        /// The time at which the last earlier nonce expires.
         until: UnixMillis,
     },
     /// Nothing can be completed any more.
@@ -81,7 +81,7 @@ impl StopProgress {
     pub fn answered(&mut self, now: UnixMillis, node: NodeId, answer: StopAnswer) {
         let (reason, refusal) = match answer {
             StopAnswer::Obeyed(receipt) => return self.receipt(now, node, receipt),
-            StopAnswer::Unconfirmed => ("it holds the object, but is not confirmed since its start".to_owned(), None),
+            StopAnswer::Unconfirmed => ("it blocks the object, but has not been confirmed since it started".to_owned(), None),
             StopAnswer::Refused(refusal) => (refusal.to_string(), Some(refusal)),
             StopAnswer::Failed { reason } => (reason, None),
         };
@@ -91,7 +91,7 @@ impl StopProgress {
     /// Takes a receipt of this node.
     pub fn receipt(&mut self, now: UnixMillis, node: NodeId, receipt: NodeSigned<Receipt>) {
         if receipt.node != node {
-            return self.note(node, format!("it gave a receipt in the name of node {}", receipt.node), None);
+            return self.note(node, format!("it returned a receipt in the name of node {}", receipt.node), None);
         }
         match check_receipt(self.rules.cluster, &self.rules.nodes, &self.stop, &receipt) {
             Ok(()) => {
@@ -107,7 +107,7 @@ impl StopProgress {
         }
     }
 
-    /// Takes this node's word that nothing of a destroyed credential is left; one that does not hold is left out.
+    /// Records this node's receipt that a destroyed credential is erased. An invalid receipt is ignored.
     pub fn gone(&mut self, node: NodeId, gone: NodeSigned<DestructionReceipt>) {
         if gone.node == node && check_gone(self.rules.cluster, &self.rules.nodes, &self.stop, &gone).is_ok() {
             self.gone.insert(node, gone);
@@ -166,7 +166,7 @@ impl StopProgress {
         self.missing.iter().map(|(node, missing)| (*node, missing.reason.clone())).collect()
     }
 
-    /// The refusal that so many nodes gave that the rest cannot complete the stop, the words being those of the first.
+    /// Returns the first node's refusal if too many nodes refused for the rest to complete the stop.
     #[must_use]
     pub fn refused(&self) -> Option<Refusal> {
         let refusals: Vec<&Refusal> = self.missing.values().filter_map(|missing| missing.refusal.as_ref()).collect();
@@ -174,7 +174,7 @@ impl StopProgress {
         refusals.first().filter(|_| can_still < self.rules.quorum.needed()).map(|refusal| (*refusal).clone())
     }
 
-    /// How far it is.
+    /// Returns the state of the stop.
     #[must_use]
     pub fn state(&self, now: UnixMillis) -> StopState {
         let mut by: Vec<UnixMillis> = self.obeyed.values().map(|obeyed| obeyed.by).collect();

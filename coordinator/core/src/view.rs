@@ -1,4 +1,4 @@
-//! When a view of a credential is read anew.
+//! The rule for refreshing the cached view of a credential.
 
 use std::collections::BTreeSet;
 
@@ -6,19 +6,19 @@ use warifu_protocol::NodeId;
 
 use crate::limits::{LACKING_VIEW_LIFE_MILLIS, LACKING_VIEW_LIFE_MILLIS_MIN};
 
-/// Whether a view for which the nodes were last asked this long ago is to be read anew although nobody says that it is
-/// old: when nodes of the cluster are none of its holders. They will be given their shares without that any other node
-/// has another view, and once they have them there may be nobody left to ask by the old one.
+/// Returns true if a view of this age must be read again although no node has called it stale. That is the case while
+/// some nodes of the cluster hold no share: they can be repaired without any other node's view changing, and by then
+/// the old view may have no signers left.
 ///
-/// Age counts from the last try, also one that failed: what is kept serves until the next. That comes sooner for a
-/// document that [is short of signers](crate::Signing::is_short_of_signers).
+/// Age counts from the last attempt to read, even a failed one, and the cached view serves until the next attempt. That
+/// comes sooner for a document that [is short of signers](crate::Signing::is_short_of_signers).
 #[must_use]
 pub fn is_view_due(age_millis: u64, is_short: bool, share_nodes: &BTreeSet<NodeId>, nodes: &[NodeId]) -> bool {
     let life = if is_short { LACKING_VIEW_LIFE_MILLIS_MIN } else { LACKING_VIEW_LIFE_MILLIS };
     age_millis >= life && lacks_holders(share_nodes, nodes)
 }
 
-/// Whether any of the cluster's `nodes` is none of a view's holders.
+/// Returns true if any of the cluster's `nodes` holds no share according to a view.
 #[must_use]
 pub fn lacks_holders(share_nodes: &BTreeSet<NodeId>, nodes: &[NodeId]) -> bool {
     nodes.iter().any(|node| !share_nodes.contains(node))

@@ -44,7 +44,7 @@ impl XmlDocument<'_> {
     ///
     /// # Errors
     ///
-    /// [`DocumentError::Canonicalization`].
+    /// Fails if the canonicalization library rejects the element.
     pub fn canonicalize(&self, element: NodeId, method: Canonicalization) -> Result<Vec<u8>, DocumentError> {
         self.canonicalize_as(element, &method.into())
     }
@@ -53,7 +53,7 @@ impl XmlDocument<'_> {
     ///
     /// # Errors
     ///
-    /// [`DocumentError::Canonicalization`].
+    /// Fails if the canonicalization library rejects the element.
     pub fn canonicalize_as(&self, element: NodeId, form: &CanonicalForm) -> Result<Vec<u8>, DocumentError> {
         let mode = match (form.method, form.comments) {
             (Canonicalization::Inclusive, false) => C14nMode::Inclusive,

@@ -62,7 +62,7 @@ pub(crate) fn check_end(data: &[u8], kind: DocumentKind) -> Result<(), DataError
     }
     let last_landmark = lines.iter().rev().map(|line| number(line)).find(|it| [PATIENT, GROUP, DRUG].contains(it));
     if is_prescription && last_landmark.is_some_and(|landmark| landmark != DRUG) {
-        return cut_off("a drug (record 201) must follow");
+        return cut_off("the data must end with a drug (record 201)");
     }
     Ok(())
 }

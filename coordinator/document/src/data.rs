@@ -1,5 +1,4 @@
-//! Documents as clinics' and pharmacies' software has them at first: the data alone, a CSV, around which the service's
-//! XML is put.
+//! Validation of the CSV data that clinics' and pharmacies' software produces, and its wrapping in the service's XML.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -13,19 +12,19 @@ use super::xml::XmlDocument;
 /// Largest data in bytes. The longest prescriptions have some 20 KiB.
 pub const DATA_BYTES_MAX: usize = 1024 * 1024;
 
-/// Why the data of a document is refused: what the national service would refuse when the signed document is
-/// registered, and is known from public sources. The data is never corrected here: what is signed is what the software
-/// wrote.
+/// The reason why a document's data is refused. The checks cover what, according to public sources, the national
+/// service would reject when the signed document is registered. The data is never corrected, so that the signature
+/// covers exactly what the software wrote.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DataError {
     /// Nothing at all.
     #[error("it is empty")]
     Empty,
     /// Much more than a document has.
-    #[error("it has more than {DATA_BYTES_MAX} bytes")]
+    #[error("it is larger than {DATA_BYTES_MAX} bytes")]
     TooLarge,
     /// A whole document.
-    #[error("it is XML; hand it in as such")]
+    #[error("it is XML; submit it as an XML document")]
     Xml,
     /// The national service takes UTF-8 without a byte order mark.
     #[error("it is {found}; write it as UTF-8 without a byte order mark")]
@@ -34,13 +33,13 @@ pub enum DataError {
         found: &'static str,
     },
     /// The service's error EPSB0052E.
-    #[error("line {line} ends in CR LF or CR; end lines in LF alone")]
+    #[error("line {line} ends in CR LF or CR; end every line with LF only")]
     LineEnd {
         /// The first such line.
         line: usize,
     },
     /// Another first record than the kind has.
-    #[error("its first record is not {expected}: it is no {kind}")]
+    #[error("its first record is not {expected}, so it is not a {kind}")]
     FirstRecord {
         /// What it has to be.
         expected: &'static str,
@@ -48,7 +47,7 @@ pub enum DataError {
         kind: DocumentKind,
     },
     /// Cut off, or changed by a spreadsheet or a conversion.
-    #[error("line {line} is no record: a record is its number, a comma and more, in characters that can be shown")]
+    #[error("line {line} is not a record; a record is a number, a comma and its fields, in printable characters")]
     Record {
         /// The first such line.
         line: usize,
@@ -66,7 +65,7 @@ pub enum DataError {
 /// Checks the data of a document of this kind.
 ///
 /// # Errors
-/// The first [`DataError`].
+/// Returns the first defect found.
 pub fn check_data(data: &[u8], kind: DocumentKind) -> Result<(), DataError> {
     if data.is_empty() {
         return Err(DataError::Empty);
@@ -81,7 +80,7 @@ pub fn check_data(data: &[u8], kind: DocumentKind) -> Result<(), DataError> {
     let Ok(text) = std::str::from_utf8(data) else {
         check_last_character(data)?;
         let is_shift_jis = SHIFT_JIS.decode_without_bom_handling_and_without_replacement(data).is_some();
-        return Err(DataError::Encoding { found: if is_shift_jis { "Shift_JIS" } else { "not text in UTF-8" } });
+        return Err(DataError::Encoding { found: if is_shift_jis { "Shift_JIS" } else { "not UTF-8 text" } });
     };
     // Its other bytes are all letters of ASCII.
     if text.contains('\u{1b}') {
@@ -120,10 +119,11 @@ const fn first_record(kind: DocumentKind) -> &'static str {
     }
 }
 
-/// An unsigned prescription of this data, without an id: that, the national service gives the signed document.
+/// Wraps this data in an unsigned prescription. It has no id, which the national service assigns to the signed
+/// document.
 ///
 /// # Errors
-/// [`DataError`].
+/// Fails if the data is refused or visibly cut off.
 pub fn prescription_of_data(data: &[u8]) -> Result<String, DataError> {
     check_data(data, DocumentKind::Prescription)?;
     check_end(data, DocumentKind::Prescription)?;
@@ -196,7 +196,7 @@ mod tests {
             (marked.as_bytes(), encoding("UTF-8 with a byte order mark")),
             (&utf16, encoding("UTF-16LE")),
             (&shift_jis, encoding("Shift_JIS")),
-            (b"SJ1\n\xff\xfe\xfd", encoding("not text in UTF-8")),
+            (b"SJ1\n\xff\xfe\xfd", encoding("not UTF-8 text")),
             (b"SJ1\n1,\x1b$B;n83\x1b(B\n", encoding("ISO-2022-JP")),
             (windows.as_bytes(), Err(DataError::LineEnd { line: 1 })),
             (b"SJ1\n1,1\r2", Err(DataError::LineEnd { line: 2 })),

@@ -1,7 +1,7 @@
-//! Putting a signature into its document.
+//! Embedding of a signature in its document.
 //!
-//! Everything that could stand in the way is found by [`Embedding::new`] and [`Embedding::check`], before anybody is
-//! asked to sign. What is left for [`Embedding::signed`] cannot fail.
+//! [`Embedding::new`] and [`Embedding::check`] find every obstacle before any node is asked to sign, so that
+//! [`Embedding::signed`] cannot fail.
 
 use std::ops::Range;
 
@@ -173,8 +173,8 @@ const SIGNATURE_MARKUP_MAX: usize = 100;
 ///
 /// # Errors
 ///
-/// As [`Embedding::new`], and [`DocumentError::SignatureDoesNotFit`] when the result is not a document with one
-/// signature of this kind.
+/// Fails if the document cannot be signed, or with [`DocumentError::SignatureDoesNotFit`] if the result is not a
+/// document with one signature of this kind.
 pub fn embed(xml: &[u8], kind: DocumentKind, signature_element: &str) -> Result<String, DocumentError> {
     let embedding = Embedding::new(XmlDocument::parse(xml)?.text().to_owned(), kind)?;
     let signed = embedding.signed(signature_element);
@@ -220,7 +220,7 @@ fn gap_of_missing(document: &XmlDocument<'_>, place: SignaturePlace) -> Result<G
     let is_namesake =
         |node: &NodeId| document.tree().element(*node).is_some_and(|element| element.name.local_name == name);
     if let Some(found) = document.nodes().find(is_namesake) {
-        let advice = format!("it belongs to {}", path_text(path));
+        let advice = format!("it belongs at {}", path_text(path));
         return Err(DocumentError::Misplaced { found: document.path_of(found), advice });
     }
     let last = document.child_elements(parent).last().expect("the parent holds what is signed");
@@ -237,7 +237,7 @@ fn check_no_stray_signature(document: &XmlDocument<'_>, place: SignaturePlace) -
     let is_stray =
         |&node: &NodeId| document.is_signature(node) && (doctors.is_none() || document.tree().parent(node) != doctors);
     document.nodes().find(is_stray).map_or(Ok(()), |stray| {
-        let advice = "remove it before the document is signed".to_owned();
+        let advice = "remove it before signing the document".to_owned();
         Err(DocumentError::Misplaced { found: document.path_of(stray), advice })
     })
 }
@@ -256,18 +256,18 @@ fn check_result(
     let holder = document.element_at(place.holder_path())?;
     let mut children = document.child_elements(holder);
     let (Some(signature), None) = (children.next(), children.next()) else {
-        return Err(misfit("it is not one element"));
+        return Err(misfit("it is not a single element"));
     };
     if !document.is_named(signature, Some(uri::XMLDSIG), "Signature")
         || document.id(signature) != Some(kind.signature_id())
     {
-        return Err(misfit("it is not a Signature with the id of its kind"));
+        return Err(misfit("it is not a Signature element with the id that this kind of document needs"));
     }
     if document.tree().node_source(signature) != Some(signature_element) {
-        return Err(misfit("there is something beside it"));
+        return Err(misfit("other content surrounds it"));
     }
     if digest_of(&document, kind)? != digest {
-        return Err(misfit("it changes what is signed"));
+        return Err(misfit("it changes the signed content"));
     }
     Ok(())
 }

@@ -1,20 +1,20 @@
-//! What can be wrong with a document.
+//! Errors for refused documents.
 
 use warifu_protocol::{DocumentKind, ParseDocumentIdError};
 
 use super::data::DataError;
 
-/// Why a document is refused. Every variant is the sender's to correct.
+/// The reason why a document is refused. The sender must correct every one of these.
 #[derive(Debug, thiserror::Error)]
 pub enum DocumentError {
     /// The data around which the document is to be made.
-    #[error("the data of the document is refused: {0}")]
+    #[error("the document's data is refused: {0}")]
     Data(#[from] DataError),
     /// There is nothing in it.
     #[error("the document is empty")]
     Empty,
     /// It is larger than any document of the service.
-    #[error("the document has {bytes} bytes and may have {max}")]
+    #[error("the document has {bytes} bytes, but the limit is {max}")]
     TooLarge {
         /// Its length.
         bytes: usize,
@@ -28,13 +28,13 @@ pub enum DocumentError {
         detail: String,
     },
     /// It is of another version of XML, in which other characters are line breaks and namespaces can be taken back.
-    #[error("the document is XML {version}, only XML 1.0 is read")]
+    #[error("the document is XML {version}, but only XML 1.0 is supported")]
     XmlVersion {
         /// The version.
         version: String,
     },
     /// It holds more tags, attributes or namespaces than any document of the service.
-    #[error("the document has {count} {what} and may have {max}")]
+    #[error("the document has {count} {what}, but the limit is {max}")]
     TooMuchMarkup {
         /// What there is too much of.
         what: &'static str,
@@ -59,7 +59,7 @@ pub enum DocumentError {
         source: uppsala::XmlError,
     },
     /// A prefix that is bound to no namespace, which Namespaces in XML 1.0 section 2.2 forbids.
-    #[error("the document binds the prefix `{prefix}` to nothing; remove the declaration")]
+    #[error("the document binds the prefix `{prefix}` to an empty namespace; remove the declaration")]
     UnboundPrefix {
         /// The prefix.
         prefix: String,
@@ -71,7 +71,7 @@ pub enum DocumentError {
         place: String,
     },
     /// Two elements have one id, so a Reference could mean either.
-    #[error("the id `{id}` stands more than once")]
+    #[error("the id `{id}` appears more than once")]
     DuplicateId {
         /// The id.
         id: String,
@@ -81,8 +81,8 @@ pub enum DocumentError {
     UnknownKind,
     /// An element of the service's documents stands in a namespace, and they have none.
     #[error(
-        "the document is neither a prescription nor a dispensing of the service: its {path} is in the namespace `{namespace}`, and \
-         belongs in none; remove the xmlns"
+        "the document is neither a prescription nor a dispensing of the service: its {path} is in the namespace \
+         `{namespace}`, but must have no namespace; remove the xmlns attribute"
     )]
     Namespace {
         /// Path of the element.
@@ -105,7 +105,7 @@ pub enum DocumentError {
         path: String,
     },
     /// An element that must stand alone has a twin.
-    #[error("the document has more than one {path}; remove what does not belong there")]
+    #[error("the document has more than one {path}; remove the extra ones")]
     Ambiguous {
         /// Path of the element.
         path: String,
@@ -127,14 +127,14 @@ pub enum DocumentError {
     },
     /// The place of the signature is taken by one.
     #[error(
-        "the document is signed already: {path} holds a signature. Use it as it is, or sign the document as it was before"
+        "the document is already signed: {path} contains a signature. Use it as it is, or sign the unsigned original"
     )]
     AlreadySigned {
         /// Path of the element that holds the signature.
         path: String,
     },
     /// The place of the signature holds something else.
-    #[error("{path} is the place of the signature and must be empty, but holds {found}; remove that")]
+    #[error("{path} receives the signature and must be empty, but contains {found}; remove the content")]
     PlaceTaken {
         /// Path of the element.
         path: String,
@@ -142,7 +142,7 @@ pub enum DocumentError {
         found: String,
     },
     /// The place of the signature, or a signature, stands where the format has none.
-    #[error("{found} stands where the format has none; {advice}")]
+    #[error("{found} is not allowed at this position; {advice}")]
     Misplaced {
         /// Path of the element.
         found: String,
@@ -150,7 +150,7 @@ pub enum DocumentError {
         advice: String,
     },
     /// An element has the id that the signature is to have.
-    #[error("{path} has the id `{id}`, which its signature needs; remove the attribute")]
+    #[error("{path} has the id `{id}`, which is reserved for the signature; remove the attribute")]
     IdTaken {
         /// Path of the element.
         path: String,
@@ -158,7 +158,7 @@ pub enum DocumentError {
         id: &'static str,
     },
     /// The document's identifier is empty, too long or holds unusual characters.
-    #[error("{path} must have as its Value an identifier of the document")]
+    #[error("the Value of {path} must be a valid document identifier")]
     BadDocumentId {
         /// Path of the element.
         path: String,
@@ -181,8 +181,8 @@ pub enum DocumentError {
 }
 
 impl DocumentError {
-    /// Whether the document is merely written in a way that is not read here. Other software may read it, and find its
-    /// signatures valid.
+    /// Returns true if the document merely uses a form that is not supported here. Other software may read it and find
+    /// its signatures valid.
     #[must_use]
     pub const fn is_form(&self) -> bool {
         matches!(

@@ -1,4 +1,4 @@
-//! The XML of the e-prescription service: reading it safely, finding what is signed, and putting a signature in.
+//! The XML of the e-prescription service: safe parsing, finding the signed element, and embedding a signature.
 //!
 //! A signature covers exactly one element, found by its place and not only by its id, so that no document can be
 //! arranged to show one element and have another one signed.

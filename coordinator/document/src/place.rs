@@ -1,4 +1,4 @@
-//! Where signatures stand and what they cover.
+//! The positions of signatures in a document, and the elements that they cover.
 
 use uppsala::{NodeId, NodeKind};
 use warifu_protocol::{DocumentId, DocumentKind};
@@ -119,7 +119,7 @@ impl XmlDocument<'_> {
     ///
     /// # Errors
     ///
-    /// As [`kind`](Self::kind), and [`DocumentError::WrongKind`].
+    /// Fails if the document has no single kind, or with [`DocumentError::WrongKind`] if it has the other one.
     pub fn expect_kind(&self, expected: DocumentKind) -> Result<(), DocumentError> {
         let found = self.kind()?;
         if found == expected { Ok(()) } else { Err(DocumentError::WrongKind { expected, found }) }

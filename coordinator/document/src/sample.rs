@@ -1,4 +1,4 @@
-//! Documents for trials and tests, of the shape that the service uses and about nobody.
+//! Fictitious documents for trials and tests, in the service's format.
 
 use warifu_protocol::{DocumentId, DocumentKind};
 
@@ -7,8 +7,8 @@ use super::embed::Gap;
 use super::error::DocumentError;
 use super::xml::XmlDocument;
 
-/// An unsigned prescription as a clinic's software makes it, without an id: that, the national service gives the signed
-/// document.
+/// Returns an unsigned prescription as a clinic's software produces it. It has no id, which the national service
+/// assigns to the signed document.
 #[must_use]
 pub fn new_prescription() -> String {
     prescription_around(PRESCRIPTION_CSV.as_bytes(), "")

@@ -1,4 +1,4 @@
-//! Files of documents as people and programs save them, read as UTF-8.
+//! Conversion of document files from their stored encoding to UTF-8.
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -32,7 +32,7 @@ pub fn to_utf8(file: &[u8]) -> Result<Cow<'_, str>, DocumentError> {
         (Some(_), _) | (None, None) => None,
         (None, Some(name)) => {
             let encoding = Encoding::for_label(name.as_bytes())
-                .ok_or_else(|| not_utf8(format!("it declares the encoding {name}, which is not known")))?;
+                .ok_or_else(|| not_utf8(format!("it declares the unknown encoding {name}")))?;
             // What can be read as far as its declaration is no UTF-16. Programs that write into a string declare it all
             // the same.
             (encoding != UTF_16LE && encoding != UTF_16BE).then_some((encoding, name))
@@ -60,12 +60,12 @@ pub fn to_utf8(file: &[u8]) -> Result<Cow<'_, str>, DocumentError> {
 
 /// The bytes as text.
 pub(super) fn checked_utf8(bytes: &[u8]) -> Result<&str, DocumentError> {
-    std::str::from_utf8(bytes).map_err(|error| not_utf8(format!("invalid bytes after {}", error.valid_up_to())))
+    std::str::from_utf8(bytes).map_err(|error| not_utf8(format!("invalid bytes at offset {}", error.valid_up_to())))
 }
 
 fn decode<'a>(file: &'a [u8], encoding: &'static Encoding, name: &str) -> Result<Cow<'a, str>, DocumentError> {
     let (text, is_wrong) = encoding.decode_with_bom_removal(file);
-    if is_wrong { Err(not_utf8(format!("it is marked as {name} and has other bytes"))) } else { Ok(text) }
+    if is_wrong { Err(not_utf8(format!("it is marked as {name}, but its bytes are not valid in that encoding"))) } else { Ok(text) }
 }
 
 /// The encoding that the declaration of a file names, if the file can be read so far.

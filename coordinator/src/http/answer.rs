@@ -1,4 +1,4 @@
-//! Problem documents as answers.
+//! Problem documents as HTTP responses.
 
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
@@ -7,8 +7,8 @@ use http::{HeaderValue, StatusCode};
 use warifu_api::{PROBLEM_CONTENT_TYPE, Problem};
 use warifu_protocol::Fault;
 
-/// A problem that becomes an answer. The problem also travels in the answer's extensions, where [`super::trace`] adds
-/// the request's id.
+/// A problem that converts to a response. It is also stored in the response's extensions, where [`super::trace`] adds
+/// the request id.
 #[derive(Debug, Clone)]
 pub(crate) struct ProblemAnswer(pub(crate) Problem);
 
@@ -21,7 +21,7 @@ impl From<Problem> for ProblemAnswer {
 impl IntoResponse for ProblemAnswer {
     fn into_response(self) -> Response {
         let Self(mut problem) = self;
-        // Whoever is to come again is always told when.
+        // A client that should retry is always told when.
         if matches!(problem.status, 429 | 503) {
             problem.retry_after_seconds.get_or_insert(1);
         }
@@ -36,12 +36,12 @@ impl IntoResponse for ProblemAnswer {
     }
 }
 
-/// The body of a problem's answer.
+/// Serializes a problem as a response body.
 pub(super) fn document(problem: &Problem) -> Body {
     serde_json::to_vec(problem).expect("problems serialize to JSON").into()
 }
 
-/// What a caller is told whose request cannot be read.
+/// Returns the problem for a request that cannot be parsed.
 pub(super) fn malformed(detail: impl Into<String>) -> Problem {
     Problem::new(400, "malformed", Fault::Request, detail)
 }

@@ -1,4 +1,4 @@
-//! What handlers share.
+//! State shared by all handlers.
 
 use std::num::NonZeroU32;
 use std::sync::Arc;
@@ -52,7 +52,7 @@ impl App {
         }
     }
 
-    /// Counts a call of a client.
+    /// Counts a request against the client's rate limit.
     pub(crate) fn check_rate(&self, client: &Name) -> Result<(), Problem> {
         self.rates.check_key(client).map_err(|not_until| {
             let wait = not_until.wait_time_from(governor::clock::DefaultClock::default().now());
@@ -61,7 +61,7 @@ impl App {
                 429,
                 "rate-limited",
                 Fault::Request,
-                "this client calls more often than it may; wait as long as `retry-after` says",
+                "this client exceeded its rate limit; wait for the time in `retry-after`",
             )
             .retry_after(seconds)
         })
@@ -71,12 +71,12 @@ impl App {
         self.local.lock().is_stopping = true;
     }
 
-    /// Notes the certificates that new connections are shown.
+    /// Records the certificate chain that new connections receive.
     pub(crate) fn set_https_chain(&self, chain: Vec<Validity>) {
         self.local.lock().https = chain;
     }
 
-    /// What a document and a login would meet through this coordinator now.
+    /// Returns the current readiness for signing and logins.
     pub(crate) fn readiness(&self) -> Readiness {
         let local = self.local.lock().clone();
         self.nodes.readiness(&local)
@@ -92,7 +92,7 @@ impl App {
                 (no_signature, "signing is not possible", "signing is possible"),
                 (no_login, "logins are not possible", "logins are possible"),
                 (refused_to_some, "some holders are refused", "no holders are refused any more"),
-                (warnings, "attention is needed", "no warnings are left"),
+                (warnings, "the cluster has warnings", "all warnings have cleared"),
             ];
             for ((findings, present, absent), logged) in kinds.into_iter().zip(&mut logged) {
                 match (std::mem::replace(logged, findings.len()) != findings.len(), findings.is_empty()) {

@@ -1,4 +1,4 @@
-//! Bodies of calls, received within bounds of size, time and memory.
+//! Request bodies, read within limits on size, time and memory.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use super::app::App;
 use super::clients::Client;
 use crate::limits::{BODY_PART_BYTES, CLIENT_BODY_DEADLINE, PARTS_PER_BODY};
 
-/// A request whose body has not been read, to be read once it is known who calls.
+/// A request whose body is read only after the client is authorized.
 pub(crate) struct Unread(Request);
 
 /// A body that was read. It counts as memory in use until its permits are dropped.
@@ -42,7 +42,7 @@ impl Unread {
         let Received { value, permits } = self.bytes(app, client, "application/json").await?;
         let value = serde_json::from_slice(&value).or_else(|_| serde_json::from_slice(&with_plain_numbers(&value)));
         let value = value.map_err(|error| {
-            Problem::new(400, "malformed", Fault::Request, format!("the body is not what this call takes: {error}"))
+            Problem::new(400, "malformed", Fault::Request, format!("the request body is invalid: {error}"))
         })?;
         Ok(Received { value, permits })
     }
@@ -58,7 +58,7 @@ impl Unread {
         let given = request.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
         let is_wanted = given.split(';').next().is_some_and(|essence| essence.trim().eq_ignore_ascii_case(media_type));
         if !is_wanted {
-            let detail = format!("the body must be {media_type}, and the header `content-type` must say so");
+            let detail = format!("the request body must be {media_type}, and the `content-type` header must declare it");
             return Err(Problem::new(415, "media-type", Fault::Request, detail));
         }
         let announced =
@@ -68,7 +68,7 @@ impl Unread {
         }
         let bytes_max = announced.unwrap_or(BODY_BYTES_MAX);
         let receive = async {
-            // What a body counts as is known when its turn has come: the window may have closed meanwhile.
+            // Compute the body's weight only after it has a permit, since the window may have shrunk meanwhile.
             let mut own = permit(&client.bodies, PARTS_PER_BODY).await;
             let parts = parts_of(announced).max(client.window.parts_min());
             drop(own.split(PARTS_PER_BODY - parts));
@@ -77,7 +77,8 @@ impl Unread {
         };
         timeout(CLIENT_BODY_DEADLINE, receive).await.unwrap_or_else(|_| {
             let detail = format!(
-                "the body did not arrive within {CLIENT_BODY_DEADLINE:?}; send the same again, in smaller parts if the line is slow"
+                "the request body did not arrive within {CLIENT_BODY_DEADLINE:?}; send it again, in smaller requests \
+                 if the link is slow"
             );
             Err(Problem::new(408, "body-too-slow", Fault::Request, detail))
         })
@@ -92,7 +93,7 @@ fn with_plain_numbers(json: &[u8]) -> Vec<u8> {
         rest = after;
         match byte {
             b'"' => is_text = !is_text,
-            // What is escaped ends no text.
+            // An escaped character does not end the string.
             b'\\' if is_text => {
                 plain.push(*byte);
                 let Some((escaped, after)) = rest.split_first() else { break };
@@ -115,7 +116,7 @@ fn with_plain_numbers(json: &[u8]) -> Vec<u8> {
     plain
 }
 
-/// What a body counts as. One that does not announce its size may be of the largest.
+/// Returns a body's weight. A body of unknown size counts as the largest.
 fn parts_of(announced: Option<usize>) -> usize {
     announced.unwrap_or(BODY_BYTES_MAX).div_ceil(BODY_PART_BYTES).clamp(1, PARTS_PER_BODY)
 }
@@ -125,13 +126,13 @@ async fn permit(semaphore: &Arc<Semaphore>, parts: usize) -> OwnedSemaphorePermi
     Arc::clone(semaphore).acquire_many_owned(parts).await.expect("the semaphore is never closed")
 }
 
-/// Reads no more than room was taken for.
+/// Reads at most the bytes that were reserved.
 async fn read(body: Body, bytes_max: usize) -> Result<Bytes, Problem> {
     let mut stream = body.into_data_stream();
     let mut kept = BytesMut::new();
     while let Some(chunk) = stream.next().await {
         let chunk = chunk
-            .map_err(|error| Problem::new(400, "malformed", Fault::Request, format!("the body broke off: {error}")))?;
+            .map_err(|error| Problem::new(400, "malformed", Fault::Request, format!("the request body is incomplete: {error}")))?;
         if kept.len() + chunk.len() > bytes_max {
             return Err(too_large());
         }
@@ -145,7 +146,7 @@ fn too_large() -> Problem {
         413,
         "body-too-large",
         Fault::Request,
-        format!("a body may have {BODY_BYTES_MAX} bytes; send fewer documents in one call"),
+        format!("the request body exceeds {BODY_BYTES_MAX} bytes; send fewer documents in one request"),
     )
 }
 

@@ -1,15 +1,15 @@
-//! How many small calls of one client are worked on at once.
+//! Adaptive limit on the concurrent small requests of one client.
 //!
-//! Many at once make batches, which cost the sites less. But when the sites are overloaded, many at once all miss their
-//! deadline, and nothing is signed. So the window opens slowly while documents are quick and closes fast when they are
-//! not; further calls wait before their time begins to run.
+//! Concurrent requests form batches, which cost the nodes less. But when the nodes are overloaded, all concurrent
+//! requests miss their deadline and nothing is signed. So the window grows slowly while documents are fast, and shrinks
+//! quickly when they are slow. Further requests wait before their deadline starts.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use crate::limits::{BODIES_PER_CLIENT_MAX, PARTS_PER_BODY};
 
-/// A document that takes longer halves the window: before second sets of signers add to the load.
+/// A slower document halves the window, before hedged signer sets add to the load.
 const SLOW: Duration = Duration::from_millis(400);
 /// The parts of all bodies that a client may have.
 const PARTS: usize = BODIES_PER_CLIENT_MAX * PARTS_PER_BODY;
@@ -23,7 +23,7 @@ impl CallWindow {
         Self(AtomicUsize::new(PARTS))
     }
 
-    /// A document of the client was signed, or given up, after so long.
+    /// Records how long a document took to be signed or to fail.
     pub(super) fn document_took(&self, time: Duration) {
         let next = |calls: usize| if time > SLOW { calls / 2 } else { calls + 1 };
         self.0.update(Ordering::Relaxed, Ordering::Relaxed, |calls| next(calls).clamp(BODIES_PER_CLIENT_MAX, PARTS));

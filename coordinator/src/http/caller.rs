@@ -1,4 +1,4 @@
-//! Who calls, and whether it may.
+//! Authentication and authorization of clients.
 
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ pub(crate) trait Serves {
 pub(crate) struct Platform;
 /// The CA.
 pub(crate) struct Authority;
-/// Whoever may read the registry.
+/// The roles that may read the registry.
 pub(crate) struct Reader;
 /// Every client.
 pub(crate) struct Anyone;
@@ -43,8 +43,8 @@ impl Serves for Anyone {
         &[ClientRole::Platform, ClientRole::Ca, ClientRole::Operations, ClientRole::Auditor];
 }
 
-/// A client with a role that the handler serves and calls left in its rate. As the first argument of a handler it is
-/// checked before any body is read.
+/// A client that has a role which the handler serves and is within its rate limit. As a handler's first argument it is
+/// checked before the body is read.
 pub(crate) struct Caller<R> {
     pub(crate) client: Arc<Client>,
     role: PhantomData<fn() -> R>,
@@ -60,7 +60,8 @@ impl<R: Serves> FromRequestParts<Arc<App>> for Caller<R> {
         if !R::ROLES.contains(&client.role) {
             let roles = R::ROLES.iter().map(|role| role.word()).collect::<Vec<_>>().join(", ");
             let detail = format!(
-                "client {} has the role {}, and this call is for {roles}: call with the certificate of such a client",
+                "client {} has the role {}, but this request needs one of: {roles}; use the certificate of a client \
+                 with such a role",
                 client.name,
                 client.role.word()
             );
@@ -70,7 +71,7 @@ impl<R: Serves> FromRequestParts<Arc<App>> for Caller<R> {
     }
 }
 
-/// The TLS handshake has admitted only configured keys; that it did is looked up and not assumed.
+/// Looks the client's key up again, rather than relying on the check in the TLS handshake.
 fn identify(parts: &Parts, app: &App) -> Result<Arc<Client>, Problem> {
     parts
         .extensions
@@ -82,7 +83,7 @@ fn identify(parts: &Parts, app: &App) -> Result<Arc<Client>, Problem> {
                 401,
                 "unauthenticated",
                 Fault::Request,
-                "connect with the certificate of a client that the coordinator's configuration names",
+                "connect with the certificate of a client that is listed in the coordinator's configuration",
             )
         })
 }

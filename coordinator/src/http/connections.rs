@@ -1,6 +1,6 @@
-//! How many connections may be open, and for how long without a request: long while there is room, so that none is
-//! closed while a request is sent on it, and briefly when others need the room. A request that has begun has to get on
-//! in any case.
+//! Limits on the number of connections and on their idle time. The idle timeout is long while there are free slots, so
+//! that no connection is closed just as a request is sent, and short when slots are scarce. A request that has begun
+//! must always make progress.
 
 use std::io;
 use std::pin::Pin;
@@ -27,7 +27,7 @@ pub(crate) struct LimitConnections<A> {
     room: Room,
 }
 
-/// Free places for connections.
+/// Free connection slots.
 #[derive(Clone, Debug)]
 struct Room {
     free: Arc<Semaphore>,
@@ -66,7 +66,7 @@ where
     }
 }
 
-/// What the service of a connection tells its stream.
+/// Request counts that a connection's service shares with its stream.
 #[derive(Debug, Default)]
 struct Requests {
     /// Requests of which the head has arrived.
@@ -75,7 +75,7 @@ struct Requests {
     open: AtomicU64,
 }
 
-/// A request that is not over: it is being answered, or the rest of its body is read.
+/// A request in progress: it is being handled, or the rest of its body is being read.
 #[derive(Debug)]
 pub(super) struct Turn(Arc<Requests>);
 
@@ -121,7 +121,7 @@ where
     }
 }
 
-/// A connection's stream, which ends when nothing has come for too long and nothing is due from here.
+/// A connection's stream, which closes when it has been idle for too long.
 #[derive(Debug)]
 pub(crate) struct Kept<S> {
     stream: S,
@@ -134,7 +134,7 @@ pub(crate) struct Kept<S> {
     idle: Option<Idle>,
 }
 
-/// Since when nothing has happened, and when it is looked again whether that is too long.
+/// The start of an idle period, and the timer for the next check.
 #[derive(Debug)]
 struct Idle {
     since: Instant,
@@ -183,7 +183,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Kept<S> {
         let this = self.get_mut();
         let written = Pin::new(&mut this.stream).poll_write(context, bytes);
         if written.is_ready() {
-            // Whoever reads a long answer slowly is not idle.
+            // A client that reads a long response slowly is not idle.
             this.idle = None;
         }
         written

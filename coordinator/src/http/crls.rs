@@ -1,4 +1,4 @@
-//! Sets of CRLs on their way to the log, and what the active ones cover.
+//! Handlers that upload CRL sets and list the scopes of active CRLs.
 
 use std::sync::Arc;
 
@@ -16,8 +16,8 @@ use super::caller::{Authority, Caller, Reader};
 use super::orders::parse_id;
 use crate::signing::read_problem;
 
-/// Brings a piece of the set of CRLs that an applied order announced into the log. Each CRL becomes active by itself,
-/// with the piece that completes it.
+/// Uploads a piece of the CRL set that an applied order announced. Each CRL becomes active as soon as the piece that
+/// completes it is applied.
 #[utoipa::path(post, path = "/v1/crls/{order}/pieces/{piece}", tag = "ca", params(("order" = OrderId, Path), ("piece" = u32, Path)),
     request_body(content = warifu_api::schema::Binary, content_type = "application/octet-stream"),
     responses((status = 200, body = CrlPieceAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
@@ -28,11 +28,11 @@ pub(super) async fn upload_crl_piece(
     body: Unread,
 ) -> Result<Json<CrlPieceAnswer>, ProblemAnswer> {
     let order: OrderId = parse_id(&order)?;
-    let index: u32 = piece.parse().map_err(|_| malformed(format!("the number of a piece is 0 to {}", u32::MAX)))?;
+    let index: u32 = piece.parse().map_err(|_| malformed(format!("the piece number must be 0 to {}", u32::MAX)))?;
     let Received { value: bytes, .. } = body.bytes(&app, &caller.client, "application/octet-stream").await?;
     if bytes.is_empty() || bytes.len() > CRL_SET_PIECE_BYTES {
         return Err(malformed(format!(
-            "a piece of a set of CRLs has 1 to {CRL_SET_PIECE_BYTES} bytes, not {}",
+            "a piece of a CRL set must have 1 to {CRL_SET_PIECE_BYTES} bytes, not {}",
             bytes.len()
         ))
         .into());
@@ -51,7 +51,7 @@ pub(super) async fn upload_crl_piece(
         Ok(Applied::CrlExpected { next, .. }) => answer(Some(next), 0),
         Ok(_) => answer(None, 1),
         Err(Refusal::CrlChunkUnexpected { next: Some(next), .. }) if next > index => taken_before(Some(next)),
-        // A first try of the last piece was applied, though nobody said so.
+        // An earlier attempt applied the last piece, but its response was lost.
         Err(Refusal::CrlChunkUnexpected { next: None, .. }) if proposed.after_unknown => taken_before(None),
         Err(refusal) => return Err(Problem::from(&refusal).into()),
     };
@@ -61,7 +61,7 @@ pub(super) async fn upload_crl_piece(
     Ok(Json(answer))
 }
 
-/// A page of the active CRLs with what each covers.
+/// Returns a page of the active CRLs with their scopes.
 #[utoipa::path(get, path = "/v1/crls/details", tag = "registry", params(("after" = Option<String>, Query, pattern = "^[0-9a-f]{128}$")),
     responses((status = 200, body = CrlDetailsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn crl_details(
@@ -71,7 +71,7 @@ pub(super) async fn crl_details(
 ) -> Result<Json<CrlDetailsAnswer>, ProblemAnswer> {
     let Query(CrlDetailsQuery { after }) = query.map_err(|error| malformed(error.body_text()))?;
     let after = after
-        .map(|after| read_place(&after).ok_or_else(|| malformed("`after` is `next` of the page before")))
+        .map(|after| read_place(&after).ok_or_else(|| malformed("`after` must be the `next` value of the previous page")))
         .transpose()?;
     let crls = match app.nodes.read(&Read::CrlsAfter(after)).await.map_err(|error| read_problem(&error))? {
         Some(View::CrlsAfter(crls)) => crls,

@@ -1,4 +1,4 @@
-//! Keys that the officers' tool cuts into shares, on their way to the sites.
+//! Handlers that deliver the shares of dealt keys to the nodes.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use super::body::{Received, Unread};
 use super::caller::{Authority, Caller};
 use super::orders::parse_id;
 
-/// Where a dealing stands: the sites' keys for its packets, and how far each key is.
+/// Returns the progress of a dealing: the nodes' public keys for its packets, and the state of each key.
 #[utoipa::path(get, path = "/v1/dealings/{order}", tag = "ca", params(("order" = OrderId, Path)),
     responses((status = 200, body = DealingAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn dealing(
@@ -27,7 +27,8 @@ pub(super) async fn dealing(
     Ok(Json(DealingAnswer { dealing: app.nodes.dealing(order).await? }))
 }
 
-/// Deals one key: it is in use when this is answered. The sites verify everything; nothing is kept here.
+/// Deals one key, which is in use when the request succeeds. The nodes verify everything, and the coordinator stores
+/// nothing.
 #[utoipa::path(post, path = "/v1/dealings/{order}", tag = "ca", params(("order" = OrderId, Path)), request_body = DealKeyBody,
     responses((status = 200, body = DealKeyAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn deal_key(
@@ -41,13 +42,13 @@ pub(super) async fn deal_key(
     let credential = body.credential;
     let mut recipients = BTreeSet::new();
     if body.packets.is_empty() || !body.packets.iter().all(|packet| recipients.insert(packet.node)) {
-        return Err(malformed("one packet or more, at most one for each node").into());
+        return Err(malformed("the request must have at least one packet, and at most one for each node").into());
     }
     if body.packets.iter().any(|packet| packet.order != order || packet.credential != credential) {
-        return Err(malformed("a packet is of another order or credential than the call names").into());
+        return Err(malformed("a packet belongs to a different order or credential than the request").into());
     }
     if body.packets.iter().any(|packet| packet.sealed.len() > KEY_PACKET_BYTES_MAX) {
-        return Err(malformed("a packet is larger than a packet can be").into());
+        return Err(malformed("a packet exceeds the size limit").into());
     }
     app.nodes.deal_key(order, body).await?;
     Ok(Json(DealKeyAnswer { credential }))

@@ -1,4 +1,4 @@
-//! The interface's description: what utoipa makes of the types, and what generators of clients want beside it.
+//! The OpenAPI description: utoipa's output, adjusted for client generators.
 
 use std::collections::BTreeMap;
 
@@ -13,14 +13,13 @@ use warifu_protocol::limits::{
 };
 use warifu_protocol::{Note, SubjectFields};
 
-/// Adds what is the same for every operation: the header that asks for a version, and what an answer is, which OpenAPI
-/// wants to be said.
+/// Adds the parts common to all operations: the version header, and the response descriptions that OpenAPI requires.
 pub(super) fn complete(description: &mut utoipa::openapi::OpenApi) {
     let number = ObjectBuilder::new().schema_type(Type::Integer).minimum(Some(1)).build();
     let version = ParameterBuilder::new()
         .name(API_VERSION_HEADER)
         .parameter_in(ParameterIn::Header)
-        .description(Some("The version of the interface that the caller knows; 1 if it is left out."))
+        .description(Some("The newest interface version that the client supports. The default is 1."))
         .schema(Some(number))
         .build();
     if let Some(components) = &mut description.components {
@@ -37,7 +36,7 @@ pub(super) fn complete(description: &mut utoipa::openapi::OpenApi) {
                     && response.description.is_empty()
                 {
                     response.description =
-                        if status == "default" { "What is wrong, and what to do." } else { "It is done." }.to_owned();
+                        if status == "default" { "A problem document with the cause and what to do." } else { "The request succeeded." }.to_owned();
                 }
             }
         }
@@ -48,8 +47,8 @@ fn schema_of(parameter: &mut RefOr<Parameter>) -> Option<&mut RefOr<Schema>> {
     if let RefOr::T(parameter) = parameter { parameter.schema.as_mut() } else { None }
 }
 
-/// Gives what an alternative has inside a name of its own. Generators of clients make a type of it, and some drop the
-/// whole for want of a name. An alternative that is one word with something inside has nothing beside it.
+/// Names the content of each enum variant. Client generators turn it into a type, and some drop the whole enum if it
+/// has no name. A variant that is a single key with content allows no other keys.
 fn name_alternatives(schemas: &mut BTreeMap<String, RefOr<Schema>>) {
     let mut named = BTreeMap::new();
     for (name, schema) in schemas.iter_mut() {
@@ -71,7 +70,7 @@ fn name_alternatives(schemas: &mut BTreeMap<String, RefOr<Schema>>) {
             if let RefOr::T(Schema::Object(object)) = inside
                 && !object.properties.is_empty()
             {
-                // What is given may get more fields one day; what is taken has no others.
+                // Responses may gain fields; requests allow no others.
                 if is_taken {
                     close(object);
                 }
@@ -96,8 +95,8 @@ fn say_plainly(schema: &mut RefOr<Schema>) {
     }
 }
 
-/// Numbers here have no sign, which the known formats give them; and generators do not read that a tuple ends with
-/// `false`.
+/// Marks integers as unsigned, since the standard formats are signed, and rewrites tuples, since generators do not
+/// understand `items: false`.
 fn say_all_plainly(schema: &mut Schema) {
     let description = match schema {
         Schema::Object(object) => &mut object.description,
@@ -140,7 +139,7 @@ fn say_all_plainly(schema: &mut Schema) {
     }
 }
 
-/// A comment of the sources for those who do not have them: of a link its last name, and of a bound its value.
+/// Rewrites a doc comment for readers without the source: a link becomes its last name, and a limit becomes its value.
 fn without_links(comment: &str) -> String {
     let mut parts = comment.split("[`");
     let mut text = parts.next().unwrap_or_default().to_owned();

@@ -1,8 +1,8 @@
-//! How a platform finds the credentials of those who sign at its facilities.
+//! Handlers with which a platform finds the credentials of holders at its facilities.
 //!
-//! Whose platform sees a credential, its holder decides by logging in: from then on the facility's platform finds it by
-//! the holder's identifier. Before, and elsewhere, it takes the certificate of a bound card, which a reader gives
-//! without a PIN.
+//! A holder makes a credential visible to a platform by logging in at one of its facilities. From then on the platform
+//! can find it by the holder's identifier. Otherwise the platform needs the certificate of a bound card, which a reader
+//! returns without a PIN.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use super::caller::{Caller, Platform};
 use crate::clock::wall_now;
 use crate::signing::read_problem;
 
-/// The credential that a card opens sessions for, whose certificate the caller shows. It needs no PIN.
+/// Finds the credential that a card opens sessions for, from the card's certificate. No PIN is needed.
 #[utoipa::path(post, path = "/v1/credentials/by-card", tag = "platform", request_body = CardShown,
     responses((status = 200, body = HolderCredential), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn credential_by_card(
@@ -39,11 +39,12 @@ pub(super) async fn credential_by_card(
             return Ok(Json(seen(view.credential, version)));
         }
     }
-    let detail = "this card opens sessions for no credential: use another card of the holder, or have the CA's desk bind this one";
+    let detail = "this card is not bound to any credential; use another card of the holder, or ask the CA's desk to bind this \
+         one";
     Err(Problem::new(404, "card-unknown", Fault::Card, detail).into())
 }
 
-/// The credential of a holder who has logged in at one of the caller's facilities within a year.
+/// Returns the credential of a holder who has logged in at one of the client's facilities within the last year.
 #[utoipa::path(get, path = "/v1/holders/{holder}/credential", tag = "platform", params(("holder" = Name, Path)),
     responses((status = 200, body = HolderCredential), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn credential_of_holder(
@@ -61,7 +62,8 @@ pub(super) async fn credential_of_holder(
         Some(view) => Ok(Json(seen(view.credential, version))),
         None => {
             let detail = format!(
-                "no holder {holder} has logged in at a facility of this client within a year: ask by the holder's card, or correct the identifier"
+                "no holder {holder} has logged in at a facility of this client within the last year; look the \
+                 credential up by the holder's card, or correct the identifier"
             );
             Err(Problem::new(404, "holder-unknown", Fault::Request, detail).into())
         }
@@ -79,8 +81,8 @@ fn parse(der: &[u8]) -> Result<Certificate, Problem> {
     Certificate::parse(der).map_err(|error| Problem::from(&Refusal::CardRefused { reason: error.to_string() }))
 }
 
-/// What the registry may know the card by: one digest for each CA that it may be of, since generations of a CA share a
-/// name.
+/// Returns the digests under which the registry may know the card: one for each possible issuer, since generations of a
+/// CA share a name.
 fn digests(app: &App, card: &Certificate, shown: &CardShown) -> Result<Vec<Sha256>, Problem> {
     if shown.intermediates.len() > INTERMEDIATES_MAX {
         let (what, limit) = ("intermediate certificates".to_owned(), INTERMEDIATES_MAX as u64);
@@ -92,7 +94,7 @@ fn digests(app: &App, card: &Certificate, shown: &CardShown) -> Result<Vec<Sha25
         .extend(cluster.anchors.iter().filter_map(|entry| Certificate::parse(entry.certificate.as_slice()).ok()));
     let issuers = named_issuers(card, &authorities);
     if issuers.is_empty() {
-        let reason = format!("no CA that the cluster knows is called `{}`, as its issuer is", card.issuer());
+        let reason = format!("its issuer `{}` is not a CA that the cluster knows", card.issuer());
         return Err(Problem::from(&Refusal::CardRefused { reason }));
     }
     Ok(issuers.into_iter().map(|issuer| serial_digest(issuer, card.serial())).collect())

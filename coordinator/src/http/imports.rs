@@ -1,4 +1,4 @@
-//! Packets of imports, on their way from the officer's tool to the nodes.
+//! Handler that delivers import packets from an officer to the nodes.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use super::body::{Received, Unread};
 use super::caller::{Authority, Caller};
 use super::orders::parse_id;
 
-/// Brings the packets of an applied import to the nodes. The nodes verify them; nothing of them is kept here.
+/// Delivers the packets of an applied import to the nodes. The nodes verify them, and the coordinator stores nothing.
 #[utoipa::path(post, path = "/v1/imports/{order}", tag = "ca", params(("order" = OrderId, Path)), request_body = PacketsBody,
     responses((status = 200, body = PacketsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn bring_packets(
@@ -28,13 +28,13 @@ pub(super) async fn bring_packets(
     let Received { value: PacketsBody { packets }, .. } = body.json(&app, &caller.client).await?;
     let mut recipients = BTreeSet::new();
     if packets.is_empty() || !packets.iter().all(|packet| recipients.insert(packet.node)) {
-        return Err(malformed("one packet or more, at most one for each node").into());
+        return Err(malformed("the request must have at least one packet, and at most one for each node").into());
     }
     if packets.iter().any(|packet| packet.order != order) {
-        return Err(malformed("a packet is of another order than the path names").into());
+        return Err(malformed("a packet belongs to a different order than the one in the path").into());
     }
     if packets.iter().any(|packet| packet.sealed.len() > IMPORT_PACKET_BYTES_MAX) {
-        return Err(malformed("a packet is larger than a packet can be").into());
+        return Err(malformed("a packet exceeds the size limit").into());
     }
     Ok(Json(PacketsAnswer { deliveries: app.nodes.bring_packets(packets).await }))
 }

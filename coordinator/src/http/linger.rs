@@ -1,5 +1,5 @@
-//! Connections are closed in a way that lets callers read the last answer: what they still send is read and dropped for
-//! a while, since the system would answer it with a reset.
+//! Lingering close, which lets clients read the last response. Data that they still send is discarded for a while,
+//! because the kernel would otherwise reset the connection.
 
 use std::future::{Ready, ready};
 use std::io;
@@ -37,7 +37,7 @@ impl<S> Accept<TcpStream, S> for LingerWhenClosed {
     type Future = Ready<io::Result<(Lingering, S)>>;
 
     fn accept(&self, stream: TcpStream, service: S) -> Self::Future {
-        // The end of an answer does not wait for the caller's word on its beginning.
+        // Disable Nagle's algorithm, so that the end of a response does not wait for an ACK of its beginning.
         let nodelay = stream.set_nodelay(true);
         ready(nodelay.map(|()| (Lingering { stream: Some(stream), on_drop: self.clone() }, service)))
     }

@@ -1,4 +1,4 @@
-//! What is offered over HTTP, and to whom.
+//! The HTTP interface: routes, handlers and access control.
 
 mod answer;
 mod app;

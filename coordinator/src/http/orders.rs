@@ -1,4 +1,4 @@
-//! What the CA brings: orders and CRLs.
+//! Handlers for the CA's orders and CRLs.
 
 use std::str::FromStr;
 use std::sync::Arc;
@@ -50,8 +50,8 @@ pub(super) async fn relay_order(
     }
 }
 
-/// Brings the CRL of an applied order into the log, piece by piece. Sent again after it was interrupted, it goes on
-/// where the log is.
+/// Uploads the CRL of an applied order to the log, piece by piece. If an upload was interrupted, sending it again
+/// resumes it.
 #[utoipa::path(post, path = "/v1/crls/{order}", tag = "ca", params(("order" = OrderId, Path)),
     request_body(content = schema::Binary, content_type = "application/octet-stream"),
     responses((status = 200, body = OrderAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
@@ -65,7 +65,7 @@ pub(super) async fn upload_crl(
     let received = body.bytes(&app, &caller.client, "application/octet-stream").await?;
     let der = &received.value;
     if der.is_empty() || der.len() as u64 > CRL_BYTES_MAX {
-        let detail = format!("a CRL has 1 to {CRL_BYTES_MAX} bytes, not {}", der.len());
+        let detail = format!("a CRL must have 1 to {CRL_BYTES_MAX} bytes, not {}", der.len());
         return Err(malformed(detail).into());
     }
     let mut answer = None;
@@ -81,13 +81,12 @@ pub(super) async fn upload_crl(
                 OrderAnswer { index: Some(proposed.index), applied: Applied::CrlActive, stop: None }
             }
             Ok(applied) => OrderAnswer { index: Some(proposed.index), applied, stop: None },
-            // It was sent before: by a first try of which nobody said that it was applied, or by a sender that was
-            // interrupted.
+            // The piece was sent before, by an attempt whose response was lost or by an interrupted upload.
             Err(Refusal::CrlChunkUnexpected { next: Some(next), .. }) if next > index => {
                 expected = next;
                 OrderAnswer { index: None, applied: Applied::CrlExpected { order, next }, stop: None }
             }
-            // A first try of the last piece was applied, though nobody said so.
+            // An earlier attempt applied the last piece, but its response was lost.
             Err(Refusal::CrlChunkUnexpected { .. }) if proposed.after_unknown => {
                 OrderAnswer { index: None, applied: Applied::CrlExpected { order, next: index + 1 }, stop: None }
             }
@@ -99,8 +98,7 @@ pub(super) async fn upload_crl(
     Ok(Json(answer))
 }
 
-/// Waits until enough nodes say that an order was applied that one of them is honest: the node that gave the verdict
-/// may lie.
+/// Waits until f + 1 nodes report the order as applied, since the node that returned the verdict may be Byzantine.
 async fn confirm_applied(app: &App, order: Sha256) -> Result<(), Problem> {
     let end = Instant::now() + APPLIED_DEADLINE;
     loop {
@@ -111,19 +109,20 @@ async fn confirm_applied(app: &App, order: Sha256) -> Result<(), Problem> {
             return Ok(());
         }
         if Instant::now() >= end {
-            let detail = "one node says that the order was applied, and too few others confirm it; look, and send the same again";
+            let detail = "one node reports that the order was applied, but too few others confirm it; check the result, and \
+                 send the same order again";
             return Err(Problem::new(503, "outcome-unknown", Fault::Cluster, detail).retry_after(1));
         }
         sleep(APPLIED_PAUSE).await;
     }
 }
 
-/// An id of a path.
+/// Parses an id in a path.
 pub(super) fn parse_id<T: FromStr<Err = ParseIdError>>(text: &str) -> Result<T, Problem> {
     text.parse().map_err(|error: ParseIdError| malformed(error.to_string()))
 }
 
-/// What an order made that was applied by a try whose answer was lost.
+/// Reconstructs the result of an order that was applied by an attempt whose response was lost.
 async fn applied_before(app: &App, order: &Order) -> Result<Applied, Problem> {
     match &order.body.command {
         OrderCommand::Enrol { enrolments } => {

@@ -1,4 +1,4 @@
-//! Pages for the operator's own tools, on an address of their own.
+//! Metrics and health endpoints, served on a separate address.
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ async fn metrics(State(app): State<Arc<App>>) -> ([(http::HeaderName, &'static s
     ([(CONTENT_TYPE, "text/plain; version=0.0.4")], app.nodes.metrics.expose(&app.readiness()))
 }
 
-/// The process runs; whether the cluster does is not its business.
+/// Reports that the process is alive, whatever the state of the cluster.
 async fn health() -> &'static str {
     "ok\n"
 }
@@ -39,8 +39,8 @@ struct ReadyQuery {
     verbose: Option<String>,
 }
 
-/// Ready is a coordinator through which documents are signed. What else holders would meet stands below. The page of
-/// a cluster that is well is the one word, unless more is asked for.
+/// Reports ready if documents can be signed through this coordinator, and lists other problems below that. For a
+/// healthy cluster the body is the single word `ready`, unless `verbose` is set.
 async fn ready(State(app): State<Arc<App>>, Query(query): Query<ReadyQuery>) -> (StatusCode, String) {
     let Readiness { no_signature, no_login, refused_to_some, warnings, suites, .. } = app.readiness();
     let no_signature = match &query.suite {

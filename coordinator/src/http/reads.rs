@@ -22,7 +22,7 @@ use super::caller::{Authority, Caller, Reader};
 use super::orders::parse_id;
 use crate::signing::{csr, read_problem};
 
-/// A page of credentials in ascending order.
+/// Returns a page of credentials in ascending order.
 #[utoipa::path(get, path = "/v1/credentials", tag = "registry", params(("after" = Option<CredentialId>, Query), ("limit" = Option<u16>, Query, minimum = 1, maximum = 1000)),
     responses((status = 200, body = CredentialsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn credentials(
@@ -34,7 +34,7 @@ pub(super) async fn credentials(
     let Query(query) = query.map_err(|error| malformed(error.body_text()))?;
     let limit = query.limit.unwrap_or(CREDENTIALS_PAGE_DEFAULT);
     if limit == 0 || limit > CREDENTIALS_PAGE_MAX {
-        return Err(malformed(format!("`limit` is 1 to {CREDENTIALS_PAGE_MAX}")).into());
+        return Err(malformed(format!("`limit` must be 1 to {CREDENTIALS_PAGE_MAX}")).into());
     }
     match read(&app, Read::Credentials { after: query.after, limit }).await? {
         Some(View::Credentials(mut credentials)) => {
@@ -50,7 +50,7 @@ pub(super) async fn credentials(
     }
 }
 
-/// One credential.
+/// Returns one credential.
 #[utoipa::path(get, path = "/v1/credentials/{credential}", tag = "registry", params(("credential" = CredentialId, Path)),
     responses((status = 200, body = CredentialAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn credential(
@@ -64,7 +64,7 @@ pub(super) async fn credential(
     Ok(Json(CredentialAnswer { credential: credential.into() }))
 }
 
-/// What happened to a credential. Events of later kinds are told since interface version 2.
+/// Returns the history of a credential. Newer kinds of events are included since interface version 2.
 #[utoipa::path(get, path = "/v1/credentials/{credential}/history", tag = "registry", params(("credential" = CredentialId, Path)),
     responses((status = 200, body = HistoryAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn credential_history(
@@ -83,7 +83,7 @@ pub(super) async fn credential_history(
     }
 }
 
-/// The credential's CSR, signed by its threshold key.
+/// Returns the credential's CSR, signed by its threshold key.
 #[utoipa::path(get, path = "/v1/credentials/{credential}/csr", tag = "ca", params(("credential" = CredentialId, Path)),
     responses((status = 200, body = CsrAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn credential_csr(
@@ -94,7 +94,7 @@ pub(super) async fn credential_csr(
     Ok(Json(csr(&app.nodes, &app.views, parse_id(&credential)?).await?))
 }
 
-/// The version of an object, to be written into the next order that changes it.
+/// Returns the version of an object, which the next order that changes it must name.
 #[utoipa::path(get, path = "/v1/objects/{kind}/{id}/version", tag = "registry", params(("kind" = String, Path, pattern = "^(credential|facility|terminal|cluster)$"), ("id" = String, Path)),
     responses((status = 200, body = VersionAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn object_version(
@@ -104,15 +104,15 @@ pub(super) async fn object_version(
 ) -> Result<Json<VersionAnswer>, ProblemAnswer> {
     let object = match kind.as_str() {
         "credential" => ObjectRef::Credential(parse_id(&id)?),
-        "facility" => ObjectRef::Facility(id.parse().map_err(|_| malformed("not the name of a facility"))?),
+        "facility" => ObjectRef::Facility(id.parse().map_err(|_| malformed("the id is not a valid facility name"))?),
         "cluster" => match id.as_str() {
             "roster" => ObjectRef::Roster,
             "policy" => ObjectRef::Policy,
             "anchors" => ObjectRef::Anchors,
-            _ => return Err(malformed("roster, policy or anchors").into()),
+            _ => return Err(malformed("the id of a `cluster` object must be `roster`, `policy` or `anchors`").into()),
         },
         "terminal" => ObjectRef::Terminal(parse_id(&id)?),
-        _ => return Err(malformed("the kind of an object is `credential`, `facility`, `terminal` or `cluster`").into()),
+        _ => return Err(malformed("the kind of object must be `credential`, `facility`, `terminal` or `cluster`").into()),
     };
     let version = match read(&app, Read::ObjectVersion(object)).await? {
         Some(View::ObjectVersion(version)) => version,
@@ -121,7 +121,7 @@ pub(super) async fn object_version(
     Ok(Json(VersionAnswer { version }))
 }
 
-/// A ceremony.
+/// Returns a ceremony.
 #[utoipa::path(get, path = "/v1/ceremonies/{ceremony}", tag = "registry", params(("ceremony" = CeremonyId, Path)),
     responses((status = 200, body = CeremonyAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn ceremony(
@@ -135,13 +135,13 @@ pub(super) async fn ceremony(
             404,
             "ceremony-unknown",
             Fault::Request,
-            "no node knows this ceremony; its identifier is in the answer to the order that began it",
+            "no node knows this ceremony; use the identifier from the response to the order that started it",
         )
         .into()),
     }
 }
 
-/// The active CRLs.
+/// Returns the active CRLs.
 #[utoipa::path(get, path = "/v1/crls", tag = "registry",
     responses((status = 200, body = CrlsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn crls(State(app): State<Arc<App>>, _: Caller<Reader>) -> Result<Json<CrlsAnswer>, ProblemAnswer> {
@@ -151,7 +151,7 @@ pub(super) async fn crls(State(app): State<Arc<App>>, _: Caller<Reader>) -> Resu
     }
 }
 
-/// What the active CRLs say of some certificates.
+/// Looks certificates up in the active CRLs.
 #[utoipa::path(post, path = "/v1/revocations", tag = "registry", request_body = RevocationsBody,
     responses((status = 200, body = RevocationsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn revocations(
@@ -165,11 +165,11 @@ pub(super) async fn revocations(
     let view = if is_sound { read(&app, Read::Revocations(value.certificates)).await? } else { None };
     match view {
         Some(View::Revocations(results)) => Ok(Json(RevocationsAnswer { results })),
-        _ => Err(malformed(format!("at most {REVOCATION_QUERIES_MAX} certificates in DER are looked up")).into()),
+        _ => Err(malformed(format!("the request must contain at most {REVOCATION_QUERIES_MAX} certificates, each in DER")).into()),
     }
 }
 
-/// Orders that changed the cluster after a revision, as f+1 nodes have them.
+/// Returns the orders that changed the cluster after a revision, as agreed by f + 1 nodes.
 #[utoipa::path(get, path = "/v1/roster", tag = "registry", params(("after" = Option<u64>, Query)),
     responses((status = 200, body = RosterAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn roster(
@@ -184,7 +184,7 @@ pub(super) async fn roster(
     }
 }
 
-/// The present officers and policy.
+/// Returns the current officers and policy.
 #[utoipa::path(get, path = "/v1/officers", tag = "registry",
     responses((status = 200, body = OfficersAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn officers(State(app): State<Arc<App>>, _: Caller<Reader>) -> Json<OfficersAnswer> {
@@ -192,7 +192,7 @@ pub(super) async fn officers(State(app): State<Arc<App>>, _: Caller<Reader>) -> 
     Json(OfficersAnswer { officers: cluster.officers.clone(), policy: cluster.policy.clone() })
 }
 
-/// Where to begin.
+/// The revision after which to list orders.
 #[derive(serde::Deserialize)]
 pub(super) struct RosterQuery {
     #[serde(default)]

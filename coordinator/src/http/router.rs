@@ -1,4 +1,4 @@
-//! All paths.
+//! The routing table.
 
 use std::sync::Arc;
 
@@ -20,8 +20,9 @@ use super::{crls, dealings, holders, imports, orders, reads, sessions, sign, sta
 #[derive(OpenApi)]
 #[openapi(info(
     title = "Warifu coordinator",
-    description = "Threshold signatures for e-prescriptions. Every call needs a TLS client certificate of a configured client. \
-                   Fields that are described as being there since a later version of the interface are given to callers that ask for it."
+    description = "Threshold signatures for e-prescriptions. Every request needs the TLS client certificate of a configured \
+         client. A field that is marked with a later interface version is sent only to clients that ask for that \
+         version."
 ))]
 struct ApiDoc;
 
@@ -43,7 +44,7 @@ pub(crate) fn router(app: Arc<App>) -> Router {
                 404,
                 "not-found",
                 Fault::Request,
-                "nothing is served at this path; `/openapi.json` has all that are",
+                "this path does not exist; `/openapi.json` lists all paths",
             ))
         })
         .method_not_allowed_fallback(async || {
@@ -51,10 +52,10 @@ pub(crate) fn router(app: Arc<App>) -> Router {
                 405,
                 "method-not-allowed",
                 Fault::Request,
-                "this path does not take this method; the header `allow` names those that it takes",
+                "this path does not support this method; the `allow` header lists the supported methods",
             ))
         })
-        // Bodies have a bound of their own, whose answer the caller can read.
+        // Bodies have their own size limit, which responds with a problem document.
         .layer(DefaultBodyLimit::disable())
         .layer(middleware::from_fn(version::agree))
         .layer(CatchPanicLayer::custom(trace::panic_answer))

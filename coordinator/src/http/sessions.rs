@@ -1,4 +1,4 @@
-//! Sessions of platforms.
+//! Handlers that open, list and close sessions.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ use crate::clock::wall_now;
 use crate::config::ClientRole;
 use crate::limits::{PROPOSE_CALL_DEADLINE, PROPOSE_DEADLINE, PROPOSE_PAUSE};
 
-/// Opens a session at one of the caller's facilities. Sent again while it is open, the same opening gets the same
+/// Opens a session at one of the client's facilities. Repeating the request while the session is open returns the same
 /// session.
 #[utoipa::path(post, path = "/v1/sessions", tag = "platform", request_body = SessionOpening,
     responses((status = 201, body = SessionOpened), (status = "default", body = Problem, content_type = "application/problem+json")))]
@@ -40,7 +40,7 @@ pub(super) async fn open_session(
         return Err(Problem::from(&Refusal::WrongCluster { found: statement.cluster }).into());
     }
     if !caller.client.has_facility(&statement.facility) {
-        let detail = format!("facility {} is not one of the caller's", statement.facility);
+        let detail = format!("facility {} is not one of this client's facilities", statement.facility);
         return Err(Problem::new(403, "facility-not-yours", Fault::Request, detail).into());
     }
     let cluster = app.nodes.cluster();
@@ -53,14 +53,14 @@ pub(super) async fn open_session(
     }
     let session = statement.session();
     let Ok(turn) = timeout(PROPOSE_DEADLINE, app.logins.acquire()).await else {
-        let detail = "more logins wait than the sites take now; this one was not made: send the same again";
+        let detail = "the nodes are busy with other logins, and this login was not made; send the same request again";
         return Err(Problem::new(503, "busy", Fault::Cluster, detail).retry_after(1).into());
     };
     let proposed = app.nodes.log(Command::SessionOpened(opening)).await?;
     drop(turn);
     let index = match proposed.outcome {
         Ok(_) => Some(proposed.index),
-        // Sent again by us or by the caller, for whom the answer was lost.
+        // This coordinator or the client repeated the request after a lost response.
         Err(Refusal::StatementUsed) if is_open(&app, session).await? => None,
         Err(refusal @ Refusal::StatementTimes { .. }) => {
             return Err(majority_clocks().unwrap_or_else(|| Problem::from(&refusal)).into());
@@ -71,7 +71,7 @@ pub(super) async fn open_session(
     Ok((StatusCode::CREATED, Json(SessionOpened { session, index })))
 }
 
-/// The open sessions of a credential; a platform sees those at its own facilities.
+/// Lists the open sessions of a credential. A platform sees only those at its own facilities.
 #[utoipa::path(get, path = "/v1/sessions", tag = "platform", params(("credential" = CredentialId, Query)),
     responses((status = 200, body = OpenSessionsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn open_sessions(
@@ -87,7 +87,8 @@ pub(super) async fn open_sessions(
     Ok(Json(OpenSessionsAnswer { sessions }))
 }
 
-/// All open sessions of a holder, whose card asks for them: also those at facilities that are not the caller's.
+/// Lists all open sessions of a holder, including those at other clients' facilities. The holder's card signs the
+/// enquiry.
 #[utoipa::path(post, path = "/v1/sessions/by-card", tag = "platform", request_body = SignedEnquiry,
     responses((status = 200, body = OpenSessionsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn open_sessions_by_card(
@@ -102,7 +103,7 @@ pub(super) async fn open_sessions_by_card(
     Ok(Json(OpenSessionsAnswer { sessions: app.views.open_sessions(credential.credential, now).await? }))
 }
 
-/// A session at one of the caller's facilities.
+/// Returns a session at one of the client's facilities.
 #[utoipa::path(get, path = "/v1/sessions/{session}", tag = "platform", params(("session" = SessionId, Path)),
     responses((status = 200, body = SessionAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn read_session(
@@ -115,13 +116,13 @@ pub(super) async fn read_session(
     Ok(Json(SessionAnswer { session }))
 }
 
-/// A closing in the body is for the session that the path names.
+/// Checks that the body and the path name the same session.
 fn check_same(path: SessionId, body: SessionId) -> Result<(), Problem> {
-    let differ = || malformed("path and body name different sessions");
+    let differ = || malformed("the path and the body name different sessions");
     if path == body { Ok(()) } else { Err(differ()) }
 }
 
-/// Closes a session by its own key.
+/// Closes a session with a signature of its session key.
 #[utoipa::path(post, path = "/v1/sessions/{session}/close", tag = "platform", params(("session" = SessionId, Path)),
     request_body = SessionClosing,
     responses((status = 200, body = OrderAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
@@ -138,7 +139,7 @@ pub(super) async fn close_session(
     Ok(Json(stops::carry_out(&app, StopCommand::SessionClosing(closing)).await?))
 }
 
-/// Closes a session by the card that opened it, wherever it is open.
+/// Closes a session at any facility, with a signature of the card that opened it.
 #[utoipa::path(post, path = "/v1/sessions/{session}/close-by-card", tag = "platform", params(("session" = SessionId, Path)),
     request_body = CardClosing,
     responses((status = 200, body = OrderAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
@@ -160,7 +161,8 @@ pub(super) async fn close_session_by_card(
     })?))
 }
 
-/// Whether a session is open whose statement a node has called used. In a rush of logins the others apply it later.
+/// Checks whether a session is open after a node reported its statement as used. During a burst of logins the other
+/// nodes apply it later.
 async fn is_open(app: &App, session: SessionId) -> Result<bool, Problem> {
     let until = Instant::now() + PROPOSE_CALL_DEADLINE;
     while Instant::now() < until {
@@ -171,6 +173,6 @@ async fn is_open(app: &App, session: SessionId) -> Result<bool, Problem> {
         }
         sleep(PROPOSE_PAUSE).await;
     }
-    let detail = "a node says that this login was made, and too few others know of it yet: send the same again";
+    let detail = "one node reports that this login succeeded, but too few others confirm it yet; send the same request again";
     Err(Problem::new(503, "outcome-unknown", Fault::Cluster, detail).retry_after(1))
 }

@@ -1,4 +1,4 @@
-//! Documents of platforms.
+//! The handler that signs documents.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -16,7 +16,7 @@ use super::body::{Received, Unread};
 use super::caller::{Caller, Platform};
 use crate::signing::sign_document;
 
-/// Signs documents. Each succeeds or fails by itself, in the order of the call.
+/// Signs documents. Each document succeeds or fails independently, and the results are in the order of the request.
 #[utoipa::path(post, path = "/v1/sign", tag = "platform", request_body = DocumentsToSign,
     responses((status = 200, body = SignAnswerBody), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn sign(
@@ -27,22 +27,22 @@ pub(super) async fn sign(
     let Received { value: DocumentsToSign { documents }, permits: of_body } = body.json(&app, &caller.client).await?;
     let count = documents.len();
     if count == 0 || count > DOCUMENTS_MAX {
-        let detail = format!("a call has 1 to {DOCUMENTS_MAX} documents, not {count}");
+        let detail = format!("a request must have 1 to {DOCUMENTS_MAX} documents, not {count}");
         return Err(malformed(detail).into());
     }
     let permits = u32::try_from(count)
         .ok()
         .and_then(|count| Arc::<Semaphore>::clone(&app.documents).try_acquire_many_owned(count).ok());
     let Some(of_documents) = permits else {
-        let detail = "as many documents are being signed as this coordinator may; try again, or another coordinator";
+        let detail = "this coordinator has reached its limit of documents in flight; try again, or use another coordinator";
         return Err(Problem::new(503, "busy", Fault::Cluster, detail).retry_after(1).into());
     };
     if count > 1 {
         app.nodes.fleet.lock().announce(count, app.nodes.facts.threshold, app.nodes.clock.now());
         app.nodes.pools_used.notify_waiters();
     }
-    // When the caller goes away this future ends and the documents' tasks do not: they count until the last of them is
-    // done.
+    // If the client disconnects, this future is dropped but the documents' tasks continue. They hold the permits until
+    // the last one finishes.
     let permits = Arc::new((of_body, of_documents));
     let mut tasks = Vec::with_capacity(count);
     let mut addresses = Vec::with_capacity(count);
@@ -63,7 +63,7 @@ pub(super) async fn sign(
     for (task, (session, seq)) in tasks.into_iter().zip(addresses) {
         results.push(task.await.unwrap_or_else(|_| {
             let problem =
-                Problem::new(500, "internal", Fault::Coordinator, "an internal error; see the coordinator's log");
+                Problem::new(500, "internal", Fault::Coordinator, "an internal error occurred; see the coordinator's log");
             SignResult::Failed { session, seq, problem }
         }));
     }

@@ -1,4 +1,4 @@
-//! How the cluster looks from here.
+//! The handler for the cluster's status.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use super::app::App;
 use super::caller::{Anyone, Caller};
 use crate::nodes::Probe;
 
-/// The cluster as this coordinator sees it, from calls of the last second or so.
+/// Returns the cluster's status as this coordinator sees it. The data is about one second old.
 #[utoipa::path(get, path = "/v1/status", tag = "status",
     responses((status = 200, body = StatusAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn status(

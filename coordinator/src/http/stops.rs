@@ -1,4 +1,4 @@
-//! How far stops are.
+//! Handlers that send stops and report their progress.
 
 use std::sync::Arc;
 
@@ -14,7 +14,8 @@ use super::caller::{Anyone, Caller};
 use super::orders::parse_id;
 use crate::config::ClientRole;
 
-/// How far a stop is: asks the nodes again, and brings it to those that have not heard of it.
+/// Returns the progress of a stop. The coordinator asks the nodes again and sends the stop to those that have not
+/// received it.
 #[utoipa::path(get, path = "/v1/stops/{stop}", tag = "registry", params(("stop" = StopId, Path)),
     responses((status = 200, body = StopAnswerBody), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn stop(
@@ -28,7 +29,8 @@ pub(super) async fn stop(
             404,
             "stop-unknown",
             Fault::Request,
-            "no node knows of this stop; its identifier is in the answer to the order or the closing",
+            "no node knows this stop; use the identifier from the response to the order or to the closing of the \
+             session",
         )
     };
     let report = app.stops.look(id).await.ok_or_else(unknown)?;
@@ -40,14 +42,14 @@ pub(super) async fn stop(
     Ok(Json(StopAnswerBody { stop: report }))
 }
 
-/// Sends a stop everywhere and says what came of it.
+/// Sends a stop to all nodes and to the log, and returns the result.
 pub(super) async fn carry_out(app: &App, stop: StopCommand) -> Result<OrderAnswer, Problem> {
     let outcome = app.stops.stop(stop).await.ok_or_else(|| Problem::from(&Refusal::NotStopping))?;
     let answer = |index, applied| Ok(OrderAnswer { index, applied, stop: Some(outcome.report.clone()) });
     match outcome.log {
         Some(Ok(proposed)) => match proposed.outcome {
             Ok(applied) => answer(Some(proposed.index), applied),
-            // The nodes bring what they hold into the log themselves, and one of them may have been quicker.
+            // Nodes also propose the stops that they hold, and one of them may have been quicker.
             Err(Refusal::OrderReplayed | Refusal::SessionClosed)
                 if outcome.refused.is_none() && (proposed.after_unknown || !outcome.report.receipts.is_empty()) =>
             {
@@ -60,7 +62,8 @@ pub(super) async fn carry_out(app: &App, stop: StopCommand) -> Result<OrderAnswe
         None => match outcome.refused {
             Some(refusal) => Err(Problem::from(&refusal)),
             None => {
-                let detail = "neither the nodes nor the log have answered yet; the stop is pursued: look at it, or send the same again";
+                let detail = "the nodes and the log have not responded yet, and the coordinator keeps sending the stop; check \
+                     its progress, or send the same request again";
                 Err(Problem::new(503, "outcome-unknown", Fault::Cluster, detail).retry_after(1))
             }
         },

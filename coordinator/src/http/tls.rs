@@ -1,6 +1,6 @@
-//! TLS towards clients: only with a certificate whose key stands in the configuration. 1.3, and 1.2 with forward
-//! secrecy and authenticated encryption for platforms that have nothing newer, such as Schannel in Windows 10; between
-//! sites there is no 1.2.
+//! TLS for clients, which must present a certificate whose key is in the configuration. The server speaks TLS 1.3, and
+//! TLS 1.2 with forward secrecy and AEAD for platforms that have nothing newer, such as Schannel in Windows 10. Nodes
+//! never use TLS 1.2 among themselves.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -25,16 +25,16 @@ use crate::readiness::Validity;
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// No certificate, or no private key, can be read from the file.
-    #[error("{} holds no usable {what}: {reason}", path.display())]
+    #[error("{} contains no usable {what}: {reason}", path.display())]
     File {
         path: PathBuf,
-        /// What it should hold.
+        /// The expected content.
         what: &'static str,
-        /// What the reader says.
+        /// The parser's message.
         reason: String,
     },
     /// The key file can be read by others.
-    #[error("key file {} has mode {mode:03o}; make a new key, or set 0600 if nobody else could read it", path.display())]
+    #[error("key file {} has mode {mode:03o}; generate a new key, or set mode 0600 if nobody else could have read it", path.display())]
     Exposed {
         path: PathBuf,
         /// Its permission bits.
@@ -43,21 +43,22 @@ pub enum TlsError {
     /// Certificate and key do not belong together, or are of a kind that TLS does not know.
     #[error("the server's certificate and key cannot be used: {source}")]
     Unusable {
-        /// What rustls says.
+        /// The error from rustls.
         #[source]
         source: Error,
     },
 }
 
-/// Reads the server's files. A certificate outside its validity period is taken, and makes the coordinator not ready.
+/// Reads the server's files. A certificate outside its validity period is accepted, but makes the coordinator not
+/// ready.
 pub(crate) fn server_config(
     files: &TlsFiles,
     clients: Arc<Clients>,
 ) -> Result<(ServerConfig, Vec<Validity>), TlsError> {
     let chain = certificates(&files.certificate)?;
-    // What the stricter parser here cannot read, clients may still take.
+    // Clients may accept a certificate that this stricter parser cannot read.
     let validity = Validity::of_chain(chain.iter().map(AsRef::as_ref)).unwrap_or_else(|error| {
-        tracing::warn!(%error, "the dates of the HTTPS certificate cannot be read, so its expiry is not watched");
+        tracing::warn!(%error, "cannot read the validity period of the HTTPS certificate, so its expiry is not monitored");
         Vec::new()
     });
     let mode = std::fs::metadata(&files.key).map_or(0, |metadata| metadata.permissions().mode() & 0o777);
@@ -75,7 +76,7 @@ pub(crate) fn server_config(
         .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])
         .and_then(|builder| builder.with_client_cert_verifier(Arc::new(verifier)).with_single_cert(chain, key))
         .map_err(|source| TlsError::Unusable { source })?;
-    // A resumed session would skip the look at the client's certificate.
+    // A resumed session would skip the check of the client's certificate.
     config.send_tls13_tickets = 0;
     config.session_storage = Arc::new(rustls::server::NoServerSessionStorage {});
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
@@ -141,12 +142,12 @@ fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     if bytes.first() == Some(&DER_SEQUENCE) {
         return Ok(vec![bytes.into()]);
     }
-    // Whatever stands beside the certificates may be in any encoding.
+    // Text around the certificates may be in any encoding.
     let text = text::decode(&bytes);
     let pem = text.as_ref().map_or(bytes.as_slice(), |text| text.as_bytes());
     match CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>() {
         Ok(chain) if !chain.is_empty() => Ok(chain),
-        Ok(_) => Err(file("no certificate in it".to_owned())),
+        Ok(_) => Err(file("no certificate was found".to_owned())),
         Err(error) => Err(file(error.to_string())),
     }
 }

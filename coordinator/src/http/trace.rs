@@ -1,4 +1,4 @@
-//! What is done around every call: an id, a log line, measurements, and an answer even if a handler panics.
+//! Middleware for every request: a request id, a log line, metrics, and a response even if a handler panics.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -18,8 +18,9 @@ use warifu_protocol::Fault;
 use super::answer::{ProblemAnswer, document};
 use super::app::App;
 
-/// What is said of a fault of this program.
-const INTERNAL: &str = "this coordinator has failed; give its operator the `instance` of this answer, which stands in the log beside the cause";
+/// The detail of an internal error.
+const INTERNAL: &str = "an internal error occurred in the coordinator; give its operator the `instance` of this response, which \
+     identifies the cause in the log";
 /// Longest text of the framework that is passed on.
 const SAID_BYTES_MAX: usize = 4 * 1024;
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
@@ -53,7 +54,7 @@ pub(crate) fn panic_answer(_: Box<dyn Any + Send + 'static>) -> Response {
     ProblemAnswer(Problem::new(500, "internal", Fault::Coordinator, INTERNAL)).into_response()
 }
 
-/// What the framework refuses by itself, such as a path that is no text, is told as everything else is.
+/// Converts the framework's own rejections, such as a path that is not valid text, to problem documents.
 async fn as_problem(response: Response) -> Response {
     let status = response.status();
     if !(status.is_client_error() || status.is_server_error()) || response.extensions().get::<Problem>().is_some() {
@@ -73,7 +74,7 @@ fn with_id(response: Response, id: &str) -> Response {
     let mut response = match response.extensions().get::<Problem>().cloned() {
         Some(problem) => {
             let (mut parts, _) = response.into_parts();
-            // The document becomes longer; what else was said of the answer stays.
+            // The body grows; the other headers stay.
             parts.headers.remove(CONTENT_LENGTH);
             Response::from_parts(parts, document(&Problem { instance: Some(id.to_owned()), ..problem }))
         }

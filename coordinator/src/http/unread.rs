@@ -1,6 +1,6 @@
-//! Early answers reach callers that still send. A connection that is closed while a part of the request is unread is
-//! reset, and the answer is lost with it. So what is left of a body when the answer is there is read and dropped,
-//! within [`BODY_DROP_MAX`] and [`BODY_DROP_DEADLINE`].
+//! Draining of request bodies, so that an early response reaches a client that is still sending. Closing a connection
+//! with unread data resets it and loses the response. The rest of the body is therefore read and discarded, within
+//! [`BODY_DROP_MAX`] and [`BODY_DROP_DEADLINE`].
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -21,16 +21,16 @@ use tokio::time::timeout;
 use super::connections::Turn;
 use crate::limits::{BODY_DROP_DEADLINE, BODY_DROP_MAX};
 
-/// A body of which the rest is read when nobody wants it any more.
+/// A body whose remainder is drained when it is dropped.
 struct HeardOut {
     rest: Option<BodyDataStream>,
-    /// The caller sends, or was asked to: one with `Expect: 100-continue` waits for that.
+    /// True if the client is sending or was asked to. With `Expect: 100-continue` it waits to be asked.
     sends: Arc<AtomicBool>,
     /// While there is something to read the connection is not idle.
     turn: Option<Arc<Turn>>,
 }
 
-/// Hears every request out, whoever answers it and how early.
+/// Drains the body of every request, however early the response is ready.
 pub(super) async fn hear_out(request: Request, next: Next) -> Response {
     if request.body().is_end_stream() {
         return next.run(request).await;
@@ -43,8 +43,8 @@ pub(super) async fn hear_out(request: Request, next: Next) -> Response {
         Body::from_stream(HeardOut { rest: Some(body.into_data_stream()), sends: Arc::clone(&sends), turn })
     });
     let mut response = next.run(request).await;
-    // Whoever has its answer instead of the word to go on may send the body or leave it: nobody could tell where the
-    // next request begins.
+    // A client that gets a final response instead of `100 Continue` may or may not send the body, so the start of the
+    // next request would be ambiguous.
     if !sends.load(Ordering::Relaxed) {
         response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     }

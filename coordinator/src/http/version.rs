@@ -1,4 +1,4 @@
-//! Which version of the interface a caller speaks; `warifu_api::version` says how answers differ by it.
+//! Negotiation of the interface version. `warifu_api::version` describes how responses depend on it.
 
 use axum::extract::Request;
 use axum::middleware::Next;
@@ -8,8 +8,8 @@ use warifu_protocol::Fault;
 
 use super::answer::ProblemAnswer;
 
-/// Gives every handler the caller's [`ApiVersion`] as an extension of the request, and names it in the answer to
-/// whoever asked for one.
+/// Adds the client's [`ApiVersion`] to the request's extensions, and names it in the response if the client asked for a
+/// version.
 pub(super) async fn agree(mut request: Request, next: Next) -> Response {
     let Some(asked) = request.headers().get(API_VERSION_HEADER) else {
         request.extensions_mut().insert(ApiVersion::V1);
@@ -18,7 +18,7 @@ pub(super) async fn agree(mut request: Request, next: Next) -> Response {
     let Some(version) = ApiVersion::asked_for(asked) else {
         let newest = API_VERSION.number();
         let detail = format!(
-            "the header `{API_VERSION_HEADER}` must be a number from 1 to {newest}, or be left out, which means 1"
+            "the header `{API_VERSION_HEADER}` must be a number from 1 to {newest}; omit it to use version 1"
         );
         return ProblemAnswer(Problem::new(400, "api-version", Fault::Request, detail)).into_response();
     };

@@ -13,7 +13,7 @@ use super::fleet::{Nodes, encode};
 use crate::clock::micros_since;
 use crate::limits::{UPKEEP_CALL_DEADLINE, UPKEEP_EVERY, UPKEEP_EVERY_SILENT};
 
-/// What asking for one commitment costs a node in parts of what a signature share costs it.
+/// A signature share costs a node about as much as this many commitments.
 const COMMITMENTS_PER_ITEM: usize = 8;
 
 pub(super) async fn keep_pool(nodes: Arc<Nodes>, node: NodeId) {
@@ -37,7 +37,7 @@ pub(super) async fn keep_pool(nodes: Arc<Nodes>, node: NodeId) {
                     keep_commitments(&nodes, node, asked, wanted, reply.commitments);
                 }
                 Err(failure) => {
-                    tracing::debug!(%node, %failure, "no commitments");
+                    tracing::debug!(%node, %failure, "a request for nonce commitments failed");
                     let mut fleet = nodes.fleet.lock();
                     fleet.call_failed(node, items, nodes.clock.now());
                     fleet.add_commitments(node, asked, wanted, Vec::new());

@@ -1,4 +1,4 @@
-//! Items on their way to one node: what waits together travels together.
+//! Batching of the signing items for one node.
 
 use std::sync::Arc;
 
@@ -35,7 +35,7 @@ pub(super) async fn serve(nodes: Arc<Nodes>, node: NodeId, mut queue: mpsc::Rece
     while let Some(first) = queue.recv().await {
         let mut batch = vec![first];
         wait_for_rest_of_call(&nodes, node, &mut queue, &mut batch).await;
-        // What has its signers is in the queue within one turn of the scheduler.
+        // Items that already have their signers reach the queue within one scheduler turn.
         tokio::task::yield_now().await;
         let is_idle = calls.available_permits() == NODE_CALLS_MAX;
         let until = Instant::now() + BATCH_WINDOW;
@@ -54,7 +54,7 @@ pub(super) async fn serve(nodes: Arc<Nodes>, node: NodeId, mut queue: mpsc::Rece
                 Err(_) => break,
             }
         }
-        // What has its signature by now need not be asked for.
+        // Skip items whose signature is already complete.
         let before = batch.len();
         batch.retain(|queued| !queued.answers.is_closed());
         nodes.fleet.lock().items_dropped(node, (before - batch.len()) as u64);
@@ -106,7 +106,7 @@ async fn send(nodes: &Nodes, node: NodeId, batch: Vec<Queued>) {
         if found == expected {
             Ok(reply)
         } else {
-            Err(CallFailure { reason: format!("node {node} gave {found} answers to {expected} items") })
+            Err(CallFailure { reason: format!("node {node} returned {found} results for {expected} items") })
         }
     });
     match reply {
@@ -114,7 +114,7 @@ async fn send(nodes: &Nodes, node: NodeId, batch: Vec<Queued>) {
             nodes.fleet.lock().call_answered(node, count, micros_since(started), nodes.clock.now());
             for ((attempt, answers), answer) in addresses.into_iter().zip(reply.answers) {
                 nodes.metrics.count_answer(node, &answer);
-                // Whoever has its signature is gone.
+                // The receiver is gone if the signature is already complete.
                 let _ = answers.try_send(Answered { attempt, node, answer: Some(answer) });
             }
             keep_commitments(nodes, node, asked, wanted, reply.commitments);
@@ -151,7 +151,7 @@ pub(super) fn keep_commitments(
         fleet.note(node, nodes.clock.now(), NodeNote::Culprit);
         drop(fleet);
         nodes.metrics.count_culprit(node);
-        tracing::warn!(%node, "a node sent something else than commitments; it is left out for a while");
+        tracing::warn!(%node, "a node sent invalid nonce commitments and is temporarily excluded");
     }
 }
 

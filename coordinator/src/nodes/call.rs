@@ -1,4 +1,4 @@
-//! One call to one node.
+//! Transport of one request to one node.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -15,11 +15,11 @@ use warifu_protocol::{ClusterRecord, NodeEntry, NodeId};
 
 use super::fleet::encode;
 
-/// A call without an answer. Whether it was carried out is not known.
+/// A request that got no response. It may or may not have been executed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]
 pub struct CallFailure {
-    /// What happened.
+    /// The cause.
     pub reason: String,
 }
 
@@ -74,9 +74,9 @@ impl From<Vec<u8>> for NodeRequest {
     }
 }
 
-/// The way to the nodes. Tests put simulated nodes in its place.
+/// The transport to the nodes. Tests replace it with simulated nodes.
 pub trait CallNode: Send + Sync + 'static {
-    /// Sends a request and gives the answer, within `deadline`.
+    /// Sends a request and returns the response within `deadline`.
     fn call_node(
         &self,
         node: NodeId,

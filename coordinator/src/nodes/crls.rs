@@ -1,5 +1,4 @@
-//! Keeps the active CRLs known, for what is said of the cluster. Signing needs nothing of it: nodes look for
-//! themselves.
+//! Caches the active CRLs for status reports. Signing does not use this cache, because the nodes check CRLs themselves.
 
 use std::sync::Arc;
 
@@ -10,7 +9,8 @@ use super::{Nodes, Probe};
 use crate::limits::{CRLS_EVERY, CRLS_EVERY_STALE, CRLS_LOOKED_AT_EVERY};
 use crate::readiness::Local;
 
-/// Reads them when the log has gone on: seldom while all are fresh, since how they grow old is known here.
+/// Reads the CRLs after the log has advanced. It does so rarely while all are fresh, since their expiry can be computed
+/// here.
 pub(super) async fn keep_crls(nodes: Arc<Nodes>) {
     // The position of the log and the time of the last reading.
     let mut last: Option<(u64, Instant)> = None;
@@ -31,7 +31,7 @@ pub(super) async fn keep_crls(nodes: Arc<Nodes>) {
 }
 
 impl Nodes {
-    /// The last log entry that any node says to have applied.
+    /// Returns the highest log index that any node reports as applied.
     fn applied(&self) -> u64 {
         self.probes.lock().values().filter_map(Probe::status).map(|status| status.applied).max().unwrap_or(0)
     }

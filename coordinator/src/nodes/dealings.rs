@@ -1,5 +1,4 @@
-//! Bringing a dealt key into use: its public part into the log, its packets to the sites, and its first signature into
-//! the log.
+//! Activation of a dealt key: logs its public part, delivers its packets to the nodes, and logs its test signature.
 
 use std::sync::Arc;
 
@@ -18,19 +17,18 @@ use crate::limits::{DEALT_KEY_DEADLINE, PACKET_PAUSE};
 use crate::signing::{gather, read_problem, sign_problem};
 
 impl Nodes {
-    /// Where a dealing stands.
+    /// Returns the progress of a dealing.
     pub(crate) async fn dealing(self: &Arc<Self>, order: OrderId) -> Result<DealingView, Problem> {
         match self.read(&Read::Dealing(order)).await.map_err(|error| read_problem(&error))? {
             Some(View::Dealing(view)) if view.order == order => Ok(*view),
             Some(_) | None => {
-                let detail = "no node knows this dealing yet; its identifier is that of its order";
+                let detail = "no node knows this dealing yet; a dealing has the identifier of its order";
                 Err(Problem::new(404, "dealing-unknown", Fault::Request, detail).retry_after(1))
             }
         }
     }
 
-    /// Deals one key. Whatever of it was done before is not done again, so that a call whose answer was lost can be
-    /// repeated.
+    /// Deals one key. Completed steps are skipped, so that a request whose response was lost can be repeated.
     pub(crate) async fn deal_key(self: &Arc<Self>, order: OrderId, body: DealKeyBody) -> Result<(), Problem> {
         let DealKeyBody { credential, dealing, packets } = body;
         let until = Instant::now() + DEALT_KEY_DEADLINE;
@@ -64,7 +62,8 @@ impl Nodes {
             if Instant::now() >= until {
                 let missing = view.map(|view| waited_for(&view, credential))?;
                 let detail = format!(
-                    "sites {missing} have not said that they have their shares; look after them, and send the same again"
+                    "nodes {missing} have not confirmed that they hold their shares; check these nodes, and send the \
+                     same request again"
                 );
                 return Err(Problem::new(503, "packet-pending", Fault::Node, detail).retry_after(1));
             }
@@ -79,13 +78,13 @@ impl Nodes {
         let key = view.keys.into_iter().find(|key| key.credential == credential);
         let key = key.ok_or_else(|| Problem::from(&Refusal::CredentialUnknown { credential }))?;
         if view.ended && !key.in_use {
-            let detail = "the dealing was given up before this key was in use; write a new order and deal it again";
+            let detail = "the dealing was abandoned before this key came into use; create a new order and deal the key again";
             return Err(Problem::new(409, "dealing-over", Fault::Order, detail));
         }
         Ok(key)
     }
 
-    /// Has the sites sign the line that shows that the shares make up the key.
+    /// Has the nodes sign the test message, which shows that the shares combine to the key.
     async fn test_key(
         self: &Arc<Self>,
         credential: CredentialId,

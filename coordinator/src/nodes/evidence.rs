@@ -12,7 +12,7 @@ use crate::limits::{FAULTY_KEY_SHOWN_MILLIS, FAULTY_KEYS_MAX};
 use crate::readiness::{Clocks, Inputs, Local, Readiness};
 
 impl Nodes {
-    /// What a document and a login would meet now.
+    /// Returns the current readiness for signing and logins.
     pub(crate) fn readiness(&self, local: &Local) -> Readiness {
         let (cluster, now) = (self.cluster(), self.clock.now());
         let views = {
@@ -52,18 +52,19 @@ impl Nodes {
         self.terminal_offset_millis.store(clock_offset_millis(signing_time, now, now), Ordering::Relaxed);
     }
 
-    /// Raises the alarm about a key whose shares do not make up a signature.
+    /// Raises the alarm for a key whose shares do not combine to a valid signature.
     pub(crate) fn note_faulty_key(&self, credential: CredentialId) {
         self.metrics.count_key_fault();
-        tracing::error!(%credential, "ALARM: every node proved its part, but the shares of this key do not make up a signature");
+        tracing::error!(%credential, "ALARM: every node proved its partial signature, but the shares of this key do not combine to a valid \
+             signature");
         let mut faulty = self.faulty_keys.lock();
         if faulty.len() < FAULTY_KEYS_MAX || faulty.contains_key(&credential) {
             faulty.insert(credential, self.clock.now());
         }
     }
 
-    /// The answer in place of a refusal for the time, if at least `enough` of the `refusing` nodes have wrong clocks. The
-    /// clinic is then not told to set its own.
+    /// Returns the problem that replaces a time-related refusal if at least `enough` of the `refusing` nodes have wrong
+    /// clocks. The clinic is then not told to set its own clock.
     pub(crate) fn blame_clocks(
         &self,
         refusing: &[NodeId],
@@ -74,7 +75,7 @@ impl Nodes {
         let why = |node: &NodeId| Some(format!("node {node} {}", clocks.why_wrong(*node, algorithm)?));
         let wrong: Vec<String> = refusing.iter().filter_map(why).collect();
         (wrong.len() >= enough).then(|| {
-            let detail = format!("{}: whoever runs the sites must correct the time; try again later", wrong.join(", "));
+            let detail = format!("{}: the operators of these nodes must correct their clocks; try again later", wrong.join(", "));
             Problem::new(503, "signers-unavailable", Fault::Cluster, detail)
         })
     }

@@ -1,4 +1,4 @@
-//! What all calls share: the fleet, the clock, the queues.
+//! State shared by all requests to the nodes: the fleet, the clock and the queues.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ use crate::clock::Clock;
 use crate::limits::{NODE_QUEUE_MAX, RSA_TURNS, RSA_TURNS_PER_CORE};
 use crate::metrics::Metrics;
 
-/// What of the genesis never changes.
+/// The parts of the genesis that never change.
 #[derive(Clone, Debug)]
 pub(crate) struct ClusterFacts {
     pub(crate) cluster: ClusterId,
@@ -41,7 +41,7 @@ impl ClusterFacts {
         Self { cluster: cluster.cluster, coordinator, threshold: cluster.threshold, liars: cluster.liars }
     }
 
-    /// f+1: so many nodes include one that does not lie.
+    /// Returns f + 1, the number of nodes that must include an honest one.
     pub(crate) fn honest_quorum(&self) -> usize {
         usize::from(self.liars) + 1
     }
@@ -74,7 +74,7 @@ pub(crate) struct Nodes {
     tasks: TaskTracker,
 }
 
-/// A node that is worked for: its queue, and what ends its tasks.
+/// A node's queue, and the token that cancels its tasks.
 struct Worked {
     queue: mpsc::Sender<Queued>,
     stop: CancellationToken,
@@ -123,20 +123,21 @@ impl Nodes {
         Arc::clone(&self.cluster.read())
     }
 
-    /// Whether every site takes requests that were signed together. One that was never reached may not.
+    /// Returns true if every node accepts requests that were signed together. A node that was never reached counts as
+    /// not accepting them.
     pub(crate) fn take_tree_signatures(&self) -> bool {
         let takes =
             |node: &NodeId| self.calls.version_of(*node).is_some_and(|version| version >= TREE_SIGNATURES_SINCE);
         self.cluster().node_ids().iter().all(takes)
     }
 
-    /// What signing must know of the cluster.
+    /// Returns the cluster parameters that signing needs.
     pub(crate) fn rules(&self) -> Rules {
         let cluster = self.cluster();
         Rules { nodes: cluster.nodes.len(), threshold: cluster.threshold, liars: cluster.liars }
     }
 
-    /// Whose receipts for a stop count, and how many it takes.
+    /// Returns the nodes whose receipts count for a stop, and the number needed.
     pub(crate) fn stop_rules(&self) -> StopRules {
         let cluster = self.cluster();
         StopRules {
@@ -147,7 +148,7 @@ impl Nodes {
         }
     }
 
-    /// Takes over a changed cluster: new nodes are worked for, those that left are not called again.
+    /// Adopts a changed cluster: starts tasks for new nodes and stops those of removed nodes.
     pub(super) fn follow(self: &Arc<Self>, cluster: ClusterRecord) {
         self.calls.follow(&cluster);
         let (before, ids) = (self.cluster().node_ids(), cluster.node_ids());
@@ -209,7 +210,7 @@ impl Nodes {
         let reply = self.calls.call_node_by_version(node, role, request.into(), deadline).await?;
         match postcard::take_from_bytes(&reply) {
             Ok((reply, [])) => Ok(reply),
-            Ok(_) | Err(_) => Err(CallFailure { reason: format!("node {node} answered nonsense") }),
+            Ok(_) | Err(_) => Err(CallFailure { reason: format!("node {node} sent a response that cannot be decoded") }),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Bringing the packets of an import to the nodes. What is in them opens for their recipients alone.
+//! Delivery of import packets to the nodes. Only its recipient can decrypt a packet.
 
 use std::sync::Arc;
 
@@ -31,7 +31,7 @@ impl Nodes {
         call: OrderCall,
         until: Instant,
     ) -> PacketDelivery {
-        let mut reason = "it has not answered".to_owned();
+        let mut reason = "it has not responded".to_owned();
         while Instant::now() < until {
             match timeout_at(until, self.ask(node, &call, PACKET_CALL_DEADLINE)).await {
                 Ok(Ok(OrderReply::ImportPacket(PacketAnswer::Taken))) => {
@@ -47,7 +47,7 @@ impl Nodes {
                 Ok(Ok(OrderReply::ImportPacket(PacketAnswer::NotYet))) => {
                     reason = "it has not applied the order yet, or is not confirmed".to_owned();
                 }
-                Ok(Ok(_)) => reason = "it answered something else".to_owned(),
+                Ok(Ok(_)) => reason = "it sent an unexpected response".to_owned(),
                 Ok(Err(failure)) => reason = failure.reason,
                 Err(_) => {}
             }

@@ -1,4 +1,4 @@
-//! The nodes as the shell deals with them.
+//! Communication with the nodes.
 
 mod background;
 mod batches;

@@ -25,11 +25,11 @@ pub(crate) enum Probe {
 #[derive(Clone, Debug)]
 pub(crate) struct Report {
     pub(crate) health: NodeHealth,
-    /// How far its clock is ahead of this coordinator's.
+    /// The offset by which its clock is ahead of this coordinator's.
     pub(crate) clock_offset_millis: i64,
-    /// How long it has lacked an entry that other nodes have applied.
+    /// The time for which it has lacked an entry that other nodes have applied.
     pub(crate) lag_millis: u64,
-    /// How long an entry of its own log has waited to be applied.
+    /// The time for which an entry of its own log has waited to be applied.
     pub(crate) stalled_millis: u64,
 }
 
@@ -96,23 +96,23 @@ async fn ask_health(nodes: &Nodes, node: NodeId) -> Result<NodeHealth, String> {
     let health = match nodes.exchange(node, Role::Order, request, UPKEEP_CALL_DEADLINE).await {
         Ok(OrderReply::Health(health)) => *health,
         Ok(OrderReply::Status(status)) => NodeHealth::from_released(*status),
-        Ok(_) => return Err("it answered something else than its status".to_owned()),
+        Ok(_) => return Err("it sent an unexpected response to a status request".to_owned()),
         Err(failure) => return Err(failure.reason),
     };
     if health.status.node != node || health.status.cluster != nodes.facts.cluster {
-        return Err("it says that it is another node, or of another cluster".to_owned());
+        return Err("it identifies itself as a different node, or as a node of a different cluster".to_owned());
     }
     Ok(health)
 }
 
 fn log_change(node: NodeId, before: Option<&NodeStatus>, now: &Probe) {
     match (before, now.status(), now) {
-        (Some(_), _, Probe::Failed(reason)) => tracing::warn!(%node, reason, "a node stopped answering"),
+        (Some(_), _, Probe::Failed(reason)) => tracing::warn!(%node, reason, "a node stopped responding"),
         (None, Some(status), _) => {
-            tracing::info!(%node, confirmed = status.confirmed, boot = %status.boot, "a node answers");
+            tracing::info!(%node, confirmed = status.confirmed, boot = %status.boot, "a node is responding");
         }
         (Some(before), Some(status), _) if before.confirmed != status.confirmed => {
-            tracing::info!(%node, confirmed = status.confirmed, reasons = ?status.reasons, "a node changed");
+            tracing::info!(%node, confirmed = status.confirmed, reasons = ?status.reasons, "a node's confirmation changed");
         }
         _ => {}
     }

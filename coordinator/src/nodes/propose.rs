@@ -1,4 +1,4 @@
-//! Bringing commands into the log. Any node forwards to the leader; every command may be sent again.
+//! Proposal of commands to the log. Any node forwards a command to the leader, and every command is safe to send again.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -23,24 +23,25 @@ use crate::limits::{
 pub(crate) struct Proposed {
     /// Place in the log.
     pub(crate) index: u64,
-    /// What came of it.
+    /// The result of applying the command.
     pub(crate) outcome: Result<Applied, Refusal>,
-    /// An earlier try of the same command had no answer: it may be the one that was applied, and this one the
-    /// repetition.
+    /// True if an earlier attempt got no response. That attempt may have been applied, in which case this verdict is
+    /// for the duplicate.
     pub(crate) after_unknown: bool,
 }
 
 /// No verdict.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "no node brought the command into the log in time ({reason}); it may still be applied: look, and send the same again"
+    "no node committed the command to the log in time ({reason}); it may still be applied, so check the result and \
+     send the same request again"
 )]
 pub(crate) struct ProposeError {
-    /// What the last node said.
+    /// The last node's error.
     reason: String,
 }
 
-/// What a node said instead of a verdict.
+/// The error that a node returned instead of a verdict.
 struct NoVerdict {
     /// The command may be in the log, or come into it.
     may_be_applied: bool,
@@ -68,7 +69,7 @@ impl Nodes {
         let (call_deadline, hedge) =
             (PROPOSE_CALL_DEADLINE + transfer, PROPOSE_HEDGE + transfer / PROPOSE_HEDGE_DIVISOR);
         let end = Instant::now() + PROPOSE_DEADLINE + transfer;
-        let (mut after_unknown, mut reason) = (false, "no node answers".to_owned());
+        let (mut after_unknown, mut reason) = (false, "no node responds".to_owned());
         let (mut calls, mut asked, mut next) = (FuturesUnordered::new(), BTreeSet::new(), VecDeque::new());
         loop {
             let now = Instant::now();
@@ -132,7 +133,7 @@ fn verdict(node: NodeId, answer: Result<OrderReply, CallFailure>) -> Result<Verd
             | OrderReply::ImportPacket(_),
         ) => Err(NoVerdict {
             may_be_applied: false,
-            reason: format!("node {node} answered something else than a verdict"),
+            reason: format!("node {node} sent an unexpected response to a proposal"),
         }),
         Err(CallFailure { reason }) => Err(NoVerdict { may_be_applied: true, reason }),
     }

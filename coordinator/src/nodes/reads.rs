@@ -1,4 +1,4 @@
-//! Reads of applied state. One node's word is no proof, so a reading counts when f+1 nodes agree on it.
+//! Reads of applied state. A single node is not trusted, so a result counts only when f + 1 nodes agree on it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,12 +12,13 @@ use warifu_protocol::wire::{OrderCall, OrderReply, Read, View};
 use super::fleet::{Nodes, encode};
 use crate::limits::{READ_CALL_DEADLINE, READ_GRACE, READ_SETTLE, READ_SETTLE_PAUSE, READ_TRANSFER_DEADLINE};
 
-/// Why there is no reading.
+/// A failed read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ReadError {
     /// Too few nodes answered, or too few of those that did agree.
     #[error(
-        "{answered} nodes answer and {agreeing} of them agree, where {needed} must{}: try again, and if it stays so ask whoever runs the sites",
+        "{answered} nodes responded and {agreeing} of them agree, but {needed} must agree{}; try again, and contact \
+         the nodes' operators if this persists",
         failure.as_deref().map(|failure| format!(" ({failure})")).unwrap_or_default()
     )]
     NoAgreement {
@@ -27,7 +28,7 @@ pub(crate) enum ReadError {
         answered: usize,
         /// f+1.
         needed: usize,
-        /// Why one of the others gave none.
+        /// The error of one of the nodes that did not respond.
         failure: Option<String>,
     },
 }
@@ -37,7 +38,7 @@ struct Round {
     /// Number of nodes that gave each answer.
     groups: BTreeMap<Vec<u8>, (Option<View>, usize)>,
     answered: usize,
-    /// Why a node gave none.
+    /// The error of a node that did not respond.
     failure: Option<String>,
 }
 
@@ -108,7 +109,7 @@ impl Round {
     }
 }
 
-/// What grows when an object changes. Something is newer than nothing.
+/// Returns a number that grows whenever the object changes. An existing object is newer than a missing one.
 fn newness(view: Option<&View>) -> u64 {
     match view {
         None => 0,

@@ -23,11 +23,12 @@ pub(super) async fn keep_roster(nodes: Arc<Nodes>) {
         }
         match follow_all(known.as_ref().clone(), &orders) {
             Ok(cluster) => {
-                tracing::info!(revision = cluster.revision(), nodes = ?cluster.node_ids(), "the cluster was changed by order");
+                tracing::info!(revision = cluster.revision(), nodes = ?cluster.node_ids(), "an order changed the cluster");
                 nodes.follow(cluster);
             }
             Err(error) => {
-                tracing::error!(%error, "the nodes agree on orders that do not follow from what is known here: nothing is changed")
+                tracing::error!(%error, "the nodes agree on orders that do not verify against this coordinator's roster; the orders are \
+                     ignored")
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Keeps known how many RSA keys rest on how many sites, which nodes and clients of version 2 go by.
+//! Caches the counts of RSA keys by number of share holders, which nodes and clients of version 2 rely on.
 
 use std::sync::Arc;
 

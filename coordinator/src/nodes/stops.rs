@@ -1,4 +1,4 @@
-//! Stops: sent to every node directly and to the log at the same time, and pursued until all nodes obey.
+//! Stops, which are sent directly to every node and to the log at the same time, and resent until all nodes obey.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use crate::limits::{
     STOP_LOG_DEADLINE, STOP_PURSUE_PAUSE, STOP_PURSUED_FOR, STOP_PURSUED_MAX,
 };
 
-/// Stops that this coordinator has to do with. What it keeps of them saves asking again; the nodes have the receipts.
+/// The stops that this coordinator handles. This is only a cache; the nodes store the receipts.
 pub(crate) struct Stops {
     nodes: Arc<Nodes>,
     known: Cache<StopId, Arc<Pursuit>>,
@@ -36,18 +36,18 @@ pub(crate) struct Stops {
 /// One stop, and whether somebody pursues it.
 struct Pursuit {
     progress: Mutex<StopProgress>,
-    /// Told of each answer.
+    /// Notified at each response.
     changed: watch::Sender<()>,
     permit: Mutex<Option<OwnedSemaphorePermit>>,
 }
 
-/// What became of a stop so far.
+/// The result of a stop so far.
 #[derive(Debug)]
 pub(crate) struct Stopped {
     pub(crate) report: StopReport,
     /// What the log said, if it said anything in time.
     pub(crate) log: Option<Result<Proposed, ProposeError>>,
-    /// So many nodes refused that it cannot be obeyed.
+    /// The refusal, if too many nodes refused the stop for it to take effect.
     pub(crate) refused: Option<Refusal>,
 }
 
@@ -184,7 +184,7 @@ async fn round(nodes: &Arc<Nodes>, pursuit: &Arc<Pursuit>) {
             let mut progress = pursuit.progress.lock();
             match reply {
                 Ok(OrderReply::Stop(answer)) => progress.answered(wall_now(), node, answer),
-                Ok(_) => progress.failed(node, "it answered something else than a stop".to_owned()),
+                Ok(_) => progress.failed(node, "it sent an unexpected response to the stop".to_owned()),
                 Err(failure) => progress.failed(node, failure.reason),
             }
         }

@@ -11,8 +11,8 @@ use x509_cert::time::Time;
 
 use super::decide::Readiness;
 
-/// A certificate's end is announced this long before, as by the alert. Certificates of 90 days are usually renewed 30
-/// days before their end.
+/// Time before its expiry at which a certificate causes a warning, as in the alert. 90-day certificates are usually
+/// renewed 30 days before they expire.
 const NOTICE_MILLIS: u64 = 21 * 24 * 60 * 60 * 1000;
 
 /// The validity period of a certificate.
@@ -58,7 +58,7 @@ impl Validity {
 }
 
 pub(super) fn judge_https(chain: &[Validity], now: UnixMillis, readiness: &mut Readiness) {
-    const REMEDY: &str = "replace the file and send the coordinator SIGHUP";
+    const REMEDY: &str = "replace the file and send SIGHUP to the coordinator";
     for (place, validity) in chain.iter().enumerate() {
         let what = match place {
             0 => "the HTTPS certificate".to_owned(),
@@ -99,7 +99,7 @@ pub(super) fn judge_anchors(cluster: &ClusterRecord, now: UnixMillis, readiness:
                 list.push(format!("{what} {why}: logins with its cards are refused"));
             }
             (Some(why), false) => {
-                readiness.refused_to_some.push(format!("{what} {why}: verifiers refuse its holders' signatures"));
+                readiness.refused_to_some.push(format!("{what} {why}: verifiers reject its holders' signatures"));
             }
             (None, _) if ca.ends_soon(now) => readiness.warnings.push(format!("{what} expires at {}", ca.not_after)),
             (None, _) => {}

@@ -9,13 +9,13 @@ use warifu_protocol::{AnchorKind, ClusterRecord, UnixMillis};
 /// CAs that one text names; the rest is counted.
 pub(super) const NAMED_MAX: usize = 4;
 
-/// Refusals for want of fresh CRLs.
+/// Refusals caused by missing or stale CRLs.
 pub(super) struct Refused {
     pub(super) to_all: Vec<String>,
     pub(super) to_some: Vec<String>,
 }
 
-/// What a pinned CA's certificates are for. Each signature rests on one of each.
+/// The purpose of a pinned CA's certificates. Each signature depends on one CA of each purpose.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Use {
     Signing,
@@ -64,12 +64,13 @@ pub(super) fn refused(cluster: &ClusterRecord, crls: &[CrlView], now: UnixMillis
     Refused { to_all: shortened(to_all), to_some: shortened(to_some) }
 }
 
-/// Why nothing that rests on this CA's certificates is accepted, if that is so.
+/// Returns the reason why this CA's certificates are refused, if they are.
 fn why_stale(issuer: &str, lists: Option<&Vec<UnixMillis>>, now: UnixMillis) -> Option<String> {
-    let refused = "documents and logins that rest on its certificates are refused until the CA's desk brings in a new one (`warifu crl fetch`)";
+    let refused = "documents and logins that depend on its certificates are refused until the CA's desk uploads a new CRL \
+         (`warifu crl fetch`)";
     match lists.and_then(|lists| lists.iter().max()) {
         None => Some(format!("there is no CRL of {issuer}: {refused}")),
-        Some(until) if *until < now => Some(format!("the CRL of {issuer} is stale since {until}: {refused}")),
+        Some(until) if *until < now => Some(format!("the CRL of {issuer} has been stale since {until}: {refused}")),
         Some(_) => None,
     }
 }
@@ -78,7 +79,7 @@ fn shortened(texts: BTreeSet<String>) -> Vec<String> {
     let more = texts.len().saturating_sub(NAMED_MAX);
     let mut texts: Vec<String> = texts.into_iter().take(NAMED_MAX).collect();
     if more > 0 {
-        texts.push(format!("and the same of {more} more CAs (`warifu crl list`)"));
+        texts.push(format!("the same applies to {more} more CAs (`warifu crl list`)"));
     }
     texts
 }

@@ -1,4 +1,4 @@
-//! Puts the findings about sites, suites, CRLs and certificates together.
+//! Combines the findings about nodes, suites, CRLs and certificates.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,9 +45,9 @@ pub(crate) struct Local {
 pub(crate) struct Readiness {
     /// Nodes that can be counted on for signature shares, in new sessions too.
     pub(crate) signers: BTreeSet<NodeId>,
-    /// Why this coordinator is not ready; empty if documents are signed.
+    /// The reasons why this coordinator is not ready; empty if documents can be signed.
     pub(crate) no_signature: Vec<String>,
-    /// Why nobody can log in; empty if holders can.
+    /// The reasons why nobody can log in; empty if holders can.
     pub(crate) no_login: Vec<String>,
     /// Refusals that affect some holders while others are served.
     pub(crate) refused_to_some: Vec<String>,
@@ -57,7 +57,7 @@ pub(crate) struct Readiness {
     pub(crate) suites: Vec<SuiteReport>,
     /// Nodes whose clock is further off than the policy allows.
     pub(crate) wrong_clocks: BTreeSet<NodeId>,
-    /// The end of each certificate that the service depends on, by kind and subject.
+    /// The expiry of each certificate that the service depends on, by kind and subject.
     pub(crate) expiries: BTreeMap<(&'static str, String), UnixMillis>,
     /// Whether a new CRL may change the result.
     pub(crate) lacks_crls: bool,
@@ -99,7 +99,7 @@ impl Readiness {
         }
         suites::judge(inputs, &rsa, &ed25519, &mut readiness);
         readiness.refused_to_some.extend(inputs.faulty_keys.iter().map(|credential| {
-            format!("ALARM: the shares of the key of credential {credential} do not make up a signature")
+            format!("ALARM: the key shares of credential {credential} do not combine to a valid signature")
         }));
         for node in inputs.cluster.node_ids() {
             if inputs.clocks.why_wrong(node, None).is_some() {

@@ -1,5 +1,5 @@
-//! Decides what a document of each suite and a login would meet now. `/v1/status`, `/readyz`, the metrics and the log
-//! all show this one result, which is a function of its arguments.
+//! Computes the current readiness for logins and for signing in each suite, as a pure function. `/v1/status`,
+//! `/readyz`, the metrics and the log all show this one result.
 //!
 //! A key signs while t of the nodes that hold its shares can, without a leader. A login needs a majority that keeps up
 //! with one leader. Both need fresh CRLs, right clocks, and an HTTPS certificate that clients accept.

@@ -52,7 +52,7 @@ impl Signers {
 fn why_absent(inputs: &Inputs<'_>, node: NodeId, algorithm: KeyAlgorithm) -> Option<String> {
     let health = match inputs.probes.get(&node) {
         None => return Some("has not been asked yet".to_owned()),
-        Some(Probe::Failed(_)) => return Some("does not answer".to_owned()),
+        Some(Probe::Failed(_)) => return Some("does not respond".to_owned()),
         Some(Probe::Answered(report)) => &report.health,
     };
     if let Some(why) = inputs.clocks.why_wrong(node, Some(algorithm)) {
@@ -62,13 +62,13 @@ fn why_absent(inputs: &Inputs<'_>, node: NodeId, algorithm: KeyAlgorithm) -> Opt
         return Some("is not confirmed".to_owned());
     }
     if let Some(reason) = health.reason(Cause::LocalStoreFailed).or_else(|| health.reason(Cause::ClockBehindLog)) {
-        return Some(format!("says: {reason}"));
+        return Some(format!("reports: {reason}"));
     }
     let why = match inputs.views.get(&node) {
-        Some(view) if view.excluded => "gave a false signature share, or no proof of one",
-        Some(view) if !view.answering || !view.may_sign => "takes no signing requests",
+        Some(view) if view.excluded => "returned an invalid signature share or failed to prove one",
+        Some(view) if !view.answering || !view.may_sign => "does not accept signing requests",
         Some(view) if view.usable || algorithm == KeyAlgorithm::Rsa => return None,
-        Some(_) | None => "has given no commitments",
+        Some(_) | None => "has provided no nonce commitments",
     };
     Some(why.to_owned())
 }
@@ -80,12 +80,12 @@ pub(super) fn lag(report: &Report) -> Option<String> {
 
 /// Why the node does not have new log entries.
 pub(super) fn why_behind(report: &Report) -> Option<String> {
-    report.health.reason(Cause::LogStopped).map(|reason| format!("says: {reason}")).or_else(|| lag(report))
+    report.health.reason(Cause::LogStopped).map(|reason| format!("reports: {reason}")).or_else(|| lag(report))
 }
 
 /// A leader commits when a majority takes its entries. Its own status is no proof: it may be cut off.
 pub(super) fn why_nothing_is_ordered(inputs: &Inputs<'_>) -> Option<String> {
-    const CONSEQUENCE: &str = "nobody can log in and nothing can be ordered";
+    const CONSEQUENCE: &str = "nobody can log in and no order can be applied";
     let (mut followers, mut unable) = (BTreeMap::<NodeId, usize>::new(), String::new());
     for node in inputs.cluster.node_ids() {
         let Some(report) = inputs.report(node) else { continue };
@@ -102,12 +102,12 @@ pub(super) fn why_nothing_is_ordered(inputs: &Inputs<'_>) -> Option<String> {
             let stalled = inputs.report(leader)?.stalled_millis;
             (stalled >= LAG_MILLIS_MAX).then(|| {
                 let seconds = stalled / 1000;
-                format!("an entry has waited {seconds} s at the leader, node {leader}: {CONSEQUENCE}{unable}")
+                format!("a log entry has waited {seconds} s at the leader, node {leader}: {CONSEQUENCE}{unable}")
             })
         }
         most => {
             let most = most.map_or(0, |(_, followers)| followers);
-            Some(format!("{most} of {nodes} nodes follow one leader and {needed} must: {CONSEQUENCE}{unable}"))
+            Some(format!("{most} of {nodes} nodes follow one leader, but {needed} are needed: {CONSEQUENCE}{unable}"))
         }
     }
 }

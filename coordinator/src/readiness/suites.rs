@@ -51,8 +51,8 @@ pub(super) fn judge(inputs: &Inputs<'_>, rsa: &Signers, ed25519: &Signers, readi
                     .push(format!("{unable} of {keys} {algorithm} keys cannot sign: {}", shortage()));
             } else if current < threshold && (algorithm == deciding || keys != Some(0)) {
                 readiness.refused_to_some.push(format!(
-                    "{algorithm} keys may fail, at least in new sessions: {current} of their holders are known to be \
-                     ready and to keep up with the log; a signature needs {threshold}"
+                    "{algorithm} keys may fail, at least in new sessions: {current} of the nodes that hold their \
+                     shares are known to be ready and up to date with the log; a signature needs {threshold}"
                 ));
             }
         }
@@ -66,7 +66,7 @@ pub(super) fn judge(inputs: &Inputs<'_>, rsa: &Signers, ed25519: &Signers, readi
     }
 }
 
-/// Takes the worst count after the f worst, so that liars can neither hide trouble nor invent it.
+/// Takes the worst count after the f worst, so that Byzantine nodes can neither hide trouble nor invent it.
 fn tally(inputs: &Inputs<'_>, signers: &Signers) -> Tally {
     let reports = inputs.cluster.node_ids().into_iter().filter_map(|node| inputs.report(node));
     let fresh = reports.filter(|report| report.health.status.confirmed && why_behind(report).is_none());

@@ -1,4 +1,4 @@
-//! One document's way: look at its session, look at it and at what its signature needs, gather, put the signature in.
+//! Signing of one document: checks its session and its content, gathers the signature, and embeds it.
 
 use std::future::pending;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::nodes::Nodes;
 use warifu_document::Embedding;
 use warifu_document::signature::check_prescription_inside;
 
-/// A credential may change once while a document of it is signed; more often is not a change but a disagreement.
+/// A credential may change once while one of its documents is signed. More changes mean that the nodes disagree.
 const VIEWS_MAX: u32 = 2;
 
 /// Signs one document if its session is at one of these facilities.
@@ -144,7 +144,7 @@ async fn inspect(xml: String, request: Request, cluster: Option<Arc<ClusterRecor
         let digest = embedding.digest();
         if digest != request.digest {
             let detail = format!(
-                "the digest of the document's {} is {digest}, the request's {}",
+                "the digest of the document's {} is {digest}, but the request names the digest {}",
                 request.kind.signed_element_id(),
                 request.digest
             );
@@ -164,5 +164,5 @@ async fn inspect(xml: String, request: Request, cluster: Option<Arc<ClusterRecor
 }
 
 fn panicked() -> Problem {
-    Problem::new(500, "internal", Fault::Coordinator, "an internal error; see the coordinator's log")
+    Problem::new(500, "internal", Fault::Coordinator, "an internal error occurred; see the coordinator's log")
 }

@@ -16,7 +16,7 @@ use crate::nodes::{Answered, Nodes, Queued};
 /// the node had been silent.
 const ANSWERS_MAX: usize = ATTEMPTS_MAX as usize * NodeId::MAX as usize;
 
-const NO_TURN: &str = "more RSA documents wait at this coordinator than the sites sign in that time";
+const NO_TURN: &str = "more RSA documents are queued at this coordinator than the nodes can sign in that time";
 
 /// Gathers one signature within the core's deadline, which for RSA begins when it has its turn. `outdated` is worked
 /// on only while there are too few signers; when it ends, the job's view is stale.
@@ -75,11 +75,13 @@ async fn run(
                     match note {
                         NodeNote::Culprit => {
                             nodes.metrics.count_culprit(node);
-                            tracing::warn!(%node, "a node gave a false signature share or false commitments; it is left out for a while");
+                            tracing::warn!(%node, "a node returned an invalid signature share or invalid commitments and is temporarily \
+                                 excluded");
                         }
                         NodeNote::Unproved => {
                             nodes.metrics.count_unproved(node);
-                            tracing::warn!(%node, "a node gave no proof of its part of a wrong signature; it is left out for a while");
+                            tracing::warn!(%node, "a node did not prove its partial signature after a combined signature was invalid, \
+                                 and is temporarily excluded");
                         }
                         NodeNote::Unready { .. } | NodeNote::CommitmentsGone | NodeNote::Slow => {}
                     }
@@ -95,7 +97,7 @@ async fn run(
         if signing.wants_signers(now) {
             continue;
         }
-        // Documents of a key whose sites are away are not to keep those of other keys waiting.
+        // Documents whose key's nodes are down must not delay documents of other keys.
         turn.take_if(|_| !signing.is_hopeful() || Instant::now() >= turn_ends);
         if signing.can_work_ahead() {
             // Milliseconds, in which answers wait.

@@ -1,4 +1,4 @@
-//! From a document and a request to a signed document.
+//! The path from a document and its request to a signed document.
 
 mod documents;
 mod gather;

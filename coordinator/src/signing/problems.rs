@@ -1,4 +1,4 @@
-//! How what went wrong looks to the caller.
+//! Conversion of signing errors to problem documents.
 
 use warifu_api::Problem;
 use warifu_coordinator_core::{JobError, SignFailure};
@@ -44,8 +44,8 @@ pub(super) fn job_problem(error: &JobError) -> Problem {
 
 pub(super) fn prescription_problem(error: &PrescriptionProblem) -> Problem {
     let detail = format!(
-        "{}. Ask for the prescription as it was signed. A pharmacist who answers for it signs all the same with \
-         `accept_unverified_prescription` (`warifu terminal sign --accept-unverified-prescription`)",
+        "{}. Ask for the prescription exactly as it was signed. A pharmacist who takes responsibility for it can sign \
+         anyway with `accept_unverified_prescription` (`warifu terminal sign --accept-unverified-prescription`)",
         causes(error)
     );
     Problem::new(400, "prescription-unverified", Fault::Request, detail)

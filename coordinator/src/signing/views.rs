@@ -1,5 +1,5 @@
-//! What nodes agree on about credentials and sessions, kept for a while. Nothing here authorizes: the nodes look for
-//! themselves at every item.
+//! Caches of the credentials and sessions that the nodes agree on. The caches authorize nothing, because the nodes
+//! check every item themselves.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use super::problems::read_problem;
 use crate::limits::{CACHE_LIFE, CREDENTIAL_CACHE_ENTRIES, HOLDERS_LOOK_PAUSE, SESSION_CACHE_ENTRIES};
 use crate::nodes::Nodes;
 
-/// What is needed to gather for a credential.
+/// The data needed to gather a signature for a credential.
 #[derive(Debug)]
 pub(crate) struct SigningView {
     pub(crate) version: ObjectVersion,

@@ -1,4 +1,4 @@
-//! The calls.
+//! The client's methods, one for each request.
 
 use std::time::Duration;
 
@@ -26,8 +26,8 @@ use crate::{
 };
 
 /// # Errors
-/// Every call fails with [`ApiError`]; after [`ApiError::Unreachable`] and [`ApiError::Deadline`] it may have been
-/// carried out, and may be repeated.
+/// Every method fails with [`ApiError`]. After [`ApiError::Unreachable`] or [`ApiError::Deadline`] the request may have
+/// been executed, and it is safe to send it again.
 impl ApiClient {
     /// Opens a session.
     pub async fn open_session(&self, opening: &SessionOpening) -> Result<SessionOpened, ApiError> {
@@ -45,7 +45,7 @@ impl ApiClient {
         self.post(&fill(paths::SESSION_CLOSE, &[closing.session.to_string()]), closing).await
     }
 
-    /// Closes a session by the card that opened it.
+    /// Closes a session with a signature of the card that opened it.
     pub async fn close_session_by_card(&self, closing: &CardClosing) -> Result<OrderAnswer, ApiError> {
         self.post(&fill(paths::SESSION_CLOSE_BY_CARD, &[closing.session.to_string()]), closing).await
     }
@@ -56,7 +56,7 @@ impl ApiClient {
         Ok(answer.sessions)
     }
 
-    /// Lists all open sessions of a holder, whose card asks for them.
+    /// Lists all open sessions of a holder. The holder's card signs the enquiry.
     pub async fn open_sessions_by_card(&self, enquiry: &SignedEnquiry) -> Result<Vec<OpenSession>, ApiError> {
         let answer: OpenSessionsAnswer = self.post(paths::SESSIONS_BY_CARD, enquiry).await?;
         Ok(answer.sessions)
@@ -72,13 +72,13 @@ impl ApiClient {
         self.get(&fill(paths::CREDENTIAL_OF_HOLDER, &[holder.to_string()])).await
     }
 
-    /// Signs documents; each may fail by itself.
+    /// Signs documents. Each document succeeds or fails independently.
     pub async fn sign(&self, body: &SignBody) -> Result<SignAnswerBody, ApiError> {
         self.post(paths::SIGN, body).await
     }
 
-    /// As [`Self::sign`], with what the caller says to each document. Of a coordinator that is older than what is said,
-    /// all are refused.
+    /// Signs documents like [`Self::sign`], with options for each document. A coordinator that is too old to know an
+    /// option refuses the whole request.
     pub async fn sign_documents(&self, body: &DocumentsToSign) -> Result<SignAnswerBody, ApiError> {
         self.post(paths::SIGN, body).await
     }
@@ -88,8 +88,9 @@ impl ApiClient {
         self.post(paths::ORDERS, order).await
     }
 
-    /// Sends the CRL, in DER, that an applied order announced. The deadline applies to each 256 KiB of it, up to ten
-    /// minutes in all: the answer comes when every piece has reached a majority of the sites, over links that may be slow.
+    /// Uploads the CRL, in DER, that an applied order announced. The deadline applies to each 256 KiB, up to ten
+    /// minutes in total, because the response arrives only after every piece has reached a majority of the nodes, over
+    /// links that may be slow.
     pub async fn upload_crl(&self, order: OrderId, der: Vec<u8>) -> Result<OrderAnswer, ApiError> {
         let client = self.for_steps(der.len().div_ceil(CRL_CHUNK_BYTES), Duration::from_millis(CRL_UPLOAD_MILLIS_MAX));
         client
@@ -102,8 +103,7 @@ impl ApiClient {
             .await
     }
 
-    /// Sends a piece of the set of CRLs that an applied order announced; see [`warifu_protocol::CrlSet`]. May be
-    /// repeated.
+    /// Uploads a piece of the CRL set that an applied order announced; see [`warifu_protocol::CrlSet`]. Safe to repeat.
     pub async fn upload_crl_piece(
         &self,
         order: OrderId,
@@ -114,19 +114,19 @@ impl ApiClient {
         self.call(Method::POST, &path, Some("application/octet-stream"), Bytes::from(bytes)).await
     }
 
-    /// Brings the packets of an applied import to the nodes. May be repeated, until the ceremony of the same identifier
-    /// has ended.
+    /// Delivers the packets of an applied import to the nodes. Safe to repeat until the ceremony with the same
+    /// identifier has ended.
     pub async fn bring_packets(&self, order: OrderId, packets: Vec<ImportPacket>) -> Result<PacketsAnswer, ApiError> {
         self.post(&fill(paths::IMPORT, &[order.to_string()]), &PacketsBody { packets }).await
     }
 
-    /// Reads where a dealing of keys stands.
+    /// Reads the progress of a dealing of keys.
     pub async fn dealing(&self, order: OrderId) -> Result<DealingView, ApiError> {
         let answer: DealingAnswer = self.get(&fill(paths::DEALING, &[order.to_string()])).await?;
         Ok(answer.dealing)
     }
 
-    /// Deals one key of an applied order; it is in use when this is answered.
+    /// Deals one key of an applied order. The key is in use when this method succeeds.
     pub async fn deal_key(&self, order: OrderId, body: &DealKeyBody) -> Result<DealKeyAnswer, ApiError> {
         self.post(&fill(paths::DEALING, &[order.to_string()]), body).await
     }
@@ -136,7 +136,7 @@ impl ApiClient {
         self.get(paths::CRLS).await
     }
 
-    /// Reads all active CRLs with what each covers.
+    /// Reads all active CRLs with their scopes.
     pub async fn crl_details(&self) -> Result<Vec<ActiveCrl>, ApiError> {
         let mut crls = Vec::new();
         let mut answer: CrlDetailsAnswer = self.get(paths::CRL_DETAILS).await?;
@@ -151,7 +151,7 @@ impl ApiClient {
         }
     }
 
-    /// Reads every order that changed the cluster since its genesis. They are to be verified: see
+    /// Reads every order that changed the cluster since its genesis. The caller must verify them with
     /// `warifu_protocol::verify_roster_chain`.
     pub async fn roster(&self) -> Result<Vec<Order>, ApiError> {
         let mut orders = Vec::new();
@@ -164,12 +164,12 @@ impl ApiClient {
         }
     }
 
-    /// Looks certificates up in the active CRLs. Coordinators and sites before version 3 cannot answer.
+    /// Looks certificates up in the active CRLs. Coordinators and nodes before version 3 do not support this.
     pub async fn revocations(&self, body: &RevocationsBody) -> Result<RevocationsAnswer, ApiError> {
         self.post(paths::REVOCATIONS, body).await
     }
 
-    /// Reads the present officers and policy. Coordinators before version 3 answer with status 404.
+    /// Reads the current officers and policy. Coordinators before version 3 respond with status 404.
     pub async fn officers(&self) -> Result<OfficersAnswer, ApiError> {
         self.get(paths::OFFICERS).await
     }
@@ -186,13 +186,13 @@ impl ApiClient {
         Ok(answer.credential)
     }
 
-    /// Reads what happened to a credential.
+    /// Reads the history of a credential.
     pub async fn history(&self, credential: CredentialId) -> Result<Vec<CredentialEvent>, ApiError> {
         let answer: HistoryAnswer = self.get(&fill(paths::HISTORY, &[credential.to_string()])).await?;
         Ok(answer.events)
     }
 
-    /// Has a credential's CSR signed by its threshold key.
+    /// Returns a CSR for the credential, signed by its threshold key.
     pub async fn csr(&self, credential: CredentialId) -> Result<CsrAnswer, ApiError> {
         self.get(&fill(paths::CSR, &[credential.to_string()])).await
     }
@@ -217,13 +217,13 @@ impl ApiClient {
         Ok(answer.ceremony)
     }
 
-    /// Asks how far a stop is.
+    /// Reads the progress of a stop.
     pub async fn stop(&self, stop: StopId) -> Result<StopReport, ApiError> {
         let answer: StopAnswerBody = self.get(&fill(paths::STOP, &[stop.to_string()])).await?;
         Ok(answer.stop)
     }
 
-    /// Asks how the nodes are.
+    /// Reads the status of the cluster and its nodes.
     pub async fn status(&self) -> Result<StatusAnswer, ApiError> {
         self.get(paths::STATUS).await
     }

@@ -1,4 +1,4 @@
-//! Connecting: to whichever address of the coordinator's name answers first.
+//! TCP connections to the first address of the coordinator's host name that responds.
 
 use std::io;
 use std::pin::Pin;
@@ -13,8 +13,8 @@ use warifu_protocol::addresses::{describe, first_of, resolve};
 
 use super::proxy::Proxy;
 
-/// Time for one address. The call has a deadline of its own; within it others are tried, and what came of each can be
-/// told.
+/// Timeout for one address. It is shorter than the request's deadline, so that other addresses can be tried and each
+/// result reported.
 pub(super) const CONNECT_DEADLINE: Duration = Duration::from_secs(5);
 
 const PORT_OF_HTTP: u16 = 80;
@@ -22,7 +22,7 @@ const PORT_OF_HTTPS: u16 = 443;
 
 type Connecting = Pin<Box<dyn Future<Output = io::Result<TokioIo<TcpStream>>> + Send>>;
 
-/// What opens connections.
+/// Opens connections for hyper.
 #[derive(Clone)]
 pub(super) struct Connector(pub(super) Proxy);
 

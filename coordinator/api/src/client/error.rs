@@ -1,70 +1,70 @@
-//! What can go wrong with a call.
+//! Errors of the client.
 
 use std::time::Duration;
 
 use crate::Problem;
 
-/// A call that gave no answer of the wanted kind.
+/// A request that did not get the expected response.
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
     /// The base URL is not `https://host[:port]`.
     #[error("`{url}` is not a base URL like https://host:port")]
     Url {
-        /// What was given.
+        /// The configured URL.
         url: String,
     },
-    /// Certificates or key cannot be used.
-    #[error("TLS files of the client: {reason}")]
+    /// The certificates or the key cannot be used.
+    #[error("the client's TLS files cannot be used: {reason}")]
     Tls {
-        /// What is wrong.
+        /// The cause.
         reason: String,
     },
-    /// No connection, or it was lost: the call may or may not have been carried out.
+    /// The connection failed or was lost. The request may or may not have been executed.
     #[error("the coordinator at {url} cannot be reached: {reason}")]
     Unreachable {
-        /// Where.
+        /// The coordinator's base URL.
         url: String,
-        /// What happened, with all causes.
+        /// The error with all its causes.
         reason: String,
     },
-    /// No answer in time: the call may or may not have been carried out.
-    #[error("the coordinator at {url} did not answer within {deadline:?}")]
+    /// The response did not arrive in time. The request may or may not have been executed.
+    #[error("the coordinator at {url} did not respond within {deadline:?}")]
     Deadline {
-        /// Where.
+        /// The coordinator's base URL.
         url: String,
-        /// How long was waited.
+        /// The time that the client waited.
         deadline: Duration,
     },
-    /// The coordinator says no.
+    /// The coordinator returned a problem document.
     #[error(transparent)]
     Problem(Box<Problem>),
-    /// The answer is not what this version expects.
-    #[error("the coordinator answered status {status} with {reason}")]
+    /// The response is not what this version of the client expects.
+    #[error("the coordinator sent an unexpected response with status {status}: {reason}")]
     Unexpected {
         /// HTTP status.
         status: u16,
-        /// What is wrong with the body.
+        /// The defect of the body.
         reason: String,
     },
 }
 
-/// What the reason of a call begins with for which no connection came about.
+/// Prefix of the reason when no connection was established.
 pub(super) const NOT_CONNECTED: &str = "no connection: ";
 
-/// An error with all its causes, in one line.
+/// Formats an error with all its causes on one line.
 pub(super) fn causes(error: &(dyn std::error::Error + 'static)) -> String {
     let causes = std::iter::successors(Some(error), |error| error.source());
     causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }
 
 impl ApiError {
-    /// Whether the call has certainly not been carried out, since nothing could be sent.
+    /// Returns true if nothing could be sent, so that the request was certainly not executed.
     #[must_use]
     pub fn was_never_sent(&self) -> bool {
         matches!(self, Self::Unreachable { reason, .. } if reason.starts_with(NOT_CONNECTED))
     }
 
-    /// The problem document, if the coordinator gave one.
+    /// Returns the problem document, if the coordinator sent one.
     #[must_use]
     pub const fn problem(&self) -> Option<&Problem> {
         match self {

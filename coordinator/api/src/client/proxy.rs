@@ -1,4 +1,4 @@
-//! HTTP proxies: which one a call goes through, and the tunnel through it.
+//! HTTP proxies: selection for a request, and the `CONNECT` tunnel.
 
 use std::fmt;
 use std::io;
@@ -28,30 +28,31 @@ pub struct Proxy {
 
 /// A setting that names no usable proxy. It is not quoted, since it may hold a password.
 #[derive(Debug, thiserror::Error)]
-#[error("a proxy is `http://host:port` or `http://user:password@host:port`, or `none`")]
+#[error("the proxy must be `http://host:port`, `http://user:password@host:port` or `none`")]
 pub struct ProxyError;
 
 impl Proxy {
-    /// The proxy that `HTTPS_PROXY`, `HTTP_PROXY` or `ALL_PROXY` names, in capitals or not.
+    /// Returns the proxy that `HTTPS_PROXY`, `HTTP_PROXY` or `ALL_PROXY` names, in upper or lower case.
     #[must_use]
     pub fn from_environment() -> Self {
         Self { matcher: Arc::new(Matcher::from_env()), is_optional: true }
     }
 
-    /// Direct connections, whatever the environment says.
+    /// Connects directly and ignores the environment.
     #[must_use]
     pub fn none() -> Self {
         Self { matcher: Arc::new(Matcher::builder().build()), is_optional: false }
     }
 
-    /// Whether a host is tried directly when the proxy does not reach it. That holds for the environment's proxy: it is
-    /// set for all programs, and often leads to the internet while the coordinator is on a closed network.
+    /// Returns true if a host is tried directly when the proxy cannot reach it. This applies to the environment's
+    /// proxy, which is set for all programs and often leads to the internet, while the coordinator is on a closed
+    /// network.
     #[must_use]
     pub const fn is_optional(&self) -> bool {
         self.is_optional
     }
 
-    /// The proxy for this address, if it has one.
+    /// Returns the proxy for this address, if there is one.
     #[must_use]
     pub fn for_address(&self, address: &Uri) -> Option<Intercept> {
         let via = self.matcher.intercept(address).filter(|via| via.uri().scheme() == Some(&Scheme::HTTP));
@@ -61,7 +62,7 @@ impl Proxy {
     /// Opens a TCP connection to the host of this address, through the proxy where there is one.
     ///
     /// # Errors
-    /// The proxy or the addresses that were tried, each with its reason.
+    /// The error lists the proxy and the addresses that were tried, each with the reason why it failed.
     pub async fn connect(self, address: Uri) -> io::Result<TokioIo<TcpStream>> {
         match self.for_address(&address) {
             Some(via) => connect_through(&via, address, self.is_optional).await,
@@ -91,7 +92,7 @@ impl FromStr for Proxy {
 
 impl fmt::Debug for Proxy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The matcher leaves passwords out.
+        // The matcher omits passwords.
         self.matcher.fmt(f)
     }
 }

@@ -1,4 +1,4 @@
-//! TLS settings of the client.
+//! The client's TLS configuration.
 
 use std::sync::Arc;
 
@@ -11,7 +11,8 @@ use super::error::ApiError;
 use super::transport::ApiClientConfig;
 use crate::tls_key::read_tls_key;
 
-/// TLS 1.3 only; the server must chain to one of the given certificates and carry the host's name, no public CA counts.
+/// Allows only TLS 1.3. The server's certificate must chain to one of the given certificates and name the host. Public
+/// CAs are not trusted.
 pub(super) fn client_config(config: &ApiClientConfig) -> Result<ClientConfig, ApiError> {
     let mut roots = RootCertStore::empty();
     for certificate in certificates(&config.ca_pem, "CA certificate")? {

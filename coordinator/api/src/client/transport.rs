@@ -1,4 +1,4 @@
-//! Sending calls and reading answers.
+//! Sends requests and reads responses.
 
 use std::fmt;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use super::tls;
 use crate::limits::ANSWER_BYTES_MAX;
 use crate::{API_VERSION, API_VERSION_HEADER, lenient};
 
-/// How to reach a coordinator and who calls.
+/// The coordinator's address and the client's TLS identity.
 ///
 /// # Security
 /// Holds the client's private key; `Debug` does not show it.
@@ -28,13 +28,13 @@ use crate::{API_VERSION, API_VERSION_HEADER, lenient};
 pub struct ApiClientConfig {
     /// `https://host:port`.
     pub base: String,
-    /// PEM of the CA certificates that the server's certificate must chain to. Public CAs do not count.
+    /// PEM of the CA certificates that the server's certificate must chain to. Public CAs are not trusted.
     pub ca_pem: Vec<u8>,
     /// PEM of the client's certificate.
     pub certificate_pem: Vec<u8>,
     /// PEM of its private key.
     pub key_pem: Vec<u8>,
-    /// Time for one call, from its start to the end of the answer.
+    /// Timeout for one request, from its start to the end of the response.
     pub deadline: Duration,
 }
 
@@ -48,7 +48,7 @@ impl fmt::Debug for ApiClientConfig {
     }
 }
 
-/// Calls a coordinator. Connections are kept and reused; cheap to clone.
+/// A client of one coordinator. It reuses connections and is cheap to clone.
 #[derive(Clone)]
 pub struct ApiClient {
     base: String,
@@ -63,18 +63,18 @@ impl fmt::Debug for ApiClient {
 }
 
 impl ApiClient {
-    /// Reads the settings; nothing is sent. Calls go through the [environment's proxy](Proxy::from_environment).
+    /// Creates a client without connecting. Requests go through the [environment's proxy](Proxy::from_environment).
     ///
     /// # Errors
-    /// [`ApiError::Url`], [`ApiError::Tls`].
+    /// Returns [`ApiError::Url`] for an invalid base URL, and [`ApiError::Tls`] for unusable certificates or keys.
     pub fn new(config: &ApiClientConfig) -> Result<Self, ApiError> {
         Self::with_proxy(config, None)
     }
 
-    /// As [`Self::new`], with a proxy that takes the place of the environment's.
+    /// Creates a client like [`Self::new`], with a proxy that overrides the environment's.
     ///
     /// # Errors
-    /// [`ApiError::Url`], [`ApiError::Tls`].
+    /// Returns [`ApiError::Url`] for an invalid base URL, and [`ApiError::Tls`] for unusable certificates or keys.
     pub fn with_proxy(config: &ApiClientConfig, proxy: Option<Proxy>) -> Result<Self, ApiError> {
         let bad_url = || ApiError::Url { url: config.base.clone() };
         let uri: Uri = config.base.parse().map_err(|_| bad_url())?;
@@ -97,7 +97,7 @@ impl ApiClient {
         })
     }
 
-    /// The same client for a call that the cluster carries out in so many steps, each of which has the deadline.
+    /// Returns the same client with its deadline multiplied by `steps`, up to `longest`.
     pub(super) fn for_steps(&self, steps: usize, longest: Duration) -> Self {
         let deadline = self.deadline.saturating_mul(u32::try_from(steps).unwrap_or(u32::MAX));
         Self { deadline: deadline.min(longest).max(self.deadline), ..self.clone() }
@@ -116,7 +116,7 @@ impl ApiClient {
         self.call(Method::POST, path, Some("application/json"), bytes.into()).await
     }
 
-    /// Sends a call as it is given and reads a JSON answer.
+    /// Sends a request unchanged and reads a JSON response.
     pub(super) async fn call<A: DeserializeOwned>(
         &self,
         method: Method,
@@ -160,7 +160,7 @@ impl ApiClient {
                 Ok(problem) => Err(ApiError::Problem(Box::new(problem))),
                 Err(_) => {
                     let reason =
-                        "no problem document: something between this program and the coordinator may have answered"
+                        "the body is not a problem document, so it may come from a proxy in front of the coordinator"
                             .to_owned();
                     Err(ApiError::Unexpected { status: status.as_u16(), reason })
                 }
@@ -173,9 +173,9 @@ impl ApiClient {
     }
 }
 
-/// What rustls says of a server that shows a CA's certificate, as `openssl req -x509` makes one.
+/// The message of rustls for a server that presents a CA certificate, such as `openssl req -x509` creates.
 const CA_SHOWN: &str = "Other(OtherError(CaUsedAsEndEntity))";
-const CA_SHOWN_IN_WORDS: &str = "it is a CA's own; the coordinator needs one that a CA issued for a server";
+const CA_SHOWN_IN_WORDS: &str = "it is a CA certificate; the coordinator needs a server certificate issued by a CA";
 
 #[cfg(test)]
 mod tests {

@@ -42,7 +42,7 @@ pub(super) fn canonical_form(
         if method != Canonicalization::Exclusive
             || !document.is_named(parameter, Some(uri::EXCLUSIVE_C14N), "InclusiveNamespaces")
         {
-            return Err(SignatureProblem::Content { part, expected: "an algorithm with parameters of its own" });
+            return Err(SignatureProblem::Content { part, expected: "an algorithm with supported parameters" });
         }
         let list = document.attribute(parameter, "PrefixList").unwrap_or_default();
         prefixes.extend(list.split_ascii_whitespace().map(str::to_owned));

@@ -1,4 +1,4 @@
-//! Whose certificate a signature is made with.
+//! Finds the certificate of a signature's signer.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;

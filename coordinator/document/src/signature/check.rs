@@ -1,4 +1,4 @@
-//! One signature: its value, its References, its certificate.
+//! Verification of one signature: its value, its References and its certificate.
 
 use uppsala::NodeId;
 use warifu_pki::Certificate;

@@ -6,7 +6,7 @@ use super::check::{Findings, check_signature};
 use super::problem::SignatureProblem;
 use crate::{DocumentError, SignaturePlace, XmlDocument};
 
-/// Why a pharmacist had better not sign a dispensing: what it refers to is no prescription that a doctor signed.
+/// The reason why a pharmacist should not sign a dispensing: it does not contain a prescription that a doctor signed.
 #[derive(Debug, thiserror::Error)]
 pub enum PrescriptionProblem {
     /// The dispensing is not built as the format has it.
@@ -20,7 +20,7 @@ pub enum PrescriptionProblem {
     #[error("the prescription in the dispensing is not signed by a doctor")]
     NotSigned,
     /// There is one that does not hold, or that is not checked here.
-    #[error("the doctor's signature in the dispensing {}", if source.is_form() { "is of a form that is not checked here" } else { "does not hold" })]
+    #[error("the doctor's signature in the dispensing {}", if source.is_form() { "has a form that Warifu cannot check" } else { "is invalid" })]
     Signature {
         /// What is wrong with it.
         #[source]
@@ -35,7 +35,7 @@ pub enum PrescriptionProblem {
 ///
 /// # Errors
 ///
-/// [`PrescriptionProblem`].
+/// Fails if the prescription cannot be found or is unsigned, or if its signature is invalid or cannot be checked.
 pub fn check_prescription_inside(xml: &[u8], authorities: &[Certificate]) -> Result<(), PrescriptionProblem> {
     let document = XmlDocument::parse(xml)?;
     let place = SignaturePlace::ReferencedPrescription;

@@ -1,5 +1,5 @@
-//! XAdES signatures in documents of the service: `warifu verify` checks all of them by this, and whoever has a
-//! dispensing signed the doctor's that is in it.
+//! Verification of XAdES signatures in the service's documents. `warifu verify` uses it for all signatures, and the
+//! signing of a dispensing uses it for the doctor's signature inside.
 //!
 //! A Reference counts only when it resolves to the element that the service's format puts at that place, so that a
 //! signature cannot be made to vouch for one element while another one is read.

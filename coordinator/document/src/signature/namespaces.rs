@@ -1,4 +1,4 @@
-//! Why an element that nobody changed has another digest.
+//! Diagnosis of digests that changed because of the surrounding namespace declarations.
 //!
 //! A Reference without transforms covers the namespace declarations of all elements around its own. A doctor's
 //! signature breaks when a pharmacy's software puts the prescription into a document that declares more or fewer.

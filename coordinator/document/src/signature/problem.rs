@@ -1,4 +1,4 @@
-//! Why a signature does not hold.
+//! The reasons why a signature is invalid.
 
 use jiff::Timestamp;
 use warifu_pki::{CertificateError, HcRoleError, PathError, SignatureError};
@@ -11,7 +11,7 @@ use crate::DocumentError;
 #[derive(Debug, thiserror::Error)]
 pub enum SignatureProblem {
     /// The place or the element that it should cover is not as the format has it.
-    #[error("the document is not built as its signature needs")]
+    #[error("the document does not have the structure that its signature needs")]
     Document {
         /// What is wrong.
         #[from]
@@ -24,7 +24,7 @@ pub enum SignatureProblem {
         part: &'static str,
     },
     /// A part with content that is not of its format.
-    #[error("{part} does not hold {expected}")]
+    #[error("{part} does not contain {expected}")]
     Content {
         /// Name of the part.
         part: &'static str,
@@ -32,13 +32,13 @@ pub enum SignatureProblem {
         expected: &'static str,
     },
     /// Built on a broken hash.
-    #[error("{part} uses the broken hash of {uri}, which proves nothing any more; ask the signer for SHA-256")]
+    #[error("{part} uses {uri}, whose hash function is broken; ask the signer to use SHA-256")]
     BrokenHash { part: &'static str, uri: String },
     /// An algorithm that is not on the list.
     #[error("{part} names the algorithm {uri}, which is not accepted")]
     Algorithm { part: &'static str, uri: String },
     /// A Reference with more than one canonicalization, or with a transform of another element.
-    #[error("a Reference to {part} has {count} transforms, of which only one canonicalization is read")]
+    #[error("a Reference to {part} has {count} transforms, but only a single canonicalization is supported")]
     Transforms {
         /// What is referred to.
         part: &'static str,
@@ -46,10 +46,10 @@ pub enum SignatureProblem {
         count: usize,
     },
     /// An XML signature that is none of XAdES, and so says nothing of whose it is.
-    #[error("the signature is none of XAdES 1.3.2 or later: it has no QualifyingProperties of {}", uri::XADES)]
+    #[error("the signature is not XAdES 1.3.2 or later: it has no QualifyingProperties of {}", uri::XADES)]
     NotXades,
     /// More References or certificates than the format has.
-    #[error("the signature has {count} {part}, accepted are at most {max}")]
+    #[error("the signature has {count} {part}, but the limit is {max}")]
     TooMany {
         part: &'static str,
         count: usize,
@@ -57,26 +57,26 @@ pub enum SignatureProblem {
         max: usize,
     },
     /// A Reference to something that this signature has no business with.
-    #[error("a Reference points at `{uri}`, which is none of the parts that this signature may cover")]
+    #[error("a Reference points at `{uri}`, which this signature is not allowed to cover")]
     UnexpectedReference {
         /// Its URI.
         uri: String,
     },
     /// Beside the parts that it must cover, the signature covers something else.
-    #[error("a further Reference points at `{uri}`, which is not looked at here")]
+    #[error("an additional Reference points at `{uri}`, which Warifu does not check")]
     FurtherReference {
         /// Its URI.
         uri: String,
     },
     /// No Reference, or more than one, to a part.
-    #[error("{count} References cover {part}, exactly one must")]
+    #[error("{count} References cover {part}, but exactly one must")]
     ReferenceCount {
         part: &'static str,
         /// How many do.
         count: usize,
     },
     /// The Reference to SignedProperties is not marked as one.
-    #[error("the Reference to SignedProperties has another Type")]
+    #[error("the Reference to SignedProperties has the wrong Type")]
     ReferenceType,
     /// A covered part was changed.
     #[error("{part} is not what was signed: its digest differs")]
@@ -84,8 +84,8 @@ pub enum SignatureProblem {
     /// The covered part itself is as it was, but stands among other namespace declarations, which are part of its
     /// canonical form.
     #[error(
-        "{part} is not what was signed: its digest differs, since the elements around it {difference}. Put it among the declarations that it \
-         was signed with"
+        "{part} is not what was signed: its digest differs, because the elements around it {difference}. Restore the \
+         namespace declarations that it was signed with"
     )]
     Namespaces {
         part: &'static str,
@@ -109,17 +109,18 @@ pub enum SignatureProblem {
     },
     /// Nothing that is signed says whose certificate it is.
     #[error(
-        "nothing that is signed names the signer's certificate: there is no SigningCertificate, and KeyInfo is not covered"
+        "the signed content does not identify the signer's certificate: there is no SigningCertificate, and KeyInfo \
+         is not covered"
     )]
     UnsignedCertificate,
     /// The signature itself.
-    #[error("the signature value does not hold")]
+    #[error("the signature value is invalid")]
     Value {
         #[source]
         source: SignatureError,
     },
     /// The certificate is not for signing documents.
-    #[error("the signer's certificate is not one for nonRepudiation")]
+    #[error("the signer's certificate is not an end-entity certificate with the key usage nonRepudiation")]
     KeyUsage,
     /// Outside the certificate's validity.
     #[error("the signer's certificate is valid from {not_before} to {not_after}, not at {at}")]
@@ -138,7 +139,7 @@ pub enum SignatureProblem {
         source: HcRoleError,
     },
     /// The signer's licence does not allow this document.
-    #[error("a {kind} is signed by {}, the certificate says {}", allowed.join(" or "), found_text(found))]
+    #[error("a {kind} must be signed by {}, but the certificate names {}", allowed.join(" or "), found_text(found))]
     Role {
         /// What was signed.
         kind: DocumentKind,
@@ -154,7 +155,7 @@ pub enum SignatureProblem {
         source: SignatureError,
     },
     /// The certificate does not lead to a trusted one.
-    #[error("the signer's certificate does not chain to a trusted one")]
+    #[error("the signer's certificate does not chain to a trusted CA")]
     Path {
         #[source]
         source: PathError,
@@ -162,7 +163,7 @@ pub enum SignatureProblem {
 }
 
 impl SignatureProblem {
-    /// Whether the signature is merely made in a way that is not checked here. Nothing speaks against it, and other
+    /// Returns true if the signature merely uses a form that is not checked here. No defect was found, and other
     /// software may find it valid.
     #[must_use]
     pub const fn is_form(&self) -> bool {

@@ -1,4 +1,4 @@
-//! What the References of a signature cover.
+//! Verification of a signature's References.
 
 use uppsala::NodeId;
 use warifu_prescription::uri;

@@ -1,4 +1,4 @@
-//! Whether the signer was one who may sign, at the time.
+//! Checks that the signer was allowed to sign at the signing time.
 
 use jiff::Timestamp;
 use jiff::civil::DateTime;

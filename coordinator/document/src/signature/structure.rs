@@ -1,4 +1,4 @@
-//! Reading the elements of a signature strictly.
+//! Strict parsing of a signature's elements.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -40,7 +40,7 @@ pub(super) fn algorithm_of<'d>(
     element: NodeId,
     part: &'static str,
 ) -> Result<&'d str, SignatureProblem> {
-    document.attribute(element, "Algorithm").ok_or(SignatureProblem::Content { part, expected: "an Algorithm" })
+    document.attribute(element, "Algorithm").ok_or(SignatureProblem::Content { part, expected: "an Algorithm attribute" })
 }
 
 /// Refuses parameters of an algorithm that has none.
@@ -62,7 +62,7 @@ pub(super) fn text_of(
     part: &'static str,
 ) -> Result<String, SignatureProblem> {
     if document.child_elements(element).next().is_some() {
-        return Err(SignatureProblem::Content { part, expected: "text alone" });
+        return Err(SignatureProblem::Content { part, expected: "only text" });
     }
     Ok(document.tree().text_content_deep(element))
 }
