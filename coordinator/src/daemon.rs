@@ -70,7 +70,9 @@ pub enum RunError {
         name: Name,
     },
     /// The roster gives this coordinator another key.
-    #[error("the roster lists the key {expected} for coordinator {name}, but the configured identity has the key {found}")]
+    #[error(
+        "the roster lists the key {expected} for coordinator {name}, but the configured identity has the key {found}"
+    )]
     OtherKey {
         /// The coordinator's name.
         name: Name,
@@ -107,13 +109,13 @@ pub struct Running {
     pub https: SocketAddr,
     /// The bound address of the metrics and health endpoints.
     pub metrics: SocketAddr,
-    shown: Shown,
+    server_tls: ServerTls,
     stop: Stop,
 }
 
 /// The server's TLS state, for reloading the certificate.
 #[derive(Debug)]
-struct Shown {
+struct ServerTls {
     tls: RustlsConfig,
     files: TlsFiles,
     clients: Arc<Clients>,
@@ -153,7 +155,9 @@ pub async fn run(config: Config, shutdown: impl Future<Output = ()>) -> Result<(
         while hangup.recv().await.is_some() {
             match running.renew_certificate() {
                 Ok(()) => tracing::info!("reloaded the HTTPS certificate for new connections"),
-                Err(error) => tracing::error!(%error, "cannot reload the HTTPS certificate; the previous one stays in use"),
+                Err(error) => {
+                    tracing::error!(%error, "cannot reload the HTTPS certificate; the previous one stays in use")
+                }
             }
         }
         std::future::pending().await
@@ -179,7 +183,7 @@ pub async fn start(config: Config, cluster: ClusterRecord, calls: Arc<dyn CallNo
     let files = config.https.tls();
     let (tls, chain) = server_config(&files, Arc::clone(&clients))?;
     let tls = RustlsConfig::from_config(Arc::new(tls));
-    let shown = Shown { tls: tls.clone(), files, clients: Arc::clone(&clients) };
+    let server_tls = ServerTls { tls: tls.clone(), files, clients: Arc::clone(&clients) };
     let listener = listen(config.https.listen).await?;
     let https = local(&listener, config.https.listen)?;
     let pages_listener = listen(config.metrics).await?;
@@ -210,7 +214,7 @@ pub async fn start(config: Config, cluster: ClusterRecord, calls: Arc<dyn CallNo
         }
     });
     let stop = Stop { app, handle, server, background, pages, tasks, lingering, config };
-    Ok(Running { https, metrics: metrics_address, shown, stop })
+    Ok(Running { https, metrics: metrics_address, server_tls, stop })
 }
 
 impl Running {
@@ -219,7 +223,7 @@ impl Running {
     /// # Errors
     /// Fails if they cannot be used. The previous ones then stay in use.
     pub fn renew_certificate(&self) -> Result<(), TlsError> {
-        let Shown { tls, files, clients } = &self.shown;
+        let ServerTls { tls, files, clients } = &self.server_tls;
         let (config, chain) = server_config(files, Arc::clone(clients))?;
         tls.reload_from_config(Arc::new(config));
         self.stop.app.set_https_chain(chain);
@@ -269,13 +273,13 @@ pub fn run_daemon(args: &Args) -> Result<(), RunError> {
             }
         };
         let hangup = signal(SignalKind::hangup()).map_err(|source| RunError::System { source })?;
-        tokio::spawn(tell_changes(hangup, args.config.clone(), config.clone()));
+        tokio::spawn(warn_of_changes(hangup, args.config.clone(), config.clone()));
         run(config, shutdown).await
     })
 }
 
 /// Warns at each SIGHUP if the configuration has changed, since only the HTTPS certificate is reloaded.
-async fn tell_changes(mut hangup: Signal, path: PathBuf, running: Config) {
+async fn warn_of_changes(mut hangup: Signal, path: PathBuf, running: Config) {
     while hangup.recv().await.is_some() {
         match running.has_changed(&path) {
             Ok(false) => {}

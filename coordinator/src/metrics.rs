@@ -57,10 +57,18 @@ impl Metrics {
         let metrics = Self {
             registry: Registry::new(),
             requests: counters("requests_total", "HTTP requests by route and status.", &["route", "status"]),
-            request_seconds: histograms("request_seconds", "Time from receiving a request's headers to the response.", &["route"]),
+            request_seconds: histograms(
+                "request_seconds",
+                "Time from receiving a request's headers to the response.",
+                &["route"],
+            ),
             signatures: counters("documents_total", "Documents by outcome.", &["outcome"]),
             sign_seconds: histograms("sign_seconds", "Time to produce one threshold signature.", &["outcome"]),
-            answers: counters("node_answers_total", "Responses of nodes to signing requests, by node and result.", &["node", "result"]),
+            answers: counters(
+                "node_answers_total",
+                "Responses of nodes to signing requests, by node and result.",
+                &["node", "result"],
+            ),
             culprits: counters("culprits_total", "Invalid signature shares or nonce commitments, by node.", &["node"]),
             hedges: IntCounter::new("warifu_coordinator_hedges_total", "Signer sets started because another was slow.")
                 .expect(VALID),
@@ -88,19 +96,29 @@ impl Metrics {
                 "1 if holders can log in now. /readyz lists the reasons if not.",
             ))
             .expect(VALID),
-            unproved: counters("proofs_missing_total", "RSA partial signatures for which a node returned no proof, by node.", &["node"]),
+            unproved: counters(
+                "proofs_missing_total",
+                "RSA partial signatures for which a node returned no proof, by node.",
+                &["node"],
+            ),
             key_faults: IntCounter::with_opts(opts(
                 "key_faults_total",
                 "Documents whose proven partial signatures did not combine to a valid signature.",
             ))
             .expect(VALID),
             node_clock_offset: GaugeVec::new(
-                opts("node_clock_offset_seconds", "Offset of a node's clock from the coordinator's; positive if the node is ahead."),
+                opts(
+                    "node_clock_offset_seconds",
+                    "Offset of a node's clock from the coordinator's; positive if the node is ahead.",
+                ),
                 &["node"],
             )
             .expect(VALID),
-            node_lag: GaugeVec::new(opts("node_lag_seconds", "Time for which a node has lacked a log entry that other nodes have applied."), &["node"])
-                .expect(VALID),
+            node_lag: GaugeVec::new(
+                opts("node_lag_seconds", "Time for which a node has lacked a log entry that other nodes have applied."),
+                &["node"],
+            )
+            .expect(VALID),
             suite_possible: gauges("suite_signing_possible", "1 if a key of the suite can sign now.", &["suite"]),
             suite_reserve: gauges(
                 "suite_reserve_sites",

@@ -101,12 +101,12 @@ mod tests {
         let table = [
             (
                 Refusal::SeqUsed,
-                "this number of the session was used for another request: send this document with the next number",
+                "this number of the session was used for another request: send this document with the next sequence number",
             ),
             (Refusal::SessionClosed, "the session is closed; log in again"),
             (
                 Refusal::CardRevoked,
-                "the card is revoked: use another card of the holder, or have the CA's desk bind a new one",
+                "the card is revoked: use another card of the holder, or ask the CA's desk to bind a new one",
             ),
         ];
         for (refusal, detail) in table {

@@ -58,7 +58,7 @@ mod tests {
         let certificate = pem::encode(&pem::Pem::new("CERTIFICATE", der));
         for (file, said) in [
             (sealed.as_bytes(), "is encrypted"),
-            (certificate.as_bytes(), "holds a certificate"),
+            (certificate.as_bytes(), "contains a certificate"),
             (b"\x30\x03\x02\x01\x03", "pkcs12"),
             (b"hello", "no items"),
         ] {

@@ -9,7 +9,7 @@ use crate::limits::UNREADY_MILLIS;
 
 /// The subject of one refusal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Meaning {
+pub(crate) enum RefusalClass {
     /// Something about the document, session or card, on which honest nodes agree.
     Verdict,
     /// The coordinator's view of the credential is not the node's.
@@ -22,13 +22,15 @@ pub(crate) enum Meaning {
     clippy::wildcard_enum_match_arm,
     reason = "a new refusal is classed by its fault, which its author has to state"
 )]
-pub(crate) fn meaning(refusal: &Refusal) -> Meaning {
+pub(crate) fn classify(refusal: &Refusal) -> RefusalClass {
     match refusal {
-        Refusal::CertificateMoved | Refusal::SignerSet { .. } | Refusal::ShareMissing => Meaning::View,
-        Refusal::CommitmentsChanged | Refusal::CommitmentsInvalid { .. } => Meaning::Node(NodeNote::CommitmentsGone),
+        Refusal::CertificateMoved | Refusal::SignerSet { .. } | Refusal::ShareMissing => RefusalClass::View,
+        Refusal::CommitmentsChanged | Refusal::CommitmentsInvalid { .. } => {
+            RefusalClass::Node(NodeNote::CommitmentsGone)
+        }
         other => match other.fault() {
-            Fault::Node | Fault::Coordinator => Meaning::Node(NodeNote::Unready { millis: UNREADY_MILLIS }),
-            Fault::Request | Fault::Card | Fault::Order | Fault::Cluster => Meaning::Verdict,
+            Fault::Node | Fault::Coordinator => RefusalClass::Node(NodeNote::Unready { millis: UNREADY_MILLIS }),
+            Fault::Request | Fault::Card | Fault::Order | Fault::Cluster => RefusalClass::Verdict,
         },
     }
 }

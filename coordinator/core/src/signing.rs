@@ -15,9 +15,10 @@ use crate::limits::{
     ATTEMPTS_MAX, BUSY_LOOK_MILLIS, BUSY_MILLIS_MAX, HEDGES_MAX, PROOF_MILLIS, SIGNERS_RETRY_MILLIS,
     SIGNING_DEADLINE_MILLIS, UNREADY_MILLIS,
 };
-use crate::refusals::{Meaning, Refusals, meaning};
+use crate::refusals::{RefusalClass, Refusals, classify};
 
-const KEY_FAULTY: &str = "the shares of this key do not combine to a valid signature; inform the CA's security officers";
+const KEY_FAULTY: &str =
+    "the shares of this key do not combine to a valid signature; inform the CA's security officers";
 
 /// Numbers the signer sets of one [`Signing`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -368,7 +369,7 @@ impl Signing {
         let is_answered = attempt.is_answered();
         // The session may have ended since the parts were given.
         if let SignAnswer::Refused(refusal) = answer
-            && meaning(refusal) == Meaning::Verdict
+            && classify(refusal) == RefusalClass::Verdict
         {
             self.handle_refusal(node, refusal.clone());
         }
@@ -438,10 +439,10 @@ impl Signing {
 
     fn handle_refusal(&mut self, node: NodeId, refusal: Refusal) {
         self.avoid.insert(node, self.started.plus(SIGNING_DEADLINE_MILLIS));
-        match meaning(&refusal) {
-            Meaning::Verdict => self.refusals.add(node, refusal),
-            Meaning::View => self.stale.add(node, refusal),
-            Meaning::Node(note) => self.effects.push_back(Effect::Note { node, note }),
+        match classify(&refusal) {
+            RefusalClass::Verdict => self.refusals.add(node, refusal),
+            RefusalClass::View => self.stale.add(node, refusal),
+            RefusalClass::Node(note) => self.effects.push_back(Effect::Note { node, note }),
         }
         // Fewer could be nodes that the log has not reached, while t others would sign; n-t+1 leave too few for a set
         // whoever they are.

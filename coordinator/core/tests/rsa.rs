@@ -198,5 +198,5 @@ fn shares_that_do_not_make_up_the_key_raise_an_alarm_and_get_no_site_excluded() 
     assert!(run.is_key_faulty && run.excluded.is_empty(), "{:?}", run.excluded);
     assert!(sets.borrow().len() > 1, "no other set was tried");
     let said = run.outcome.expect_err("no signature").to_string();
-    assert!(said.contains("the shares of this key do not make up a signature"), "{said}");
+    assert!(said.contains("the shares of this key do not combine to a valid signature"), "{said}");
 }

@@ -65,7 +65,11 @@ pub(super) fn checked_utf8(bytes: &[u8]) -> Result<&str, DocumentError> {
 
 fn decode<'a>(file: &'a [u8], encoding: &'static Encoding, name: &str) -> Result<Cow<'a, str>, DocumentError> {
     let (text, is_wrong) = encoding.decode_with_bom_removal(file);
-    if is_wrong { Err(not_utf8(format!("it is marked as {name}, but its bytes are not valid in that encoding"))) } else { Ok(text) }
+    if is_wrong {
+        Err(not_utf8(format!("it is marked as {name}, but its bytes are not valid in that encoding")))
+    } else {
+        Ok(text)
+    }
 }
 
 /// The encoding that the declaration of a file names, if the file can be read so far.
@@ -141,9 +145,12 @@ mod tests {
         let rows = [
             (declaring("Shift_JIS").into_bytes(), "declares the encoding Shift_JIS, but its bytes are UTF-8"),
             (SHIFT_JIS.encode(TEXT).0.into_owned(), "invalid bytes after 41"),
-            (declaring("PETSCII").into_bytes(), "declares the encoding PETSCII, which is not known"),
-            (EUC_JP.encode(&declaring("ISO-2022-JP")).0.into_owned(), "marked as ISO-2022-JP and has other bytes"),
-            (vec![0xff, 0xfe, b'<', 0, 0], "marked as UTF-16LE and has other bytes"),
+            (declaring("PETSCII").into_bytes(), "declares the unknown encoding PETSCII"),
+            (
+                EUC_JP.encode(&declaring("ISO-2022-JP")).0.into_owned(),
+                "marked as ISO-2022-JP, but its bytes are not valid",
+            ),
+            (vec![0xff, 0xfe, b'<', 0, 0], "marked as UTF-16LE, but its bytes are not valid"),
         ];
         for (file, reason) in rows {
             let error = to_utf8(&file).expect_err(reason).to_string();

@@ -14,13 +14,13 @@ use warifu_api::Problem;
 use warifu_api::limits::BODY_BYTES_MAX;
 use warifu_protocol::Fault;
 
-use super::answer::ProblemAnswer;
 use super::app::App;
 use super::clients::Client;
+use super::problem_response::ProblemResponse;
 use crate::limits::{BODY_PART_BYTES, CLIENT_BODY_DEADLINE, PARTS_PER_BODY};
 
 /// A request whose body is read only after the client is authorized.
-pub(crate) struct Unread(Request);
+pub(crate) struct UnreadBody(Request);
 
 /// A body that was read. It counts as memory in use until its permits are dropped.
 pub(crate) struct Received<T> {
@@ -28,15 +28,15 @@ pub(crate) struct Received<T> {
     pub(super) permits: [OwnedSemaphorePermit; 2],
 }
 
-impl FromRequest<Arc<App>> for Unread {
-    type Rejection = ProblemAnswer;
+impl FromRequest<Arc<App>> for UnreadBody {
+    type Rejection = ProblemResponse;
 
     async fn from_request(request: Request, _: &Arc<App>) -> Result<Self, Self::Rejection> {
         Ok(Self(request))
     }
 }
 
-impl Unread {
+impl UnreadBody {
     /// JSON with a closed set of fields.
     pub(crate) async fn json<T: DeserializeOwned>(self, app: &App, client: &Client) -> Result<Received<T>, Problem> {
         let Received { value, permits } = self.bytes(app, client, "application/json").await?;
@@ -58,7 +58,8 @@ impl Unread {
         let given = request.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
         let is_wanted = given.split(';').next().is_some_and(|essence| essence.trim().eq_ignore_ascii_case(media_type));
         if !is_wanted {
-            let detail = format!("the request body must be {media_type}, and the `content-type` header must declare it");
+            let detail =
+                format!("the request body must be {media_type}, and the `content-type` header must declare it");
             return Err(Problem::new(415, "media-type", Fault::Request, detail));
         }
         let announced =
@@ -131,8 +132,9 @@ async fn read(body: Body, bytes_max: usize) -> Result<Bytes, Problem> {
     let mut stream = body.into_data_stream();
     let mut kept = BytesMut::new();
     while let Some(chunk) = stream.next().await {
-        let chunk = chunk
-            .map_err(|error| Problem::new(400, "malformed", Fault::Request, format!("the request body is incomplete: {error}")))?;
+        let chunk = chunk.map_err(|error| {
+            Problem::new(400, "malformed", Fault::Request, format!("the request body is incomplete: {error}"))
+        })?;
         if kept.len() + chunk.len() > bytes_max {
             return Err(too_large());
         }

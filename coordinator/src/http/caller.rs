@@ -10,9 +10,9 @@ use rustls::pki_types::CertificateDer;
 use warifu_api::Problem;
 use warifu_protocol::Fault;
 
-use super::answer::ProblemAnswer;
 use super::app::App;
 use super::clients::Client;
+use super::problem_response::ProblemResponse;
 use crate::config::ClientRole;
 
 /// The roles that a handler serves.
@@ -51,7 +51,7 @@ pub(crate) struct Caller<R> {
 }
 
 impl<R: Serves> FromRequestParts<Arc<App>> for Caller<R> {
-    type Rejection = ProblemAnswer;
+    type Rejection = ProblemResponse;
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Self, Self::Rejection> {
         let client = identify(parts, app)?;

@@ -24,12 +24,12 @@ use crate::limits::{CLIENT_HEAD_DEADLINE, CLIENT_IDLE_MAX};
 #[derive(Clone, Debug)]
 pub(crate) struct LimitConnections<A> {
     inner: A,
-    room: Room,
+    room: Slots,
 }
 
 /// Free connection slots.
 #[derive(Clone, Debug)]
-struct Room {
+struct Slots {
     free: Arc<Semaphore>,
     /// With fewer, idle connections are closed soon.
     wanted: usize,
@@ -38,7 +38,7 @@ struct Room {
 impl<A> LimitConnections<A> {
     pub(crate) fn new(inner: A, connections: u32) -> Self {
         let connections = usize::try_from(connections).unwrap_or(Semaphore::MAX_PERMITS);
-        Self { inner, room: Room { free: Arc::new(Semaphore::new(connections)), wanted: connections.div_ceil(4) } }
+        Self { inner, room: Slots { free: Arc::new(Semaphore::new(connections)), wanted: connections.div_ceil(4) } }
     }
 }
 
@@ -47,7 +47,7 @@ where
     A: Accept<I, S>,
     A::Future: Send + 'static,
 {
-    type Stream = Kept<A::Stream>;
+    type Stream = IdleTimeout<A::Stream>;
     type Service = Counted<A::Service>;
     type Future = BoxFuture<'static, io::Result<(Self::Stream, Self::Service)>>;
 
@@ -59,7 +59,8 @@ where
             let Ok((permit, accepted)) = accepted else { return Err(io::Error::other("too many connections")) };
             let (stream, service) = accepted.await?;
             let requests = Arc::new(Requests::default());
-            let kept = Kept { stream, room, requests: Arc::clone(&requests), seen: 0, has_begun: false, idle: None };
+            let kept =
+                IdleTimeout { stream, room, requests: Arc::clone(&requests), seen: 0, has_begun: false, idle: None };
             Ok((kept, Counted { service, requests, _permit: Arc::new(permit) }))
         }
         .boxed()
@@ -77,15 +78,15 @@ struct Requests {
 
 /// A request in progress: it is being handled, or the rest of its body is being read.
 #[derive(Debug)]
-pub(super) struct Turn(Arc<Requests>);
+pub(super) struct ActiveRequest(Arc<Requests>);
 
-impl Drop for Turn {
+impl Drop for ActiveRequest {
     fn drop(&mut self) {
         self.0.open.fetch_sub(1, Ordering::AcqRel);
     }
 }
 
-/// A connection's service; the connection counts until it is dropped. Each request has its [`Turn`] among its
+/// A connection's service; the connection counts until it is dropped. Each request has its [`ActiveRequest`] among its
 /// extensions.
 #[derive(Clone, Debug)]
 pub(crate) struct Counted<S> {
@@ -109,7 +110,7 @@ where
     fn call(&mut self, mut request: Request<B>) -> Self::Future {
         self.requests.open.fetch_add(1, Ordering::AcqRel);
         self.requests.arrived.fetch_add(1, Ordering::AcqRel);
-        let turn = Arc::new(Turn(Arc::clone(&self.requests)));
+        let turn = Arc::new(ActiveRequest(Arc::clone(&self.requests)));
         request.extensions_mut().insert(Arc::clone(&turn));
         let answer = self.service.call(request);
         async move {
@@ -123,9 +124,9 @@ where
 
 /// A connection's stream, which closes when it has been idle for too long.
 #[derive(Debug)]
-pub(crate) struct Kept<S> {
+pub(crate) struct IdleTimeout<S> {
     stream: S,
-    room: Room,
+    room: Slots,
     requests: Arc<Requests>,
     /// Requests that had arrived at the last look.
     seen: u64,
@@ -141,7 +142,7 @@ struct Idle {
     look: Pin<Box<Sleep>>,
 }
 
-impl<S> Kept<S> {
+impl<S> IdleTimeout<S> {
     fn is_over(&mut self, context: &mut Context<'_>) -> bool {
         let idle = self
             .idle
@@ -157,7 +158,7 @@ impl<S> Kept<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Kept<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for IdleTimeout<S> {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         let arrived = this.requests.arrived.load(Ordering::Acquire);
@@ -178,7 +179,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Kept<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Kept<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for IdleTimeout<S> {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
         let written = Pin::new(&mut this.stream).poll_write(context, bytes);

@@ -9,11 +9,11 @@ use warifu_protocol::limits::{CRL_SET_PIECE_BYTES, CRLS_PER_REPLY_MAX};
 use warifu_protocol::wire::{Applied, CrlDetails, CrlPlace, CrlsTaken, Read, View};
 use warifu_protocol::{Command, OrderId, Refusal, Sha256, SpkiHash};
 
-use super::answer::{ProblemAnswer, malformed};
 use super::app::App;
-use super::body::{Received, Unread};
+use super::body::{Received, UnreadBody};
 use super::caller::{Authority, Caller, Reader};
 use super::orders::parse_id;
+use super::problem_response::{ProblemResponse, malformed};
 use crate::signing::read_problem;
 
 /// Uploads a piece of the CRL set that an applied order announced. Each CRL becomes active as soon as the piece that
@@ -25,8 +25,8 @@ pub(super) async fn upload_crl_piece(
     State(app): State<Arc<App>>,
     caller: Caller<Authority>,
     Path((order, piece)): Path<(String, String)>,
-    body: Unread,
-) -> Result<Json<CrlPieceAnswer>, ProblemAnswer> {
+    body: UnreadBody,
+) -> Result<Json<CrlPieceAnswer>, ProblemResponse> {
     let order: OrderId = parse_id(&order)?;
     let index: u32 = piece.parse().map_err(|_| malformed(format!("the piece number must be 0 to {}", u32::MAX)))?;
     let Received { value: bytes, .. } = body.bytes(&app, &caller.client, "application/octet-stream").await?;
@@ -68,10 +68,12 @@ pub(super) async fn crl_details(
     State(app): State<Arc<App>>,
     _: Caller<Reader>,
     query: Result<Query<CrlDetailsQuery>, axum::extract::rejection::QueryRejection>,
-) -> Result<Json<CrlDetailsAnswer>, ProblemAnswer> {
+) -> Result<Json<CrlDetailsAnswer>, ProblemResponse> {
     let Query(CrlDetailsQuery { after }) = query.map_err(|error| malformed(error.body_text()))?;
     let after = after
-        .map(|after| read_place(&after).ok_or_else(|| malformed("`after` must be the `next` value of the previous page")))
+        .map(|after| {
+            read_place(&after).ok_or_else(|| malformed("`after` must be the `next` value of the previous page"))
+        })
         .transpose()?;
     let crls = match app.nodes.read(&Read::CrlsAfter(after)).await.map_err(|error| read_problem(&error))? {
         Some(View::CrlsAfter(crls)) => crls,

@@ -9,11 +9,11 @@ use warifu_api::{DealKeyAnswer, DealKeyBody, DealingAnswer, Problem};
 use warifu_protocol::OrderId;
 use warifu_protocol::limits::KEY_PACKET_BYTES_MAX;
 
-use super::answer::{ProblemAnswer, malformed};
 use super::app::App;
-use super::body::{Received, Unread};
+use super::body::{Received, UnreadBody};
 use super::caller::{Authority, Caller};
 use super::orders::parse_id;
+use super::problem_response::{ProblemResponse, malformed};
 
 /// Returns the progress of a dealing: the nodes' public keys for its packets, and the state of each key.
 #[utoipa::path(get, path = "/v1/dealings/{order}", tag = "ca", params(("order" = OrderId, Path)),
@@ -22,7 +22,7 @@ pub(super) async fn dealing(
     State(app): State<Arc<App>>,
     _: Caller<Authority>,
     Path(order): Path<String>,
-) -> Result<Json<DealingAnswer>, ProblemAnswer> {
+) -> Result<Json<DealingAnswer>, ProblemResponse> {
     let order: OrderId = parse_id(&order)?;
     Ok(Json(DealingAnswer { dealing: app.nodes.dealing(order).await? }))
 }
@@ -35,8 +35,8 @@ pub(super) async fn deal_key(
     State(app): State<Arc<App>>,
     caller: Caller<Authority>,
     Path(order): Path<String>,
-    body: Unread,
-) -> Result<Json<DealKeyAnswer>, ProblemAnswer> {
+    body: UnreadBody,
+) -> Result<Json<DealKeyAnswer>, ProblemResponse> {
     let order: OrderId = parse_id(&order)?;
     let Received { value: body, .. } = body.json::<DealKeyBody>(&app, &caller.client).await?;
     let credential = body.credential;

@@ -35,8 +35,12 @@ pub(super) fn complete(description: &mut utoipa::openapi::OpenApi) {
                 if let RefOr::T(response) = response
                     && response.description.is_empty()
                 {
-                    response.description =
-                        if status == "default" { "A problem document with the cause and what to do." } else { "The request succeeded." }.to_owned();
+                    response.description = if status == "default" {
+                        "A problem document with the cause and what to do."
+                    } else {
+                        "The request succeeded."
+                    }
+                    .to_owned();
                 }
             }
         }

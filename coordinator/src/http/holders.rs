@@ -14,10 +14,10 @@ use warifu_protocol::limits::INTERMEDIATES_MAX;
 use warifu_protocol::wire::{CredentialSelector, CredentialView, HolderView, Read, View};
 use warifu_protocol::{Fault, Name, Refusal, Sha256};
 
-use super::answer::{ProblemAnswer, malformed};
 use super::app::App;
-use super::body::{Received, Unread};
+use super::body::{Received, UnreadBody};
 use super::caller::{Caller, Platform};
+use super::problem_response::{ProblemResponse, malformed};
 use crate::clock::wall_now;
 use crate::signing::read_problem;
 
@@ -28,8 +28,8 @@ pub(super) async fn credential_by_card(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
     Extension(version): Extension<ApiVersion>,
-    body: Unread,
-) -> Result<Json<HolderCredential>, ProblemAnswer> {
+    body: UnreadBody,
+) -> Result<Json<HolderCredential>, ProblemResponse> {
     let Received { value: shown, .. } = body.json::<CardShown>(&app, &caller.client).await?;
     let card = parse(shown.card_certificate.as_slice())?;
     for digest in digests(&app, &card, &shown)? {
@@ -52,7 +52,7 @@ pub(super) async fn credential_of_holder(
     caller: Caller<Platform>,
     Extension(version): Extension<ApiVersion>,
     Path(holder): Path<String>,
-) -> Result<Json<HolderCredential>, ProblemAnswer> {
+) -> Result<Json<HolderCredential>, ProblemResponse> {
     let holder: Name = holder.parse().map_err(|error| malformed(format!("{error}")))?;
     let (view, now) = (find(&app, CredentialSelector::Holder(holder.clone())).await?, wall_now());
     let works_here = |view: &HolderView| {

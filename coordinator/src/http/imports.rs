@@ -9,11 +9,11 @@ use warifu_api::{PacketsAnswer, PacketsBody, Problem};
 use warifu_protocol::OrderId;
 use warifu_protocol::limits::IMPORT_PACKET_BYTES_MAX;
 
-use super::answer::{ProblemAnswer, malformed};
 use super::app::App;
-use super::body::{Received, Unread};
+use super::body::{Received, UnreadBody};
 use super::caller::{Authority, Caller};
 use super::orders::parse_id;
+use super::problem_response::{ProblemResponse, malformed};
 
 /// Delivers the packets of an applied import to the nodes. The nodes verify them, and the coordinator stores nothing.
 #[utoipa::path(post, path = "/v1/imports/{order}", tag = "ca", params(("order" = OrderId, Path)), request_body = PacketsBody,
@@ -22,8 +22,8 @@ pub(super) async fn bring_packets(
     State(app): State<Arc<App>>,
     caller: Caller<Authority>,
     Path(order): Path<String>,
-    body: Unread,
-) -> Result<Json<PacketsAnswer>, ProblemAnswer> {
+    body: UnreadBody,
+) -> Result<Json<PacketsAnswer>, ProblemResponse> {
     let order: OrderId = parse_id(&order)?;
     let Received { value: PacketsBody { packets }, .. } = body.json(&app, &caller.client).await?;
     let mut recipients = BTreeSet::new();

@@ -1,6 +1,5 @@
 //! The HTTP interface: routes, handlers and access control.
 
-mod answer;
 mod app;
 mod body;
 mod call_window;
@@ -10,11 +9,13 @@ mod connections;
 mod crls;
 mod dealings;
 mod description;
+mod drain;
 mod holders;
 mod imports;
 mod linger;
 mod orders;
 mod pages;
+mod problem_response;
 mod reads;
 mod router;
 mod sessions;
@@ -23,7 +24,6 @@ mod status;
 mod stops;
 mod tls;
 mod trace;
-mod unread;
 mod version;
 
 pub(crate) use app::App;

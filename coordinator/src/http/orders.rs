@@ -13,10 +13,10 @@ use warifu_protocol::{
     CeremonyId, Command, Fault, Order, OrderCommand, OrderId, ParseIdError, Refusal, Sha256, StopCommand,
 };
 
-use super::answer::{ProblemAnswer, malformed};
 use super::app::App;
-use super::body::{Received, Unread};
+use super::body::{Received, UnreadBody};
 use super::caller::{Authority, Caller};
+use super::problem_response::{ProblemResponse, malformed};
 use super::stops;
 use crate::limits::{APPLIED_DEADLINE, APPLIED_PAUSE};
 use crate::signing::read_problem;
@@ -27,8 +27,8 @@ use crate::signing::read_problem;
 pub(super) async fn relay_order(
     State(app): State<Arc<App>>,
     caller: Caller<Authority>,
-    body: Unread,
-) -> Result<Json<OrderAnswer>, ProblemAnswer> {
+    body: UnreadBody,
+) -> Result<Json<OrderAnswer>, ProblemResponse> {
     let Received { value: order, .. } = body.json::<Order>(&app, &caller.client).await?;
     if order.body.cluster != app.nodes.facts.cluster {
         return Err(Problem::from(&Refusal::WrongCluster { found: order.body.cluster }).into());
@@ -59,8 +59,8 @@ pub(super) async fn upload_crl(
     State(app): State<Arc<App>>,
     caller: Caller<Authority>,
     Path(order): Path<String>,
-    body: Unread,
-) -> Result<Json<OrderAnswer>, ProblemAnswer> {
+    body: UnreadBody,
+) -> Result<Json<OrderAnswer>, ProblemResponse> {
     let order: OrderId = parse_id(&order)?;
     let received = body.bytes(&app, &caller.client, "application/octet-stream").await?;
     let der = &received.value;

@@ -15,11 +15,11 @@ use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
 use warifu_protocol::wire::{ObjectRef, Read, RevocationQuery, View};
 use warifu_protocol::{CeremonyId, CredentialId, Fault, ObjectVersion, Refusal};
 
-use super::answer::{ProblemAnswer, malformed};
 use super::app::App;
-use super::body::{Received, Unread};
+use super::body::{Received, UnreadBody};
 use super::caller::{Authority, Caller, Reader};
 use super::orders::parse_id;
+use super::problem_response::{ProblemResponse, malformed};
 use crate::signing::{csr, read_problem};
 
 /// Returns a page of credentials in ascending order.
@@ -30,7 +30,7 @@ pub(super) async fn credentials(
     _: Caller<Reader>,
     Extension(version): Extension<ApiVersion>,
     query: Result<Query<CredentialsQuery>, axum::extract::rejection::QueryRejection>,
-) -> Result<Json<CredentialsAnswer>, ProblemAnswer> {
+) -> Result<Json<CredentialsAnswer>, ProblemResponse> {
     let Query(query) = query.map_err(|error| malformed(error.body_text()))?;
     let limit = query.limit.unwrap_or(CREDENTIALS_PAGE_DEFAULT);
     if limit == 0 || limit > CREDENTIALS_PAGE_MAX {
@@ -58,7 +58,7 @@ pub(super) async fn credential(
     _: Caller<Reader>,
     Extension(version): Extension<ApiVersion>,
     Path(credential): Path<String>,
-) -> Result<Json<CredentialAnswer>, ProblemAnswer> {
+) -> Result<Json<CredentialAnswer>, ProblemResponse> {
     let mut credential = app.views.credential(parse_id(&credential)?).await?;
     credential.origin.told_in(version.in_frames());
     Ok(Json(CredentialAnswer { credential: credential.into() }))
@@ -72,7 +72,7 @@ pub(super) async fn credential_history(
     _: Caller<Reader>,
     Extension(version): Extension<ApiVersion>,
     Path(credential): Path<String>,
-) -> Result<Json<HistoryAnswer>, ProblemAnswer> {
+) -> Result<Json<HistoryAnswer>, ProblemResponse> {
     let credential = parse_id(&credential)?;
     match read(&app, Read::History(credential)).await? {
         Some(View::History(mut events)) if !events.is_empty() => {
@@ -90,7 +90,7 @@ pub(super) async fn credential_csr(
     State(app): State<Arc<App>>,
     _: Caller<Authority>,
     Path(credential): Path<String>,
-) -> Result<Json<CsrAnswer>, ProblemAnswer> {
+) -> Result<Json<CsrAnswer>, ProblemResponse> {
     Ok(Json(csr(&app.nodes, &app.views, parse_id(&credential)?).await?))
 }
 
@@ -101,7 +101,7 @@ pub(super) async fn object_version(
     State(app): State<Arc<App>>,
     _: Caller<Reader>,
     Path((kind, id)): Path<(String, String)>,
-) -> Result<Json<VersionAnswer>, ProblemAnswer> {
+) -> Result<Json<VersionAnswer>, ProblemResponse> {
     let object = match kind.as_str() {
         "credential" => ObjectRef::Credential(parse_id(&id)?),
         "facility" => ObjectRef::Facility(id.parse().map_err(|_| malformed("the id is not a valid facility name"))?),
@@ -112,7 +112,9 @@ pub(super) async fn object_version(
             _ => return Err(malformed("the id of a `cluster` object must be `roster`, `policy` or `anchors`").into()),
         },
         "terminal" => ObjectRef::Terminal(parse_id(&id)?),
-        _ => return Err(malformed("the kind of object must be `credential`, `facility`, `terminal` or `cluster`").into()),
+        _ => {
+            return Err(malformed("the kind of object must be `credential`, `facility`, `terminal` or `cluster`").into());
+        }
     };
     let version = match read(&app, Read::ObjectVersion(object)).await? {
         Some(View::ObjectVersion(version)) => version,
@@ -128,7 +130,7 @@ pub(super) async fn ceremony(
     State(app): State<Arc<App>>,
     _: Caller<Reader>,
     Path(ceremony): Path<String>,
-) -> Result<Json<CeremonyAnswer>, ProblemAnswer> {
+) -> Result<Json<CeremonyAnswer>, ProblemResponse> {
     match read(&app, Read::Ceremony(parse_id(&ceremony)?)).await? {
         Some(View::Ceremony(ceremony)) => Ok(Json(CeremonyAnswer { ceremony })),
         _ => Err(Problem::new(
@@ -144,7 +146,7 @@ pub(super) async fn ceremony(
 /// Returns the active CRLs.
 #[utoipa::path(get, path = "/v1/crls", tag = "registry",
     responses((status = 200, body = CrlsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
-pub(super) async fn crls(State(app): State<Arc<App>>, _: Caller<Reader>) -> Result<Json<CrlsAnswer>, ProblemAnswer> {
+pub(super) async fn crls(State(app): State<Arc<App>>, _: Caller<Reader>) -> Result<Json<CrlsAnswer>, ProblemResponse> {
     match read(&app, Read::Crls).await? {
         Some(View::Crls(crls)) => Ok(Json(CrlsAnswer { crls })),
         _ => Ok(Json(CrlsAnswer { crls: Vec::new() })),
@@ -157,15 +159,18 @@ pub(super) async fn crls(State(app): State<Arc<App>>, _: Caller<Reader>) -> Resu
 pub(super) async fn revocations(
     State(app): State<Arc<App>>,
     caller: Caller<Authority>,
-    body: Unread,
-) -> Result<Json<RevocationsAnswer>, ProblemAnswer> {
+    body: UnreadBody,
+) -> Result<Json<RevocationsAnswer>, ProblemResponse> {
     let Received { value, .. } = body.json::<RevocationsBody>(&app, &caller.client).await?;
     let fits = |query: &RevocationQuery| Certificate::parse(query.certificate.as_slice()).is_ok();
     let is_sound = value.certificates.len() <= REVOCATION_QUERIES_MAX && value.certificates.iter().all(fits);
     let view = if is_sound { read(&app, Read::Revocations(value.certificates)).await? } else { None };
     match view {
         Some(View::Revocations(results)) => Ok(Json(RevocationsAnswer { results })),
-        _ => Err(malformed(format!("the request must contain at most {REVOCATION_QUERIES_MAX} certificates, each in DER")).into()),
+        _ => Err(malformed(format!(
+            "the request must contain at most {REVOCATION_QUERIES_MAX} certificates, each in DER"
+        ))
+        .into()),
     }
 }
 
@@ -176,7 +181,7 @@ pub(super) async fn roster(
     State(app): State<Arc<App>>,
     _: Caller<Reader>,
     query: Result<Query<RosterQuery>, axum::extract::rejection::QueryRejection>,
-) -> Result<Json<RosterAnswer>, ProblemAnswer> {
+) -> Result<Json<RosterAnswer>, ProblemResponse> {
     let Query(RosterQuery { after }) = query.map_err(|error| malformed(error.body_text()))?;
     match read(&app, Read::RosterOrders { after }).await? {
         Some(View::RosterOrders(orders)) => Ok(Json(RosterAnswer { orders })),

@@ -11,11 +11,11 @@ use utoipa_axum::routes;
 use warifu_api::{Problem, paths};
 use warifu_protocol::Fault;
 
-use super::answer::ProblemAnswer;
 use super::app::App;
 use super::caller::{Anyone, Caller};
 use super::description::complete;
-use super::{crls, dealings, holders, imports, orders, reads, sessions, sign, status, stops, trace, unread, version};
+use super::problem_response::ProblemResponse;
+use super::{crls, dealings, drain, holders, imports, orders, reads, sessions, sign, status, stops, trace, version};
 
 #[derive(OpenApi)]
 #[openapi(info(
@@ -40,7 +40,7 @@ pub(crate) fn router(app: Arc<App>) -> Router {
             }),
         )
         .fallback(async || {
-            ProblemAnswer(Problem::new(
+            ProblemResponse(Problem::new(
                 404,
                 "not-found",
                 Fault::Request,
@@ -48,7 +48,7 @@ pub(crate) fn router(app: Arc<App>) -> Router {
             ))
         })
         .method_not_allowed_fallback(async || {
-            ProblemAnswer(Problem::new(
+            ProblemResponse(Problem::new(
                 405,
                 "method-not-allowed",
                 Fault::Request,
@@ -60,7 +60,7 @@ pub(crate) fn router(app: Arc<App>) -> Router {
         .layer(middleware::from_fn(version::agree))
         .layer(CatchPanicLayer::custom(trace::panic_answer))
         .layer(middleware::from_fn_with_state(Arc::clone(&app), trace::trace))
-        .layer(middleware::from_fn(unread::hear_out))
+        .layer(middleware::from_fn(drain::drain_body))
         .with_state(app)
 }
 

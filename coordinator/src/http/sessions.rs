@@ -15,11 +15,11 @@ use warifu_protocol::{
     StopCommand,
 };
 
-use super::answer::{ProblemAnswer, malformed};
 use super::app::App;
-use super::body::{Received, Unread};
+use super::body::{Received, UnreadBody};
 use super::caller::{Anyone, Caller, Platform};
 use super::orders::parse_id;
+use super::problem_response::{ProblemResponse, malformed};
 use super::stops;
 use crate::clock::wall_now;
 use crate::config::ClientRole;
@@ -32,8 +32,8 @@ use crate::limits::{PROPOSE_CALL_DEADLINE, PROPOSE_DEADLINE, PROPOSE_PAUSE};
 pub(super) async fn open_session(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
-    body: Unread,
-) -> Result<(StatusCode, Json<SessionOpened>), ProblemAnswer> {
+    body: UnreadBody,
+) -> Result<(StatusCode, Json<SessionOpened>), ProblemResponse> {
     let Received { value: opening, .. } = body.json::<SessionOpening>(&app, &caller.client).await?;
     let statement = opening.statement.clone();
     if statement.cluster != app.nodes.facts.cluster {
@@ -78,7 +78,7 @@ pub(super) async fn open_sessions(
     State(app): State<Arc<App>>,
     caller: Caller<Anyone>,
     query: Result<Query<OpenSessionsQuery>, QueryRejection>,
-) -> Result<Json<OpenSessionsAnswer>, ProblemAnswer> {
+) -> Result<Json<OpenSessionsAnswer>, ProblemResponse> {
     let Query(OpenSessionsQuery { credential }) = query.map_err(|error| malformed(error.body_text()))?;
     let mut sessions = app.views.open_sessions(credential, wall_now()).await?;
     if caller.client.role == ClientRole::Platform {
@@ -94,8 +94,8 @@ pub(super) async fn open_sessions(
 pub(super) async fn open_sessions_by_card(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
-    body: Unread,
-) -> Result<Json<OpenSessionsAnswer>, ProblemAnswer> {
+    body: UnreadBody,
+) -> Result<Json<OpenSessionsAnswer>, ProblemResponse> {
     let Received { value: signed, .. } = body.json::<SignedEnquiry>(&app, &caller.client).await?;
     let credential = app.views.credential(signed.enquiry.credential).await?;
     let (now, cluster) = (wall_now(), app.nodes.cluster());
@@ -110,7 +110,7 @@ pub(super) async fn read_session(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
     Path(session): Path<String>,
-) -> Result<Json<SessionAnswer>, ProblemAnswer> {
+) -> Result<Json<SessionAnswer>, ProblemResponse> {
     let session = parse_id(&session)?;
     let session = app.views.session(session, |facility| caller.client.has_facility(facility)).await?;
     Ok(Json(SessionAnswer { session }))
@@ -130,8 +130,8 @@ pub(super) async fn close_session(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
     Path(session): Path<String>,
-    body: Unread,
-) -> Result<Json<OrderAnswer>, ProblemAnswer> {
+    body: UnreadBody,
+) -> Result<Json<OrderAnswer>, ProblemResponse> {
     let session: SessionId = parse_id(&session)?;
     let Received { value: closing, .. } = body.json::<SessionClosing>(&app, &caller.client).await?;
     check_same(session, closing.session)?;
@@ -147,8 +147,8 @@ pub(super) async fn close_session_by_card(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
     Path(session): Path<String>,
-    body: Unread,
-) -> Result<Json<OrderAnswer>, ProblemAnswer> {
+    body: UnreadBody,
+) -> Result<Json<OrderAnswer>, ProblemResponse> {
     let session: SessionId = parse_id(&session)?;
     let Received { value: closing, .. } = body.json::<CardClosing>(&app, &caller.client).await?;
     check_same(session, closing.session)?;
@@ -173,6 +173,7 @@ async fn is_open(app: &App, session: SessionId) -> Result<bool, Problem> {
         }
         sleep(PROPOSE_PAUSE).await;
     }
-    let detail = "one node reports that this login succeeded, but too few others confirm it yet; send the same request again";
+    let detail =
+        "one node reports that this login succeeded, but too few others confirm it yet; send the same request again";
     Err(Problem::new(503, "outcome-unknown", Fault::Cluster, detail).retry_after(1))
 }

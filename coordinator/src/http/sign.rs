@@ -10,10 +10,10 @@ use warifu_api::limits::DOCUMENTS_MAX;
 use warifu_api::{DocumentsToSign, Problem, SignAnswerBody, SignResult};
 use warifu_protocol::Fault;
 
-use super::answer::{ProblemAnswer, malformed};
 use super::app::App;
-use super::body::{Received, Unread};
+use super::body::{Received, UnreadBody};
 use super::caller::{Caller, Platform};
+use super::problem_response::{ProblemResponse, malformed};
 use crate::signing::sign_document;
 
 /// Signs documents. Each document succeeds or fails independently, and the results are in the order of the request.
@@ -22,8 +22,8 @@ use crate::signing::sign_document;
 pub(super) async fn sign(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
-    body: Unread,
-) -> Result<Json<SignAnswerBody>, ProblemAnswer> {
+    body: UnreadBody,
+) -> Result<Json<SignAnswerBody>, ProblemResponse> {
     let Received { value: DocumentsToSign { documents }, permits: of_body } = body.json(&app, &caller.client).await?;
     let count = documents.len();
     if count == 0 || count > DOCUMENTS_MAX {
@@ -34,7 +34,8 @@ pub(super) async fn sign(
         .ok()
         .and_then(|count| Arc::<Semaphore>::clone(&app.documents).try_acquire_many_owned(count).ok());
     let Some(of_documents) = permits else {
-        let detail = "this coordinator has reached its limit of documents in flight; try again, or use another coordinator";
+        let detail =
+            "this coordinator has reached its limit of documents in flight; try again, or use another coordinator";
         return Err(Problem::new(503, "busy", Fault::Cluster, detail).retry_after(1).into());
     };
     if count > 1 {
@@ -62,8 +63,12 @@ pub(super) async fn sign(
     let mut results = Vec::with_capacity(count);
     for (task, (session, seq)) in tasks.into_iter().zip(addresses) {
         results.push(task.await.unwrap_or_else(|_| {
-            let problem =
-                Problem::new(500, "internal", Fault::Coordinator, "an internal error occurred; see the coordinator's log");
+            let problem = Problem::new(
+                500,
+                "internal",
+                Fault::Coordinator,
+                "an internal error occurred; see the coordinator's log",
+            );
             SignResult::Failed { session, seq, problem }
         }));
     }

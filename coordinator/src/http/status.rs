@@ -7,9 +7,9 @@ use axum::{Extension, Json};
 use warifu_api::{ApiVersion, NodeReport, Problem, RsaKeysAtSites, StatusAnswer};
 use warifu_protocol::health::RefreshProgress;
 
-use super::answer::ProblemAnswer;
 use super::app::App;
 use super::caller::{Anyone, Caller};
+use super::problem_response::ProblemResponse;
 use crate::nodes::Probe;
 
 /// Returns the cluster's status as this coordinator sees it. The data is about one second old.
@@ -19,7 +19,7 @@ pub(super) async fn status(
     State(app): State<Arc<App>>,
     _: Caller<Anyone>,
     Extension(version): Extension<ApiVersion>,
-) -> Result<Json<StatusAnswer>, ProblemAnswer> {
+) -> Result<Json<StatusAnswer>, ProblemResponse> {
     let readiness = app.readiness();
     let is_v3 = version >= ApiVersion::V3;
     let facts = &app.nodes.facts;

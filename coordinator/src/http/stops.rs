@@ -8,10 +8,10 @@ use warifu_api::{OrderAnswer, Problem, StopAnswerBody};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{Fault, Refusal, StopCommand, StopId, StopObject};
 
-use super::answer::ProblemAnswer;
 use super::app::App;
 use super::caller::{Anyone, Caller};
 use super::orders::parse_id;
+use super::problem_response::ProblemResponse;
 use crate::config::ClientRole;
 
 /// Returns the progress of a stop. The coordinator asks the nodes again and sends the stop to those that have not
@@ -22,7 +22,7 @@ pub(super) async fn stop(
     State(app): State<Arc<App>>,
     caller: Caller<Anyone>,
     Path(stop): Path<String>,
-) -> Result<Json<StopAnswerBody>, ProblemAnswer> {
+) -> Result<Json<StopAnswerBody>, ProblemResponse> {
     let id: StopId = parse_id(&stop)?;
     let unknown = || {
         Problem::new(

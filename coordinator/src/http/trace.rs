@@ -15,8 +15,8 @@ use tracing::Instrument;
 use warifu_api::Problem;
 use warifu_protocol::Fault;
 
-use super::answer::{ProblemAnswer, document};
 use super::app::App;
+use super::problem_response::{ProblemResponse, document};
 
 /// The detail of an internal error.
 const INTERNAL: &str = "an internal error occurred in the coordinator; give its operator the `instance` of this response, which \
@@ -51,7 +51,7 @@ pub(crate) async fn trace(State(app): State<Arc<App>>, request: Request, next: N
 
 pub(crate) fn panic_answer(_: Box<dyn Any + Send + 'static>) -> Response {
     tracing::error!("a handler panicked");
-    ProblemAnswer(Problem::new(500, "internal", Fault::Coordinator, INTERNAL)).into_response()
+    ProblemResponse(Problem::new(500, "internal", Fault::Coordinator, INTERNAL)).into_response()
 }
 
 /// Converts the framework's own rejections, such as a path that is not valid text, to problem documents.
@@ -67,7 +67,7 @@ async fn as_problem(response: Response) -> Response {
     };
     let (code, fault) =
         if status.is_client_error() { ("malformed", Fault::Request) } else { ("internal", Fault::Coordinator) };
-    ProblemAnswer(Problem::new(status.as_u16(), code, fault, detail)).into_response()
+    ProblemResponse(Problem::new(status.as_u16(), code, fault, detail)).into_response()
 }
 
 fn with_id(response: Response, id: &str) -> Response {

@@ -6,7 +6,7 @@ use axum::response::{IntoResponse, Response};
 use warifu_api::{API_VERSION, API_VERSION_HEADER, ApiVersion, Problem};
 use warifu_protocol::Fault;
 
-use super::answer::ProblemAnswer;
+use super::problem_response::ProblemResponse;
 
 /// Adds the client's [`ApiVersion`] to the request's extensions, and names it in the response if the client asked for a
 /// version.
@@ -17,10 +17,9 @@ pub(super) async fn agree(mut request: Request, next: Next) -> Response {
     };
     let Some(version) = ApiVersion::asked_for(asked) else {
         let newest = API_VERSION.number();
-        let detail = format!(
-            "the header `{API_VERSION_HEADER}` must be a number from 1 to {newest}; omit it to use version 1"
-        );
-        return ProblemAnswer(Problem::new(400, "api-version", Fault::Request, detail)).into_response();
+        let detail =
+            format!("the header `{API_VERSION_HEADER}` must be a number from 1 to {newest}; omit it to use version 1");
+        return ProblemResponse(Problem::new(400, "api-version", Fault::Request, detail)).into_response();
     };
     request.extensions_mut().insert(version);
     let mut response = next.run(request).await;

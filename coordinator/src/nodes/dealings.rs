@@ -78,7 +78,8 @@ impl Nodes {
         let key = view.keys.into_iter().find(|key| key.credential == credential);
         let key = key.ok_or_else(|| Problem::from(&Refusal::CredentialUnknown { credential }))?;
         if view.ended && !key.in_use {
-            let detail = "the dealing was abandoned before this key came into use; create a new order and deal the key again";
+            let detail =
+                "the dealing was abandoned before this key came into use; create a new order and deal the key again";
             return Err(Problem::new(409, "dealing-over", Fault::Order, detail));
         }
         Ok(key)

@@ -75,7 +75,10 @@ impl Nodes {
         let why = |node: &NodeId| Some(format!("node {node} {}", clocks.why_wrong(*node, algorithm)?));
         let wrong: Vec<String> = refusing.iter().filter_map(why).collect();
         (wrong.len() >= enough).then(|| {
-            let detail = format!("{}: the operators of these nodes must correct their clocks; try again later", wrong.join(", "));
+            let detail = format!(
+                "{}: the operators of these nodes must correct their clocks; try again later",
+                wrong.join(", ")
+            );
             Problem::new(503, "signers-unavailable", Fault::Cluster, detail)
         })
     }

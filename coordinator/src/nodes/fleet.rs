@@ -69,13 +69,13 @@ pub(crate) struct Nodes {
     pub(super) terminal_offset_millis: AtomicI64,
     calls: Arc<dyn CallNode>,
     cluster: RwLock<Arc<ClusterRecord>>,
-    queues: Mutex<BTreeMap<NodeId, Worked>>,
+    queues: Mutex<BTreeMap<NodeId, NodeWorker>>,
     stop: CancellationToken,
     tasks: TaskTracker,
 }
 
 /// A node's queue, and the token that cancels its tasks.
-struct Worked {
+struct NodeWorker {
     queue: mpsc::Sender<Queued>,
     stop: CancellationToken,
 }
@@ -163,10 +163,10 @@ impl Nodes {
     fn work_for_members(self: &Arc<Self>) {
         let ids = self.cluster().node_ids();
         let mut queues = self.queues.lock();
-        queues.retain(|node, worked| {
+        queues.retain(|node, worker| {
             let stays = ids.contains(node);
             if !stays {
-                worked.stop.cancel();
+                worker.stop.cancel();
             }
             stays
         });
@@ -179,14 +179,14 @@ impl Nodes {
             self.tasks.spawn(stop.clone().run_until_cancelled_owned(batches::serve(Arc::clone(self), node, receiver)));
             self.tasks.spawn(stop.clone().run_until_cancelled_owned(background::keep_pool(Arc::clone(self), node)));
             self.tasks.spawn(stop.clone().run_until_cancelled_owned(keep_status(Arc::clone(self), node)));
-            queues.insert(node, Worked { queue, stop });
+            queues.insert(node, NodeWorker { queue, stop });
         }
     }
 
     /// Puts an item into a node's queue; false if it is full or the node has left, which counts as a failure of the
     /// node.
     pub(crate) fn enqueue(&self, node: NodeId, queued: Queued) -> bool {
-        self.queues.lock().get(&node).is_some_and(|worked| worked.queue.try_send(queued).is_ok())
+        self.queues.lock().get(&node).is_some_and(|worker| worker.queue.try_send(queued).is_ok())
     }
 
     /// Asks on `warifu-order/1`.
@@ -210,7 +210,9 @@ impl Nodes {
         let reply = self.calls.call_node_by_version(node, role, request.into(), deadline).await?;
         match postcard::take_from_bytes(&reply) {
             Ok((reply, [])) => Ok(reply),
-            Ok(_) | Err(_) => Err(CallFailure { reason: format!("node {node} sent a response that cannot be decoded") }),
+            Ok(_) | Err(_) => {
+                Err(CallFailure { reason: format!("node {node} sent a response that cannot be decoded") })
+            }
         }
     }
 }

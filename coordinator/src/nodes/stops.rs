@@ -26,7 +26,7 @@ use crate::limits::{
 /// The stops that this coordinator handles. This is only a cache; the nodes store the receipts.
 pub(crate) struct Stops {
     nodes: Arc<Nodes>,
-    known: Cache<StopId, Arc<Pursuit>>,
+    known: Cache<StopId, Arc<TrackedStop>>,
     /// One permit for each stop that is pursued in the background.
     pursued: Arc<Semaphore>,
     ended: CancellationToken,
@@ -34,7 +34,7 @@ pub(crate) struct Stops {
 }
 
 /// One stop, and whether somebody pursues it.
-struct Pursuit {
+struct TrackedStop {
     progress: Mutex<StopProgress>,
     /// Notified at each response.
     changed: watch::Sender<()>,
@@ -119,8 +119,8 @@ impl Stops {
 
     /// Begins a stop without any receipt: what nodes said of it before may have been undone since, and those that still
     /// obey repeat theirs.
-    fn begin(&self, stop: &StopCommand) -> Option<Arc<Pursuit>> {
-        let pursuit = Arc::new(Pursuit::new(StopProgress::new(self.nodes.stop_rules(), stop.clone())?));
+    fn begin(&self, stop: &StopCommand) -> Option<Arc<TrackedStop>> {
+        let pursuit = Arc::new(TrackedStop::new(StopProgress::new(self.nodes.stop_rules(), stop.clone())?));
         if let Some(earlier) = self.known.get(&stop.id()).filter(|earlier| earlier.progress.lock().stop() == stop) {
             // This one is pursued in its place.
             earlier.permit.lock().take();
@@ -130,9 +130,9 @@ impl Stops {
     }
 
     /// The stop as it is known here, or begun.
-    fn pursuit(&self, stop: &StopCommand) -> Option<Arc<Pursuit>> {
+    fn pursuit(&self, stop: &StopCommand) -> Option<Arc<TrackedStop>> {
         // The id leaves signatures out: a copy with bad ones must not stand in the way of the good one.
-        let is_good = |known: &Arc<Pursuit>| {
+        let is_good = |known: &Arc<TrackedStop>| {
             let progress = known.progress.lock();
             progress.stop() == stop || !progress.receipts().is_empty()
         };
@@ -141,7 +141,7 @@ impl Stops {
 
     /// Sends the stop to the nodes that do not obey yet, again and again for a while. Above the bound on pursuits it is
     /// sent once.
-    fn pursue(&self, pursuit: &Arc<Pursuit>) {
+    fn pursue(&self, pursuit: &Arc<TrackedStop>) {
         {
             let mut permit = pursuit.permit.lock();
             if permit.is_some() {
@@ -166,7 +166,7 @@ impl Stops {
     }
 }
 
-async fn round(nodes: &Arc<Nodes>, pursuit: &Arc<Pursuit>) {
+async fn round(nodes: &Arc<Nodes>, pursuit: &Arc<TrackedStop>) {
     let (stop, missing) = {
         let progress = pursuit.progress.lock();
         (progress.stop().clone(), progress.missing())
@@ -192,7 +192,7 @@ async fn round(nodes: &Arc<Nodes>, pursuit: &Arc<Pursuit>) {
     }
 }
 
-impl Pursuit {
+impl TrackedStop {
     fn new(progress: StopProgress) -> Self {
         Self { progress: Mutex::new(progress), changed: watch::Sender::new(()), permit: Mutex::new(None) }
     }

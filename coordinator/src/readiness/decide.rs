@@ -10,7 +10,7 @@ use warifu_protocol::{ClusterRecord, CredentialId, NodeId, UnixMillis};
 
 use super::certificates::{self, Validity};
 use super::clocks::Clocks;
-use super::{crls, sites, suites};
+use super::{crls, signers, suites};
 use crate::nodes::{Probe, Report};
 
 /// The latest that is known of the cluster.
@@ -75,7 +75,7 @@ impl Inputs<'_> {
 
 impl Readiness {
     pub(crate) fn of(inputs: &Inputs<'_>) -> Self {
-        let [rsa, ed25519] = [KeyAlgorithm::Rsa, KeyAlgorithm::Ed25519].map(|of| sites::Signers::of(inputs, of));
+        let [rsa, ed25519] = [KeyAlgorithm::Rsa, KeyAlgorithm::Ed25519].map(|of| signers::Signers::of(inputs, of));
         let now = time_of_signers(inputs, &ed25519.giving);
         let mut readiness = Self { signers: ed25519.current.clone(), ..Self::default() };
 
@@ -91,7 +91,7 @@ impl Readiness {
             readiness.refused_to_some = to_some;
         }
         readiness.no_login = readiness.no_signature.clone();
-        readiness.no_login.extend(sites::why_nothing_is_ordered(inputs));
+        readiness.no_login.extend(signers::why_nothing_is_ordered(inputs));
         certificates::judge_anchors(inputs.cluster, now, &mut readiness);
 
         if rsa.giving.union(&ed25519.giving).count() < inputs.threshold() {
@@ -106,7 +106,7 @@ impl Readiness {
                 readiness.wrong_clocks.insert(node);
             }
             let clock = inputs.clocks.why_wrong(node, Some(KeyAlgorithm::Rsa));
-            let troubles = clock.into_iter().chain(inputs.report(node).and_then(sites::lag));
+            let troubles = clock.into_iter().chain(inputs.report(node).and_then(signers::lag));
             readiness.warnings.extend(troubles.map(|trouble| format!("node {node} {trouble}")));
         }
         readiness

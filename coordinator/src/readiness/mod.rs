@@ -8,7 +8,7 @@ mod certificates;
 mod clocks;
 mod crls;
 mod decide;
-mod sites;
+mod signers;
 mod suites;
 #[cfg(test)]
 mod tests;

@@ -8,7 +8,7 @@ use warifu_protocol::NodeId;
 use warifu_protocol::health::{KeyAlgorithm, KeyGroup};
 
 use super::decide::{Inputs, Readiness};
-use super::sites::{Signers, why_behind};
+use super::signers::{Signers, why_behind};
 
 /// The keys of one suite by one count of them.
 struct Tally {

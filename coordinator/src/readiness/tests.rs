@@ -186,8 +186,11 @@ fn signing_ends_when_fewer_than_the_threshold_would_give_a_share_and_each_absent
             "node 2 says: the local store has failed (full)",
         ),
         (|it| it.say(&[1, 2, 3], "this machine's clock is behind the log"), "node 2 says: this machine's clock"),
-        (|it| it.views.values_mut().for_each(|view| view.may_sign = false), "node 2 takes no signing requests"),
-        (|it| it.views.values_mut().for_each(|view| view.excluded = true), "node 2 gave a false signature share"),
+        (|it| it.views.values_mut().for_each(|view| view.may_sign = false), "node 2 does not accept signing requests"),
+        (
+            |it| it.views.values_mut().for_each(|view| view.excluded = true),
+            "node 2 returned an invalid signature share",
+        ),
     ];
     for (change, wanted) in table {
         let stopped = readiness(change);
@@ -237,7 +240,7 @@ fn each_suite_goes_by_the_sites_that_hold_its_keys() {
 fn rsa_needs_no_commitments() {
     let found = readiness(|it| it.views.values_mut().for_each(|view| view.usable = false));
     assert_eq!((reserves(&found), counts(&found)), ([Some(2), None], (0, 0, 1)), "{found:?}");
-    assert_says(&found.refused_to_some, "node 2 has given no commitments");
+    assert_says(&found.refused_to_some, "node 2 has provided no nonce commitments");
 }
 
 #[test]
@@ -302,7 +305,7 @@ fn a_node_that_lags_counts_neither_for_logins_nor_as_a_reserve() {
     assert_says(&needed.no_login, "node 5 lags 5 s behind the log");
     assert_says(&needed.refused_to_some, "RSA keys may fail, at least in new sessions");
     let stalled = |number| readiness(|it| it.edit(&[number], |report| report.stalled_millis = LAG_MILLIS_MAX)).no_login;
-    assert_says(&stalled(2), "an entry has waited 5 s at the leader, node 2");
+    assert_says(&stalled(2), "a log entry has waited 5 s at the leader, node 2");
     assert_eq!(stalled(3), Vec::<String>::new());
 }
 
@@ -342,7 +345,7 @@ fn a_coordinator_whose_clock_neither_sites_nor_terminals_share_goes_by_the_sites
 fn a_faulty_key_is_named() {
     let credential = CredentialId::new([7; 16]);
     let found = readiness(|it| it.faulty_keys.push(credential));
-    assert_says(&found.refused_to_some, &format!("ALARM: the shares of the key of credential {credential}"));
+    assert_says(&found.refused_to_some, &format!("ALARM: the key shares of credential {credential}"));
 }
 
 /// A CA whose certificate is valid between these days from now.

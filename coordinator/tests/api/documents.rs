@@ -106,7 +106,7 @@ async fn a_dispensing_without_a_valid_signature_of_the_doctor_is_signed_only_for
         embed(unsigned.as_bytes(), DocumentKind::Prescription, &rendered.unwrap().signature_element(&[0; 64])).unwrap();
     let kind = DocumentKind::Dispensing;
     let mut refused = Vec::new();
-    for (seq, prescription, reason) in [(1, unsigned, "is not signed by a doctor"), (2, forged, "does not hold")] {
+    for (seq, prescription, reason) in [(1, unsigned, "is not signed by a doctor"), (2, forged, "is invalid")] {
         let xml = sample::new_dispensing(&prescription).unwrap();
         let digest = canonical_digest(xml.as_bytes(), kind).unwrap();
         let request = fixture.sign(Request { seq, kind, digest, ..fixture.document(1).request.request });

@@ -71,7 +71,7 @@ async fn status_page_and_metrics_say_what_a_document_meets() {
     let stale = must_all_say(&fixture, false, false).await;
     for text in [stale.status.reasons.concat(), stale.ready.1] {
         assert!(
-            text.contains(&format!("CRL of CN={DOCTORS} is stale since")) && text.contains("brings in a new one"),
+            text.contains(&format!("CRL of CN={DOCTORS} has been stale since")) && text.contains("uploads a new CRL"),
             "{text}"
         );
     }
@@ -93,7 +93,7 @@ async fn status_page_and_metrics_say_what_a_document_meets() {
     fixture.sites.faults(1..=3, Some(Fault::Hang));
     let few = must_all_say(&fixture, false, false).await;
     assert_eq!(few.status.signers_ready, 2, "{few:?}");
-    assert!(few.ready.1.contains("a signature needs 3") && few.ready.1.contains("node 2 does not answer"), "{few:?}");
+    assert!(few.ready.1.contains("a signature needs 3") && few.ready.1.contains("node 2 does not respond"), "{few:?}");
     assert!(few.metrics.contains("warifu_coordinator_node_up{node=\"2\"} 0"), "{}", few.metrics);
     assert_eq!(failed(&sign_one(&fixture, fixture.document(5)).await), ("signers-unavailable", 503));
 }

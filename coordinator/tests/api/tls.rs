@@ -132,7 +132,7 @@ async fn a_renewed_certificate_is_shown_without_a_restart_and_a_broken_one_is_no
     let ca = params.self_signed(&renewed.signing_key).unwrap();
     assert!(fixture.renew(&ca.pem(), &renewed.signing_key.serialize_pem()), "not every client minds");
     let said = fixture.client("watch").status().await.unwrap_err().to_string();
-    assert!(said.contains("it is a CA's own"), "{said}");
+    assert!(said.contains("it is a CA certificate"), "{said}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -126,7 +126,7 @@ fn bad_documents() -> Vec<BadDocument> {
     let namespaces: String = (0..=NAMESPACES_MAX).map(|n| format!(" xmlns:n{n}='u'")).collect();
     vec![
         ("nothing", Vec::new(), "empty"),
-        ("too large", vec![b' '; DOCUMENT_BYTES_MAX + 1], "may have"),
+        ("too large", vec![b' '; DOCUMENT_BYTES_MAX + 1], "but the limit is"),
         (
             "not UTF-8",
             with("EPS1.0", "EPS\u{1}").into_iter().map(|byte| if byte == 1 { 0xff } else { byte }).collect(),
@@ -171,20 +171,24 @@ fn bad_documents() -> Vec<BadDocument> {
         (
             "a duplicate id",
             with("<Version ", "<Version id=\"PrescriptionDocument\" "),
-            "`PrescriptionDocument` stands more than once",
+            "`PrescriptionDocument` appears more than once",
         ),
         (
             "a duplicate Id",
             with("<Version ", "<Version Id=\"PrescriptionDocument\" "),
-            "`PrescriptionDocument` stands more than once",
+            "`PrescriptionDocument` appears more than once",
         ),
         (
             "a duplicate ID",
             with("<Version ", "<Version ID=\"PrescriptionDocument\" "),
-            "`PrescriptionDocument` stands more than once",
+            "`PrescriptionDocument` appears more than once",
         ),
-        ("a duplicate xml:id", with("<Version ", "<Version xml:id=\"PrescriptionDocument\" "), "stands more than once"),
-        ("two ids at one element", with("<Version ", "<Version id=\"a\" Id=\"b\" "), "`b` stands more than once"),
+        (
+            "a duplicate xml:id",
+            with("<Version ", "<Version xml:id=\"PrescriptionDocument\" "),
+            "appears more than once",
+        ),
+        ("two ids at one element", with("<Version ", "<Version id=\"a\" Id=\"b\" "), "`b` appears more than once"),
         (
             "another root",
             good.replace("<Document ", "<Dokument ").replace("</Document>", "</Dokument>").into_bytes(),
@@ -293,25 +297,25 @@ fn what_has_no_room_for_a_signature_is_refused_with_the_reason_before_there_is_o
     let instead = |text: &str| good.replace(HOLDER, text);
     let signature = signature(&good, kind, 1);
     let rows = [
-        (must_sign(&good, kind, 1), "signed already: /Document/Prescription/PrescriptionSign holds a signature"),
-        (instead(&format!("<PrescriptionSign><!-- -->{signature}</PrescriptionSign>")), "signed already"),
-        (instead("<PrescriptionSign>x</PrescriptionSign>"), "must be empty, but holds text"),
-        (instead("<PrescriptionSign><![CDATA[x]]></PrescriptionSign>"), "must be empty, but holds text"),
-        (instead("<PrescriptionSign><a/></PrescriptionSign>"), "must be empty, but holds the element a"),
+        (must_sign(&good, kind, 1), "already signed: /Document/Prescription/PrescriptionSign contains a signature"),
+        (instead(&format!("<PrescriptionSign><!-- -->{signature}</PrescriptionSign>")), "already signed"),
+        (instead("<PrescriptionSign>x</PrescriptionSign>"), "must be empty, but contains text"),
+        (instead("<PrescriptionSign><![CDATA[x]]></PrescriptionSign>"), "must be empty, but contains text"),
+        (instead("<PrescriptionSign><a/></PrescriptionSign>"), "must be empty, but contains the element a"),
         (instead(&HOLDER.repeat(2)), "more than one /Document/Prescription/PrescriptionSign"),
         (instead("<p:PrescriptionSign xmlns:p=\"urn:x\"/>"), "PrescriptionSign is in the namespace `urn:x`"),
         (
             instead(&format!("<W>{HOLDER}</W>")),
-            "/Document/Prescription/W/PrescriptionSign stands where the format has none",
+            "/Document/Prescription/W/PrescriptionSign is not allowed at this position",
         ),
         (
             instead("<PrescriptionSign id=\"PrescriptionSign\"/>"),
-            "has the id `PrescriptionSign`, which its signature needs",
+            "has the id `PrescriptionSign`, which is reserved for the signature",
         ),
         (instead(&format!("{HOLDER}<W Id=\"PrescriptionSign\"/>")), "/Document/Prescription/W has the id"),
         (
             instead(&format!("{HOLDER}{signature}")),
-            "/Document/Prescription/xs:Signature stands where the format has none",
+            "/Document/Prescription/xs:Signature is not allowed at this position",
         ),
     ];
     for (xml, reason) in rows {
@@ -338,7 +342,7 @@ fn a_document_that_its_signature_would_push_over_a_limit_is_refused_before_there
         (format!("<W a='{}'/>", "=".repeat(ATTRIBUTES_MAX - 30)), "attributes"),
         (namespaces(NAMESPACES_MAX - 2), "namespace declarations"),
         (format!("<W>{}</W>", " ".repeat(DOCUMENT_BYTES_MAX - 12_000)), "bytes"),
-        (format!("<W id='{own_id}'/>"), "stands more than once"),
+        (format!("<W id='{own_id}'/>"), "appears more than once"),
     ];
     for (filler, reason) in rows {
         assert!(
@@ -377,7 +381,7 @@ fn the_document_id_is_read_and_its_characters_are_closed() {
     assert_eq!(document_id(sample::prescription(ID).as_bytes(), DocumentKind::Prescription).unwrap().as_str(), ID);
     for bad in ["", "a b", "a\u{3042}", "a&#x2f;b", &"a".repeat(65)] {
         let error = document_id(sample::prescription(bad).as_bytes(), DocumentKind::Prescription).unwrap_err();
-        assert!(error.to_string().contains("must have as its Value"), "{bad}: {error}");
+        assert!(error.to_string().contains("must be a valid document identifier"), "{bad}: {error}");
     }
 }
 

@@ -40,7 +40,9 @@ pub(super) fn algorithm_of<'d>(
     element: NodeId,
     part: &'static str,
 ) -> Result<&'d str, SignatureProblem> {
-    document.attribute(element, "Algorithm").ok_or(SignatureProblem::Content { part, expected: "an Algorithm attribute" })
+    document
+        .attribute(element, "Algorithm")
+        .ok_or(SignatureProblem::Content { part, expected: "an Algorithm attribute" })
 }
 
 /// Refuses parameters of an algorithm that has none.

@@ -10,15 +10,15 @@ use warifu_protocol::Fault;
 /// A problem that converts to a response. It is also stored in the response's extensions, where [`super::trace`] adds
 /// the request id.
 #[derive(Debug, Clone)]
-pub(crate) struct ProblemAnswer(pub(crate) Problem);
+pub(crate) struct ProblemResponse(pub(crate) Problem);
 
-impl From<Problem> for ProblemAnswer {
+impl From<Problem> for ProblemResponse {
     fn from(problem: Problem) -> Self {
         Self(problem)
     }
 }
 
-impl IntoResponse for ProblemAnswer {
+impl IntoResponse for ProblemResponse {
     fn into_response(self) -> Response {
         let Self(mut problem) = self;
         // A client that should retry is always told when.

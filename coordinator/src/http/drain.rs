@@ -18,20 +18,20 @@ use http::header::{CONNECTION, EXPECT};
 use tokio::runtime::Handle;
 use tokio::time::timeout;
 
-use super::connections::Turn;
+use super::connections::ActiveRequest;
 use crate::limits::{BODY_DROP_DEADLINE, BODY_DROP_MAX};
 
 /// A body whose remainder is drained when it is dropped.
-struct HeardOut {
+struct DrainOnDrop {
     rest: Option<BodyDataStream>,
     /// True if the client is sending or was asked to. With `Expect: 100-continue` it waits to be asked.
     sends: Arc<AtomicBool>,
     /// While there is something to read the connection is not idle.
-    turn: Option<Arc<Turn>>,
+    turn: Option<Arc<ActiveRequest>>,
 }
 
 /// Drains the body of every request, however early the response is ready.
-pub(super) async fn hear_out(request: Request, next: Next) -> Response {
+pub(super) async fn drain_body(request: Request, next: Next) -> Response {
     if request.body().is_end_stream() {
         return next.run(request).await;
     }
@@ -40,7 +40,7 @@ pub(super) async fn hear_out(request: Request, next: Next) -> Response {
     let sends = Arc::new(AtomicBool::new(!waits));
     let turn = request.extensions().get().cloned();
     let request = request.map(|body| {
-        Body::from_stream(HeardOut { rest: Some(body.into_data_stream()), sends: Arc::clone(&sends), turn })
+        Body::from_stream(DrainOnDrop { rest: Some(body.into_data_stream()), sends: Arc::clone(&sends), turn })
     });
     let mut response = next.run(request).await;
     // A client that gets a final response instead of `100 Continue` may or may not send the body, so the start of the
@@ -51,7 +51,7 @@ pub(super) async fn hear_out(request: Request, next: Next) -> Response {
     response
 }
 
-impl Stream for HeardOut {
+impl Stream for DrainOnDrop {
     type Item = Result<Bytes, axum::Error>;
 
     fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
@@ -66,7 +66,7 @@ impl Stream for HeardOut {
     }
 }
 
-impl Drop for HeardOut {
+impl Drop for DrainOnDrop {
     fn drop(&mut self) {
         let Some(rest) = self.rest.take().filter(|_| self.sends.load(Ordering::Relaxed)) else { return };
         // Outside the runtime the process ends, and the connection with it.
