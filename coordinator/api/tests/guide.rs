@@ -6,7 +6,7 @@
 use warifu_api::Problem;
 use warifu_protocol::{ClusterId, CredentialId, DocumentKind, Refusal, StopObject, TerminalId, UnixMillis};
 
-const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/README.md");
+const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/errors.md");
 const START: &str = "<!-- refusals of the cluster -->\n";
 const END: &str = "<!-- end -->";
 

@@ -56,7 +56,7 @@ fn crl(issuer: &str, next_update: UnixMillis) -> CrlView {
 /// Five nodes, three of which sign and one of which may lie.
 struct Scenario {
     cluster: ClusterRecord,
-    /// A node without a report does not answer.
+    /// A node without a report does not respond.
     reports: BTreeMap<NodeId, Report>,
     views: BTreeMap<NodeId, NodeView>,
     crls: Vec<CrlView>,
@@ -179,13 +179,13 @@ fn five_nodes_that_are_well_sign_let_holders_log_in_and_can_lose_two() {
 fn signing_ends_when_fewer_than_the_threshold_would_give_a_share_and_each_absent_node_has_its_reason() {
     type Change = fn(&mut Scenario);
     let table: [(Change, &str); 6] = [
-        (|it| it.stop(&[1, 2, 3]), "2 of 5 nodes are ready to sign; a signature needs 3: node 1 does not answer"),
+        (|it| it.stop(&[1, 2, 3]), "2 of 5 nodes are ready to sign; a signature needs 3: node 1 does not respond"),
         (|it| it.edit(&[1, 2, 3], |report| report.health.status.confirmed = false), "node 2 is not confirmed"),
         (
             |it| it.say(&[1, 2, 3], "the local store has failed (full)"),
-            "node 2 says: the local store has failed (full)",
+            "node 2 reports: the local store has failed (full)",
         ),
-        (|it| it.say(&[1, 2, 3], "this machine's clock is behind the log"), "node 2 says: this machine's clock"),
+        (|it| it.say(&[1, 2, 3], "this machine's clock is behind the log"), "node 2 reports: this machine's clock"),
         (|it| it.views.values_mut().for_each(|view| view.may_sign = false), "node 2 does not accept signing requests"),
         (
             |it| it.views.values_mut().for_each(|view| view.excluded = true),
@@ -227,7 +227,7 @@ fn each_suite_goes_by_the_sites_that_hold_its_keys() {
     assert_eq!(
         judged((&[OLD], &[ALL], &[3])).no_signature,
         [
-            "RSA keys cannot sign: 2 of 5 nodes are ready to sign; a signature needs 3: node 3 does not answer, node 4 holds \
+            "RSA keys cannot sign: 2 of 5 nodes are ready to sign; a signature needs 3: node 3 does not respond, node 4 holds \
           no share, node 5 holds no share"
         ]
     );
