@@ -1,5 +1,4 @@
-//! What the programs have in common: their options, being the daemons of their own clusters, progress, and how they
-//! end.
+//! Code shared by the test programs: options, running as their own clusters' daemons, progress output and exit codes.
 
 use std::fmt;
 use std::io::Write as _;
@@ -16,22 +15,22 @@ use warifu::local_cluster::{COORDINATOR_COMMAND, NODE_COMMAND};
 /// Hidden command of a program that founds clusters: what follows it goes to the code of `warifu`.
 pub(crate) const WARIFU_COMMAND: &str = "__warifu";
 
-/// Where a program works, and how it says what it found.
+/// The working directory and the output format.
 #[derive(Debug, Clone, clap::Args)]
 pub struct CommonOptions {
-    /// Where files are made; on a disk, not in memory. Default: a new directory under the system's temporary one.
-    /// Removed at the end.
+    /// Working directory, which must be on a disk and not in memory. It is removed at the end. Default: a new directory
+    /// under the system's temporary directory.
     #[arg(long)]
     pub dir: Option<PathBuf>,
-    /// Prints one JSON object.
+    /// Print the report as one JSON object.
     #[arg(long)]
     pub json: bool,
 }
 
-/// What a program needs to found a cluster of processes.
+/// Options for starting a cluster of processes.
 #[derive(Debug, Clone, clap::Args)]
 pub struct ClusterOptions {
-    /// The `warifu` program whose daemons and commands are run. Default: this program, which has their code in it.
+    /// The `warifu` binary whose daemons and commands to run. Default: this binary, which includes their code.
     #[arg(long)]
     pub program: Option<PathBuf>,
     /// Directory and output.
@@ -105,7 +104,7 @@ impl CommonOptions {
 
 impl ClusterOptions {
     pub(crate) fn program(&self) -> anyhow::Result<PathBuf> {
-        self.program.clone().map_or_else(|| std::env::current_exe().context("this program's own path"), Ok)
+        self.program.clone().map_or_else(|| std::env::current_exe().context("cannot find the path of this binary"), Ok)
     }
 }
 

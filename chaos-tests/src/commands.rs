@@ -1,5 +1,4 @@
-//! The commands of `warifu` and `warifu-node`, run as a person runs them: as processes, judged by exit code and what
-//! they print.
+//! Runs `warifu` and `warifu-node` as a user does: as processes, judged by exit code and output.
 
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
@@ -97,7 +96,7 @@ impl Commands {
     async fn must(&self, command: Option<&str>, arguments: &[&str]) -> anyhow::Result<String> {
         let Output { status, stdout, stderr } = self.run(command, arguments).await?;
         let (out, err) = (String::from_utf8_lossy(&stdout), String::from_utf8_lossy(&stderr));
-        ensure!(status.success(), "`{}` ended with {:?}: {out}{err}", arguments.join(" "), status.code());
+        ensure!(status.success(), "`{}` exited with {:?}: {out}{err}", arguments.join(" "), status.code());
         Ok(out.into_owned())
     }
 
@@ -106,7 +105,7 @@ impl Commands {
         let mut process = Command::new("nice");
         process.args(["-n", "19"]).arg(&self.program).args(command).args(arguments);
         process.envs(self.environment.iter().cloned()).env("WARIFU_API", &self.url);
-        process.stdin(Stdio::null()).kill_on_drop(true).output().await.context("the command cannot be started")
+        process.stdin(Stdio::null()).kill_on_drop(true).output().await.context("cannot start the command")
     }
 }
 

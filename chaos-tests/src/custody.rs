@@ -1,5 +1,5 @@
-//! `custody`: what bulk work costs. Keys are generated, repaired and refreshed on a real cluster while prescriptions
-//! keep coming; signing in each step is held against signing in the quiet ones.
+//! `custody`: the cost of bulk key operations. Keys are generated, repaired and refreshed on a real cluster under
+//! signing load, and signing during each step is compared with signing in the quiet periods.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,44 +15,43 @@ use crate::rsa_refresh;
 use crate::scenario::{Rates, Report, Scenario};
 use crate::site::{self, FOLLOW_DEADLINE};
 
-/// Measures bulk work on keys while a cluster signs: enrolment, import, repair of a site that lost its disk, and
+/// Measure bulk key operations while a cluster signs: enrolment, import, repair of a node that lost its disk, and
 /// refresh.
 ///
-/// The cluster is five nodes with threshold three and one coordinator, each a process, on loopback. Exit code 1 if a
-/// document was not signed.
+/// The cluster has five nodes with threshold three and one coordinator, as processes on the loopback interface. The
+/// exit code is 1 if a document was not signed.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "custody", version)]
 #[command(
     after_help = "Examples:\n  custody --dir /var/tmp\n  custody --enrol 256 --credentials 512 --rate 25 --json\n  custody --dir /var/tmp --plot custody.html\n  custody --refresh-rsa 100,1000 --rate 10"
 )]
 pub struct Options {
-    /// Credentials to generate keys for while documents are signed.
+    /// Number of credentials to generate keys for while documents are signed.
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(0..=100_000))]
     pub enrol: u32,
-    /// Credentials that are repaired and refreshed, or 0 for neither. Keys for those beyond --enrol are generated
-    /// before, while nothing is signed.
+    /// Number of credentials to repair and refresh, or 0 to skip both. Keys beyond --enrol are generated beforehand,
+    /// while nothing is signed.
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(0..=100_000))]
     pub credentials: u32,
-    /// Credentials in one ceremony of key generation: larger ones are a little quicker in all and hold signing up for
-    /// longer. Repair and refresh take as many as nodes are configured to.
+    /// Number of credentials in one key-generation ceremony. Larger ceremonies are slightly faster overall but delay
+    /// signing for longer. Repair and refresh use the nodes' configured batch size.
     #[arg(long, default_value_t = 128, value_parser = clap::value_parser!(u32).range(1..=CEREMONY_CREDENTIALS_MAX as i64))]
     pub batch: u32,
-    /// RSA keys that holders have already, to import while documents are signed, as two officers do it with one
-    /// command.
+    /// Number of existing RSA keys to import while documents are signed, with one command approved by two officers.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(0..=10_000))]
     pub rsa_keys: u32,
-    /// Measures only the refresh of RSA keys, once with each of these numbers of keys. The documents are then signed
-    /// with an RSA key.
+    /// Measure only the refresh of RSA keys, once for each of these key counts. Documents are then signed with an RSA
+    /// key.
     #[arg(long, value_name = "COUNTS", value_delimiter = ',', value_parser = clap::value_parser!(u32).range(1..=10_000))]
     #[arg(conflicts_with_all = ["enrol", "credentials", "batch", "rsa_keys"])]
     pub refresh_rsa: Vec<u32>,
-    /// Documents a second, each at its own instant whether or not those before are signed.
+    /// Documents per second, sent on schedule without waiting for earlier ones.
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=500))]
     pub rate: u32,
-    /// Seconds of signing without bulk work, before each kind of it and after the last.
+    /// Seconds of signing without bulk work, before each operation and after the last.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=120))]
     pub quiet: u64,
-    /// Writes a plot of signing over time to this file, as HTML.
+    /// Write a plot of signing over time to this HTML file.
     #[arg(long)]
     pub plot: Option<std::path::PathBuf>,
     /// Program, directory and output.
@@ -87,8 +86,8 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
             scenario.fixture.cluster.wait_ready(FOLLOW_DEADLINE).await?;
             Ok("confirmed on an empty store".to_owned())
         };
-        scenario.step(&format!("site {site} loses its disk and is replaced"), replace).await?;
-        scenario.step("repair of one site", async |scenario: &mut Scenario| scenario.repaired(site).await).await?;
+        scenario.step(&format!("node {site} loses its disk and is replaced"), replace).await?;
+        scenario.step("repair of one node", async |scenario: &mut Scenario| scenario.repaired(site).await).await?;
         // What the lost disk had is refreshed without an order, as soon as it is repaired.
         scenario
             .step("refresh", async |scenario: &mut Scenario| scenario.refreshed(&epochs, NODES.into()).await)

@@ -1,6 +1,6 @@
-//! `disk-faults`: real nodes on disks that forget what was not fsynced and that fail on purpose. All lose their power
-//! at once, again and again; then one after the other meets a failing, full, torn or slow disk while the others sign
-//! on. It is a course of [`crate::torment`] through disks alone.
+//! `disk-faults`: real nodes on disks that lose data that was not fsynced, and that fail on demand. All nodes
+//! repeatedly lose power at once. Then one node after another gets a failing, full, torn or slow disk while the others
+//! keep signing. This is a run of [`crate::torment`] with disk faults only.
 //!
 //! The disks are those of a [shim](crate::preload), which needs `cc`. Damage to what was fsynced is tested in
 //! `node/tests/daemon/damage.rs`.
@@ -14,37 +14,38 @@ use clap::Parser;
 use crate::command::{ClusterOptions, Progress};
 use crate::torment::{Course, Nemesis, Planned, Report};
 
-/// Cuts the power of all nodes at once, and has one disk after the other fail, under real nodes that sign and carry out
-/// orders.
+/// Test real nodes under disk faults. Cuts the power of all nodes at once and makes one disk after another fail, while
+/// the nodes sign documents and apply orders.
 ///
-/// Exit code 1 if a promise was broken, if a document was not signed while one disk failed, or if no fault came about.
+/// The exit code is 1 if an invariant was violated, if a document was not signed while one disk failed, or if no fault
+/// was triggered.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "disk-faults", version)]
 #[command(
     after_help = "Examples:\n  disk-faults --iterations 20 --faults 60 --html disk-faults.html\n  disk-faults --seed 7 --nodes 3 --threshold 2 --iterations 1 --faults 4 --json"
 )]
 pub struct Options {
-    /// What is drawn follows from it: instants, faults, what a power cut takes. Real processes run between, so that a
-    /// seed gives a like run, not the same.
+    /// Seed for the faults, their timing and the data that a power cut loses. The processes are real, so the same seed
+    /// gives a similar run but not an identical one.
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
-    /// Power cuts of all nodes.
+    /// Number of power cuts of all nodes.
     #[arg(long, default_value_t = 10)]
     pub iterations: u32,
-    /// Faults of one node's disk each.
+    /// Number of single-disk faults.
     #[arg(long, default_value_t = 24)]
     pub faults: u32,
-    /// The first of them that is played; those before it are left out.
+    /// Start at this fault and skip the earlier ones.
     #[arg(long, default_value_t = 1)]
     pub first: u32,
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(3..=9))]
     pub nodes: u8,
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(2..=8))]
     pub threshold: u8,
-    /// Documents a second, each at its own instant whether or not those before are signed.
+    /// Documents per second, sent on schedule without waiting for earlier ones.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=500))]
     pub rate: u32,
-    /// Writes the report with a time-line to this file, as HTML.
+    /// Write the report, with a timeline, to this HTML file.
     #[arg(long)]
     pub html: Option<PathBuf>,
     /// Program, directory and output.

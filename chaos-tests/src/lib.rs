@@ -1,4 +1,4 @@
-//! Torment for a Warifu cluster: simulator, fault proxies and invariants, and the measurements of what it costs.
+//! Test tools for a Warifu cluster: a deterministic simulator, fault injection, invariant checks and benchmarks.
 
 pub mod command;
 mod commands;

@@ -1,4 +1,4 @@
-//! Documents that keep coming at their own pace while other things happen.
+//! An open-loop load: documents are sent on schedule, whatever happens to earlier ones.
 
 use std::fmt;
 use std::sync::Arc;
@@ -79,9 +79,9 @@ pub struct Phase {
 impl fmt::Display for Phase {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { attempted, failed, retried, call, first_failure } = self;
-        write!(f, "{call}  ({attempted} documents, {failed} not signed, {retried} asked a second set)")?;
+        write!(f, "{call}  ({attempted} documents, {failed} not signed, {retried} needed a second signer set)")?;
         match first_failure {
-            Some(reason) => write!(f, "; the first that was not: {reason}"),
+            Some(reason) => write!(f, "; first failure: {reason}"),
             None => Ok(()),
         }
     }

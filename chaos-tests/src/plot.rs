@@ -1,4 +1,4 @@
-//! Signing over time as one HTML page, with nothing in it from elsewhere.
+//! A self-contained HTML plot of signing over time.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -74,9 +74,9 @@ impl Plot<'_> {
 
     pub(crate) fn legend(&self) -> String {
         format!(
-            "<p>Time from a document's instant to its checked answer, in slices of {} s: p50 <span style='color:#36c'>blue</span>, \
-             p99 <span style='color:#c33'>red</span>; documents signed, by the instant at which they came, \
-             <span style='color:#797'>green</span>; black ticks: documents that were not signed.</p>\n",
+            "<p>Time from a document's scheduled start to its verified response, in slices of {} s: p50 <span \
+             style='color:#36c'>blue</span>, p99 <span style='color:#c33'>red</span>; documents signed, by scheduled \
+             start, <span style='color:#797'>green</span>; black ticks: documents that were not signed.</p>\n",
             self.slice.as_secs_f64()
         )
     }

@@ -1,6 +1,6 @@
-//! `raft-lines`: clients write into the log while one fault on the lines and under the sites follows the other, healed
-//! or not; then everything must heal, and all logs and states must be one. It is a course of [`crate::torment`] over
-//! lines and disks.
+//! `raft-lines`: clients write to the log while link and disk faults follow each other, with or without time to heal.
+//! Afterwards the cluster must recover, and all logs and states must agree. This is a run of [`crate::torment`] with
+//! link and disk faults.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -14,42 +14,42 @@ use crate::fixture::{NODES, THRESHOLD};
 use crate::slow_links;
 use crate::torment::{Course, Nemesis, Report, plan};
 
-/// Has clients write into the log of five nodes while lines and disks between and under them fail, and checks that
-/// nothing that was acknowledged is lost, doubled, or different anywhere.
+/// Test consensus under faults. Clients write to the log of five nodes while network links and disks fail. Afterwards,
+/// checks that no acknowledged write is lost, duplicated or different on any node.
 ///
-/// Exit code 1 if a promise was broken, or if the nodes did not come to one state, and every client to an
-/// acknowledgement, once the faults were over.
+/// The exit code is 1 if an invariant was violated, or if after the faults the nodes did not converge or a client got
+/// no acknowledgement.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "raft-lines", version)]
 #[command(
     after_help = "Examples:\n  raft-lines --seed 7 --seconds 300 --html raft-lines.html\n  raft-lines --rounds 3 --json\n  raft-lines --link slow --link lossy"
 )]
 pub struct Options {
-    /// Which faults, when, on whom. Default: drawn, and printed.
+    /// Seed for the faults, their timing and their targets. Default: random, and printed.
     #[arg(long)]
     pub seed: Option<u64>,
-    /// How long faults are on, in seconds: rounds are begun until then.
+    /// Seconds during which new rounds of faults start.
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=36_000))]
     pub seconds: u64,
-    /// At most so many rounds. Default: as many as there is time for.
+    /// Maximum number of rounds. Default: as many as fit into the time.
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
     pub rounds: Option<u64>,
-    /// Longest time of one round, in milliseconds; the shortest is a quarter of it.
+    /// Longest duration of a round, in milliseconds. The shortest is a quarter of it.
     #[arg(long, default_value_t = 4_000, value_parser = clap::value_parser!(u64).range(200..=60_000))]
     pub round_millis: u64,
-    /// Clients that write at the same time, each its next order when it knows what became of its last.
+    /// Number of concurrent clients. Each sends its next order once it knows the result of the previous one.
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u8).range(1..=64))]
     pub clients: u8,
-    /// Time for everything to heal, in seconds.
+    /// Seconds allowed for recovery after the faults.
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(5..=600))]
     pub heal: u64,
-    /// Writes the report with a time-line to this file, as HTML.
+    /// Write the report, with a timeline, to this HTML file.
     #[arg(long)]
     pub html: Option<PathBuf>,
-    /// Keeps the directory, with all disks and logs.
+    /// Keep the working directory, with all disks and logs.
     #[arg(long)]
     pub keep: bool,
-    /// Instead of faults: times each kind of transfer to a site behind this link. May be given twice.
+    /// Inject no faults, and instead time each kind of transfer to a node behind this link. May be given twice.
     #[arg(long, value_enum, conflicts_with_all = ["seconds", "rounds", "round_millis", "clients", "heal", "html", "keep"])]
     pub link: Vec<slow_links::Link>,
     /// Size of the CRLs that cross that link, in kilobytes.

@@ -1,5 +1,5 @@
-//! `custody --refresh-rsa`: what the refresh of RSA keys costs the documents beside it, and how its time grows with the
-//! number of keys.
+//! `custody --refresh-rsa`: the effect of RSA key refresh on signing, and the growth of its duration with the number of
+//! keys.
 
 use std::time::Duration;
 
@@ -46,9 +46,9 @@ pub(crate) fn goals(steps: &[Step], counts: &[u32]) -> Vec<Goal> {
     let (Some((_, fewest)), Some((slowdown, most))) = (measured(counts.first()), measured(counts.last())) else {
         return Vec::new();
     };
-    let mut goals = vec![Goal::new("p99 beside the refresh over p99 without it", slowdown, Bound::AtMost(3.0))];
+    let mut goals = vec![Goal::new("p99 during the refresh / p99 without it", slowdown, Bound::AtMost(3.0))];
     if counts.len() > 1 {
-        goals.push(Goal::new("time for one key, at the most keys over the fewest", most / fewest, Bound::AtMost(1.5)));
+        goals.push(Goal::new("time per key, at the most keys / at the fewest", most / fewest, Bound::AtMost(1.5)));
     }
     goals
 }

@@ -1,5 +1,4 @@
-//! What happens to the keys of a real cluster, step by step, while documents keep being signed: what `years` and
-//! `custody` tell.
+//! A sequence of key operations on a real cluster under signing load, as `years` and `custody` run it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -31,7 +30,7 @@ const QUIET: Duration = Duration::from_secs(5);
 /// Time that one point of the plot stands for.
 const SLICE: Duration = Duration::from_secs(2);
 /// What is said of a run that was too long for its rate.
-pub(crate) const NUMBERS_SPENT: &str = "the sessions' numbers were spent before the end; take a lower --rate";
+pub(crate) const NUMBERS_SPENT: &str = "the sessions ran out of sequence numbers before the end; use a lower --rate";
 
 /// Documents a second, by the suite of the key that signs them.
 #[derive(Clone, Copy)]
@@ -96,7 +95,7 @@ impl Scenario {
             progress.tell(&format!("FAILED: {error:#}"))?;
         }
         if spent {
-            let (step, result) = ("sign all the while".to_owned(), NUMBERS_SPENT.to_owned());
+            let (step, result) = ("sign throughout".to_owned(), NUMBERS_SPENT.to_owned());
             steps.push(Step { step, seconds: 0.0, result, holds: false, signing: None });
         }
         tokio::task::spawn_blocking(move || fixture.cluster.stop()).await?;
@@ -181,7 +180,7 @@ impl Scenario {
         let start = Instant::now();
         let count = self.bulk(1).until_repaired(node).await?;
         let rate = f64::from(count) / start.elapsed().as_secs_f64();
-        Ok(format!("site {node} holds its shares of all {count} keys: {rate:.1} a second"))
+        Ok(format!("node {node} holds its shares of all {count} keys: {rate:.1} a second"))
     }
 
     /// Waits until all these keys have new shares at so many sites.
@@ -193,7 +192,7 @@ impl Scenario {
         let start = Instant::now();
         let count = self.bulk(1).until_refreshed(epochs, sites).await?;
         let rate = f64::from(count) / start.elapsed().as_secs_f64();
-        Ok(format!("{count} keys have new shares at {sites} sites: {rate:.1} a second"))
+        Ok(format!("{count} keys have new shares at {sites} nodes: {rate:.1} a second"))
     }
 }
 
@@ -235,7 +234,7 @@ impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
-            "{}: {} of {} sites and a coordinator on one machine, {} documents/s by schedule",
+            "{}: {} of {} nodes and a coordinator on one machine, {} documents/s by schedule",
             self.program, self.threshold, self.nodes, self.rate
         )?;
         write_load_averages(f, &self.load_average)?;
@@ -249,9 +248,9 @@ impl fmt::Display for Report {
                 writeln!(f, "                    signing: {signing}")?;
             }
         }
-        writeln!(f, "  signing in all: {}", self.signing)?;
+        writeln!(f, "  signing overall: {}", self.signing)?;
         self.goals.iter().try_for_each(|goal| writeln!(f, "  {goal}"))?;
-        let verdict = if self.passes() { "PASS: every step held and every document was signed" } else { "FAIL" };
+        let verdict = if self.passes() { "PASS: every step succeeded and every document was signed" } else { "FAIL" };
         write!(f, "  {verdict}; {:.1} s", self.seconds)
     }
 }

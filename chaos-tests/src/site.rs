@@ -1,5 +1,4 @@
-//! What happens to sites and to the keys that they hold: enrolled in bulk, a disk lost and replaced, shares repaired
-//! and refreshed.
+//! Operations on nodes and their keys: bulk enrolment, loss and replacement of a disk, repair and refresh.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -86,7 +85,7 @@ impl Bulk<'_> {
         before: &BTreeMap<CredentialId, Epoch>,
         sites: usize,
     ) -> anyhow::Result<u32> {
-        let first = self.cluster.running().next().context("no node runs")?;
+        let first = self.cluster.running().next().context("no node is running")?;
         let is_done = |view: &CredentialView| {
             before.get(&view.credential).is_none_or(|epoch| view.epoch > *epoch && view.holders.len() >= sites)
         };
@@ -182,7 +181,7 @@ pub(crate) async fn replace_store(cluster: &mut LocalCluster, commands: &Command
     let text = std::fs::read_to_string(&config)?;
     std::fs::write(before, &text)?;
     let changed = text.replace("keys = \"keys\"", "keys = \"keys-2\"\nroster = \"../roster.json\"");
-    ensure!(changed != text, "the configuration in {} is another than expected", config.display());
+    ensure!(changed != text, "the configuration in {} is not as expected", config.display());
     std::fs::write(config, changed)?;
     cluster.start_node(node)?;
     Ok(())

@@ -1,4 +1,4 @@
-//! `raft-lines --link`: everything that sites send each other, timed over the worst links that the manual allows.
+//! `raft-lines --link`: times every kind of transfer between nodes over the worst links that the manual allows.
 
 use std::fmt;
 use std::path::Path;
@@ -27,11 +27,11 @@ const POLL: Duration = Duration::from_millis(200);
 /// Entries between snapshots. The CRL that a site misses ends before the first snapshot, even the largest.
 const SNAPSHOT_ENTRIES: u64 = 160;
 
-/// A site's link to everybody else.
+/// A node's network link to all other parties.
 #[derive(Debug, Clone, Copy, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Link {
-    /// 1 Mbit/s each way for all its connections together, behind a queue of 250 ms.
+    /// 1 Mbit/s each way, shared by all its connections, behind a queue of 250 ms.
     Slow,
     /// 100 ms each way, and 2 % of all datagrams lost.
     Lossy,
@@ -81,7 +81,7 @@ pub(crate) async fn run(options: &ClusterOptions, links: &[Link], crl_bytes: u32
         let mut trial = Trial::start(&directory.path().join("cluster"), &program, link, crl_bytes, seed).await?;
         for (what, step) in STEPS {
             let started = Instant::now();
-            let outcome = timeout(DEADLINE, trial.run(step)).await.context("it did not end in time").flatten();
+            let outcome = timeout(DEADLINE, trial.run(step)).await.context("it did not finish in time").flatten();
             let seconds = outcome.as_ref().map_or_else(|_| started.elapsed(), |took| *took).as_secs_f64();
             let transfer = Transfer { link, what, seconds, failure: outcome.err().map(|error| format!("{error:#}")) };
             PROGRESS.tell(&transfer.to_string())?;
@@ -108,13 +108,13 @@ enum Step {
 }
 
 const STEPS: [(&str, Step); 7] = [
-    ("log: the site catches up on a CRL that it missed", Step::Log),
-    ("dealing: an RSA key is made and dealt to all sites", Step::Dealing),
-    ("ceremony: the site takes part in generating 256 keys", Step::Ceremony),
-    ("CRL: it comes in while two other sites are down", Step::Majority),
-    ("snapshot: the site starts on an empty store", Step::Snapshot),
+    ("log: the node catches up on a CRL that it missed", Step::Log),
+    ("dealing: an RSA key is generated and dealt to all nodes", Step::Dealing),
+    ("ceremony: the node takes part in generating 256 keys", Step::Ceremony),
+    ("CRL: it is uploaded while two other nodes are down", Step::Majority),
+    ("snapshot: the node starts on an empty store", Step::Snapshot),
     ("repair: it gets all its shares back, those of the RSA key too", Step::Repair),
-    ("leader: a CRL comes in while the leader is behind the link", Step::Leader),
+    ("leader: a CRL is uploaded while the leader is behind the link", Step::Leader),
 ];
 
 /// A cluster with one site behind the link.
@@ -164,7 +164,7 @@ impl Trial {
                 bulk.enrol(0, keys).await?;
                 bulk.until_repaired(site).await?;
                 let repaired = metric(&self.fixture.cluster, site, "warifu_node_shares_repaired_total").await;
-                ensure!(repaired == Some(0.0), "it was left out, and got its shares by repair");
+                ensure!(repaired == Some(0.0), "it was excluded, and got its shares by repair");
             }
             Step::Majority => {
                 let leader = leader(&self.fixture.cluster).await;
@@ -209,7 +209,7 @@ impl Trial {
     /// Logs entries until the first snapshot has replaced the beginning of the log.
     async fn fill_log(&self) -> anyhow::Result<()> {
         let cluster = &self.fixture.cluster;
-        let status = cluster.node_status(leader(cluster).await).await.context("the leader does not answer")?;
+        let status = cluster.node_status(leader(cluster).await).await.context("the leader does not respond")?;
         for index in status.applied..SNAPSHOT_ENTRIES + 10 {
             cluster.order(OrderCommand::EnrolFacility { facility: format!("27{index:08}").parse()? }, None).await?;
         }

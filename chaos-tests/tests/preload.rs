@@ -1,4 +1,4 @@
-//! The disk that forgets, tried on programs whose every word can be checked.
+//! Tests of the simulated disk, with programs whose every write can be checked.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader};

@@ -157,7 +157,7 @@ pub const CLIENT_BODY_DEADLINE: Duration = Duration::from_secs(30);
 pub const BODIES_MAX: usize = 16;
 /// Bodies that one client may have at once, so that a slow client cannot block the others.
 pub const BODIES_PER_CLIENT_MAX: usize = 4;
-/// A small body counts as a part of one, down to this fraction: while the sites keep up, a platform has about a
+/// A small body counts as a part of one, down to this fraction: while the nodes keep up, a platform has about a
 /// hundred calls of single documents under way.
 pub const PARTS_PER_BODY: usize = 32;
 /// Bytes of a body for each part. So few that small calls bring about as many documents as full ones do.

@@ -1,4 +1,4 @@
-//! `crl-lists`: what thousands of revocation lists cost a login, a site, and the day on which they come.
+//! `crl-lists`: the cost of thousands of CRLs for logins, node memory and the daily upload.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! `custody`: what bulk work on keys costs, and what it does to signing.
+//! `custody`: the cost of bulk key operations, and their effect on signing.
 
 use std::process::ExitCode;
 

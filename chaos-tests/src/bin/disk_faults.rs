@@ -1,4 +1,4 @@
-//! `disk-faults`: real nodes on disks that forget what was not fsynced and that fail on purpose.
+//! `disk-faults`: real nodes on disks that lose data that was not fsynced, and that fail on demand.
 
 use std::process::ExitCode;
 

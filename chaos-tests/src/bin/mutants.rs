@@ -1,4 +1,4 @@
-//! `mutants`: weakens the program on purpose and sees to it that it is noticed.
+//! `mutants`: mutation tests, which disable checks of the product and require that this is detected.
 
 use std::process::ExitCode;
 

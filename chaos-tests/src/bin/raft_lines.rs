@@ -1,4 +1,4 @@
-//! `raft-lines`: consensus on lines and disks that fail, and every log and state checked afterwards.
+//! `raft-lines`: consensus on failing network links and disks, with every log and state checked afterwards.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! `sign-latency`: what one signature costs, bare and on a real cluster.
+//! `sign-latency`: the cost of one signature, as arithmetic alone and on a real cluster.
 
 use std::process::ExitCode;
 

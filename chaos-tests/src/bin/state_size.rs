@@ -1,4 +1,4 @@
-//! `state-size`: what many credentials cost a site.
+//! `state-size`: the cost of many credentials for a node.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! `torment`: real processes under seeded faults, and every promise checked across their disks.
+//! `torment`: real processes under seeded faults, with every invariant checked across their disks.
 
 use std::process::ExitCode;
 

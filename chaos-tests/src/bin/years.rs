@@ -1,4 +1,4 @@
-//! `years`: the life of keys on real processes, site losses and all, while prescriptions keep being signed.
+//! `years`: the life cycle of keys on real processes, including lost nodes, while prescriptions are signed.
 
 use std::process::ExitCode;
 

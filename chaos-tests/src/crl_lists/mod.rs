@@ -1,4 +1,4 @@
-//! What thousands of revocation lists cost: a login, a site's memory, and the time until a day's lists are in, while
+//! Measures the cost of thousands of CRLs: login latency, node memory, and the time to upload a day's CRLs while
 //! documents are signed.
 //!
 //! Two clusters have the same day, one with the two lists that a small CA has, the other with those of a CA that has one

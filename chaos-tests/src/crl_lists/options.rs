@@ -4,20 +4,20 @@ use clap::Parser;
 
 use crate::command::ClusterOptions;
 
-/// Brings in a list for each of many municipalities by one order, twice, and compares logins and memory with those of
-/// a cluster that has two lists.
+/// Measure the cost of many CRLs. Uploads one CRL for each of many municipalities in one order, twice, and compares
+/// login latency and memory with those of a cluster that has two CRLs.
 ///
-/// Each cluster is five nodes with threshold three and one coordinator, each a process, on loopback.
+/// Each cluster has five nodes with threshold three and one coordinator, as processes on the loopback interface.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "crl-lists", version)]
 pub struct Options {
-    /// Lists, each for a distribution point of its own.
+    /// Number of CRLs, each with its own distribution point.
     #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u32).range(1..=9_000))]
     pub lists: u32,
-    /// Revoked cards on all of them together.
+    /// Total number of revoked cards on all CRLs.
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(0..=3_000_000))]
     pub revoked: u32,
-    /// Logins that are timed, one after the other, each time.
+    /// Number of sequential logins to time in each measurement.
     #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u32).range(1..=5_000))]
     pub logins: u32,
     /// Program, directory and output.

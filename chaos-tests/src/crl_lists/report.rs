@@ -1,4 +1,4 @@
-//! What was measured.
+//! The report of `crl-lists`.
 
 use std::fmt;
 
@@ -69,16 +69,17 @@ impl fmt::Display for Report {
         writeln!(f, "crl-lists: two clusters of five nodes and a coordinator, on one machine")?;
         write_load_averages(f, &self.load_average)?;
         for Logins { lists, login, memory_bytes } in [&self.few, &self.many] {
-            writeln!(f, "  {lists:>5} lists: login {login}, largest site {:.0} MB", *memory_bytes as f64 / 1e6)?;
+            writeln!(f, "  {lists:>5} CRLs: login {login}, largest node {:.0} MB", *memory_bytes as f64 / 1e6)?;
         }
         for (what, Day { seconds, bytes, documents }) in ["first day", "next day"].iter().zip(&self.days) {
-            writeln!(f, "  {what}: {:.1} MB of lists in {seconds:.1} s by one order", *bytes as f64 / 1e6)?;
+            writeln!(f, "  {what}: {:.1} MB of CRLs in {seconds:.1} s by one order", *bytes as f64 / 1e6)?;
             writeln!(f, "    documents meanwhile {documents}  ({})", documents.count)?;
         }
         let verdict = if self.passes() { "PASS" } else { "FAIL" };
         write!(
             f,
-            "{verdict}: login {:.2} times (at most {LOGIN_RATIO_MAX}), memory {:.2} times (at most {MEMORY_RATIO_MAX}), a day's lists within {SECONDS_MAX} s",
+            "{verdict}: login {:.2} times (at most {LOGIN_RATIO_MAX}), memory {:.2} times (at most \
+             {MEMORY_RATIO_MAX}), a day's CRLs within {SECONDS_MAX} s",
             self.login_ratio(),
             self.memory_ratio()
         )

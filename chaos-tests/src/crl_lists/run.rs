@@ -1,4 +1,4 @@
-//! The run.
+//! The steps of `crl-lists`.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -49,9 +49,9 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     let mut session = many.log_in().await?;
     let mut days = Vec::new();
     for day in 1..=2 {
-        PROGRESS.tell(&format!("making {} lists of day {day}", options.lists))?;
+        PROGRESS.tell(&format!("generating {} CRLs for day {day}", options.lists))?;
         let lists = make_lists(&many.cluster.jpki, options, day)?;
-        PROGRESS.tell("bringing them in by one order")?;
+        PROGRESS.tell("uploading them in one order")?;
         days.push(bring(&many.cluster, &mut session, &lists).await?);
     }
     for fixture in [&mut few, &mut many] {
@@ -59,7 +59,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         let sessions = fixture.log_in_often(SESSIONS).await?;
         throughput(fixture, sessions, CALLERS, DAY).await?;
     }
-    PROGRESS.tell(&format!("{} logins at each", options.logins))?;
+    PROGRESS.tell(&format!("{} logins at each cluster", options.logins))?;
     let clusters = [few.cluster, many.cluster];
     let [of_few, of_many] = log_in_by_turns([&clusters[0], &clusters[1]], &doctors, options.logins).await?;
     let (few, many) = (look(&clusters[0], of_few).await?, look(&clusters[1], of_many).await?);

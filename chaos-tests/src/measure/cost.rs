@@ -1,4 +1,4 @@
-//! What processes, the network and the disk did in a stretch of time.
+//! CPU, network and disk usage over an interval.
 
 use std::fmt;
 use std::os::linux::fs::MetadataExt as _;
@@ -64,8 +64,8 @@ impl fmt::Display for PerDocument {
         let Self { nodes_ms, coordinators_ms, load_ms, bytes, flushes } = self;
         write!(
             f,
-            "a document: {nodes_ms:.2} ms of sites' processors, {coordinators_ms:.2} ms of the coordinator's, \
-             {load_ms:.2} ms of the load's, {:.0} kB, {flushes:.2} flushes",
+            "per document: {nodes_ms:.2} ms node CPU, {coordinators_ms:.2} ms coordinator CPU, {load_ms:.2} ms load \
+             generator CPU, {:.0} kB, {flushes:.2} flushes",
             bytes / 1e3
         )
     }

@@ -1,4 +1,4 @@
-//! What one durable write costs: the floor under everything that is on disk before it is spoken of.
+//! The latency of one durable write, which is the lower bound for any response that waits for the disk.
 
 use std::fs::File;
 use std::io::{self, Write as _};

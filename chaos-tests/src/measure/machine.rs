@@ -1,4 +1,4 @@
-//! How busy the machine was.
+//! The machine's load average.
 
 use std::fmt;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What every measurement needs: latencies, memory, the disk, and how busy the machine was.
+//! Measurements shared by all benchmarks: latencies, memory, disk and load average.
 
 mod cost;
 mod disk;

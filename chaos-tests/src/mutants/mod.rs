@@ -1,5 +1,5 @@
-//! `mutants`: weakens a copy of the program on purpose, one guard at a time, and sees to it that seeds of the simulator
-//! or a test notice.
+//! `mutants`: weakens a copy of the product, one guard at a time, and requires that simulator seeds or a test detect
+//! it.
 //!
 //! The program itself knows nothing of this. A weakening is a file in `chaos-tests/weakenings` that names a piece of
 //! source, what stands in its place, and what must notice. All of them are put into one copy of the tree, each behind a

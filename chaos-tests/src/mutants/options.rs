@@ -4,57 +4,57 @@ use clap::{Parser, ValueEnum};
 
 use crate::simulate::Focus;
 
-/// Weakens one check of the program at a time and runs what must notice it: seeds of the simulator until an invariant
-/// breaks, a test that must fail, or both. What notices must find nothing wrong with a program that is not weakened.
+/// Run mutation tests. Disables one check of the product at a time (a weakening) and runs what must detect it:
+/// simulator seeds until an invariant is violated, a test that must fail, or both. The same seeds and tests must pass
+/// without the weakening.
 ///
-/// A copy of the sources in `target/mutants` is weakened and built. Exit code 1 if nothing noticed one of the
-/// weakenings.
+/// The weakenings are applied to a copy of the sources in `target/mutants`. The exit code is 1 if a weakening was not
+/// detected.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "mutants", version)]
 #[command(
     after_help = "Examples:\n  cargo run --locked -p warifu-chaos --bin mutants\n  mutants --few 6 --rotation 41\n  mutants --only keep-nonce --seeds 200\n  mutants --about stops --seeds 20 --seconds 20"
 )]
 pub struct Options {
-    /// Weakens only this; may be given more than once.
+    /// Run only this weakening. May be given more than once.
     #[arg(long, value_name = "NAME")]
     pub only: Vec<String>,
-    /// Weakens only so many, another choice with each rotation.
+    /// Run only this many weakenings, chosen by --rotation.
     #[arg(long, conflicts_with = "only")]
     pub few: Option<usize>,
-    /// Which choice of --few.
+    /// Select which subset --few runs.
     #[arg(long, default_value_t = 0, requires = "few")]
     pub rotation: usize,
-    /// Runs only the seeds or only the tests, and only where they are to notice something.
+    /// Run only the seeds or only the tests, and only for the weakenings that they should detect.
     #[arg(long, value_enum)]
     pub by: Option<By>,
-    /// Runs seeds that are mostly about this for every weakening, whether or not seeds are to notice it: to find out
-    /// which do.
+    /// Run seeds with this focus for every weakening, to find out which weakenings they detect.
     #[arg(long, value_enum, conflicts_with = "by")]
     pub about: Option<Focus>,
-    /// Prints the list, and what is to notice each, and weakens nothing.
+    /// List the weakenings and what should detect each, without running anything.
     #[arg(long)]
     pub list: bool,
-    /// Seeds after which an invariant must have broken.
+    /// Number of seeds within which an invariant must be violated.
     #[arg(long, default_value_t = 40, value_parser = clap::value_parser!(u64).range(1..))]
     pub seeds: u64,
     /// First seed.
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
-    /// Virtual seconds of each seed with faults.
+    /// Virtual seconds with faults in each seed.
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     pub seconds: u64,
-    /// Seeds at the same time. Default: one for each processor.
+    /// Number of seeds to run in parallel. Default: one for each processor.
     #[arg(long)]
     pub threads: Option<usize>,
-    /// Prints one JSON object.
+    /// Print the report as one JSON object.
     #[arg(long)]
     pub json: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
 pub enum By {
-    /// Seeds of the simulator, in which an invariant breaks.
+    /// Simulator seeds, in which an invariant must be violated.
     Seeds,
-    /// Tests, which fail.
+    /// Tests, which must fail.
     Tests,
 }

@@ -47,7 +47,7 @@ impl Programs {
         });
         let targets: BTreeSet<&str> = beside.chain(with_simulator.then_some(SIMULATOR)).collect();
         cargo.args(targets.into_iter().flat_map(|target| ["--test", target]));
-        let mut running = cargo.stdout(Stdio::piped()).spawn().context("cargo does not run")?;
+        let mut running = cargo.stdout(Stdio::piped()).spawn().context("cannot run cargo")?;
         let out = running.stdout.take().context("cargo has an output")?;
         let mut built = Self { tests: BTreeMap::new(), simulator: None };
         for message in Message::parse_stream(BufReader::new(out)) {

@@ -1,4 +1,4 @@
-//! What noticed each weakening: a table, or JSON.
+//! The report of `mutants`, as a table or JSON.
 
 use std::fmt;
 
@@ -56,8 +56,8 @@ impl Entry {
     pub(super) fn new(row: &Weakening) -> Self {
         let tests = row.tests.iter().map(Test::describe);
         let seeds = row.seeds.as_ref().map(|by| match &by.invariant {
-            Some(invariant) => format!("`{invariant}` in seeds about {:?}", by.focus.0),
-            None => format!("seeds about {:?}", by.focus.0),
+            Some(invariant) => format!("`{invariant}` in seeds with focus {:?}", by.focus.0),
+            None => format!("seeds with focus {:?}", by.focus.0),
         });
         let expected = seeds.into_iter().chain(tests).collect::<Vec<_>>().join(", ");
         Self { mutant: row.name.clone(), words: row.about.clone(), seeds: None, tests: Vec::new(), expected }
@@ -101,13 +101,13 @@ impl Outcome for Report {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.is_list {
-            writeln!(f, "| weakening | what the program does then | is to be noticed by |\n|---|---|---|")?;
+            writeln!(f, "| weakening | effect | should be detected by |\n|---|---|---|")?;
             for entry in &self.entries {
                 writeln!(f, "| `{}` | {} | {} |", entry.mutant, entry.words, entry.expected)?;
             }
             return write!(f, "{} weakenings", self.entries.len());
         }
-        writeln!(f, "| weakening | what the program does then | noticed by | seeds | s |\n|---|---|---|---|---|")?;
+        writeln!(f, "| weakening | effect | detected by | seeds | s |\n|---|---|---|---|---|")?;
         for entry in &self.entries {
             let (by, seeds, seconds) = entry.cells();
             writeln!(f, "| `{}` | {} | {by} | {seeds} | {seconds} |", entry.mutant, entry.words)?;
@@ -116,14 +116,14 @@ impl fmt::Display for Report {
         let (weakenings, seeds, tests) = (self.entries.len(), self.sound_seeds, self.sound_tests);
         writeln!(
             f,
-            "\nnot weakened: {seeds} of these seeds break nothing, {tests} of these tests pass; {:.0} s in all",
+            "\nwithout weakenings: {seeds} of these seeds and {tests} of these tests pass; {:.0} s in total",
             self.seconds
         )?;
         for unsound in &self.unsound {
-            writeln!(f, "NOT WEAKENED, and all the same {unsound}")?;
+            writeln!(f, "FAILED WITHOUT A WEAKENING: {unsound}")?;
         }
         if survived == 0 {
-            write!(f, "all {weakenings} weakenings were noticed")
+            write!(f, "all {weakenings} weakenings were detected")
         } else {
             write!(f, "{survived} of {weakenings} weakenings SURVIVED")
         }

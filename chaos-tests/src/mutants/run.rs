@@ -1,4 +1,4 @@
-//! One weakening after the other.
+//! Runs the weakenings one after the other.
 
 use std::collections::btree_map::Entry as Slot;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,7 +28,7 @@ pub fn run(options: &Options) -> anyhow::Result<Report> {
         match programs.run(test, None)? {
             TestOutcome::Passed => {}
             TestOutcome::Failed(output) => bail!("without any weakening {} fails:\n{output}", test.describe()),
-            TestOutcome::Hung => bail!("without any weakening {} does not end", test.describe()),
+            TestOutcome::Hung => bail!("without any weakening {} does not finish", test.describe()),
         }
     }
     let (mut report, mut sound) = (Report::default(), Sound::default());
@@ -39,7 +39,7 @@ pub fn run(options: &Options) -> anyhow::Result<Report> {
     }
     report.sound_seeds = sound.values().filter(|broken| broken.is_none()).count();
     let unsound = |((focus, seed), broken): ((SeedFocus, u64), Option<String>)| {
-        Some(format!("seed {seed} about {:?} breaks {}", focus.0, broken?))
+        Some(format!("seed {seed} with focus {:?} violates {}", focus.0, broken?))
     };
     report.unsound = sound.into_iter().filter_map(unsound).collect();
     report.sound_tests = tests.len();
@@ -71,8 +71,11 @@ fn choose(all: &[Weakening], options: &Options) -> anyhow::Result<Vec<Weakening>
     }
     let named = |name: &String| {
         let known = all.iter().any(|row| row.name == *name);
-        let missing =
-            if known { "nothing of this kind is to notice" } else { "--list names all weakenings; there is no" };
+        let missing = if known {
+            "no weakening is to be detected by this method"
+        } else {
+            "--list names all weakenings; there is no"
+        };
         rows.iter().find(|row| row.name == *name).cloned().with_context(|| format!("{missing} {name}"))
     };
     options.only.iter().map(named).collect()

@@ -74,7 +74,7 @@ pub(super) fn try_seed(
     let mut simulator = programs.simulator(weakening)?;
     simulator.args(["--iterations", "1", "--threads", "1", "--json", "--focus", focus.get_name()]);
     simulator.args(["--seed", &seed.to_string(), "--seconds", &seconds.to_string()]).stderr(Stdio::null());
-    let output = simulator.output().context("the simulator does not run")?;
+    let output = simulator.output().context("cannot run the simulator")?;
     let report: Simulated =
         serde_json::from_slice(&output.stdout).with_context(|| format!("seed {seed} has no report"))?;
     let broken =

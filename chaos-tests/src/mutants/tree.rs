@@ -47,7 +47,7 @@ impl Tree {
 fn sources() -> anyhow::Result<BTreeSet<PathBuf>> {
     let listed =
         Command::new("git").args(["ls-files", "-co", "--exclude-standard", "-z"]).current_dir(workspace()).output()?;
-    ensure!(listed.status.success(), "git does not list the sources: {}", String::from_utf8_lossy(&listed.stderr));
+    ensure!(listed.status.success(), "git cannot list the sources: {}", String::from_utf8_lossy(&listed.stderr));
     let names = String::from_utf8(listed.stdout).context("names in UTF-8")?;
     let there = |file: &PathBuf| workspace().join(file).is_file();
     Ok(names.split_terminator('\0').map(PathBuf::from).filter(there).collect())
@@ -90,7 +90,13 @@ pub(super) fn weaken(
             let (text, pieces) = files.get_mut(file).context("it was just put in")?;
             let found: Vec<usize> = text.match_indices(change.find.as_str()).map(|(place, _)| place).collect();
             let [place] = found[..] else {
-                bail!("{}: {} times in {}, not once:\n{}", weakening.name, found.len(), file.display(), change.find);
+                bail!(
+                    "{}: the quoted code occurs {} times in {}, but must occur once:\n{}",
+                    weakening.name,
+                    found.len(),
+                    file.display(),
+                    change.find
+                );
             };
             let range = place..place + change.find.len();
             pieces.push(Piece { range, source: change.source(&weakening.name), weakening: &weakening.name });
@@ -147,8 +153,16 @@ mod tests {
                 && text.ends_with("refuse() }\nif worse { refuse() }\n"),
             "{text}"
         );
-        assert!(weaken(&[weakening("one", "if good {")]).expect_err("gone").starts_with("one: 0 times in guard.rs"));
-        assert!(weaken(&[weakening("one", "refuse()")]).expect_err("twice").starts_with("one: 2 times in guard.rs"));
+        assert!(
+            weaken(&[weakening("one", "if good {")])
+                .expect_err("gone")
+                .starts_with("one: the quoted code occurs 0 times in guard.rs")
+        );
+        assert!(
+            weaken(&[weakening("one", "refuse()")])
+                .expect_err("twice")
+                .starts_with("one: the quoted code occurs 2 times in guard.rs")
+        );
         let both = weaken(&[weakening("one", "if bad {"), weakening("two", "bad { refuse() }")]);
         assert!(both.expect_err("the same piece").contains("one and two change the same piece"));
     }

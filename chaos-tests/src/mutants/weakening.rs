@@ -1,4 +1,4 @@
-//! What is weakened, and what is to notice it.
+//! The definition of a weakening, and of the seeds or tests that must detect it.
 
 use std::path::{Path, PathBuf};
 
@@ -81,7 +81,8 @@ impl TryFrom<String> for Test {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
-        let (program, name) = text.split_once(' ').ok_or_else(|| format!("{text}: a test is a program and a name"))?;
+        let (program, name) =
+            text.split_once(' ').ok_or_else(|| format!("{text}: a test must be given as a program and a name"))?;
         let program = match program.split_once("/tests/") {
             Some((directory, target)) => TestProgram::Beside(directory.to_owned(), target.to_owned()),
             None => TestProgram::Library(program.to_owned()),
@@ -122,7 +123,7 @@ pub(super) fn read_all() -> anyhow::Result<Vec<Weakening>> {
         let path = entry?.path();
         let text = std::fs::read_to_string(&path)?;
         let mut weakening: Weakening =
-            toml::from_str(&text).with_context(|| format!("{} is no weakening", path.display()))?;
+            toml::from_str(&text).with_context(|| format!("{} is not a valid weakening", path.display()))?;
         weakening.name = path.file_stem().and_then(|name| name.to_str()).context("a name in UTF-8")?.to_owned();
         let has_switch = weakening.changes.iter().all(|change| change.replace.contains(SWITCH));
         ensure!(
@@ -130,7 +131,11 @@ pub(super) fn read_all() -> anyhow::Result<Vec<Weakening>> {
             "{}: a replacement without {SWITCH} is always on",
             weakening.name
         );
-        ensure!(weakening.seeds.is_some() || !weakening.tests.is_empty(), "nothing is to notice {}", weakening.name);
+        ensure!(
+            weakening.seeds.is_some() || !weakening.tests.is_empty(),
+            "no seeds or tests are named to detect {}",
+            weakening.name
+        );
         all.push(weakening);
     }
     all.sort_by(|one, other| one.name.cmp(&other.name));

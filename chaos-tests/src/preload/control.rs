@@ -1,4 +1,4 @@
-//! The file through which faults are asked for, and what the shim counts. Its layout is that of `struct control` in
+//! The control file, which requests faults and holds the shim's counters. Its layout is that of `struct control` in
 //! `preload/disk.c`.
 
 use std::fs::File;

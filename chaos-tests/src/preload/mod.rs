@@ -1,4 +1,4 @@
-//! A disk that forgets what was not fsynced, and that fails on purpose, under an unchanged program.
+//! A simulated disk under an unchanged binary. It loses data that was not fsynced, and fails on demand.
 //!
 //! [`Shim::build`] compiles `preload/disk.c`. A process that is started with [`Disk::environment`] writes down, before
 //! every change of a file under the disk's root, what was there. [`Disk::cut_power`] takes back what was not durable

@@ -1,4 +1,4 @@
-//! What is written down of the names of files, and how it is taken back.
+//! The journal of changes to file names, and their rollback.
 //!
 //! A name is durable when its directory was fsynced, or the file itself: file systems with a journal write the name of
 //! a new file with its first fsync.
@@ -35,7 +35,9 @@ pub(super) enum Line {
 /// Reads the lines. One that was begun when the process was killed is left out.
 pub(super) fn parse(text: &str) -> io::Result<Vec<Line>> {
     let whole = text.rfind('\n').map_or("", |end| &text[..end]);
-    let bad = |line: &str| io::Error::new(io::ErrorKind::InvalidData, format!("not a line of the shim: {line}"));
+    let bad = |line: &str| {
+        io::Error::new(io::ErrorKind::InvalidData, format!("the shim's journal has an invalid line: {line}"))
+    };
     whole.lines().map(|line| read(line).ok_or_else(|| bad(line))).collect()
 }
 

@@ -1,5 +1,5 @@
-//! A process that does nothing but keep a node's stores, with consensus of this one node over them: what the shim is
-//! tried on where a node makes its promises.
+//! A process that runs only a node's stores and single-node consensus. Tests use it to check the node's durability
+//! guarantees under the shim.
 
 use std::collections::BTreeMap;
 use std::io::Write as _;

@@ -1,4 +1,4 @@
-//! What is written down of a file's content, and how it is taken back.
+//! The journal of changes to file contents, and their rollback.
 
 use std::fs::File;
 use std::io;
@@ -41,7 +41,7 @@ pub(super) fn parse(mut bytes: &[u8]) -> io::Result<Vec<Record>> {
             2 => Record::Resized { len: offset, cut: old.to_vec(), file_len },
             3 => Record::Synced,
             4 => Record::Lost,
-            other => return Err(io::Error::new(io::ErrorKind::InvalidData, format!("a record of kind {other}"))),
+            other => return Err(io::Error::new(io::ErrorKind::InvalidData, format!("unknown record kind {other}"))),
         });
         bytes = rest;
     }

@@ -1,4 +1,4 @@
-//! A process that does nothing but write to a node's kind of store: what the shim is tried on.
+//! A process that only writes to a store of the kind that nodes use. Tests use it to check the shim.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -25,7 +25,7 @@ pub fn run_writer(arguments: &[String]) -> anyhow::Result<()> {
         [path] => (path, WriteDurability::Fsync),
         [path, later] if later == "later" => (path, WriteDurability::Later),
         [directory, stores] if stores == "stores" => return run_stores(Path::new(directory)),
-        _ => bail!("a path, and `later`, `stores` or nothing"),
+        _ => bail!("expected a path, optionally followed by `later` or `stores`"),
     };
     let database = Database::open(Path::new(path), DatabaseOptions { cache_bytes: 1 << 20 })?;
     let mut out = std::io::stdout().lock();

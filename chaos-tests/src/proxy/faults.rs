@@ -1,4 +1,4 @@
-//! What may happen to datagrams of one directed pair.
+//! The faults that can affect the datagrams of one directed pair.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! One caller's way to one node: a socket of its own, and a flow for each address from which the caller sends.
+//! The proxy from one client to one node: its own socket, and a flow for each source address.
 
 use std::collections::HashMap;
 use std::io;

@@ -1,4 +1,4 @@
-//! The same through the agent of a clinic's machine: what the clinic's software waits for.
+//! Signing latency through a clinic's agent, as the clinic's software sees it.
 
 use std::fmt;
 use std::fs::File;
@@ -92,12 +92,12 @@ impl fmt::Display for ByAgent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
-            "  through a clinic's agent, from the prescription's data, in turn with the same document to the coordinator"
+            "  through a clinic's agent, from the prescription's data, alternating with direct requests to the coordinator"
         )?;
         line(f, "call", self.call)?;
         line(f, "coordinator's own", self.direct)?;
         line(f, "one durable write", self.write)?;
-        let verdict = if self.is_quick() { "as it should be" } else { "TOO SLOW" };
+        let verdict = if self.is_quick() { "goal met" } else { "TOO SLOW" };
         writeln!(f, "    ratio to both: {:.2}, at most {RATIO_MAX}: {verdict}", self.ratio)
     }
 }

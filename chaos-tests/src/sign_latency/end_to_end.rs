@@ -1,4 +1,4 @@
-//! The whole path: documents over HTTPS to the coordinator and back with their signatures.
+//! End-to-end signing: documents go to the coordinator over HTTPS and come back signed.
 
 use std::time::{Duration, Instant};
 
@@ -147,7 +147,7 @@ pub(super) async fn saturate(
                     took += ended - began;
                 }
             }
-            ensure!(documents > 0, "the sessions' numbers were spent before the measurement began");
+            ensure!(documents > 0, "the sessions ran out of sequence numbers before the measurement began");
             anyhow::Ok((latencies, retried, paid_for, documents as f64 / took.as_secs_f64()))
         });
     }

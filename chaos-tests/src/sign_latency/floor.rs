@@ -1,4 +1,4 @@
-//! What the arithmetic allows: the product's own, with nothing around it, on all processors at once.
+//! The throughput limit set by the product's arithmetic alone, on all processors at once.
 //!
 //! For each Ed25519 signature: t pairs of nonces, t checks of a request, t shares, aggregation and one strict verification. In
 //! the cluster, the requests of one call share one check.

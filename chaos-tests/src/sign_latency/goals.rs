@@ -1,4 +1,4 @@
-//! The figures of a run beside what they should be.
+//! The figures of a run, compared with their goals.
 
 use std::fmt::{self, Write as _};
 
@@ -39,28 +39,33 @@ impl Goal {
         let retried = |phase: &Phase| 100.0 * phase.retried as f64 / phase.attempted.max(1) as f64;
         let kept_speed = |steady: &Steady| steady.at_kept_speed.map_or(f64::NAN, |call| call.p99_us / 1e3);
         let mut goals = vec![
-            Self::new("saturated, % of the floor", 100.0 * report.of_floor, AtLeast(75.0)),
-            Self::new("idle, p50 over (arithmetic + a durable write)", report.idle_ratio, AtMost(3.0)),
+            Self::new("saturated, % of the arithmetic limit", 100.0 * report.of_floor, AtLeast(75.0)),
+            Self::new("idle, p50 / (arithmetic + a durable write)", report.idle_ratio, AtMost(3.0)),
             Self::new("80 % load of single documents, p99 in ms", singles.call.p99_us / 1e3, AtMost(100.0)),
-            Self::new("single documents, where the machine kept its speed", kept_speed(&report.steady), AtMost(100.0)),
-            Self::new("80 % load of calls of 32, p99 in ms", batches.call.p99_us / 1e3, AtMost(100.0)),
             Self::new(
-                "calls of 32, where the machine kept its speed",
+                "single documents, while the machine's speed was steady",
+                kept_speed(&report.steady),
+                AtMost(100.0),
+            ),
+            Self::new("80 % load of batches of 32, p99 in ms", batches.call.p99_us / 1e3, AtMost(100.0)),
+            Self::new(
+                "batches of 32, while the machine's speed was steady",
                 kept_speed(&report.steady_batches),
                 AtMost(100.0),
             ),
-            Self::new("80 % load, calls that were refused", (singles.failed + batches.failed) as f64, AtMost(0.0)),
+            Self::new("80 % load, refused requests", (singles.failed + batches.failed) as f64, AtMost(0.0)),
             Self::new(
-                "80 % load, % of calls with a second signer set",
+                "80 % load, % of requests with a second signer set",
                 retried(singles).max(retried(batches)),
                 AtMost(1.0),
             ),
-            Self::new("logins a second beside documents", report.logins.per_second, AtLeast(150.0)),
-            Self::new("two sites dead, % of the healthy figure", 100.0 * report.away.ratio, AtLeast(90.0)),
+            Self::new("logins a second while signing", report.logins.per_second, AtLeast(150.0)),
+            Self::new("two nodes down, % of the healthy figure", 100.0 * report.away.ratio, AtLeast(90.0)),
         ];
         let of_whole_key = report.rsa.as_ref().map(|rsa| rsa.bare.of_whole_key);
         goals.extend(
-            of_whole_key.map(|ratio| Self::new("RSA, arithmetic over a whole key's signature", ratio, AtMost(11.0))),
+            of_whole_key
+                .map(|ratio| Self::new("RSA, arithmetic / a signature with an unsplit key", ratio, AtMost(11.0))),
         );
         goals
     }

@@ -1,4 +1,4 @@
-//! One document on an idle cluster, against what it cannot do without.
+//! The latency of one document on an idle cluster, compared with its unavoidable costs.
 
 use std::path::Path;
 

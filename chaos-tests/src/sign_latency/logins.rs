@@ -1,4 +1,4 @@
-//! Logins: in the morning all of a country's physicians come at once.
+//! Login throughput, as in the morning when all physicians log in at once.
 
 use std::fmt;
 use std::time::Duration;

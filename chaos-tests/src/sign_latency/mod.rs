@@ -1,5 +1,5 @@
-//! What one signature costs: the bare arithmetic, and the whole path from an HTTP request to signed XML on a real
-//! cluster of processes.
+//! Measures the cost of one signature: the arithmetic alone, and end to end from an HTTP request to signed XML on a
+//! cluster of real processes.
 //!
 //! Both are measured in one run on one machine, so that their ratio says what the cluster adds: QUIC, TLS, checks,
 //! rendering, and the fsync of the audit entry at every site before its share leaves it.

@@ -1,4 +1,4 @@
-//! As many sites gone as may be.
+//! Throughput with as many nodes down as the threshold allows.
 
 use std::fmt;
 use std::time::Duration;
@@ -57,7 +57,8 @@ impl fmt::Display for NodesDown {
         let Self { throughput: Throughput { documents_per_second, retried, .. }, ratio } = self;
         write!(
             f,
-            "{documents_per_second:.0} documents/s, {:.0} % of those with all sites; a second set for {retried}",
+            "{documents_per_second:.0} documents/s, {:.0} % of the rate with all nodes; {retried} needed a second \
+             signer set",
             100.0 * ratio
         )
     }

@@ -1,4 +1,4 @@
-//! What was measured.
+//! The report of `sign-latency`.
 
 use std::fmt;
 
@@ -85,43 +85,43 @@ impl fmt::Display for Report {
         line(f, "one durable write", self.durable_write)?;
         writeln!(
             f,
-            "  whole path, HTTPS request to signed XML, single documents of {} bytes, one after the other",
+            "  end to end, HTTPS request to signed XML, sequential single documents of {} bytes",
             single.document_bytes[0]
         )?;
         line(f, "call", single.call)?;
         line(f, "terminal's own work", single.terminal)?;
-        writeln!(f, "    asked a second set of sites for {} of {}", single.retried, single.call.count)?;
-        writeln!(f, "  ratio, whole path to arithmetic: p50 {:.1}, p99 {:.1}", self.ratio_p50, self.ratio_p99)?;
+        writeln!(f, "    {} of {} needed a second signer set", single.retried, single.call.count)?;
+        writeln!(f, "  ratio, end to end to arithmetic: p50 {:.1}, p99 {:.1}", self.ratio_p50, self.ratio_p99)?;
         self.by_agent.iter().try_for_each(|by_agent| write!(f, "{by_agent}"))?;
-        writeln!(f, "  throughput, each caller sending its next call when it has its last answer")?;
+        writeln!(f, "  throughput, each client sending its next request after the previous response")?;
         for one in &self.throughput {
             writeln!(
                 f,
-                "    {:>2} callers with {:>2} a call: {:.0} documents/s",
+                "    {:>2} clients with {:>2} a request: {:.0} documents/s",
                 one.clients, one.batch, one.documents_per_second
             )?;
             line(f, "call", one.call)?;
-            writeln!(f, "    asked a second set of sites for {}", one.retried)?;
+            writeln!(f, "    {} needed a second signer set", one.retried)?;
             writeln!(f, "    {}", one.cost)?;
         }
         writeln!(
             f,
-            "    the arithmetic allows {:.0} a second; in turn with it, the best of these reach {:.0} %",
+            "    the arithmetic allows {:.0} a second; measured in alternation with it, the best of these reach {:.0} %",
             self.floor,
             100.0 * self.of_floor
         )?;
-        writeln!(f, "  documents at their own pace, 80 % of the throughput of such calls")?;
+        writeln!(f, "  documents on a schedule, at 80 % of the throughput for that request size")?;
         writeln!(f, "    {}", self.steady)?;
         writeln!(f, "    {}", self.steady_batches)?;
         writeln!(f, "  logins")?;
         writeln!(f, "    {}", self.logins)?;
-        writeln!(f, "  two sites killed")?;
+        writeln!(f, "  two nodes killed")?;
         writeln!(f, "    {}", self.away)?;
         self.rsa.iter().try_for_each(|rsa| write!(f, "{rsa}"))?;
         let megabytes: Vec<String> =
             self.daemons.memory.iter().map(|memory| format!("{:.0}", memory.rss_bytes as f64 / 1e6)).collect();
         write!(f, "  memory of the {} daemons at the end, MB: {}", megabytes.len(), megabytes.join(" "))?;
-        write!(f, "\n  goals, for Ed25519 unless said")?;
+        write!(f, "\n  goals, for Ed25519 unless stated")?;
         self.goals.iter().try_for_each(|goal| write!(f, "\n    {goal}"))
     }
 }

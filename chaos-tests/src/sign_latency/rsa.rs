@@ -1,4 +1,5 @@
-//! The same for RSA: a whole key's signature, the arithmetic of t sites and a coordinator, and the whole path.
+//! RSA measurements: a signature with an unsplit key, the arithmetic of t nodes and a coordinator, and end-to-end
+//! signing.
 
 use std::fmt;
 use std::time::Duration;
@@ -140,25 +141,25 @@ impl fmt::Display for Rsa {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { bare, single, throughput, ceiling, of_ceiling, idle_ratio } = self;
         writeln!(f, "  RSA-2048, bare arithmetic, one core")?;
-        line(f, "signature of a whole key", bare.whole_key)?;
-        line(f, "one signer's part", bare.part)?;
-        line(f, "coordinator's own part", bare.public_part)?;
+        line(f, "unsplit key's signature", bare.whole_key)?;
+        line(f, "one partial signature", bare.part)?;
+        line(f, "coordinator's arithmetic", bare.public_part)?;
         line(f, "combination", bare.combination)?;
-        line(f, "all of it", bare.total)?;
-        writeln!(f, "    {:.1} times the signature of a whole key", bare.of_whole_key)?;
-        writeln!(f, "  RSA-2048, whole path")?;
+        line(f, "total", bare.total)?;
+        writeln!(f, "    {:.1} times a signature with an unsplit key", bare.of_whole_key)?;
+        writeln!(f, "  RSA-2048, end to end")?;
         line(f, "call", single.call)?;
         writeln!(f, "    {idle_ratio:.2} times the arithmetic on all processors and one durable write")?;
         for one in throughput {
             writeln!(
                 f,
-                "    {:>2} callers with {:>2} a call: {:.0} documents/s",
+                "    {:>2} clients with {:>2} a request: {:.0} documents/s",
                 one.clients, one.batch, one.documents_per_second
             )?;
         }
         writeln!(
             f,
-            "    the arithmetic allows {ceiling:.0} documents/s; in turn with it, {:.0} % are reached",
+            "    the arithmetic allows {ceiling:.0} documents/s; measured in alternation with it, the cluster reaches {:.0} %",
             100.0 * of_ceiling
         )
     }

@@ -1,4 +1,4 @@
-//! The run.
+//! The steps of `sign-latency`.
 
 use std::time::Duration;
 
@@ -60,24 +60,24 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     } else {
         PROGRESS.tell("the same through a clinic's agent")?;
         let by_agent = by_agent(&mut fixture, &directory.path().join("agent"), options.documents).await?;
-        PROGRESS.tell(&format!("  {:.2} times a coordinator's own call and a write", by_agent.ratio))?;
+        PROGRESS.tell(&format!("  {:.2} times a direct request to the coordinator and a write", by_agent.ratio))?;
         Some(by_agent)
     };
     let time = Duration::from_secs(options.seconds);
     let mut measured = Vec::new();
     for (clients, batch) in THROUGHPUT {
-        PROGRESS.tell(&format!("{clients} callers with {batch} documents a call"))?;
+        PROGRESS.tell(&format!("{clients} clients with {batch} documents a request"))?;
         let sessions = fixture.log_in_often(SESSIONS).await?;
         let reached = throughput(&fixture, sessions, (clients, batch), time).await?;
         PROGRESS.tell(&format!("  {:.0} a second", reached.documents_per_second))?;
         measured.push(reached);
     }
-    PROGRESS.tell("the best of these, in turn with the arithmetic alone")?;
+    PROGRESS.tell("the best of these, alternating with the arithmetic alone")?;
     let best = best_callers(&measured)?;
     let trial = Trial::new(&floor_message, NODES, THRESHOLD)?;
     let (floor, of_floor) = saturated(&mut fixture, &|| trial.sign(&floor_message), best).await?;
     PROGRESS.tell(&format!("  {:.0} % of {floor:.0} a second", 100.0 * of_floor))?;
-    PROGRESS.tell("documents at their own pace")?;
+    PROGRESS.tell("documents on a schedule")?;
     let steady_batches = steady(&mut fixture, &floor_message, THROUGHPUT[2], options.turns).await?;
     PROGRESS.tell(&format!("  {steady_batches}"))?;
     let steady = steady(&mut fixture, &floor_message, THROUGHPUT[0], options.turns).await?;
@@ -85,7 +85,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     PROGRESS.tell("logins")?;
     let logins = logins(&mut fixture, options.logins).await?;
     PROGRESS.tell(&format!("  {:.0} a second", logins.per_second))?;
-    PROGRESS.tell("two sites are killed")?;
+    PROGRESS.tell("two nodes are killed")?;
     let away = away(&mut fixture, THROUGHPUT[2], time / 2).await?;
     PROGRESS.tell(&format!("  {:.0} % of the healthy figure", 100.0 * away.ratio))?;
     let rsa = if options.basic {
@@ -136,9 +136,9 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         let text = |text: String| format!("<pre>{}</pre>", escaped(&text));
         let sections = [
             ("Goals", text(Vec::from_iter(report.goals.iter().map(Goal::to_string)).join("\n"))),
-            ("Throughput, by callers and size of their calls", bars(&report)),
+            ("Throughput, by number of clients and request size", bars(&report)),
             ("Single documents at 80 % load", report.steady.plot().to_owned()),
-            ("Calls of 32 at 80 % load", report.steady_batches.plot().to_owned()),
+            ("Batches of 32 at 80 % load", report.steady_batches.plot().to_owned()),
             ("All figures", text(report.to_string())),
         ];
         let body = sections.map(|(title, content)| format!("<h2>{title}</h2>{content}")).concat();

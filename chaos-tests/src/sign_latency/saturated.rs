@@ -1,4 +1,4 @@
-//! The best throughput, against what the arithmetic allows.
+//! Peak throughput, compared with the limit set by the arithmetic.
 
 use std::time::Duration;
 

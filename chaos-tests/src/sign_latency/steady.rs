@@ -1,5 +1,4 @@
-//! Documents that come at their own pace, as from clinics all over the country: not as fast as they can be signed, but
-//! near it.
+//! Latency under an open-loop load just below saturation, as from many independent clinics.
 //!
 //! A shared machine changes its speed by half within seconds, and 80 % of what it did a moment ago may be more than it
 //! can do now. So saturation and open loop take short turns, each at 80 % of the median of the last three saturations.
@@ -123,10 +122,14 @@ impl Steady {
 impl fmt::Display for Steady {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { rate, batch, saturations, phase, turns, .. } = self;
-        writeln!(f, "{rate} a second, {batch} a call; saturation between the turns: {saturations:?}")?;
+        writeln!(f, "{rate} a second, {batch} a request; saturation between the rounds: {saturations:?}")?;
         let told = |turn: &Turn| format!("{:.0} % {:.0} ms", 100.0 * turn.load, turn.call.max_us / 1e3);
         let turns: Vec<String> = turns.iter().map(told).collect();
-        writeln!(f, "      load at the machine's speed of the moment, and the slowest call: {}", turns.join(", "))?;
+        writeln!(
+            f,
+            "      load relative to the machine's current speed, and the slowest request: {}",
+            turns.join(", ")
+        )?;
         write!(f, "      {}", phase.to_string().replacen("documents", "calls", 1))
     }
 }

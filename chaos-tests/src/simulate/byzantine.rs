@@ -1,5 +1,5 @@
-//! What corrupt sites do differently. Each runs the honest cores and changes what comes out of them; only what was
-//! really changed is counted.
+//! The behaviour of Byzantine nodes. Each runs the honest cores and alters their output. Only actual alterations are
+//! counted.
 
 use warifu_core::ceremony::CeremonyEffect;
 use warifu_core::identity::NodeIdentity;
@@ -56,7 +56,7 @@ const fn gives(answer: &SignAnswer) -> bool {
     matches!(answer, SignAnswer::CommittedShare { .. } | SignAnswer::Part(_) | SignAnswer::Proof(_))
 }
 
-/// Answers, of a thousand, that a site which falls silent keeps back.
+/// Answers, of a thousand, that a node which falls silent keeps back.
 const KEPT_BACK: u32 = 700;
 
 /// Whether it keeps its answer to a batch back, although its coordinator waits for shares with the commitments that it
@@ -103,7 +103,7 @@ pub(super) fn root(mischief: Option<Misbehaviour>, root: Sha256, counters: &mut 
     Sha256::new([0xad; 32])
 }
 
-/// Changes the shares of RSA keys that another site lacks and asks for, or gives none.
+/// Changes the shares of RSA keys that another node lacks and asks for, or gives none.
 pub(super) fn lost_shares(mischief: Option<Misbehaviour>, reply: &mut CeremonyReply, counters: &mut Counters) {
     let CeremonyReply::Shares(shares) = reply else { return };
     match mischief {

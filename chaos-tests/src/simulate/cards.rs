@@ -1,4 +1,4 @@
-//! Cards: bound, lost and listed by their CA, replaced with notice, and a second one that ends soon.
+//! The life cycle of cards: binding, loss and revocation, replacement with notice, and a second card that expires soon.
 
 use warifu_core::registry::{CredentialRecord, Registry as _};
 use warifu_protocol::canonical::sha256;

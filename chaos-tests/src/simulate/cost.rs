@@ -1,5 +1,5 @@
-//! What the arithmetic of threshold keys and signatures costs in a run, to tell it from what the simulator itself
-//! costs: in time of the processor, so that it does not depend on what else the machine does.
+//! The cost of threshold and signature arithmetic in a run, as distinct from the simulator's own cost. It is measured
+//! in CPU time, so that other load on the machine does not affect it.
 //!
 //! What does nothing else is timed where it is called. Inside of what does more (applying entries, checking requests)
 //! the signatures that are verified are counted, and taken to cost what one costs on this machine now.
@@ -23,7 +23,7 @@ use crate::measure::thread_time;
 pub struct Cost {
     /// Seconds in key shares, nonces, signature shares and parts, aggregation and the checks of these, of both suites.
     pub threshold: f64,
-    /// Seconds in signing and verifying everything else: requests, orders, messages of sites, cards, certificates.
+    /// Seconds in signing and verifying everything else: requests, orders, messages of nodes, cards, certificates.
     pub signatures: f64,
     /// Seconds of the whole.
     pub total: f64,

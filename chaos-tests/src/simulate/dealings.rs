@@ -1,6 +1,5 @@
-//! RSA keys: an officers' tool has the order for one logged, cuts the key for the sites' one-time keys, brings each its
-//! packet, and sees to it that the key signs once and is in use. The steps of `warifu credential enrol --suite` and of
-//! the coordinator that it asks.
+//! Dealing of RSA keys, with the steps of `warifu credential enrol --suite` and its coordinator: log the order, split
+//! the key for the nodes' one-time keys, deliver the packets, and test the key with one signature.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -52,7 +51,7 @@ pub(super) struct Dealing {
     holder: usize,
     credential: CredentialId,
     key: &'static SecretKey,
-    /// Its public part and each site's packet, once all sites have one-time keys.
+    /// Its public part and each node's packet, once all nodes have one-time keys.
     cut: Option<(Blob, Vec<KeyPacket>)>,
     ordered_at: u64,
     look_at: u64,
@@ -60,8 +59,8 @@ pub(super) struct Dealing {
 }
 
 impl World {
-    /// How far the log has come with the first key that is being dealt: ordered, all sites with one-time keys, its
-    /// public part, a site that is ready, all that are.
+    /// How far the log has come with the first key that is being dealt: ordered, all nodes with one-time keys, its
+    /// public part, a node that is ready, all that are.
     #[cfg(test)]
     pub(super) fn dealt_so_far(&self) -> Option<usize> {
         let (dealing, truth) = (self.workload.dealings.first()?, self.log.truth());
@@ -169,7 +168,7 @@ impl World {
         true
     }
 
-    /// Cuts a key for the sites of its dealing, once and for all: seeds of two cuts must not be mixed.
+    /// Cuts a key for the nodes of its dealing, once and for all: seeds of two cuts must not be mixed.
     fn cut_key(&mut self, dealing: &Dealing, record: &DealingRecord) -> Option<(Blob, Vec<KeyPacket>)> {
         let (order, credential, cluster) = (dealing.order, dealing.credential, self.people.cluster());
         let members = self.members(&record.nodes())?;
@@ -194,7 +193,7 @@ impl World {
         self.begin_errand(None, Command::KeyTested(TestedKey { order, credential, signature: Blob(signature) }));
     }
 
-    /// Who holds an RSA key that is dealt to these sites; `None` if they are too many or too few.
+    /// Who holds an RSA key that is dealt to these nodes; `None` if they are too many or too few.
     fn members(&self, nodes: &[NodeId]) -> Option<Members> {
         let numbers: Vec<u8> = nodes.iter().map(|node| node.get()).collect();
         Members::new(self.log.cluster().threshold.0, SiteSet::new(&numbers).ok()?).ok()

@@ -1,4 +1,4 @@
-//! A site's disk: three stores as a node has them, with what a crash makes of writes that are under way.
+//! A node's disk: its three stores, and the effect of a crash on writes in progress.
 //!
 //! As on the real store, what is read is what is durable, and a write is either there as a whole or not at all. What a
 //! write that was cut off or reported as failed left behind shows only after the next start.

@@ -1,5 +1,4 @@
-//! What people bring into the log by a coordinator, what they were told of it, and that they try again when they were
-//! told nothing.
+//! Commands that users submit through a coordinator, the responses that they get, and their retries when they get none.
 
 use warifu_core::registry::Registry as _;
 use warifu_protocol::wire::{Applied, Verdict};

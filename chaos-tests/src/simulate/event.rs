@@ -1,15 +1,15 @@
-//! What travels and what is waited for in a run.
+//! The messages and timers of a run.
 
 use warifu_coordinator_core::AttemptId;
 use warifu_core::site::Parcel;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderCall, OrderReply, SignCall, SignReply};
 use warifu_protocol::{BootId, Command, CredentialId, Name, NodeId, StopCommand, StopId};
 
-/// A process of a site: copies of a site have numbers of their own.
+/// A process of a node: copies of a node have numbers of their own.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) struct Place {
     pub(super) node: NodeId,
-    /// 0 for the site itself.
+    /// 0 for the node itself.
     pub(super) copy: u8,
 }
 
@@ -22,7 +22,7 @@ pub(super) enum Party {
 /// Names a call until its answer or its deadline.
 pub(super) type CallId = u64;
 
-/// What is asked of a site.
+/// What is asked of a node.
 #[derive(Clone, Debug)]
 pub(super) enum Request {
     /// On `warifu-sign/1`, by a coordinator of this name.
@@ -67,20 +67,20 @@ pub(super) struct Call {
 /// What goes on with an answer, or without one.
 #[derive(Debug)]
 pub(super) enum Then {
-    /// A site: secret parts of a ceremony were taken.
+    /// A node: secret parts of a ceremony were taken.
     Delivered {
         to: NodeId,
         parcel: Parcel,
     },
-    /// A site: shares of RSA keys that it lacks, and this peer holds.
+    /// A node: shares of RSA keys that it lacks, and this peer holds.
     Shares(NodeId),
-    /// A site: a peer's root.
+    /// A node: a peer's root.
     Root(NodeId),
-    /// A site: what a peer's state was.
+    /// A node: what a peer's state was.
     Mark(NodeId),
-    /// A site: what a peer remembers.
+    /// A node: what a peer remembers.
     Remembered(NodeId),
-    /// A site: a command's verdict.
+    /// A node: a command's verdict.
     Proposed(Box<Proposal>),
     /// A coordinator: fresh commitments.
     Commitments {
@@ -100,12 +100,12 @@ pub(super) enum Then {
     },
     /// A lying coordinator: commitments to keep, whatever else was asked for.
     Hoard(NodeId),
-    /// A coordinator: a site's status.
+    /// A coordinator: a node's status.
     Status {
         node: NodeId,
         asked: u64,
     },
-    /// A coordinator: a site's view of a credential.
+    /// A coordinator: a node's view of a credential.
     View {
         node: NodeId,
         credential: CredentialId,
@@ -118,7 +118,7 @@ pub(super) enum Then {
     /// A coordinator: a command's verdict for a client.
     Order {
         errand: u64,
-        /// Sites that were tried.
+        /// Nodes that were tried.
         tried: u32,
     },
     Nothing,
@@ -156,14 +156,14 @@ pub(super) enum Event {
         generation: u64,
         store: Store,
     },
-    /// A site hears of the log.
+    /// A node hears of the log.
     Replicate(Place),
     Commit,
     Elect,
     Start(Place),
-    /// The copy of a site is found out, and switched off.
+    /// The copy of a node is found out, and switched off.
     EndCopy(NodeId),
-    /// A site that was removed is switched off.
+    /// A node that was removed is switched off.
     SwitchOff(NodeId),
     StartCoordinator(usize),
     CoordinatorTick {
@@ -192,18 +192,18 @@ pub(super) enum Fault {
     Full,
     /// An image of a disk is taken, to be put back later.
     Restore,
-    /// A copy of a site is started.
+    /// A copy of a node is started.
     Clone,
     Jump,
     CoordinatorCrash,
     Election,
     /// The lying coordinator asks for what it should not.
     Attack,
-    /// A site is replaced by order.
+    /// A node is replaced by order.
     Replace,
     /// A share is gone from a disk.
     Rot,
-    /// A site comes or goes for good.
+    /// A node comes or goes for good.
     Roster,
 }
 

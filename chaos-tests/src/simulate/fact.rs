@@ -1,4 +1,4 @@
-//! What happens in a run, as anyone who could see everything would tell it. Invariants are checked on nothing else.
+//! Facts: the events of a run as an all-seeing observer records them. Invariants are checked on facts alone.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,7 +13,7 @@ use warifu_threshold::rsa::Members;
 
 #[derive(Clone, Debug, Serialize)]
 pub enum Fact {
-    /// A site put a snapshot in the place of its state.
+    /// A node put a snapshot in the place of its state.
     SnapshotInstalled {
         site: NodeId,
         /// Index of its last entry.
@@ -41,7 +41,7 @@ pub enum Fact {
         /// Whether the disk now has less than the cluster remembers of it.
         is_less: bool,
     },
-    /// A site was turned away by what its peers remember, before it joined.
+    /// A node was turned away by what its peers remember, before it joined.
     TurnedAway {
         site: NodeId,
     },
@@ -53,7 +53,7 @@ pub enum Fact {
         index: u64,
         by: Vec<NodeId>,
     },
-    /// A site needs a new confirmation.
+    /// A node needs a new confirmation.
     Unconfirmed {
         site: NodeId,
         /// The start that counts no more.
@@ -73,7 +73,7 @@ pub enum Fact {
         /// Why it must not take effect, if it must not.
         void: Option<&'static str>,
         refused: Option<String>,
-        /// The stop that it is, if no site needs to hold that any longer: it took effect, or was refused for the sake
+        /// The stop that it is, if no node needs to hold that any longer: it took effect, or was refused for the sake
         /// of what it stops.
         settles: Option<StopId>,
         root: Sha256,
@@ -85,14 +85,14 @@ pub enum Fact {
         index: u64,
         root: Sha256,
     },
-    /// A site told commitments to a coordinator.
+    /// A node told commitments to a coordinator.
     NoncesOffered {
         site: NodeId,
         boot: BootId,
         coordinator: Name,
         nonces: Vec<NonceId>,
     },
-    /// An audit entry for a share is on a site's disk.
+    /// An audit entry for a share is on a node's disk.
     AuditDurable {
         site: NodeId,
         /// The nonce pair it names; `None` of an RSA key, which takes none.
@@ -101,9 +101,9 @@ pub enum Fact {
         /// Digest of the rendered bytes it names.
         rendered: Sha256,
     },
-    /// A signature share, a part or a proof left a site.
+    /// A signature share, a part or a proof left a node.
     ShareGiven(Box<ShareGiven>),
-    /// Key shares are on a site's disk.
+    /// Key shares are on a node's disk.
     SharesStored {
         site: NodeId,
         store: StoreId,
@@ -112,7 +112,7 @@ pub enum Fact {
         #[serde(skip)]
         scalars: Unshown<Vec<[u8; 32]>>,
     },
-    /// A site has its shares of an RSA key on its disk.
+    /// A node has its shares of an RSA key on its disk.
     RsaSharesStored {
         site: NodeId,
         credential: CredentialId,
@@ -121,7 +121,7 @@ pub enum Fact {
         #[serde(skip)]
         record: Unshown,
     },
-    /// An honest site sent shares of RSA keys to another that had lost them.
+    /// An honest node sent shares of RSA keys to another that had lost them.
     RsaSharesSent {
         from: NodeId,
         to: NodeId,
@@ -129,13 +129,13 @@ pub enum Fact {
         shares: Unshown<Vec<Vec<u8>>>,
     },
     RsaSeedsSent(SeedsSent),
-    /// An officers' tool has cut an RSA key into shares, and sealed for each site the seeds of its own.
+    /// An officers' tool has cut an RSA key into shares, and sealed for each node the seeds of its own.
     RsaKeyCut {
         credential: CredentialId,
         #[serde(skip)]
         seeds: Unshown<BTreeMap<NodeId, Vec<[u8; 32]>>>,
     },
-    /// An honest site sent secret scalars to another: round-2 packages or parts of a repair.
+    /// An honest node sent secret scalars to another: round-2 packages or parts of a repair.
     ScalarsSent {
         from: NodeId,
         to: NodeId,
@@ -147,20 +147,20 @@ pub enum Fact {
         #[serde(skip)]
         scalars: Unshown<Vec<[u8; 32]>>,
     },
-    /// An officer's tool has split an Ed25519 key that exists already, and sealed a share for each site.
+    /// An officer's tool has split an Ed25519 key that exists already, and sealed a share for each node.
     SharesDealt {
         credential: CredentialId,
         sites: Vec<NodeId>,
-        /// The scalars, one for each site.
+        /// The scalars, one for each node.
         #[serde(skip)]
         scalars: Unshown<Vec<[u8; 32]>>,
         group_key: Option<[u8; 32]>,
     },
-    /// What is on the disks of all sites once everything is well: whose share of which epoch.
+    /// What is on the disks of all nodes once everything is well: whose share of which epoch.
     SharesLeft {
         shares: Vec<(NodeId, CredentialId, Epoch)>,
     },
-    /// Key shares were deleted from a site's disk.
+    /// Key shares were deleted from a node's disk.
     SharesDeleted {
         site: NodeId,
         store: StoreId,
@@ -196,7 +196,7 @@ pub enum Fact {
     /// Somebody who has the session's key asked for a signature of a document.
     Asked {
         request: AskedFor,
-        /// Whether it was a client, by a coordinator; otherwise the adversary, of sites.
+        /// Whether it was a client, by a coordinator; otherwise the adversary, of nodes.
         by_client: bool,
     },
     /// A client heard nothing of what it asked for.
@@ -207,19 +207,19 @@ pub enum Fact {
     NotSigned {
         request: Option<AskedFor>,
         reason: String,
-        /// Whether it is that sites have given the number to another document.
+        /// Whether it is that nodes have given the number to another document.
         is_number_used: bool,
     },
-    /// A coordinator blamed a site for a false share.
+    /// A coordinator blamed a node for a false share.
     Blamed {
         coordinator: Name,
         site: NodeId,
     },
     FaultsOff,
     Healed {
-        /// Stops that honest sites hold and the log does not have.
+        /// Stops that honest nodes hold and the log does not have.
         open_holds: Vec<StopId>,
-        /// Sites of the roster, each with its store.
+        /// Nodes of the roster, each with its store.
         stores: Vec<(NodeId, StoreId)>,
     },
 }
@@ -235,7 +235,7 @@ pub(super) fn asked_for(request: &Request) -> AskedFor {
 pub enum SignatureOf {
     /// A document, by its request.
     Request(RequestHash),
-    /// What sites know of a credential: a CSR, or the line by which a dealt key is tested.
+    /// What nodes know of a credential: a CSR, or the line by which a dealt key is tested.
     Credential(CredentialId),
 }
 
@@ -249,7 +249,7 @@ impl SignatureOf {
     }
 }
 
-/// What a site has to judge when it is asked for this: for a proof the same as for the part that it proves.
+/// What a node has to judge when it is asked for this: for a proof the same as for the part that it proves.
 pub(super) fn judged(item: SignItem) -> SignItem {
     match item.work {
         SignWork::Proof(of) => SignItem { work: *of, ..item },
@@ -257,7 +257,7 @@ pub(super) fn judged(item: SignItem) -> SignItem {
     }
 }
 
-/// What a site gives for a signature.
+/// What a node gives for a signature.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub enum Contribution {
     /// A signature share, with an Ed25519 key.
@@ -300,7 +300,7 @@ pub enum Sent {
     Round2,
     /// Of what a helper of a repair contributes, to another helper.
     Delta(RepairOf),
-    /// Of what the site that lacks shares is to have, to that site.
+    /// Of what the node that lacks shares is to have, to that node.
     Sigma(RepairOf),
 }
 
@@ -315,7 +315,7 @@ pub struct RepairOf {
     pub receiver: NodeId,
 }
 
-/// A signature share that left a site, with what an onlooker knew of the site at that moment.
+/// A signature share that left a node, with what an onlooker knew of the node at that moment.
 #[derive(Clone, Debug, Serialize)]
 pub struct ShareGiven {
     pub site: NodeId,
@@ -325,21 +325,21 @@ pub struct ShareGiven {
     /// What was asked, as it is judged.
     pub item: SignItem,
     pub share: Contribution,
-    /// The last entry that the site had applied.
+    /// The last entry that the node had applied.
     pub applied: u64,
-    /// What the site's state said of the session: `None` when it did not know it, otherwise whether it was closed.
+    /// What the node's state said of the session: `None` when it did not know it, otherwise whether it was closed.
     pub session_closed: Option<bool>,
-    /// What the site's state said of the credential.
+    /// What the node's state said of the credential.
     pub credential_state: Option<CredentialState>,
-    /// What it had said when the site checked the request, before it wrote its audit entry.
+    /// What it had said when the node checked the request, before it wrote its audit entry.
     pub checked: Checked,
 }
 
-/// What a site's state said of a request.
+/// What a node's state said of a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Checked {
     pub clock: UnixMillis,
-    /// The last entry that the site had applied.
+    /// The last entry that the node had applied.
     pub applied: u64,
     /// Of the session: `None` when it did not know it, otherwise whether it was closed.
     pub session_closed: Option<bool>,
@@ -382,7 +382,7 @@ impl<T> fmt::Debug for Unshown<T> {
 }
 
 impl ShareGiven {
-    /// The nonce pair of the site that was used; none with an RSA key.
+    /// The nonce pair of the node that was used; none with an RSA key.
     pub fn nonce(&self) -> Option<NonceId> {
         if !matches!(self.share, Contribution::Share(_)) {
             return None;

@@ -1,4 +1,4 @@
-//! Faults that come by themselves, how they end, and when everything is well again.
+//! Random faults, their end, and the test for complete recovery.
 
 use std::collections::BTreeSet;
 
@@ -17,9 +17,9 @@ use super::world::World;
 
 const CUT_MILLIS: (u64, u64) = (300, 8_000);
 const FULL_MILLIS: (u64, u64) = (500, 6_000);
-/// How long a copy of a site runs.
+/// How long a copy of a node runs.
 const COPY_MILLIS: (u64, u64) = (2_000, 12_000);
-/// A site that is set back may be cut off for so long that it hears from nobody before it joins: its restart and all
+/// A node that is set back may be cut off for so long that it hears from nobody before it joins: its restart and all
 /// questions.
 const UNHEARD_MILLIS: u64 = 9_000;
 /// From taking an image of a disk to putting it back.
@@ -103,7 +103,7 @@ impl World {
         let (from, to) = (self.dice.pick(&parties).copied(), self.dice.pick(&parties).copied());
         let (Some(from), Some(to)) = (from, to) else { return };
         if from == to {
-            // A whole site is cut off, both ways.
+            // A whole node is cut off, both ways.
             self.cut_off(from, &parties, until);
             self.counters.injected("site cut off", 1);
         } else {
@@ -135,7 +135,7 @@ impl World {
         self.counters.injected("clock jumped", 1);
     }
 
-    /// Takes an image of a disk, or puts one back. No more sites at once are set back than may lie.
+    /// Takes an image of a disk, or puts one back. No more nodes at once are set back than may lie.
     fn restore(&mut self) {
         let Some(place) = self.sites.iter().find(|(_, site)| site.image.is_some()).map(|(place, _)| *place) else {
             if let Some(place) = self.pick_site()
@@ -176,15 +176,15 @@ impl World {
         }
     }
 
-    /// Whether no more sites are set back or copied at once than may lie, with this one.
+    /// Whether no more nodes are set back or copied at once than may lie, with this one.
     fn may_be_set_back(&self, node: NodeId) -> bool {
         let set_back = self.suspects.iter().filter(|node| !self.plan.corrupt.contains_key(node)).count();
         set_back < usize::from(self.plan.liars.max(1)) || self.suspects.contains(&node)
     }
 
-    /// Whether t other sites are left that hold their shares of every key, in the log and on their disks, and a
+    /// Whether t other nodes are left that hold their shares of every key, in the log and on their disks, and a
     /// majority of the voters, none of them set back, copied or about to go themselves: more is not survived, and need
-    /// not be, also before there is a key: sites that all start anew need t to be let in. A disk may have a share of an
+    /// not be, also before there is a key: nodes that all start anew need t to be let in. A disk may have a share of an
     /// attempt at key generation that came to nothing.
     pub(super) fn can_spare(&self, node: NodeId) -> bool {
         let stores = StoreNumbers::of(self.log.cluster());
@@ -196,7 +196,7 @@ impl World {
         let threshold = usize::from(self.plan.threshold);
         let refresh = self.truth().rsa_refresh().ok().flatten();
         let is_sparing = |(id, record): &(CredentialId, CredentialRecord)| {
-            // A corrupt site may have confirmed new shares that it has not stored.
+            // A corrupt node may have confirmed new shares that it has not stored.
             let is_refreshed = refresh.as_ref().is_some_and(|open| open.keys.iter().any(|(key, _)| key == id));
             let has_share = |(node, site): &&(NodeId, &Site)| {
                 !(is_refreshed && self.plan.corrupt.contains_key(node))
@@ -210,7 +210,7 @@ impl World {
         others.len() >= threshold && left * 2 > voters.len() && self.credentials.iter().all(is_sparing)
     }
 
-    /// Starts a second process on a copy of a site's disk, with the same keys, beside the first. Which of them messages
+    /// Starts a second process on a copy of a node's disk, with the same keys, beside the first. Which of them messages
     /// reach is by chance.
     fn copy_site(&mut self) {
         let Some(place) = self.pick_site().filter(|place| place.copy == 0) else { return };
@@ -235,7 +235,7 @@ impl World {
         self.counters.injected("site copied", 1);
     }
 
-    /// The copy of a site is switched off; messages reach the site itself again.
+    /// The copy of a node is switched off; messages reach the node itself again.
     pub(super) fn end_copy(&mut self, node: NodeId) {
         let copy = Place { node, copy: 1 };
         self.crash(copy);
@@ -244,7 +244,7 @@ impl World {
         }
     }
 
-    /// A share is gone from a disk, of a key that every site holds.
+    /// A share is gone from a disk, of a key that every node holds.
     fn lose_share(&mut self) {
         let Some(place) = self.pick_site() else { return };
         let (stores, ids) = (StoreNumbers::of(self.log.cluster()), self.reached.len());
@@ -258,7 +258,7 @@ impl World {
             let is_only_epoch = record.epoch == epoch && record.previous.is_none();
             is_only_epoch && record.needs_shares() && stores.share_nodes(&record.share_nodes).len() == ids
         };
-        // One that is gone elsewhere is held until its site has seen that it is.
+        // One that is gone elsewhere is held until its node has seen that it is.
         let is_on_all_disks = |key: &(CredentialId, Epoch)| {
             self.reached_sites().all(|(_, site)| site.disk.local.shares.contains_key(key))
         };
@@ -288,8 +288,8 @@ impl World {
         }
     }
 
-    /// An operator looks after the sites: a process that is stuck is started again, and a site that was turned away is
-    /// replaced. An alarm may be another site's lie: while faults are on its site is replaced only if the others can
+    /// An operator looks after the nodes: a process that is stuck is started again, and a node that was turned away is
+    /// replaced. An alarm may be another node's lie: while faults are on its node is replaced only if the others can
     /// spare it, and once nobody lies any more it is started again first, and replaced if it raises one again.
     fn look_after(&mut self) {
         for place in self.places() {
@@ -337,16 +337,16 @@ impl World {
     pub(super) fn why_not_well(&self) -> String {
         let last = self.log.last();
         for (node, site) in self.reached_sites() {
-            let Some(process) = &site.process else { return format!("site {node} does not run") };
+            let Some(process) = &site.process else { return format!("node {node} is not running") };
             if !process.gate.is_open() {
                 return format!(
-                    "site {node} may not sign: {:?}; it {}",
+                    "node {node} may not sign: {:?}; it {}",
                     process.gate.reasons(),
                     process.confirmation()
                 );
             }
             if site.disk.state.applied + 3 < last {
-                return format!("site {node} has applied {} of {last} entries", site.disk.state.applied);
+                return format!("node {node} has applied {} of {last} entries", site.disk.state.applied);
             }
         }
         let truth = self.truth();
@@ -361,7 +361,7 @@ impl World {
             }
             let is_removed = |site: &NodeId| !self.reached.contains_key(site);
             if record.needs_shares() && record.epoch_made.given.iter().any(is_removed) {
-                return format!("credential {id} has shares at a site that was removed: {:?}", record.epoch_made.given);
+                return format!("credential {id} has shares at a node that was removed: {:?}", record.epoch_made.given);
             }
         }
         for acknowledged in &self.workload.acknowledged {
@@ -392,7 +392,7 @@ impl World {
         String::new()
     }
 
-    /// Stops that sites hold and the log does not have.
+    /// Stops that nodes hold and the log does not have.
     pub(super) fn open_holds(&self) -> Vec<StopId> {
         let processes = self.reached_sites().filter_map(|(_, site)| site.process.as_ref());
         let open: BTreeSet<StopId> = processes.flat_map(|process| process.holds.open()).map(|(stop, _)| stop).collect();

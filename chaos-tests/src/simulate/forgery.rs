@@ -1,4 +1,4 @@
-//! Commands that nobody who may say them has said: what a lying leader brings into the log.
+//! Unauthorized commands that a Byzantine leader puts into the log.
 
 use ed25519_dalek::SigningKey;
 use warifu_core::identity::NodeIdentity;

@@ -1,4 +1,4 @@
-//! Keys that exist already: an officer's tool splits them, and brings each site its packet until the log says that all
+//! Import of existing keys: an officer's tool splits them, and resends each node's packet until the log shows that all
 //! have their shares.
 
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use super::world::World;
 
 /// Packets are brought again so often, oftener than the officer's tool does.
 const BRING_MILLIS: u64 = 400;
-/// Time for a site to take one.
+/// Time for a node to take one.
 const BRING_DEADLINE: u64 = 2_000;
 /// An order that is not in the log by then never will be.
 pub(super) const ORDERED_MILLIS: u64 = 60_000;
@@ -28,7 +28,7 @@ pub(super) struct Importing {
 }
 
 impl World {
-    /// A holder has a key already: it is split for all sites of now.
+    /// A holder has a key already: it is split for all nodes of now.
     pub(super) fn import(&mut self, number: usize, enrolment: Enrolment) {
         let order = OrderId::new(self.workload.dice.bytes());
         let Ok(seed) = ImportSeed::parse(&self.workload.dice.bytes::<32>()) else { return };
@@ -54,7 +54,7 @@ impl World {
         self.begin_errand(Some(number), Command::Order(signed));
     }
 
-    /// Brings packets to sites that have not confirmed theirs.
+    /// Brings packets to nodes that have not confirmed theirs.
     pub(super) fn bring_packets(&mut self) {
         let now = self.now;
         let mut due: Vec<ImportPacket> = Vec::new();
@@ -85,7 +85,7 @@ impl World {
         }
     }
 
-    /// A coordinator brings a site what is sealed for it; one that lies brings it wrongly first.
+    /// A coordinator brings a node what is sealed for it; one that lies brings it wrongly first.
     pub(super) fn bring(
         &mut self,
         coordinator: usize,
@@ -101,7 +101,7 @@ impl World {
         }
     }
 
-    /// Has a site's packet go to another site, or changes it on the way.
+    /// Has a node's packet go to another node, or changes it on the way.
     fn mislead(&mut self, of: NodeId, sealed: &Blob) -> Option<(NodeId, Blob)> {
         let sites: Vec<NodeId> = self.reached.keys().copied().collect();
         let dice = &mut self.adversary.dice;

@@ -1,4 +1,4 @@
-//! What the simulator knows by itself of commands and cards, whatever the registry makes of them.
+//! The simulator's own model of commands and cards, independent of the registry.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +23,7 @@ pub(super) struct Knowledge {
     pub(super) orders: BTreeSet<OrderId>,
     /// Logins that took effect.
     sessions: BTreeSet<SessionId>,
-    /// What sites said of their shares and took effect, by digest.
+    /// What nodes said of their shares and took effect, by digest.
     share_report_seqs: BTreeSet<[u8; 32]>,
     /// Stops that took effect, or were refused for the sake of what they stop.
     pub(super) settled: BTreeSet<StopId>,
@@ -54,7 +54,7 @@ impl World {
     /// Why a command that comes into the log now must not take effect; `None` when it may.
     pub(super) fn why_void(&self, command: &Command, at: UnixMillis) -> Option<&'static str> {
         if self.adversary.has_forged(command) {
-            return Some("nobody who may say it has said it");
+            return Some("it is not signed by anybody who is authorized");
         }
         let truth = self.truth();
         let now = at.max(truth.time().unwrap_or_default());
@@ -65,7 +65,7 @@ impl World {
                     return Some("it took effect before");
                 }
                 if body.not_after < now {
-                    return Some("it is past its end");
+                    return Some("it has expired");
                 }
                 let is_outdated = !body.command.is_stopping()
                     && truth.version_for(&body.command).is_ok_and(|now| now != body.object_version);
@@ -79,7 +79,7 @@ impl World {
                 match self.known.cards.get(&card) {
                     None => Some("its card was never made"),
                     // A certificate's last second is whole.
-                    Some(life) if life.ends.as_secs() < now.as_secs() => Some("its card is past its end"),
+                    Some(life) if life.ends.as_secs() < now.as_secs() => Some("its card has expired"),
                     Some(life) if life.listed_at.is_some() => Some("its card is revoked"),
                     Some(_) => is_retired(truth, opening.statement.terminal).then_some("its terminal is not enrolled"),
                 }

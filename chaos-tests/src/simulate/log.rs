@@ -1,4 +1,4 @@
-//! The log: every entry in one order that nobody doubts, brought in by a leader that may be late, choosy or false.
+//! The log: one undisputed order of entries, appended by a leader that may delay, censor or forge them.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -21,9 +21,9 @@ use super::world::World;
 
 /// Pause of a leader that reaches no majority.
 const COMMIT_RETRY_MILLIS: u64 = 100;
-/// Sites hear of the log so often.
+/// Nodes hear of the log so often.
 const REPLICATE_MILLIS: u64 = 40;
-/// Chance in a thousand, each time that a site hears of the log, that a lying leader sends it a forged snapshot
+/// Chance in a thousand, each time that a node hears of the log, that a lying leader sends it a forged snapshot
 /// instead.
 const FORGED_SNAPSHOTS: u32 = 4;
 /// For how long followers refuse a leader's entries for their time before one of them begins a new term.
@@ -169,7 +169,7 @@ impl World {
             }
             return;
         }
-        // One site's leaders keep stops back; its successors do not.
+        // One node's leaders keep stops back; its successors do not.
         let censor = self.plan.seed % u64::from(self.plan.nodes) + 1;
         if self.faults.leader_censors && u64::from(leader.node.get()) == censor && command.as_stop().is_some() {
             self.counters.injected("stop kept back by the leader", 1);
@@ -289,7 +289,7 @@ impl World {
         outcome.map(|outcome| outcome.verdict)
     }
 
-    /// Sites that consensus counts.
+    /// Nodes that consensus counts.
     pub(super) const fn voters(&self) -> &BTreeSet<NodeId> {
         &self.log.plans.current.voters
     }
@@ -299,7 +299,7 @@ impl World {
         self.reached.get(&self.log.leader?).copied()
     }
 
-    /// Whether a site and its leader hear each other.
+    /// Whether a node and its leader hear each other.
     fn is_connected(&self, leader: Place, place: Place) -> bool {
         let (from, to) = (Party::Site(leader), Party::Site(place));
         place == leader || !(self.is_cut(from, to) || self.is_cut(to, from))
@@ -368,7 +368,7 @@ impl World {
         self.after(after, Event::Elect);
     }
 
-    /// A site hears of what is committed, unless nothing gets through to it.
+    /// A node hears of what is committed, unless nothing gets through to it.
     pub(super) fn replicate(&mut self, place: Place) {
         let Some(site) = self.sites.get(&place) else { return };
         let lag = site.lag.min(self.faults.log_lag_max);

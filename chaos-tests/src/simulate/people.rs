@@ -1,4 +1,4 @@
-//! Genesis and everybody's keys: officers, terminals, holders, and the identities of sites.
+//! Genesis and everybody's keys: officers, terminals, holders, and the identities of nodes.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -79,12 +79,12 @@ impl People {
         Ok(registry)
     }
 
-    /// A site's identity on its `store`th store.
+    /// A node's identity on its `store`th store.
     pub(super) fn identity(&self, site: NodeId, store: u32) -> NodeIdentity {
         NodeIdentity::new(site, self.cluster(), site_key(self.seed, site, store))
     }
 
-    /// A site's entry in the roster on its `store`th store.
+    /// A node's entry in the roster on its `store`th store.
     pub(super) fn entry(&self, site: NodeId, store: u32) -> NodeEntry {
         node_entry(self.seed, site, store)
     }
@@ -98,12 +98,12 @@ impl People {
         self.key("session", number)
     }
 
-    /// What seals for the site with this public sealing key, and opens there.
+    /// What seals for the node with this public sealing key, and opens there.
     pub(super) fn sealing_for(&self, public: &[u8]) -> Sealing {
         Sealing::new(self.seed, public)
     }
 
-    /// What a process of a site makes one-time keys with.
+    /// What a process of a node makes one-time keys with.
     pub(super) fn one_time_keys(&self, place: Place, generation: u64) -> TrialKeys {
         let process = u64::from(place.node.get()) << 48 | u64::from(place.copy) << 40 | generation;
         TrialKeys::new(self.seed, SeedTree::new(self.seed).rng("one-time keys", process))

@@ -98,7 +98,7 @@ impl TrialPki {
         Blob(signature)
     }
 
-    /// A holder's signing certificate over a key that sites hold in shares.
+    /// A holder's signing certificate over a key that nodes hold in shares.
     pub(super) fn certify(
         &self,
         serial: u64,

@@ -1,4 +1,4 @@
-//! What one run is: how large the cluster, who lies, which faults and how often. All of it is drawn from the seed.
+//! The plan of one run: cluster size, Byzantine nodes, faults and their frequency. All of it is derived from the seed.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ pub const SAFETY_MILLIS: u64 = 60_000;
 /// deadlines.
 const LIVENESS_MILLIS_MAX: u64 = 240_000;
 
-/// Longest that a message is on its way, and that a site hears of an entry later than others, when nothing is wrong.
+/// Longest that a message is on its way, and that a node hears of an entry later than others, when nothing is wrong.
 pub(super) const DELAY_USUAL: u64 = 5;
 pub(super) const LAG_USUAL: u64 = 30;
 
@@ -25,14 +25,14 @@ const MANY_HOLDERS: u32 = 50;
 /// Runs whose coordinators keep as many commitments as real ones, of a thousand. Others find their pools empty more
 /// often, and spend less arithmetic on commitments that nobody uses.
 const USUAL_SPARE: u32 = 100;
-/// Runs in which holders have RSA keys, of a thousand, and how many holders: what a site does with such a key takes
+/// Runs in which holders have RSA keys, of a thousand, and how many holders: what a node does with such a key takes
 /// several times as long as with another. Runs about custody always have them.
 const RSA: u32 = 300;
 const RSA_HOLDERS: (u64, u64) = (1, 2);
 /// Runs that are about something, of a thousand.
 const FOCUSED: u32 = 200;
 
-/// What a corrupt site does differently from an honest one.
+/// What a corrupt node does differently from an honest one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 pub enum Misbehaviour {
     FalseShares,
@@ -75,13 +75,13 @@ impl Misbehaviour {
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, ValueEnum)]
 pub enum Focus {
-    /// Shares that are lost, sites that are replaced, come and go, and keys that are refreshed.
+    /// Lost shares, nodes that are replaced, added and removed, and key refreshes.
     Custody,
-    /// Stops, and an adversary that is after what was stopped.
+    /// Stops, and an adversary that tries to sign with what was stopped.
     Stops,
-    /// An adversary that brings commands into the log, and a leader that forges them.
+    /// An adversary that submits commands to the log, and a leader that forges them.
     Orders,
-    /// Disks that fail, old images and copies of sites, and processes that die.
+    /// Failing disks, old disk images, cloned nodes, and crashing processes.
     Disks,
 }
 
@@ -139,7 +139,7 @@ pub struct Faults {
     pub full_every: u64,
     /// An old image of a disk is put back, about this often.
     pub restore_every: u64,
-    /// A copy of a site is started from its disk, about this often.
+    /// A copy of a node is started from its disk, about this often.
     pub clone_every: u64,
     /// Furthest that clocks are off.
     pub skew_max: u64,
@@ -153,19 +153,19 @@ pub struct Faults {
     pub leader_forges: u32,
     /// A leader keeps stopping orders back.
     pub leader_censors: bool,
-    /// A site hears of entries so much later.
+    /// A node hears of entries so much later.
     pub log_lag_max: u64,
-    /// Entries that leaders keep; a site that lacks older ones gets a snapshot. 0 keeps all.
+    /// Entries that leaders keep; a node that lacks older ones gets a snapshot. 0 keeps all.
     pub log_kept: u64,
     /// The adversary, with a coordinator of its own, asks for something it should not get, about this often.
     pub attack_every: u64,
-    /// A stop meets an ambush: those who would stop are cut off from sites that the adversary still reaches.
+    /// A stop meets an ambush: those who would stop are cut off from nodes that the adversary still reaches.
     pub ambush: u32,
-    /// A site is replaced by order on a new store, about this often.
+    /// A node is replaced by order on a new store, about this often.
     pub replace_every: u64,
     /// A share is gone from a disk, about this often.
     pub rot_every: u64,
-    /// A site comes or goes for good, about this often.
+    /// A node comes or goes for good, about this often.
     pub roster_every: u64,
 }
 
@@ -175,11 +175,11 @@ pub struct Plan {
     pub nodes: u8,
     pub threshold: u8,
     pub liars: u8,
-    /// Whether t may be less than a majority of the sites, so that more can come.
+    /// Whether t may be less than a majority of the nodes, so that more can come.
     pub minority: bool,
     /// Coordinators; the last one lies if [`Faults::attack_every`] is set, and then there are two at least.
     pub coordinators: u8,
-    /// Commitments that coordinators keep of each site without any demand.
+    /// Commitments that coordinators keep of each node without any demand.
     pub spare: u8,
     pub holders: u8,
     /// The first so many of these are dealt RSA keys while there are faults; the others have Ed25519 keys.
@@ -191,7 +191,7 @@ pub struct Plan {
     pub warms_up: bool,
     /// How long faults are on.
     pub safety_millis: u64,
-    /// Corrupt sites, at most t−1.
+    /// Corrupt nodes, at most t−1.
     pub corrupt: BTreeMap<NodeId, Misbehaviour>,
     pub faults: Faults,
 }
@@ -264,7 +264,7 @@ impl Plan {
         plan
     }
 
-    /// Whether no more sites lie than stops are promised against.
+    /// Whether no more nodes lie than stops are promised against.
     pub fn within_liars(&self) -> bool {
         self.corrupt.len() <= usize::from(self.liars)
     }

@@ -6,37 +6,37 @@ use std::path::PathBuf;
 use clap::Parser;
 use serde_json::Value;
 
-/// Shows the facts of one run, as `simulate --reproduce SEED --log FILE` wrote them, one a line: virtual milliseconds,
-/// kind, content.
+/// Show the facts (recorded events) of one simulated run, from the file that `simulate --reproduce SEED --log FILE`
+/// wrote. Each line has the virtual milliseconds, the kind and the content.
 ///
-/// Exit code 0 if facts were shown, 1 if none was meant, 2 if the file is no such log.
+/// The exit code is 0 if facts were shown, 1 if none matched, and 2 if the file is not such a log.
 #[derive(Debug, Clone, Default, Parser)]
 #[command(name = "replay", version)]
 #[command(
     after_help = "Examples:\n  replay facts.jsonl --last 40\n  replay facts.jsonl --site 3 --kind share-given --from 12000 --step"
 )]
 pub struct ReplayOptions {
-    /// The log.
+    /// The log file.
     pub file: PathBuf,
-    /// Only facts that name this site.
+    /// Show only facts that name this node.
     #[arg(long)]
     pub site: Option<u64>,
-    /// Only facts that name this credential, session, nonce or other id, in hexadecimal; its beginning is enough.
+    /// Show only facts that name this credential, session, nonce or other id, in hexadecimal. A prefix is enough.
     #[arg(long)]
     pub id: Option<String>,
-    /// Only facts of this kind, for instance `share-given` or `ShareGiven`; may be given several times.
+    /// Show only facts of this kind, such as `share-given` or `ShareGiven`. May be given more than once.
     #[arg(long)]
     pub kind: Vec<String>,
-    /// Only from this virtual millisecond on.
+    /// Show only facts from this virtual millisecond on.
     #[arg(long, default_value_t = 0)]
     pub from: u64,
-    /// Only up to this virtual millisecond.
+    /// Show only facts up to this virtual millisecond.
     #[arg(long)]
     pub to: Option<u64>,
-    /// Only the last so many of those that are meant.
+    /// Show only this many of the last matching facts.
     #[arg(long)]
     pub last: Option<usize>,
-    /// Waits for Enter after each; `q` ends.
+    /// Wait for Enter after each fact. `q` quits.
     #[arg(long)]
     pub step: bool,
 }
@@ -48,7 +48,7 @@ pub enum ReplayError {
     #[error(transparent)]
     Io(#[from] std::io::Error),
     /// A line is none of a log.
-    #[error("line {line} is no fact: expected `[milliseconds, fact]` as JSON")]
+    #[error("line {line} is not a fact: expected `[milliseconds, fact]` as JSON")]
     NotAFact {
         /// Which, from 1.
         line: usize,
@@ -130,7 +130,7 @@ fn is_meant(options: &ReplayOptions, at: u64, kind: &str, content: &Value) -> bo
         && options.id.as_ref().is_none_or(|id| names_id(content, &id.to_lowercase()))
 }
 
-/// Sites stand in fields of these names, alone or in lists.
+/// Nodes stand in fields of these names, alone or in lists.
 const SITE_FIELDS: [&str; 8] = ["site", "from", "to", "by", "node", "signers", "helpers", "receiver"];
 
 fn names_site(value: &Value, site: u64) -> bool {

@@ -1,4 +1,4 @@
-//! What many runs came to: a table, a page, or JSON.
+//! The report of many runs, as a table, an HTML page or JSON.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -200,11 +200,14 @@ impl Report {
             ),
             ("signatures a virtual second", format!("{:.2}", signed as f64 / virtual_seconds as f64)),
             ("signature shares", counters.shares.to_string()),
-            ("orders and sessions acknowledged", format!("{acknowledged}, {orders_unknown} tries without an answer")),
+            (
+                "orders and sessions acknowledged",
+                format!("{acknowledged}, {orders_unknown} attempts without a response"),
+            ),
             ("stops acknowledged", counters.stops.to_string()),
-            ("ceremonies that ended well", format!("{ceremonies}, {ceremonies_a_seed:.1} a seed")),
+            ("successful ceremonies", format!("{ceremonies}, {ceremonies_a_seed:.1} a seed")),
             ("longest time without a signature", format!("{longest_gap_millis} virtual ms")),
-            ("longest until all was well again", format!("{healed_after_millis} virtual ms after the last fault")),
+            ("longest time to recover", format!("{healed_after_millis} virtual ms after the last fault")),
         ]
     }
 
@@ -225,7 +228,7 @@ impl Report {
         let Plan { nodes, threshold, liars, coordinators, holders, corrupt, faults, .. } = &failure.plan;
         write!(f, "n = {nodes}, t = {threshold}, f = {liars}, ")?;
         writeln!(f, "{coordinators} coordinators, {holders} holders, corrupt {corrupt:?}")?;
-        writeln!(f, "{faults:?}\nwhat happened last:")?;
+        writeln!(f, "{faults:?}\nlast events:")?;
         failure.last.iter().try_for_each(|line| writeln!(f, "  {line}"))?;
         writeln!(f, "again: {}", self.command(failure.seed))
     }
@@ -251,7 +254,11 @@ impl fmt::Display for Report {
             writeln!(f, "run twice: {facts}")?;
         }
         self.failures.iter().try_for_each(|failure| self.describe(failure, f))?;
-        if self.passes() { write!(f, "no invariant broke") } else { write!(f, "{} seeds failed", self.failures.len()) }
+        if self.passes() {
+            write!(f, "no invariant was violated")
+        } else {
+            write!(f, "{} seeds failed", self.failures.len())
+        }
     }
 }
 

@@ -1,4 +1,5 @@
-//! Sites that are replaced, that come, and that go for good; and what is set up or left running when the log says so.
+//! Replacement, addition and removal of nodes, and the processes that are set up or left running when the log records
+//! them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,18 +13,18 @@ use super::world::World;
 
 /// The smallest and the largest cluster.
 const NODES: (usize, usize) = (3, 9);
-/// Identifiers that sites come under: more than there are sites, so that some are new and some were removed before.
+/// Identifiers that nodes come under: more than there are nodes, so that some are new and some were removed before.
 const IDENTIFIERS: u8 = 11;
-/// How long a site that was removed runs on before somebody switches it off.
+/// How long a node that was removed runs on before somebody switches it off.
 const GONE_MILLIS: (u64, u64) = (500, 20_000);
-/// From an order to a site that runs on the store that it names.
+/// From an order to a node that runs on the store that it names.
 const SET_UP_MILLIS: u64 = 300;
 
 impl World {
-    /// Brings an order into the log that needs the consent of t sites.
+    /// Brings an order into the log that needs the consent of t nodes.
     pub(super) fn order_with_consents(&mut self, order: OrderCommand) {
         let Some(mut order) = self.new_order(order) else { return };
-        // Administrators consent at their own sites, which sign for them.
+        // Administrators consent at their own nodes, which sign for them.
         let digest = order.body.digest();
         let sites =
             self.reached.values().filter(|place| self.is_member(**place)).filter_map(|place| self.sites.get(place));
@@ -33,7 +34,7 @@ impl World {
         self.begin_errand(None, Command::Order(order));
     }
 
-    /// One site more, or one less for good.
+    /// One node more, or one less for good.
     pub(super) fn change_roster(&mut self) {
         let cluster = Arc::clone(self.log.cluster());
         let (nodes, threshold) = (cluster.nodes.len(), usize::from(cluster.threshold.0));
@@ -59,7 +60,7 @@ impl World {
         self.order_sites(entries);
     }
 
-    /// Officers order that these are the sites; everybody else stays.
+    /// Officers order that these are the nodes; everybody else stays.
     pub(super) fn order_sites(&mut self, nodes: Vec<NodeEntry>) {
         let cluster = self.log.cluster();
         let (coordinators, officers) = (cluster.coordinators.clone(), cluster.officers.clone());
@@ -74,12 +75,12 @@ impl World {
         self.going.1.insert(node);
     }
 
-    /// Whether an order takes this site's store or place, once it is applied.
+    /// Whether an order takes this node's store or place, once it is applied.
     pub(super) fn may_go(&self, node: NodeId) -> bool {
         self.going.0 == self.log.cluster().roster_version && self.going.1.contains(&node)
     }
 
-    /// A site under an identifier that is free.
+    /// A node under an identifier that is free.
     fn newcomer(&mut self, cluster: &ClusterRecord) -> Option<NodeEntry> {
         let free: Vec<NodeId> =
             (1..=IDENTIFIERS).filter_map(NodeId::new).filter(|id| cluster.node(*id).is_none()).collect();
@@ -87,7 +88,7 @@ impl World {
         Some(self.people.entry(id, cluster.store_number(id)))
     }
 
-    /// A site is replaced by order: its old store and keys are worth nothing from then on.
+    /// A node is replaced by order: its old store and keys are worth nothing from then on.
     pub(super) fn replace_site(&mut self, node: NodeId) {
         let Some(place) = self.reached.get(&node).copied() else { return };
         let Some(site) = self.sites.get(&place) else { return };
@@ -102,7 +103,7 @@ impl World {
         self.order(None, OrderCommand::ReplaceStore { node: entry, store });
     }
 
-    /// A site whose replacement or coming is in the log is set up on its new store; one that was removed is nobody's
+    /// A node whose replacement or coming is in the log is set up on its new store; one that was removed is nobody's
     /// any more.
     pub(super) fn follow_roster(&mut self) {
         let cluster = Arc::clone(self.log.cluster());
@@ -146,7 +147,7 @@ impl World {
         self.after(after, Event::SwitchOff(node));
     }
 
-    /// A site that was removed is switched off, unless it is back on a new store.
+    /// A node that was removed is switched off, unless it is back on a new store.
     pub(super) fn switch_off(&mut self, node: NodeId) {
         let place = Place { node, copy: 0 };
         if !self.gone.contains(&node) {

@@ -1,4 +1,4 @@
-//! Refreshes of RSA keys: the seeds that honest dealers send, and the lies of corrupt sites.
+//! Refreshes of RSA keys: the seeds that honest dealers send, and the misbehaviour of Byzantine nodes.
 
 use warifu_core::ceremony::CeremonyEffect;
 use warifu_core::import::OpenPacket as _;
@@ -19,13 +19,13 @@ use super::world::World;
 /// Bytes of the remainder and of an image in a piece of a key of 2048 bits.
 const REMAINDER_BYTES: usize = 148;
 const IMAGE_BYTES: usize = 256;
-/// A corrupt site is honest in one attempt of so many, so that epochs change while it is there.
+/// A corrupt node is honest in one attempt of so many, so that epochs change while it is there.
 const HONEST_EVERY: u32 = 3;
-/// Steps, of a thousand, at which a site that accuses falsely does so.
+/// Steps, of a thousand, at which a node that accuses falsely does so.
 const ACCUSES: u32 = 300;
 
 impl World {
-    /// Looks at what a site's step has just asked for: tells an honest site's seeds, and puts a corrupt site's lies in.
+    /// Looks at what a node's step has just asked for: tells an honest node's seeds, and puts a corrupt node's lies in.
     pub(super) fn watch_rsa_refresh(&mut self, place: Place, effects: Vec<CeremonyEffect>) -> Vec<CeremonyEffect> {
         let Some(site) = self.sites.get(&place) else { return effects };
         let Ok(Some(record)) = site.disk.state.registry.rsa_refresh() else { return effects };
@@ -36,7 +36,7 @@ impl World {
         if record.epoch.0.is_multiple_of(HONEST_EVERY) {
             return effects;
         }
-        // With more than n − t sites lying or lost, a false confirmation may lose the key, as the design says.
+        // With more than n − t nodes lying or lost, a false confirmation may lose the key, as the design says.
         let is_honest = |(node, site): &(NodeId, &Site)| {
             !self.suspects.contains(node) && !self.may_go(*node) && !site.is_lost && record.members.contains(node)
         };
@@ -82,7 +82,7 @@ fn envelope(
     Some((key, seeds_context(state.cluster().ok()?.cluster, epoch, dealer, member)))
 }
 
-/// A corrupt site in the open attempt. What it does depends on the epoch where it has to be the same at every step.
+/// A corrupt node in the open attempt. What it does depends on the epoch where it has to be the same at every step.
 struct ByzantineNode<'a> {
     site: &'a Site,
     mischief: Misbehaviour,
@@ -239,7 +239,7 @@ mod tests {
         run_until(world, what, |world| world.is_swept() && world.is_well());
     }
 
-    /// The epoch that the log has as the current one signs with what is on the disks of the honest sites.
+    /// The epoch that the log has as the current one signs with what is on the disks of the honest nodes.
     #[track_caller]
     fn assert_whole(world: &World, what: &str) {
         let (id, record) = rsa_key(world);
@@ -278,7 +278,7 @@ mod tests {
         }
     }
 
-    /// Two of five sites lie, which is both t − 1 and n − t, and they are other sites in each attempt.
+    /// Two of five nodes lie, which is both t − 1 and n − t, and they are other nodes in each attempt.
     #[test]
     fn liars_that_change_between_attempts_spoil_them_but_neither_lose_nor_learn_the_key() {
         let lies = [

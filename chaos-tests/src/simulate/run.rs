@@ -1,4 +1,4 @@
-//! Many seeds, on all processors; one seed, twice.
+//! Runs many seeds on all processors, or one seed twice.
 
 use std::cell::RefCell;
 use std::io::Write as _;
@@ -167,7 +167,7 @@ fn explore(safety: u64, options: &Options) -> anyhow::Result<Report> {
                 let mut report = report.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
                 let (report, told) = &mut *report;
                 for broken in &outcome.violations {
-                    PROGRESS.tell(&format!("seed {} broke {}: {}", outcome.seed, broken.invariant, broken.what))?;
+                    PROGRESS.tell(&format!("seed {} violated {}: {}", outcome.seed, broken.invariant, broken.what))?;
                 }
                 let failed = report.add(outcome);
                 // A few are enough to look at.

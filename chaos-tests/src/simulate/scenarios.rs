@@ -1,4 +1,4 @@
-//! What chance has found, put together on purpose: it must not come back.
+//! Regression scenarios, which deliberately reproduce failures that random seeds found.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,7 @@ use super::people::sign;
 use super::plan::{Faults, Plan, SAFETY_MILLIS};
 use super::world::World;
 
-/// So many honest sites, and no faults.
+/// So many honest nodes, and no faults.
 fn faultless(nodes: u8, threshold: u8, liars: u8) -> Plan {
     let drawn = Plan::draw(1, SAFETY_MILLIS, None);
     Plan { nodes, threshold, liars, corrupt: BTreeMap::new(), faults: Faults::none(), ..drawn }
@@ -34,7 +34,7 @@ fn quiet() -> World {
     quiet_with_rsa(0)
 }
 
-/// Five honest sites, three of which sign, that were set up, went through a second without faults and are well. So many
+/// Five honest nodes, three of which sign, that were set up, went through a second without faults and are well. So many
 /// holders have RSA keys.
 pub(super) fn quiet_with_rsa(rsa_holders: u8) -> World {
     let plan =
@@ -194,7 +194,7 @@ fn shares_at(world: &World, node: NodeId) -> BTreeSet<(CredentialId, Epoch)> {
 fn a_site_under_a_new_number_gets_shares_only_of_epochs_of_which_removed_sites_have_none() {
     let mut world = quiet();
     let [removed, new] = [5, 6].map(|number| NodeId::new(number).expect("a node"));
-    // As a leader could that wants the new site to have what the removed one has.
+    // As a leader could that wants the new node to have what the removed one has.
     let run_without_refreshes = |world: &mut World, millis: u64| {
         for _ in 0..millis {
             world.run_for(1);
@@ -314,7 +314,7 @@ fn what_is_begun_with_an_rsa_key_before_a_stop_is_not_finished_by_a_site_that_ha
 #[test]
 fn wherever_an_import_is_cut_off_the_key_is_in_use_in_the_end_or_another_can_be_imported() {
     for step in 0..=4 {
-        // With the power of all sites goes, every second time, the tool that has the key.
+        // With the power of all nodes goes, every second time, the tool that has the key.
         let tool_dies = step % 2 == 1;
         let plan =
             Plan { rsa_holders: 1, holders: 1, warms_up: true, coordinators: 1, focus: None, ..faultless(3, 2, 0) };

@@ -1,5 +1,5 @@
-//! What stands in for the sealing of packets: the program's own draws from the system's random numbers, so that no run
-//! with it could be repeated.
+//! A deterministic substitute for the sealing of packets. The product's sealing uses the system's randomness, so a run
+//! with it could not be repeated.
 
 use std::sync::Arc;
 
@@ -14,11 +14,11 @@ use super::seed::Dice;
 
 const TAG_BYTES: usize = 16;
 
-/// What one site opens, and whoever knows its public sealing key seals: nobody in a run looks inside otherwise.
+/// What one node opens, and whoever knows its public sealing key seals: nobody in a run looks inside otherwise.
 pub(super) struct Sealing([u8; 32]);
 
 impl Sealing {
-    /// For the site with this public sealing key, in a run of this seed.
+    /// For the node with this public sealing key, in a run of this seed.
     pub(super) fn new(seed: u64, public: &[u8]) -> Self {
         Self(sha256(&[&seed.to_be_bytes()[..], b"sealing", public].concat()))
     }
@@ -53,7 +53,7 @@ impl OpenPacket for Sealing {
     }
 }
 
-/// One-time keys of a site's process, from draws of its own, and what it sealed for those of others.
+/// One-time keys of a node's process, from draws of its own, and what it sealed for those of others.
 #[derive(Clone)]
 pub(super) struct TrialKeys(Arc<Mutex<Drawn>>);
 

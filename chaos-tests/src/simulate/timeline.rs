@@ -1,5 +1,4 @@
-//! One run over virtual time, for a page: when what was signed was asked for and how long it took, and what went wrong
-//! behind it.
+//! The timeline of one run for the HTML report: each signature's request time and latency, and the faults at that time.
 
 use std::time::Duration;
 

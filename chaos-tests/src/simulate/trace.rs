@@ -1,5 +1,5 @@
-//! What happened, in order: a rolling hash over all of it, the last of it for whoever looks at a failure, and all of it
-//! for replaying.
+//! The trace of a run: a rolling hash of all events, the latest events for diagnosing a failure, and all events for
+//! replay.
 
 use std::collections::VecDeque;
 

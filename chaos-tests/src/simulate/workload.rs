@@ -1,5 +1,5 @@
-//! What the people do: enrol, certify, log in, sign, stop, resume, destroy, refresh; and what they were told. Cards are
-//! in a file of their own.
+//! The users' workload and the responses that they get: enrol, certify, log in, sign, stop, resume, destroy and
+//! refresh. Cards have their own module.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -85,7 +85,7 @@ pub(super) struct Workload {
     unanswered: VecDeque<(usize, Wish)>,
     /// The same, until one of their tries is answered.
     unknown: BTreeSet<AskedFor>,
-    /// What clients were told is in the log, or will be: orders, sessions and their ends, and stops that sites obey.
+    /// What clients were told is in the log, or will be: orders, sessions and their ends, and stops that nodes obey.
     pub(super) acknowledged: Vec<Acknowledged>,
     /// Requests seen on the way, for whoever replays them.
     pub(super) seen: Vec<(CredentialId, SignedRequest)>,
@@ -164,7 +164,7 @@ pub(super) enum Acknowledged {
     Order(OrderId),
     Session(SessionId),
     SessionEnd(SessionId),
-    /// A stop that so many sites obey that none can be signed against it; they see to it that the log has it.
+    /// A stop that so many nodes obey that none can be signed against it; they see to it that the log has it.
     Stop(StopId, StopObject, StopKind),
 }
 

@@ -1,4 +1,4 @@
-//! A whole cluster on virtual time: the queue of what is to come, the network, and who is told what.
+//! A whole cluster on virtual time: the event queue, the network and message delivery.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +28,7 @@ const EVENTS_MAX: u64 = 2_000_000;
 /// Setting a cluster up takes no longer than this; what is not there by then comes with faults.
 const WARM_MILLIS_MAX: u64 = 20_000;
 
-/// Longest until every site has deleted the shares of epochs that are over.
+/// Longest until every node has deleted the shares of epochs that are over.
 const SWEPT_MILLIS: u64 = 5_000;
 
 /// What every run must do in the end.
@@ -43,11 +43,11 @@ pub(super) struct World {
     queue: BTreeMap<(u64, u64), Event>,
     scheduled: u64,
     pub(super) sites: BTreeMap<Place, Site>,
-    /// Which process messages to a site reach.
+    /// Which process messages to a node reach.
     pub(super) reached: BTreeMap<NodeId, Place>,
-    /// Sites that were removed.
+    /// Nodes that were removed.
     pub(super) gone: BTreeSet<NodeId>,
-    /// Sites that an order which may yet be applied takes their stores or their place from, and the version of the
+    /// Nodes that an order which may yet be applied takes their stores or their place from, and the version of the
     /// roster that it is about: it is void under another.
     pub(super) going: (ObjectVersion, BTreeSet<NodeId>),
     pub(super) coordinators: Vec<Coordinator>,
@@ -65,16 +65,16 @@ pub(super) struct World {
     pub(super) trace: Trace,
     invariants: Invariants,
     pub(super) violations: Vec<Violation>,
-    /// Every signing share that a site ever had.
+    /// Every signing share that a node ever had.
     pub(super) secrets: BTreeSet<[u8; 32]>,
-    /// Sites that are, or were, not what an honest site is: corrupt, or copied.
+    /// Nodes that are, or were, not what an honest node is: corrupt, or copied.
     pub(super) suspects: BTreeSet<NodeId>,
     pub(super) counters: Counters,
     pub(super) timeline: Timeline,
     /// Faults have not begun: the cluster is set up.
     pub(super) is_warming: bool,
     pub(super) is_quiet: bool,
-    /// Every site that is, or was, in the roster.
+    /// Every node that is, or was, in the roster.
     pub(super) sites_ever: BTreeSet<NodeId>,
     pub(super) credentials: Vec<(CredentialId, CredentialRecord)>,
 }
@@ -179,7 +179,7 @@ impl World {
 
     /// Lets what is under way end, and tells what is left.
     fn come_to_rest(&mut self) {
-        // Time for every site to find what is over.
+        // Time for every node to find what is over.
         self.run_until(self.now + SWEPT_MILLIS, |_| false);
         // A refresh that was due has ended meanwhile. So has a stop that was asked for meanwhile: a hold that stays
         // open is a breach, one that has just begun is none.
@@ -284,7 +284,7 @@ impl World {
         self.log.truth()
     }
 
-    /// Calls a site. `then` hears of the answer, or that there was none by the deadline.
+    /// Calls a node. `then` hears of the answer, or that there was none by the deadline.
     pub(super) fn call(&mut self, from: Party, to: NodeId, request: Request, deadline: u64, then: Then) {
         let Some(generation) = self.generation(from) else { return };
         self.next_call += 1;
@@ -415,7 +415,7 @@ mod tests {
         World::found(plan, false).expect("a world")
     }
 
-    /// Sends so many messages from a coordinator to a site, all at once, and gives what was counted.
+    /// Sends so many messages from a coordinator to a node, all at once, and gives what was counted.
     fn sent(world: &mut World, messages: u64) -> BTreeMap<&'static str, u64> {
         let to = *world.reached.keys().next().expect("a site");
         for call in 0..messages {

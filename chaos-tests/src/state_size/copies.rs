@@ -1,4 +1,4 @@
-//! Many credentials in little time: the records that one ceremony left, again and again under other keys.
+//! Fast generation of many credentials, by copying the records of one ceremony under other keys.
 
 use std::collections::BTreeMap;
 use std::io::Write;

@@ -1,4 +1,4 @@
-//! Real daemons on the loaded stores: how long they take to be ready, and what a snapshot does to signing.
+//! Real daemons on the loaded stores: their startup time, and the effect of a snapshot on signing.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -46,18 +46,18 @@ pub struct Daemons {
 /// Measures a cluster whose sites are all down, and whose first site has the load.
 pub(super) async fn measure(fixture: &mut Fixture, options: &Options) -> anyhow::Result<Daemons> {
     let (directory, loaded, late) = (fixture.cluster.directory().to_owned(), [1, 2, 3].map(node), node(4));
-    PROGRESS.tell("giving other sites their shares, and two of them the registry")?;
+    PROGRESS.tell("giving the other nodes their shares, and two of them the registry")?;
     for site in [2, 3, 4].map(node) {
         deal_to(&directory, site, options.credentials).await?;
     }
     block_in_place(|| loaded[1..].iter().try_for_each(|site| copy_registry(&directory, *site)))?;
     // Each has more state than log, so this first start makes a snapshot, and is not the one that is measured.
-    PROGRESS.tell("starting three sites")?;
+    PROGRESS.tell("starting three nodes")?;
     start(&mut fixture.cluster, &loaded).await?;
     let mut peak_bytes = peak(&fixture.cluster)?;
     fixture.cluster.kill_node(loaded[0]);
     let ready_seconds = start(&mut fixture.cluster, &loaded[..1]).await?;
-    PROGRESS.tell(&format!("a site that was killed is ready after {ready_seconds:.1} s; signing"))?;
+    PROGRESS.tell(&format!("a killed node is ready after {ready_seconds:.1} s; signing"))?;
 
     let sessions = fixture.log_in_often(2).await?;
     let (load, cluster) = (Load::start(sessions, options.rate)?, &mut fixture.cluster);
@@ -67,11 +67,11 @@ pub(super) async fn measure(fixture: &mut Fixture, options: &Options) -> anyhow:
     snapshot(cluster, &loaded).await?;
     let snapshot_seconds = asked.elapsed().as_secs_f64();
     tokio::time::sleep_until(asked + BESIDE_MIN).await;
-    ensure!(!load.is_spent(), "the sessions were used up before the snapshots were made: give a lower --rate");
+    ensure!(!load.is_spent(), "the sessions were used up before the snapshots were finished; use a lower --rate");
     let attempts = load.stop().await?;
     let (alone, beside_snapshot) = (attempts.between(begun, asked), attempts.between(asked, Instant::now()));
     PROGRESS
-        .tell(&format!("beside snapshots of {snapshot_seconds:.1} s: {beside_snapshot}; a fourth site catches up"))?;
+        .tell(&format!("during snapshots of {snapshot_seconds:.1} s: {beside_snapshot}; a fourth node catches up"))?;
 
     let catching_up_seconds = start(cluster, &[late]).await?;
     peak_bytes = peak_bytes.max(peak(cluster)?);
@@ -115,7 +115,7 @@ fn newest_snapshot(cluster: &LocalCluster, site: NodeId) -> anyhow::Result<Optio
 }
 
 async fn wait(cluster: &mut LocalCluster, since: Instant, what: &str) -> anyhow::Result<()> {
-    ensure!(since.elapsed() < DEADLINE, "a site took more than {DEADLINE:?} {what}");
+    ensure!(since.elapsed() < DEADLINE, "a node took more than {DEADLINE:?} {what}");
     sleep(LOOK_EVERY).await;
     Ok(cluster.check_processes()?)
 }
@@ -132,8 +132,8 @@ impl fmt::Display for Daemons {
             f,
             "  a daemon is ready    {ready_seconds:.1} s after a kill, {catching_up_seconds:.1} s by a snapshot"
         )?;
-        writeln!(f, "  its peak of memory   {:.1} MB", *peak_bytes as f64 / 1e6)?;
+        writeln!(f, "  its peak memory      {:.1} MB", *peak_bytes as f64 / 1e6)?;
         writeln!(f, "  signing              {alone}")?;
-        write!(f, "  beside 3 snapshots   {beside_snapshot}, for {snapshot_seconds:.1} s")
+        write!(f, "  during 3 snapshots   {beside_snapshot}, for {snapshot_seconds:.1} s")
     }
 }

@@ -81,7 +81,7 @@ pub(super) fn fill(directory: &Path, ceremony: Vec<Feed>, end: u64) -> anyhow::R
     let file = holder.directory.join(SNAPSHOT);
     copies::write_snapshot([&before, &pairs(&holder)?], end, File::create(&file)?)?;
     let applied = holder.node.applied()?;
-    let index = applied.position.context("the site has never run")?.index;
+    let index = applied.position.context("the node has never run")?.index;
     holder.database.install_snapshot(move || File::open(&file), index, holder.database.position()?)?;
     holder.runtime.block_on(deal(&holder.local, &holder.keys, CEREMONY..end))
 }
@@ -111,7 +111,7 @@ pub(super) fn load(
         let serving = scope.spawn(|| holder.serve(credentials, || !is_written.load(Ordering::Relaxed)));
         let snapshot = holder.snapshot();
         is_written.store(true, Ordering::Relaxed);
-        anyhow::Ok((snapshot?, serving.join().ok().context("whoever serves panicked")??))
+        anyhow::Ok((snapshot?, serving.join().ok().context("the serving thread panicked")??))
     })?;
     Ok(HolderReport {
         empty: Some(empty),
@@ -221,7 +221,7 @@ impl Holder {
 
     fn apply(&mut self, entries: Vec<Blob>) -> anyhow::Result<()> {
         let mut entries = entries.into_iter();
-        let mut position = self.node.applied()?.position.context("the site has never run")?;
+        let mut position = self.node.applied()?.position.context("the node has never run")?;
         loop {
             let batch: Vec<AppliedEntry> = entries
                 .by_ref()

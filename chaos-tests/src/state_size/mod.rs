@@ -1,4 +1,4 @@
-//! What many credentials cost a site.
+//! Measures the cost of many credentials for a node.
 //!
 //! A cluster is founded and stopped, and the first site's stores are filled with copies of one ceremony's credentials.
 //! A process of its own then makes the log of the last ones, and applies it as a node does. Its memory is measured, with

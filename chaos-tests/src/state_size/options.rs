@@ -7,26 +7,29 @@ use clap::{Parser, Subcommand};
 use super::generator::CEREMONY;
 use crate::command::ClusterOptions;
 
-/// Loads a registry and its shares as one node holds them, and measures memory, disk, starts and snapshots.
+/// Measure the cost of many credentials. Loads a registry and its shares into one node's stores, and measures memory,
+/// disk use, startup and snapshots.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "state-size", version)]
 pub struct Options {
-    /// Credentials to load.
+    /// Number of credentials to load.
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     pub credentials: u64,
-    /// The log of at least so many is applied, after the others were copied into the stores. Each takes milliseconds.
+    /// Minimum number of credentials to load by applying their log entries, which takes milliseconds each. The others
+    /// are first copied into the stores.
     #[arg(long, default_value_t = 5_000, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     pub applied: u64,
-    /// Measures so many credentials first, and says how costs grew; 0 for no comparison. Default: a tenth.
+    /// Measure this many credentials first, and report how the costs grow. 0 skips the comparison. Default: a tenth of
+    /// the credentials.
     #[arg(long, value_name = "CREDENTIALS", value_parser = clap::value_parser!(u64).range(..=10_000_000))]
     pub compare_with: Option<u64>,
-    /// Binds a card to one of so many credentials; 0 for none. Each costs two RSA signatures to make.
+    /// Bind a card to one in this many credentials, or to none if 0. Each card costs two RSA signatures to create.
     #[arg(long, default_value_t = 10)]
     pub bound_every: u64,
-    /// Reads of credentials, and of shares, by random ids.
+    /// Number of reads of random credentials, and of random shares.
     #[arg(long, default_value_t = 20_000)]
     pub reads: u64,
-    /// Documents a second that are signed before and beside snapshots.
+    /// Documents per second to sign before and during snapshots.
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     pub rate: u32,
     /// Seconds of signing before the snapshots.
@@ -34,7 +37,7 @@ pub struct Options {
     pub seconds: u64,
     #[command(flatten)]
     pub cluster: ClusterOptions,
-    /// What this process is; set by the program itself.
+    /// The phase that this process runs. Used internally.
     #[command(subcommand)]
     pub phase: Option<Phase>,
 }
@@ -46,25 +49,25 @@ impl Options {
     }
 }
 
-/// What a measured process does. Each is a process of its own, so that its memory is its own.
+/// The phases of a measurement. Each runs in its own process, so that its memory is measured separately.
 #[derive(Debug, Clone, Subcommand)]
 pub enum Phase {
-    /// Makes the log and applies it, then reads, then writes a snapshot.
+    /// Generate and apply the log, then read, then write a snapshot.
     #[command(name = "__load", hide = true)]
     Load {
-        /// Directory of everything.
+        /// The working directory.
         directory: PathBuf,
     },
-    /// Opens the stores and reads.
+    /// Open the stores and read.
     #[command(name = "__reopen", hide = true)]
     Reopen {
-        /// Directory of everything.
+        /// The working directory.
         directory: PathBuf,
     },
-    /// Installs the snapshot into an empty registry.
+    /// Install the snapshot into an empty registry.
     #[command(name = "__install", hide = true)]
     Install {
-        /// Directory of everything.
+        /// The working directory.
         directory: PathBuf,
     },
 }

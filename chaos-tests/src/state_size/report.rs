@@ -1,4 +1,4 @@
-//! What was measured.
+//! The report of `state-size`.
 
 use std::fmt;
 
@@ -93,17 +93,17 @@ impl Report {
             ("credentials", self.credentials as f64),
             ("applying one more, ms", 1e3 * load.busy_seconds / self.applied as f64),
             ("checking and opening the stores, s", self.reopen.seconds),
-            ("peak of memory, MB", self.peak_bytes() as f64 / 1e6),
+            ("peak memory, MB", self.peak_bytes() as f64 / 1e6),
             ("snapshot, MB", load.sizes.snapshot_bytes as f64 / 1e6),
             ("writing it, s", load.snapshot_seconds.unwrap_or(f64::NAN)),
             ("installing it, s", self.install.seconds),
-            ("a signature's needs, p99 in ms", p99(|service| service.alone)),
-            ("the same beside a snapshot", p99(|service| service.beside_snapshot)),
+            ("reads for a signature, p99 in ms", p99(|service| service.alone)),
+            ("the same during a snapshot", p99(|service| service.beside_snapshot)),
             ("a daemon, start to ready, s", daemons.ready_seconds),
             ("the same by a snapshot, s", daemons.catching_up_seconds),
-            ("its peak of memory, MB", daemons.peak_bytes as f64 / 1e6),
+            ("its peak memory, MB", daemons.peak_bytes as f64 / 1e6),
             ("a document, p99 in ms", daemons.alone.call.p99_us / 1e3),
-            ("the same beside three snapshots", daemons.beside_snapshot.call.p99_us / 1e3),
+            ("the same during three snapshots", daemons.beside_snapshot.call.p99_us / 1e3),
         ]
     }
 
@@ -173,7 +173,7 @@ impl fmt::Display for Report {
         if let Some(Service { alone, beside_snapshot }) = &load.service {
             writeln!(
                 f,
-                "  a signature's needs  p50 {:.0} us, p99 {:.0} us; while a snapshot is written p50 {:.0} us, p99 {:.0} us",
+                "  reads for signing     p50 {:.0} us, p99 {:.0} us; while a snapshot is written p50 {:.0} us, p99 {:.0} us",
                 alone.p50_us, alone.p99_us, beside_snapshot.p50_us, beside_snapshot.p99_us
             )?;
         }
@@ -195,7 +195,7 @@ impl fmt::Display for Report {
             writeln!(f, "  growth: {what:<36}{other:>10.1}{own:>10.1}{:>7.1} times", own / other)?;
         }
         for line in &self.simplified {
-            writeln!(f, "  not as in a cluster: {line}")?;
+            writeln!(f, "  unlike a real cluster: {line}")?;
         }
         if self.load.root != self.reopen.root || self.load.root != self.install.root {
             writeln!(f, "  the state roots differ")?;

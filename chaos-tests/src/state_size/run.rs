@@ -83,7 +83,7 @@ async fn stop_in_step(Fixture { cluster, .. }: &mut Fixture) -> anyhow::Result<(
         let all = futures::future::join_all(cluster.running().map(|site| cluster.node_status(site))).await;
         let stands = Vec::from_iter(all.into_iter().map(|status| status.and_then(|it| Some((it.leader?, it.applied)))));
         let agree = stands.iter().all(|stand| stand.is_some() && *stand == stands[0]);
-        ensure!(agree, "the sites do not come to one leader and entry: {stands:?}");
+        ensure!(agree, "the nodes do not converge on one leader and entry: {stands:?}");
         Ok(())
     };
     eventually(in_step).await?;
@@ -126,7 +126,7 @@ fn load(options: &Options, directory: &Path) -> anyhow::Result<HolderReport> {
     std::thread::scope(|scope| {
         let making = scope.spawn(|| make(options, &founding, frames));
         let loaded = holder::load(directory, options.credentials, options.reads, waiting);
-        let certificate_bytes = making.join().ok().context("the maker of the log panicked")?;
+        let certificate_bytes = making.join().ok().context("the log generator panicked")?;
         // Whoever failed first says why.
         loaded.and_then(|report| Ok(HolderReport { certificate_bytes: certificate_bytes?, ..report }))
     })

@@ -1,4 +1,4 @@
-//! The cluster under torment, and what every nemesis does with it.
+//! The cluster under test, and the operations on it that all nemeses share.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -50,7 +50,7 @@ pub(super) struct Cluster {
     pub(super) replaced: BTreeSet<NodeId>,
     /// Nodes that run the program of the next version.
     pub(super) upgraded: BTreeSet<NodeId>,
-    /// Sites that another fault of this round has.
+    /// Nodes that another fault of this round has.
     pub(super) taken: FaultedSites,
     /// The nodes' disks, if they can forget and fail.
     pub(super) disks: BTreeMap<NodeId, Disk>,
@@ -67,7 +67,7 @@ impl Cluster {
         &mut self.fixture.cluster
     }
 
-    /// Has a key made for somebody new, which every site must know from then on. What fails may have been done.
+    /// Has a key made for somebody new, which every node must know from then on. What fails may have been done.
     pub(super) async fn make_key(&self, number: u64) -> anyhow::Result<()> {
         if let Ok(keys) = self.fixture.cluster.enrol(&[numbered_holder("key", number)?]).await {
             self.oracle.made(keys);
@@ -219,7 +219,7 @@ impl Cluster {
         let (since, mut before) = (Instant::now(), BTreeMap::new());
         for node in self.taken.free() {
             let status =
-                self.status(node).await.with_context(|| format!("node {node} does not answer at its socket"))?;
+                self.status(node).await.with_context(|| format!("node {node} does not respond on its admin socket"))?;
             before.insert(node, status.shares_given);
         }
         self.until_more_than(before, since).await?;
@@ -249,7 +249,7 @@ impl Cluster {
                         let (confirmed, reasons) = (status.confirmed, status.reasons.join("; "));
                         last = format!("node {node}: confirmed {confirmed}, {given} shares given, {reasons}");
                     }
-                    None => last = format!("node {node} does not answer at its socket"),
+                    None => last = format!("node {node} does not respond on its admin socket"),
                 }
             }
             if serving.len() == before.len() {

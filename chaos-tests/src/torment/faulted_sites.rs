@@ -1,11 +1,10 @@
-//! The sites of a cluster, those of them that another fault of the round has, and how many more may be away beside
-//! these.
+//! The nodes that another fault of the round affects, and the number of further nodes that may go down.
 
 use std::collections::BTreeSet;
 
 use warifu_protocol::NodeId;
 
-/// Sites that another fault of this round has: nobody else touches them, waits for them, or counts on them.
+/// Nodes that another fault of this round has: nobody else touches them, waits for them, or counts on them.
 #[derive(Debug)]
 pub(super) struct FaultedSites {
     nodes: Vec<NodeId>,
@@ -48,7 +47,7 @@ impl FaultedSites {
         (self.nodes.len() - self.threshold).saturating_sub(self.taken.len())
     }
 
-    /// How many more sites a signature takes than are left.
+    /// How many more nodes a signature takes than are left.
     pub(super) const fn missing(&self, left: usize) -> usize {
         self.threshold.saturating_sub(left)
     }

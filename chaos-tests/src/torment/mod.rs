@@ -1,5 +1,5 @@
-//! `torment`: the real daemons as processes behind [proxies](crate::proxy), tormented in combination while
-//! prescriptions keep coming; afterwards every disk is read and the promises are checked across all of them.
+//! `torment`: the real daemons run as processes behind [proxies](crate::proxy), under combined faults and signing load.
+//! Afterwards every disk is read and the invariants are checked across all of them.
 
 mod checker;
 mod cluster;

@@ -1,4 +1,4 @@
-//! A network namespace for each site, with an address of its own on a bridge of this machine (Linux, root, `ip` of
+//! A network namespace for each node, with an address of its own on a bridge of this machine (Linux, root, `ip` of
 //! iproute2).
 
 use std::collections::BTreeMap;
@@ -12,7 +12,7 @@ use warifu_protocol::NodeId;
 
 /// Networks that are tried: those of RFC 2544, which measurements have to themselves.
 const NETWORKS: [(u8, u8); 2] = [(198, 18), (198, 19)];
-/// The last number of this machine's own address in the network; sites have their own numbers.
+/// The last number of this machine's own address in the network; nodes have their own numbers.
 const OWN: u8 = 254;
 /// What everything that is made is called begins with.
 const NAMESPACE: &str = "warifu-";
@@ -121,7 +121,11 @@ fn free_network(process: u32) -> anyhow::Result<[u8; 3]> {
 fn ip(arguments: &[&str]) -> anyhow::Result<String> {
     let output = Command::new("ip").args(arguments).output().context("--netns needs the program `ip` of iproute2")?;
     let (words, said) = (arguments.join(" "), String::from_utf8_lossy(&output.stderr));
-    ensure!(output.status.success(), "--netns needs root and network namespaces; `ip {words}` says: {}", said.trim());
+    ensure!(
+        output.status.success(),
+        "--netns needs root and network namespaces; `ip {words}` reports: {}",
+        said.trim()
+    );
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 

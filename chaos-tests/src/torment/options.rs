@@ -7,48 +7,48 @@ use clap::Parser;
 use super::nemesis::Nemesis;
 use crate::command::ClusterOptions;
 
-/// Torments a cluster of real processes while prescriptions are signed, and checks every promise across all disks
-/// afterwards.
+/// Inject faults into a cluster of real processes while prescriptions are signed, and then check every invariant across
+/// all disks.
 ///
-/// Five sites with threshold three and two coordinators, each a process, every call between them over a proxy of this
-/// program. Exit code 1 if a promise was broken, if a document was not signed while at most n - t sites were away, or
-/// if a time is beyond three times its goal: 1 s without a signature, 3 s for a write of the log, 5 s from a site's
-/// start to its first share. Goals are longer by as much as documents without faults are slower than 0.1 s.
+/// The cluster has five nodes with threshold three and two coordinators, as processes whose traffic passes through this
+/// program's proxies. The exit code is 1 if an invariant was violated, if a document was not signed while at most n - t
+/// nodes were down, or if a time exceeds three times its goal. The goals are 1 s without a signature, 3 s for a log
+/// write, and 5 s from a node's start to its first share. They scale up when documents take longer than 0.1 s without
+/// faults.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "torment", version)]
 #[command(
     after_help = "Examples:\n  torment --seed 7 --minutes 10 --html torment.html\n  torment --only leader-killed --only split --seconds 60 --json"
 )]
 pub struct Options {
-    /// Which faults, when, on whom. Default: drawn, and printed.
+    /// Seed for the faults, their timing and their targets. Default: random, and printed.
     #[arg(long)]
     pub seed: Option<u64>,
-    /// How long, in minutes: rounds are begun until then. At least one of each kind that is asked for is done in any
-    /// case.
+    /// Minutes during which new rounds start. Every selected kind of fault runs at least once.
     #[arg(long, conflicts_with = "seconds", value_parser = clap::value_parser!(u64).range(1..=600))]
     pub minutes: Option<u64>,
-    /// The same in seconds. Default 120.
+    /// The same duration in seconds. Default: 120.
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=36_000))]
     pub seconds: Option<u64>,
-    /// Only this kind of fault; may be given several times. Default: all.
+    /// Inject only this kind of fault. May be given more than once. Default: all kinds.
     #[arg(long, value_enum)]
     pub only: Vec<Nemesis>,
-    /// Documents a second, each at its own instant whether or not those before are signed.
+    /// Documents per second, sent on schedule without waiting for earlier ones.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=200))]
     pub rate: u32,
-    /// Seconds for which one fault is held; some hold it twice or half as long.
+    /// Seconds for which a fault lasts. Some kinds last twice or half as long.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u64).range(1..=60))]
     pub hold: u64,
-    /// Seconds without faults at the beginning, with which the rest is compared.
+    /// Seconds without faults at the start, as a baseline.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=120))]
     pub quiet: u64,
-    /// Gives each site an address of its own, in a network namespace of its own. Needs root and `ip`.
+    /// Run each node in its own network namespace, with its own address. Needs root and `ip`.
     #[arg(long)]
     pub netns: bool,
-    /// Writes the report with a time-line to this file, as HTML.
+    /// Write the report, with a timeline, to this HTML file.
     #[arg(long)]
     pub html: Option<PathBuf>,
-    /// Keeps the cluster's directory, with all disks and logs.
+    /// Keep the cluster's directory, with all disks and logs.
     #[arg(long)]
     pub keep: bool,
     /// Program, directory and output.

@@ -1,4 +1,4 @@
-//! What clients were told: kept apart from the cluster, and held against its disks afterwards.
+//! The responses that clients received, recorded outside the cluster and later compared with its disks.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Which nemesis comes when, and with what: drawn from the seed, each kind once before any comes again.
+//! The schedule of nemeses, derived from the seed. Each kind runs once before any kind repeats.
 
 use std::time::{Duration, Instant};
 
@@ -7,13 +7,13 @@ use crate::simulate::SeedTree;
 
 /// Of a thousand rounds of kinds that bear it, so many have untidy lines as well.
 const LINK_FAULTS_PERMILLE: u32 = 400;
-/// Of a thousand rounds, so many have a second fault at another site.
+/// Of a thousand rounds, so many have a second fault at another node.
 const SECOND_PERMILLE: u32 = 400;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Planned {
     pub(crate) nemesis: Nemesis,
-    /// What is wrong at another site meanwhile.
+    /// What is wrong at another node meanwhile.
     pub(crate) second: Option<Nemesis>,
     pub(crate) untidy: bool,
 }

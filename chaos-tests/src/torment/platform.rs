@@ -72,7 +72,7 @@ impl Platform {
         Ok(unsigned)
     }
 
-    /// Has a fresh document signed under a number of the session: the sets of sites that a coordinator asked, or why it
+    /// Has a fresh document signed under a number of the session: the sets of nodes that a coordinator asked, or why it
     /// is not signed. A coordinator's no is final, and so is its silence beyond its deadline; only one that is gone is
     /// passed over.
     pub(super) async fn sign(&self, session: &OpenSession, seq: u32) -> Result<u32, NotSigned> {

@@ -1,4 +1,4 @@
-//! What happened.
+//! The report of `torment`.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
@@ -14,9 +14,9 @@ use crate::open_loop::Phase;
 use crate::plot::{Plot, escaped, page};
 use crate::proxy::Injected;
 
-/// Longest time without a signature while at most n - t sites are away.
+/// Longest time without a signature while at most n - t nodes are away.
 const SIGNING_GAP_GOAL: Duration = Duration::from_secs(1);
-/// Longest time that one write of the log takes while at most n - t sites are away.
+/// Longest time that one write of the log takes while at most n - t nodes are away.
 const WRITE_GOAL: Duration = Duration::from_secs(3);
 /// Longest time from a node's start to its first signature share.
 const RECOVERY_GOAL: Duration = Duration::from_secs(5);
@@ -32,12 +32,12 @@ const SLOWNESS_MAX: f64 = 3.0;
 pub(super) const SLICE: Duration = Duration::from_secs(1);
 const FAILURES_SHOWN: usize = 10;
 
-/// One round: one kind of fault, and what was wrong elsewhere meanwhile, until all sites serve again.
+/// One round: one kind of fault, and what was wrong elsewhere meanwhile, until all nodes serve again.
 #[derive(Debug, Clone, Serialize)]
 pub struct Round {
     pub title: String,
     pub nemesis: Nemesis,
-    /// What was wrong at another site, from before until after.
+    /// What was wrong at another node, from before until after.
     pub second: Option<Nemesis>,
     pub untidy: bool,
     pub away: Away,
@@ -46,7 +46,7 @@ pub struct Round {
     pub second_times: Option<u32>,
     /// When it began and ended, in seconds from the first document.
     pub from: f64,
-    /// When all sites served again.
+    /// When all nodes served again.
     pub until: f64,
     /// Documents that came meanwhile.
     pub signing: Phase,
@@ -63,7 +63,7 @@ pub struct Round {
     /// start. It has no goal: connections are tried again after pauses, and an empty store has its shares repaired
     /// first.
     pub healed: Option<f64>,
-    /// Documents signed while fewer than t sites were there.
+    /// Documents signed while fewer than t nodes were there.
     pub signed_in_the_dark: usize,
     /// What the proxies did.
     pub datagrams: Injected,
@@ -71,7 +71,7 @@ pub struct Round {
     pub notes: Vec<String>,
 }
 
-/// A document that was not signed although enough sites were there.
+/// A document that was not signed although enough nodes were there.
 #[derive(Debug, Clone, Serialize)]
 pub struct Failure {
     /// When it came, in seconds from the first.
@@ -104,7 +104,7 @@ pub struct Report {
     pub signing: Phase,
     /// Writes of the log from the first to the last.
     pub writes: Spread,
-    /// Documents that were not signed although enough sites were there.
+    /// Documents that were not signed although enough nodes were there.
     pub failures: Vec<Failure>,
     /// What ended the run early.
     pub stuck: Option<String>,
@@ -119,7 +119,7 @@ pub struct Report {
     pub seconds: f64,
     /// Where the disks are, if they were kept.
     pub kept: Option<String>,
-    /// The network namespaces of the sites, if they have any.
+    /// The network namespaces of the nodes, if they have any.
     pub namespaces: Vec<String>,
     #[serde(skip)]
     pub over_time: Vec<Spread>,
@@ -196,7 +196,7 @@ fn not_done(rounds: &[Round]) -> BTreeMap<Nemesis, String> {
 fn invariants(checked: &[Checked]) -> String {
     let held = checked.iter().filter(|checked| checked.looked_at > 0 && checked.violations.is_empty()).count();
     let looked_at: u64 = checked.iter().map(|checked| checked.looked_at).sum();
-    format!("invariants checked in all: {}, of which {held} hold; {looked_at} things looked at", checked.len())
+    format!("invariants checked: {}, of which {held} hold; {looked_at} items examined", checked.len())
 }
 
 fn times_missed(rounds: &[Round], slowness: f64) -> Vec<String> {
@@ -261,7 +261,7 @@ impl fmt::Display for Report {
             self.program, self.seed, self.threshold, self.nodes, self.rate, self.seconds
         )?;
         if !self.namespaces.is_empty() {
-            writeln!(f, "  each site at an address of its own, in a network namespace of its own")?;
+            writeln!(f, "  each node in its own network namespace, with its own address")?;
         }
         write_load_averages(f, &self.load_average)?;
         writeln!(f, "  without faults: {}; longest gap {:.2} s", self.quiet, self.quiet_gap)?;
@@ -270,7 +270,7 @@ impl fmt::Display for Report {
         for round in &self.rounds {
             write_row(f, round.cells())?;
             if let signed @ 1.. = round.signed_in_the_dark {
-                writeln!(f, "    BROKEN: {signed} documents signed while fewer than t sites were there")?;
+                writeln!(f, "    BROKEN: {signed} documents signed while fewer than t nodes were up")?;
             }
         }
         // Disks are read once, when they have been through all rounds.
@@ -289,7 +289,7 @@ impl fmt::Display for Report {
         for missed in &self.times_missed {
             writeln!(
                 f,
-                "  LATE, beyond {GOAL_TIMES_MAX} times the goal, which is {:.1} times as long here: {missed}",
+                "  LATE, beyond {GOAL_TIMES_MAX} times the goal, which is scaled by {:.1} on this machine: {missed}",
                 self.slowness
             )?;
         }
@@ -299,9 +299,9 @@ impl fmt::Display for Report {
         if let Some(kept) = &self.kept {
             writeln!(f, "  disks and logs: {kept}")?;
         }
-        let pass = "PASS: every promise was kept, and every document signed while at most n - t sites were away";
+        let pass = "PASS: every invariant held, and every document was signed while at most n - t nodes were down";
         writeln!(f, "  {}", if self.passes() { pass } else { "FAIL" })?;
-        write!(f, "  the same plan again: {}", self.again)
+        write!(f, "  to repeat this plan: {}", self.again)
     }
 }
 
@@ -383,7 +383,7 @@ mod tests {
             let report = report.judged();
             assert!(!report.passes(), "{place}");
             assert_eq!(report.keeps_promises(), place >= 6, "{place}");
-            assert!(report.to_string().contains("again: torment --seed 7 (commit abc)"));
+            assert!(report.to_string().contains("to repeat this plan: torment --seed 7 (commit abc)"));
         }
         let mut idle = Report { has_goals: false, ..report() };
         assert!(idle.passes());
@@ -447,6 +447,6 @@ mod tests {
             html.contains("<svg") && html.contains("killed + disk-slow + untidy</text>") && html.contains("nodes 1, 2"),
             "{html}"
         );
-        assert!(html.contains("<p>invariants checked in all: 1, of which 1 hold; 30 things looked at</p>"), "{html}");
+        assert!(html.contains("<p>invariants checked: 1, of which 1 hold; 30 items examined</p>"), "{html}");
     }
 }

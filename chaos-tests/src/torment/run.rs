@@ -1,4 +1,4 @@
-//! The run.
+//! The steps of `torment`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -39,7 +39,7 @@ use crate::simulate::SeedTree;
 
 /// Between rounds, and after the last: what was on its way is over.
 const SETTLE: Duration = Duration::from_secs(2);
-/// Time for all sites to come to one entry once nothing happens any more.
+/// Time for all nodes to come to one entry once nothing happens any more.
 const LEVEL_DEADLINE: Duration = Duration::from_secs(60);
 /// Time for the last refresh: an attempt that a fault has stopped, the pause after failed ones, and its own.
 const REFRESH_DEADLINE: Duration = Duration::from_secs(180);
@@ -82,7 +82,7 @@ pub(crate) struct Course<'a> {
     pub(crate) quiet: Duration,
     /// How long one fault is held.
     pub(crate) hold: Duration,
-    /// Time for all sites to come to one entry, and all clients to know what became of their writes, once nothing
+    /// Time for all nodes to come to one entry, and all clients to know what became of their writes, once nothing
     /// happens any more.
     pub(crate) heal: Duration,
     /// Whether the next fault comes before the last one on the lines has healed: then nobody promises that documents
@@ -201,7 +201,7 @@ impl Course<'_> {
         }
         sleep(SETTLE).await;
         let ended = Instant::now();
-        progress.tell("the end of the load")?;
+        progress.tell("stopping the load")?;
         if signing.is_spent() {
             stuck.get_or_insert_with(|| NUMBERS_SPENT.to_owned());
         }
@@ -213,7 +213,7 @@ impl Course<'_> {
         let all_know = writers.finish(self.heal).await?;
         if !all_know {
             stuck.get_or_insert_with(|| {
-                format!("a client was not told what became of its write within {:?} without faults", self.heal)
+                format!("a client did not learn the result of its write within {:?} without faults", self.heal)
             });
         }
         if stuck.is_none()
@@ -274,7 +274,7 @@ fn watched_disks(
     let shim = match Shim::build(directory) {
         Ok(shim) => shim,
         Err(error) => {
-            progress.tell(&format!("disks neither forget nor fail: {error:#}"))?;
+            progress.tell(&format!("disk faults are disabled: {error:#}"))?;
             return Ok(BTreeMap::new());
         }
     };
@@ -322,7 +322,7 @@ async fn round(cluster: &mut Cluster, number: u64, planned: Planned, progress: P
     if !cluster.is_restless
         && let Err(error) = cluster.refresh_rsa_key().await
     {
-        progress.tell(&format!("this round may meet no refresh: {error:#}"))?;
+        progress.tell(&format!("this round may not overlap a refresh: {error:#}"))?;
     }
     let (from, before) = (Instant::now(), cluster.mesh.link_faults().injected());
     if planned.untidy {
@@ -345,7 +345,7 @@ async fn with_session(fixture: &Fixture, name: &str, signatures: u32) -> anyhow:
     Ok((holder, session))
 }
 
-/// Has the RSA key refreshed once more. That needs right shares at t sites and every site's confirmation, so it shows
+/// Has the RSA key refreshed once more. That needs right shares at t nodes and every node's confirmation, so it shows
 /// that the refreshes which faults have met left the key whole.
 async fn until_refreshed(cluster: &Cluster, progress: Progress) -> anyhow::Result<()> {
     let bulk = cluster.fixture.bulk(progress, 1, REFRESH_DEADLINE);
@@ -358,10 +358,10 @@ async fn until_refreshed(cluster: &Cluster, progress: Progress) -> anyhow::Resul
     }
     bulk.until_refreshed(&epochs, cluster.taken.all().len()).await?;
     let Epoch(epoch) = bulk.epochs().await?.remove(&cluster.fixture.credential()).context("the RSA key is gone")?;
-    progress.tell(&format!("the RSA key has new shares at all sites, of epoch {epoch}"))
+    progress.tell(&format!("the RSA key has new shares at all nodes, of epoch {epoch}"))
 }
 
-/// Waits until every site has applied everything that any has, so that their disks can be compared.
+/// Waits until every node has applied everything that any has, so that their disks can be compared.
 async fn until_level(cluster: &mut Cluster, deadline: Duration) -> anyhow::Result<()> {
     let end = Instant::now() + deadline;
     loop {
@@ -376,7 +376,8 @@ async fn until_level(cluster: &mut Cluster, deadline: Duration) -> anyhow::Resul
         }
         ensure!(
             Instant::now() < end,
-            "the sites do not come to one entry: applied and last of each that answers are {places:?}"
+            "the nodes do not converge on one entry; the applied and last indices of those that respond are \
+             {places:?}"
         );
         sleep(POLL).await;
     }

@@ -157,7 +157,7 @@ async fn end(
     };
     oracle.stopped(report);
     if platform.sign(&session, SIGNATURES).await.is_ok() {
-        oracle.broken(format!("session {} signed after its end was acknowledged", session.session()));
+        oracle.broken(format!("session {} signed after its closing was acknowledged", session.session()));
     }
     Ok(())
 }
@@ -201,7 +201,7 @@ impl Patience {
     async fn wait(&mut self, error: &(impl std::fmt::Display + ?Sized)) -> anyhow::Result<()> {
         if *self.stopped.borrow() {
             let since = *self.stopped_at.get_or_insert_with(Instant::now);
-            anyhow::ensure!(since.elapsed() < LAST_DEADLINE, "after {LAST_DEADLINE:?} without torment: {error}");
+            anyhow::ensure!(since.elapsed() < LAST_DEADLINE, "after {LAST_DEADLINE:?} without faults: {error}");
         }
         sleep(RETRY).await;
         Ok(())

@@ -1,5 +1,5 @@
-//! Clients that write into the log: each has an order of its own logged, at one node after the other until one says
-//! what became of it. What they know at the end is held against the disks.
+//! Clients that write to the log. Each submits its own order to one node after another until one returns the result.
+//! Their final knowledge is compared with the disks.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,4 @@
-//! What happens in the trial cluster: everything that can, so that every kind of entry, and of order, is applied in its
-//! log.
+//! The history of the trial cluster, in which every kind of entry and order is applied.
 
 use anyhow::{Context as _, bail};
 use aws_lc_rs::encoding::{AsDer as _, PublicKeyX509Der};

@@ -1,4 +1,4 @@
-//! Everything that takes bytes from outside a process, fed with anything.
+//! Fuzz tests of everything that reads bytes from outside a process.
 //!
 //! Each target says whether it took its input; it must never panic, and what it takes must mean the same when it is
 //! written and read again. Every run replays the inputs that are kept under `__fuzz__` and draws some at random.

@@ -1,4 +1,4 @@
-//! What differs a little from a valid input: nearer to the edges of a decoder than anything drawn at random.
+//! Small mutations of valid inputs, which reach a decoder's edge cases better than random bytes.
 
 use rand_chacha::ChaCha20Rng;
 use rand_core::{RngCore as _, SeedableRng as _};

@@ -1,4 +1,4 @@
-//! At least one input for each target that it takes.
+//! At least one valid input for each target.
 
 use std::collections::{BTreeMap, BTreeSet};
 

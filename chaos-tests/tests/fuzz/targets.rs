@@ -1,4 +1,4 @@
-//! What is fed. Each says whether it took the input.
+//! The fuzz targets. Each returns whether it accepted the input.
 
 use std::fmt::Debug;
 

@@ -1,4 +1,4 @@
-//! What a unit says, and how a daemon is put under it without a service manager.
+//! Parsing of systemd units, and running a daemon under a unit's restrictions without a service manager.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;

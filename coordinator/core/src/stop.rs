@@ -13,7 +13,7 @@ use warifu_protocol::{
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct StopRules {
     pub cluster: ClusterId,
-    /// Its sites.
+    /// Its nodes.
     pub nodes: Vec<NodeEntry>,
     /// n, t and f.
     pub quorum: ReceiptQuorum,

@@ -1,4 +1,4 @@
-//! An RSA key: sites without commitments, and a false part that only proofs can tell from a right one.
+//! RSA signing: nodes without commitments, and an invalid partial signature that only proofs can identify.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

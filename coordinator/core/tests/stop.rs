@@ -1,4 +1,4 @@
-//! Which receipts count, and when a stop is draining and done.
+//! Validation of receipts, and the states of a stop.
 
 #![expect(clippy::unwrap_used, reason = "a failed step is a failed test")]
 

@@ -113,7 +113,9 @@ pub(super) async fn object_version(
         },
         "terminal" => ObjectRef::Terminal(parse_id(&id)?),
         _ => {
-            return Err(malformed("the kind of object must be `credential`, `facility`, `terminal` or `cluster`").into());
+            return Err(
+                malformed("the kind of object must be `credential`, `facility`, `terminal` or `cluster`").into()
+            );
         }
     };
     let version = match read(&app, Read::ObjectVersion(object)).await? {

@@ -37,7 +37,7 @@ impl Nodes {
             return Ok(());
         }
         if known.state.is_none() {
-            // Another call may have been quicker, with the same dealing or another; the sites judge the packets by what
+            // Another call may have been quicker, with the same dealing or another; the nodes judge the packets by what
             // the log has.
             self.log_once(Command::KeyDealt(DealtKey { order, credential, dealing })).await?;
         }

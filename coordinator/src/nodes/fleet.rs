@@ -59,7 +59,7 @@ pub(crate) struct Nodes {
     pub(crate) rsa_turns: Semaphore,
     /// The active CRLs, once enough nodes have agreed on them.
     pub(super) crls: Mutex<Option<Vec<CrlView>>>,
-    /// RSA keys by the number of sites that have their shares, once enough nodes have agreed on them.
+    /// RSA keys by the number of nodes that have their shares, once enough nodes have agreed on them.
     pub(crate) rsa_keys: Mutex<Option<BTreeMap<u8, u64>>>,
     /// Tells that a CRL was brought in here.
     pub(crate) crls_brought: Notify,

@@ -1,4 +1,4 @@
-//! Sites that are not there, for tests of the shell.
+//! Nodes that are not there, for tests of the shell.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +22,7 @@ pub(crate) enum Away {
 }
 
 impl Away {
-    /// A coordinator's view of so many such sites.
+    /// A coordinator's view of so many such nodes.
     pub(crate) fn sites(self, count: u8) -> Arc<Nodes> {
         let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
         Nodes::start(cluster(count), name("coordinator-1"), Arc::new(self), Arc::new(Metrics::new()), &stop, &tasks)
@@ -46,7 +46,7 @@ impl CallNode for Away {
     fn follow(&self, _: &ClusterRecord) {}
 }
 
-/// Sites 1 to `count`, of which two sign.
+/// Nodes 1 to `count`, of which two sign.
 pub(super) fn cluster(count: u8) -> ClusterRecord {
     let nodes = (1..=count).map(node_entry).collect();
     ClusterRecord { nodes, threshold: Threshold(2), liars: 0, ..cluster_record(ClusterId::new([1; 32])) }

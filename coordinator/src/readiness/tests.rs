@@ -203,7 +203,7 @@ fn signing_ends_when_fewer_than_the_threshold_would_give_a_share_and_each_absent
 fn each_suite_goes_by_the_sites_that_hold_its_keys() {
     const OLD: &[u8] = &[1, 2, 3];
     type Case = (&'static [&'static [u8]], &'static [&'static [u8]], &'static [u8]);
-    // The holders of RSA and of Ed25519 keys, and the sites that are down.
+    // The holders of RSA and of Ed25519 keys, and the nodes that are down.
     let table: [(Case, _, _); 8] = [
         ((&[OLD], &[ALL], &[]), [Some(0), Some(2)], (0, 0, 0)),
         ((&[OLD], &[ALL], &[4, 5]), [Some(0), Some(0)], (0, 0, 0)),

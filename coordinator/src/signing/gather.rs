@@ -144,7 +144,7 @@ mod tests {
         let credential = CredentialId::new([1; 16]);
         let job = Job::key_test(credential, b"a line".to_vec(), Epoch(1), Arc::new(key));
         // With so many turns free: how many signatures never had one, when the last was given up, and how many were
-        // asked of no site.
+        // asked of no node.
         let with_turns = async |away: Away, free: usize, jobs: u64| {
             let (nodes, started) = (away.sites(3), Instant::now());
             nodes.rsa_turns.forget_permits(nodes.rsa_turns.available_permits() - free);

@@ -1,4 +1,4 @@
-//! Bad calls, unknown and hasty callers, and callers of a coordinator that stops.
+//! Bad requests, unknown and rate-limited clients, and clients of a coordinator that shuts down.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

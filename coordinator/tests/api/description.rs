@@ -1,4 +1,4 @@
-//! The description at `/openapi.json` is of what is really taken and given.
+//! The description at `/openapi.json` matches the actual requests and responses.
 
 use serde::Serialize;
 use serde_json::{Value, json};

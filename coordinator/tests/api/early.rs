@@ -1,4 +1,4 @@
-//! Answers that are there before the body is, to callers that send all of it before they read.
+//! Early responses to clients that send the whole body before they read.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Which credentials a platform finds.
+//! The credentials that a platform can find.
 
 use rcgen::{CertificateParams, DistinguishedName, DnType, Issuer, KeyPair, PKCS_ECDSA_P384_SHA384};
 use warifu_api::{CardShown, HolderCredential};

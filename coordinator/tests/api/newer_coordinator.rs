@@ -1,4 +1,4 @@
-//! Today's client against a coordinator that says more than it knows.
+//! The current client against a newer coordinator, whose responses have unknown fields and values.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

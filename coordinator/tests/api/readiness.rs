@@ -1,4 +1,4 @@
-//! What is said of the cluster is what a document and a login would meet.
+//! The reported readiness matches the actual results of signing and logging in.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! Signing while sites lie, are away or change.
+//! Signing while nodes are Byzantine, down or being replaced.
 
 use std::time::{Duration, Instant};
 

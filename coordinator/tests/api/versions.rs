@@ -1,4 +1,4 @@
-//! Answers to callers of each version of the interface.
+//! Responses to clients of each interface version.
 
 use serde_json::Value;
 use warifu_api::{API_VERSION, API_VERSION_HEADER, paths};

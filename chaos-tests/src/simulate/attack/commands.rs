@@ -1,4 +1,4 @@
-//! What the adversary brings into the log.
+//! Commands that the adversary submits to the log.
 
 use warifu_protocol::wire::OrderCall;
 use warifu_protocol::{Command, CredentialId, LogEntry, NodeId, OrderCommand, OrderId};

@@ -1,5 +1,5 @@
-//! What the adversary does: it has a coordinator that lies, the keys of stolen terminals and of sessions at them, cards
-//! that were taken or lost, whatever went over the network, and the network between sites for a while.
+//! The adversary. It has a Byzantine coordinator, the keys of stolen terminals and their sessions, stolen or lost
+//! cards, all network traffic, and temporary control of the network between nodes.
 
 mod commands;
 mod shares;
@@ -17,11 +17,11 @@ use super::world::World;
 
 pub(super) use stops::Insistence;
 
-/// Of one site: nonces that it still knows are worth more than many.
+/// Of one node: nonces that it still knows are worth more than many.
 const HOARD_MAX: usize = 24;
 /// With fewer good ones, more are asked for.
 const HOARD_LEAST: usize = 4;
-/// Hoarded commitments are used for so long, mostly; afterwards the site should know nothing of them.
+/// Hoarded commitments are used for so long, mostly; afterwards the node should know nothing of them.
 const FRESH_MILLIS: u64 = 25_000;
 /// Answers to other coordinators, of a thousand, of which the lying one gets to know a commitment.
 const OVERHEARD: u32 = 10;
@@ -79,12 +79,12 @@ impl Adversary {
         self.forged.insert(digest(command));
     }
 
-    /// Has corrupt sites sign that the state at a position was this one.
+    /// Has corrupt nodes sign that the state at a position was this one.
     pub(super) fn note_forged_mark(&mut self, index: u64, mark: Sha256) {
         self.forged_marks.insert(index, mark);
     }
 
-    /// What corrupt sites say of a position.
+    /// What corrupt nodes say of a position.
     pub(super) fn forged_mark(&self, index: u64) -> Option<Sha256> {
         self.forged_marks.get(&index).copied()
     }
@@ -107,7 +107,7 @@ pub(super) fn digest(command: &Command) -> [u8; 32] {
 }
 
 impl Coordinator {
-    /// Whether it has few commitments of a site that are still good.
+    /// Whether it has few commitments of a node that are still good.
     fn is_short_of(&self, site: NodeId, now: u64) -> bool {
         self.hoard
             .get(&site)
@@ -131,7 +131,7 @@ impl World {
         }
     }
 
-    /// Keeps what a site has offered to another coordinator, to use it as if it had been offered to the lying one.
+    /// Keeps what a node has offered to another coordinator, to use it as if it had been offered to the lying one.
     pub(super) fn overhear(&mut self, asked: usize, site: NodeId, commitments: &[FreshCommitments]) {
         let Some(liar) = self.liar().filter(|liar| *liar != asked) else { return };
         if let Some(one) = commitments.first()
@@ -145,7 +145,7 @@ impl World {
 
     /// Asks for commitments beside those that signatures take.
     fn gather_commitments(&mut self, liar: usize) {
-        // Sites that were removed run on for a while, and know nonces.
+        // Nodes that were removed run on for a while, and know nonces.
         let sites: Vec<NodeId> = self.reached.keys().chain(&self.gone).copied().collect();
         let Some(site) = self.adversary.dice.pick(&sites).copied() else { return };
         let now = self.now;

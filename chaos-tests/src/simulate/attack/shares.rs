@@ -1,4 +1,4 @@
-//! What a lying coordinator asks sites to sign.
+//! Signing requests of a Byzantine coordinator.
 
 use warifu_core::registry::{CredentialRecord, Registry as _};
 use warifu_protocol::wire::{CredentialState, SignCall, SignItem, SignWork, SignerCommitments};
@@ -16,9 +16,9 @@ use crate::simulate::world::World;
 
 /// Nobody waits longer for what it should not have asked for.
 pub(super) const DEADLINE: u64 = 3_000;
-/// Signer sets that a removed site may be in, of a thousand.
+/// Signer sets that a removed node may be in, of a thousand.
 const SIGNERS_REMOVED: u32 = 200;
-/// Requests under stolen sessions, of a thousand, that need not be under one that was stopped: sites sign them, and
+/// Requests under stolen sessions, of a thousand, that need not be under one that was stopped: nodes sign them, and
 /// rightly.
 const STILL_OPEN: u32 = 150;
 /// Requests for the proof of a part instead of the part, of a thousand that an RSA key would sign.
@@ -33,7 +33,7 @@ impl World {
         self.call(Party::Coordinator(liar), site, request, DEADLINE, Then::Hoard(site));
     }
 
-    /// Asks one site for one thing that must not be given, or that it gives only once.
+    /// Asks one node for one thing that must not be given, or that it gives only once.
     pub(super) fn attack_site(&mut self, liar: usize) {
         let last = self.workload.seen.len().saturating_sub(12);
         let recent: Vec<_> = self.workload.seen.get(last..).unwrap_or_default().to_vec();
@@ -74,7 +74,7 @@ impl World {
             7 => drop(signers.pop()),
             8 => signers.extend(signers.first().cloned()),
             9 => signers.reverse(),
-            // Without the site that is asked.
+            // Without the node that is asked.
             10 => signers.retain(|signer| signer.node != target),
             // Another epoch.
             11 => epoch = Epoch(record.epoch.0.saturating_sub(1)),
@@ -110,7 +110,7 @@ impl World {
         self.ask_wrongly(liar, target, items);
     }
 
-    /// Asks t sites for a document under a session that should sign no more, or now and then under one that was stolen
+    /// Asks t nodes for a document under a session that should sign no more, or now and then under one that was stolen
     /// and still may.
     pub(super) fn attack_what_is_stopped(&mut self, liar: usize) {
         let stolen: Vec<Stolen> = self.adversary.stolen.iter().cloned().collect();
@@ -134,7 +134,7 @@ impl World {
         SignedRequest { signature: sign(&key, &request.message()), request }
     }
 
-    /// Asks a whole set of t sites for a document. Says whether there was anybody to ask.
+    /// Asks a whole set of t nodes for a document. Says whether there was anybody to ask.
     pub(super) fn ask_all(&mut self, liar: usize, credential: CredentialId, request: &SignedRequest) -> bool {
         let Some(record) = self.truth().credential(credential).ok().flatten() else { return false };
         let Some(certificate) = record.certificate.as_ref().map(|certificate| certificate.hash) else { return false };
@@ -182,7 +182,7 @@ impl World {
             || state_of(truth, stolen.credential) != Some(CredentialState::Active)
     }
 
-    /// Commitments of t sites that hold a share, as the coordinator was given them; `uses_up` takes them out of the
+    /// Commitments of t nodes that hold a share, as the coordinator was given them; `uses_up` takes them out of the
     /// hoard.
     fn pick_signers(&mut self, liar: usize, record: &CredentialRecord, uses_up: bool) -> Vec<SignerCommitments> {
         let (threshold, now) = (usize::from(self.plan.threshold), self.now);

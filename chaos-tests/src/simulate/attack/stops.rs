@@ -1,4 +1,4 @@
-//! What the adversary does about a stop: it sees one on the network before any site does.
+//! The adversary's reaction to a stop, which it sees on the network before any node does.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +23,7 @@ pub(in crate::simulate) struct Insistence {
     left: u32,
 }
 
-/// Sites that hear of nothing but what the adversary tells them, and those that are its own.
+/// Nodes that hear of nothing but what the adversary tells them, and those that are its own.
 #[derive(Clone, Debug)]
 pub(super) struct Ambush {
     pub(super) sites: BTreeSet<NodeId>,
@@ -60,7 +60,7 @@ impl World {
         }
     }
 
-    /// Cuts honest sites off from everybody but the lying coordinator: with the corrupt ones they are t.
+    /// Cuts honest nodes off from everybody but the lying coordinator: with the corrupt ones they are t.
     fn lay_ambush(&mut self, liar: usize) {
         let until = self.now + self.adversary.dice.within(AMBUSH_MILLIS);
         let (corrupt, mut honest): (Vec<NodeId>, Vec<NodeId>) =

@@ -255,7 +255,7 @@ impl World {
         }
     }
 
-    /// What every answer on the signing path says of a site, beside the answer.
+    /// What every answer on the signing path says of a node, beside the answer.
     fn sign_replied(&mut self, number: usize, node: NodeId, (wanted, asked): (usize, u64), reply: Option<Reply>) {
         let (clock, now) = (self.coordinator_clock(), self.now);
         if let Some(Reply::Sign(SignReply { commitments, .. })) = &reply {

@@ -1,4 +1,4 @@
-//! Orders and stops on their way from a client to the sites.
+//! Orders and stops on their way from a client to the nodes.
 
 use std::sync::Arc;
 
@@ -44,7 +44,7 @@ impl World {
         self.call(Party::Coordinator(number), node, request, deadline, Then::Order { errand, tried: tried + 1 });
     }
 
-    /// A client stops something: at every site directly and through the log at the same time.
+    /// A client stops something: at every node directly and through the log at the same time.
     pub(in crate::simulate) fn stop(&mut self, number: usize, errand: u64, stop: StopCommand) {
         let cluster = Arc::clone(self.log.cluster());
         let until = self.now + STOP_PURSUED_FOR;
@@ -65,7 +65,7 @@ impl World {
         self.pursue_stops(number);
     }
 
-    /// Sends stops to the sites that do not obey yet.
+    /// Sends stops to the nodes that do not obey yet.
     pub(super) fn pursue_stops(&mut self, number: usize) {
         let now = self.now;
         let Some(coordinator) = self.coordinators.get_mut(number) else { return };
@@ -104,7 +104,7 @@ impl World {
         }
         for fact in told {
             self.counters.stops += 1;
-            // More liars than f can talk a coordinator into a stop that no honest site heard of.
+            // More liars than f can talk a coordinator into a stop that no honest node heard of.
             if let Fact::StopAcknowledged { stop, object, kind, .. } = &fact
                 && self.suspects.len() <= usize::from(self.plan.liars)
             {

@@ -1,4 +1,4 @@
-//! One signature: a view of the credential that enough sites agree on, signer sets until one has signed, and the answer
+//! One signature: a view of the credential that enough nodes agree on, signer sets until one has signed, and the answer
 //! to the client.
 
 use std::collections::BTreeSet;
@@ -197,7 +197,7 @@ impl World {
         }
     }
 
-    /// Asks every site for its view of a credential.
+    /// Asks every node for its view of a credential.
     fn read_view(&mut self, number: usize, job: u64) {
         let nodes: BTreeSet<NodeId> = self.log.cluster().node_ids().into_iter().collect();
         let Some(coordinator) = self.coordinators.get_mut(number) else { return };
@@ -214,7 +214,7 @@ impl World {
         }
     }
 
-    /// A reading counts when f+1 sites agree on it; of several, the newest.
+    /// A reading counts when f+1 nodes agree on it; of several, the newest.
     pub(super) fn view_answered(
         &mut self,
         number: usize,
@@ -267,7 +267,7 @@ impl World {
         }
     }
 
-    /// A certificate is about to come where there is none; no site would say that the view is old.
+    /// A certificate is about to come where there is none; no node would say that the view is old.
     fn forget_unfinished(&mut self, number: usize, credential: CredentialId) {
         if let Some(coordinator) = self.coordinators.get_mut(number)
             && coordinator.views.get(&credential).is_some_and(|cached| cached.view.certificate.is_none())

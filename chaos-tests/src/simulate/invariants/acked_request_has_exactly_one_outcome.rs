@@ -1,9 +1,9 @@
-//! The clients' oracle: what they asked for under each number of each session, what they were told of it, and what they
-//! do not know.
+//! The clients' oracle: the request under each sequence number of each session, its response, and the outcomes that are
+//! unknown.
 //!
 //! No signature is given out that no client asked for. A request that is repeated gets the signature of the same bytes,
 //! or of those with the certificate that the credential has by then. Of two documents under one number at most one is
-//! signed, as long as the two signer sets have an honest site on one store in common. Nobody is told that a number is
+//! signed, as long as the two signer sets have an honest node on one store in common. Nobody is told that a number is
 //! used by another document when there never was another. And each request whose outcome was unknown when faults ended
 //! has one once all is well.
 
@@ -22,7 +22,7 @@ pub(super) struct Promise {
     unknown: BTreeSet<AskedFor>,
     /// The same when faults ended.
     left: BTreeSet<AskedFor>,
-    /// What sites gave for a request.
+    /// What nodes gave for a request.
     given: BTreeMap<AskedFor, Given>,
 }
 
@@ -34,7 +34,7 @@ struct Given {
     certificates: BTreeSet<CertificateHash>,
 }
 
-/// Honest sites that gave a share, and on which store.
+/// Honest nodes that gave a share, and on which store.
 type Signers = BTreeSet<(NodeId, StoreId)>;
 
 /// What is known of one number.
@@ -42,7 +42,7 @@ type Signers = BTreeSet<(NodeId, StoreId)>;
 struct Number {
     /// What was asked for under it, and whether by a client.
     asked: BTreeMap<RequestHash, bool>,
-    /// What was given out under it, and the honest sites that signed.
+    /// What was given out under it, and the honest nodes that signed.
     signed: BTreeMap<RequestHash, (BTreeSet<Vec<u8>>, Signers)>,
 }
 
@@ -70,7 +70,8 @@ impl Invariant for Promise {
                 let asked = self.numbers.get(&(*session, *seq)).map_or(0, |number| number.asked.len());
                 if *is_number_used && asked <= 1 {
                     return Err(format!(
-                        "number {seq} of session {session} is said to be used, and nobody asked for another document under it"
+                        "number {seq} of session {session} is reported as used, but no other document was requested \
+                         under it"
                     ));
                 }
             }
@@ -110,7 +111,7 @@ impl Promise {
         let mut others = number.signed.iter().filter(|(other, _)| **other != hash);
         if let Some((site, _)) = others.find_map(|(_, (_, before))| before.intersection(&signers).next()) {
             return Err(format!(
-                "two documents are signed under number {seq} of session {session}, both by site {site}"
+                "two documents are signed under number {seq} of session {session}, both by node {site}"
             ));
         }
         let (messages, all) = number.signed.entry(hash).or_default();
@@ -150,7 +151,7 @@ mod tests {
         Fact::NotSigned { request: Some(request), reason: String::new(), is_number_used }
     }
 
-    /// The document of a site's share, and the share.
+    /// The document of a node's share, and the share.
     fn share(site: u8, digest: u8, store: u8) -> (AskedFor, Fact) {
         let request = Request { digest: DocumentDigest::new([digest; 32]), ..request().request };
         let asked = asked_for(&request);
@@ -208,8 +209,8 @@ mod tests {
             check(&[asked(first, true), asked(second, true), its_share, its_outcome, other_share, other_outcome])
         };
         assert!(both(share(1, 1, 1), share(1, 2, 1)).is_err());
-        assert_eq!(both(share(1, 1, 1), share(2, 2, 2)), Ok(()), "no site signed both");
-        assert_eq!(both(share(1, 1, 1), share(1, 2, 7)), Ok(()), "the site was replaced meanwhile");
+        assert_eq!(both(share(1, 1, 1), share(2, 2, 2)), Ok(()), "no node signed both");
+        assert_eq!(both(share(1, 1, 1), share(1, 2, 7)), Ok(()), "the node was replaced meanwhile");
         assert_eq!(both(share(SUSPECT, 1, 1), share(SUSPECT, 2, 1)), Ok(()), "a liar signs everything");
     }
 

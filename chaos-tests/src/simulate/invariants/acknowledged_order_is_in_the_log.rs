@@ -1,4 +1,4 @@
-//! What a client is told of an order is so: it stands in the log where the answer says, and the log took it.
+//! An acknowledged order is in the log at the index that the response names, and the log accepted it.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,8 @@ impl Invariant for Promise {
             }
             Fact::OrderAcknowledged { order, index } if self.taken.get(index) != Some(order) => {
                 return Err(format!(
-                    "a client was told that order {order} is entry {index}, which it is not, or was refused"
+                    "a client was told that order {order} is entry {index}, but that entry is different or was \
+                     refused"
                 ));
             }
             _ => {}

@@ -1,4 +1,4 @@
-//! Every site reaches the same state at the same entry (apply is deterministic).
+//! Every node reaches the same state at the same entry (apply is deterministic).
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,9 @@ impl Invariant for Promise {
                 self.roots.insert(*index, *root);
             }
             Fact::Applied { site, index, root } if self.roots.get(index) != Some(root) => {
-                return Err(format!("site {site} has another state than the log comes to at entry {index}"));
+                return Err(format!(
+                    "the state of node {site} at entry {index} differs from the state that the log produces"
+                ));
             }
             _ => {}
         }

@@ -1,4 +1,4 @@
-//! A share leaves a site only after its audit entry is on that site's disk: in Ed25519 the entry that names its nonce,
+//! A share leaves a node only after its audit entry is on that node's disk: in Ed25519 the entry that names its nonce,
 //! and in RSA, where the same part may be asked for again, one entry for each time that it leaves.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,7 +30,7 @@ impl Invariant for Promise {
                     Contribution::Part(_) | Contribution::Proof(_) => self.use_up(given),
                 };
                 if !is_durable {
-                    return Err(format!("site {} gave a share before its audit entry was on the disk", given.site));
+                    return Err(format!("node {} gave a share before its audit entry was on the disk", given.site));
                 }
             }
             _ => {}
@@ -66,7 +66,7 @@ mod tests {
         let entry = |site| Fact::AuditDurable { site: node(site), nonce: None, of, rendered };
         assert_eq!(check_all::<Promise>(&[entry(1), part(), entry(1), part()]), Ok(()));
         assert!(check_all::<Promise>(&[entry(1), part(), part()]).is_err());
-        assert!(check_all::<Promise>(&[entry(2), part()]).is_err(), "another site's");
+        assert!(check_all::<Promise>(&[entry(2), part()]).is_err(), "another node's");
         assert!(check_all::<Promise>(&[durable(1, 7, 1), part()]).is_err(), "that of a nonce");
     }
 }

@@ -1,4 +1,4 @@
-//! Each signature is on record at every honest site that took part.
+//! Each signature is on record at every honest node that took part.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ impl Invariant for Promise {
                 let rendered = Sha256::new(canonical::sha256(&released.message.0));
                 let honest = released.signers.iter().filter(|site| !ground.suspects.contains(site));
                 if let Some(site) = honest.into_iter().find(|site| !self.recorded.contains(&(**site, rendered))) {
-                    return Err(format!("site {site} took part in a signature and has no record of it"));
+                    return Err(format!("node {site} took part in a signature but has no audit entry for it"));
                 }
             }
             _ => {}

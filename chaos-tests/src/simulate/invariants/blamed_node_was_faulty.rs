@@ -1,6 +1,6 @@
-//! Nobody honest is blamed for a lie: no coordinator blames a site for a false share, and no accusation in the log or
-//! contradiction in a repair costs a site its part in a ceremony, unless the site is corrupt. Whoever does not prove
-//! its part of an RSA signature in time is left out like a liar, and an honest site may be late.
+//! No honest node is blamed: no coordinator blames it for an invalid share, and no accusation in the log or
+//! contradiction in a repair expels it from a ceremony. The exception is a node that does not prove its RSA partial
+//! signature in time, which is excluded although it may be honest and merely late.
 
 use warifu_core::registry::{CeremonyKind, CeremonyRecord, Registry as _, RepairRecord};
 use warifu_protocol::{CeremonyId, Command, CredentialId, LogEntry, NodeId};
@@ -14,14 +14,14 @@ impl Invariant for Promise {
     fn check(&mut self, fact: &Fact, ground: &Ground<'_>) -> Result<(), String> {
         match fact {
             Fact::Blamed { coordinator, site } if !ground.suspects.contains(site) => {
-                Err(format!("{coordinator} blamed site {site}, which is honest"))
+                Err(format!("{coordinator} blamed node {site}, which is honest"))
             }
             Fact::Committed { index, refused: None, bytes, .. } => {
                 let Ok(command) = LogEntry::decode(&bytes.0).map(|entry| entry.command) else { return Ok(()) };
                 let expelled = expelled(&command, ground);
                 let honest = expelled.into_iter().find(|site| !ground.suspects.contains(site));
                 honest.map_or(Ok(()), |site| {
-                    Err(format!("entry {index} ({}) expels site {site}, which is honest", command.kind()))
+                    Err(format!("entry {index} ({}) expels node {site}, which is honest", command.kind()))
                 })
             }
             _ => Ok(()),

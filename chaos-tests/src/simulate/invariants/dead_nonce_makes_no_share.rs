@@ -22,7 +22,7 @@ impl Invariant for Promise {
             }
             Fact::ShareGiven(given) if !ground.suspects.contains(&given.site) => {
                 let Some(nonce) = given.nonce() else { return Ok(()) };
-                let wrong = |what: &str| Err(format!("site {} gave a share with nonce {nonce}, {what}", given.site));
+                let wrong = |what: &str| Err(format!("node {} gave a share with nonce {nonce}, {what}", given.site));
                 let Some((coordinator, boot, at)) = self.offered.get(&(given.site, nonce)) else {
                     return wrong("which it never offered");
                 };
@@ -33,7 +33,7 @@ impl Invariant for Promise {
                     return wrong("which it offered to another coordinator");
                 }
                 if ground.now > at.plus(NONCE_LIFE_MILLIS) {
-                    return wrong("which was past its life");
+                    return wrong("which had expired");
                 }
             }
             _ => {}

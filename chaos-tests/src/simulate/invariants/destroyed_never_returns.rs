@@ -1,4 +1,4 @@
-//! A destroyed credential stays destroyed, a site that deleted its shares takes none of it again, and in the end none
+//! A destroyed credential stays destroyed, a node that deleted its shares takes none of it again, and in the end none
 //! is left.
 
 use std::collections::BTreeSet;
@@ -32,7 +32,7 @@ impl Invariant for Promise {
             Fact::SharesStored { site, store, shares, .. } if !ground.suspects.contains(site) => {
                 let is_deleted = |credential: &CredentialId| self.deleted.contains(&(*site, *store, *credential));
                 if let Some(id) = shares.iter().map(|(credential, _)| *credential).find(is_deleted) {
-                    return Err(format!("site {site} stored a share of {id}, which it had deleted as destroyed"));
+                    return Err(format!("node {site} stored a share of {id}, which it had deleted as destroyed"));
                 }
             }
             Fact::SharesLeft { shares } => {
@@ -40,7 +40,7 @@ impl Invariant for Promise {
                     self.destroyed.contains(credential) && !ground.suspects.contains(site)
                 };
                 if let Some((site, credential, _)) = shares.iter().find(is_left) {
-                    return Err(format!("site {site} still has a share of {credential}, which was destroyed"));
+                    return Err(format!("node {site} still has a share of {credential}, which was destroyed"));
                 }
             }
             _ => {}

@@ -1,7 +1,6 @@
-//! What sites that put together all that they were ever told know of one epoch of a key, as linear algebra over the
-//! scalars of Ed25519.
+//! The knowledge of colluding nodes about one epoch of a key, as linear algebra over the scalars of Ed25519.
 //!
-//! The shares of an epoch are the values of one polynomial of degree t - 1. Whatever a site has or was sent is a linear
+//! The shares of an epoch are the values of one polynomial of degree t - 1. Whatever a node has or was sent is a linear
 //! functional of its coefficients and of the random parts that helpers of repairs drew: a part is one unknown for each
 //! value that was seen, so that a part that is used again is the same unknown again. That the parts of a helper add up
 //! to what its share contributes, everybody knows. What is left when the unknown parts are eliminated is what is known
@@ -20,7 +19,7 @@ pub(super) type ScalarBytes = [u8; 32];
 pub(super) enum Part {
     /// From a helper to another.
     Delta,
-    /// From a helper to the site that lacks a share.
+    /// From a helper to the node that lacks a share.
     Sigma,
 }
 
@@ -37,15 +36,15 @@ pub(super) struct Attempt {
 /// All that is known of one epoch of a key.
 #[derive(Clone, Default, Debug)]
 pub(super) struct Epoch {
-    /// Shares that sites stored.
+    /// Shares that nodes stored.
     pub(super) shares: BTreeMap<NodeId, ScalarBytes>,
     pub(super) attempts: Vec<Attempt>,
-    /// Sites on whose disk the share is though the epoch is over.
+    /// Nodes on whose disk the share is though the epoch is over.
     pub(super) survivors: BTreeSet<NodeId>,
 }
 
 impl Epoch {
-    /// The number of independent functionals of the polynomial that each of these sets of sites knows, where
+    /// The number of independent functionals of the polynomial that each of these sets of nodes knows, where
     /// `threshold` is the number of its coefficients.
     pub(super) fn known_to<'a>(
         &self,
@@ -69,7 +68,7 @@ impl Epoch {
         })
     }
 
-    /// Adds what these sites know of an attempt, whose helpers' shares have these weights.
+    /// Adds what these nodes know of an attempt, whose helpers' shares have these weights.
     fn add(&self, system: &mut System, attempt: &Attempt, weights: &[Scalar], sites: &BTreeSet<NodeId>) {
         let Attempt { helpers, receiver, sent, .. } = attempt;
         let share = |site: &NodeId| self.shares.get(site).and_then(value_of);

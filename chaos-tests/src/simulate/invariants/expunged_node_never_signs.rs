@@ -1,4 +1,4 @@
-//! A site that was replaced or removed gives no share on the store that it had once it has applied the order that says
+//! A node that was replaced or removed gives no share on the store that it had once it has applied the order that says
 //! so.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +10,7 @@ use super::{Fact, Ground, Invariant};
 #[derive(Debug, Default)]
 pub(super) struct Promise {
     replaced: Vec<(NodeId, u64, StoreId)>,
-    /// Stores of sites that were removed, and the entry that did it.
+    /// Stores of nodes that were removed, and the entry that did it.
     removed: BTreeMap<StoreId, u64>,
     stores: BTreeMap<NodeId, BTreeSet<StoreId>>,
 }
@@ -43,10 +43,10 @@ impl Invariant for Promise {
                 if let Some((_, index, store)) = late
                     && given.store != *store
                 {
-                    return Err(format!("site {} gave a share on a store that entry {index} ended", given.site));
+                    return Err(format!("node {} gave a share on a store that entry {index} ended", given.site));
                 }
                 if let Some(index) = self.removed.get(&given.store).filter(|index| given.applied >= **index) {
-                    return Err(format!("site {} gave a share and was removed by entry {index}", given.site));
+                    return Err(format!("node {} gave a share and was removed by entry {index}", given.site));
                 }
             }
             _ => {}

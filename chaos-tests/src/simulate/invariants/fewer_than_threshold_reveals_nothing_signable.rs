@@ -1,5 +1,5 @@
-//! A signature takes t sites, each of which gave a share for it; and an honest site gives none that is to be put
-//! together with those of others than t - 1 further sites.
+//! A signature takes t nodes, each of which gave a share for it; and an honest node gives none that is to be put
+//! together with those of others than t - 1 further nodes.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +23,7 @@ impl Invariant for Promise {
                     && signers.is_sorted_by(|left, right| left < right)
                     && signers.contains(&site);
                 if !are_signers && !ground.suspects.contains(&site) {
-                    return Err(format!("site {site} gave a share to be put together with those of {signers:?}"));
+                    return Err(format!("node {site} gave a share to be put together with those of {signers:?}"));
                 }
                 let of = SignatureOf::work(&given.item.work).ok_or("work that names no credential")?;
                 self.given.insert((site, of));
@@ -34,10 +34,10 @@ impl Invariant for Promise {
                 let signers: BTreeSet<NodeId> = released.signers.iter().copied().collect();
                 let silent = signers.iter().find(|site| !self.given.contains(&(**site, of)));
                 if let Some(site) = silent {
-                    return Err(format!("a signature names site {site}, which gave no share for it"));
+                    return Err(format!("a signature names node {site}, which gave no share for it"));
                 }
                 if signers.len() < usize::from(ground.threshold) {
-                    return Err(format!("{} sites made a signature", signers.len()));
+                    return Err(format!("{} nodes made a signature", signers.len()));
                 }
             }
             _ => {}

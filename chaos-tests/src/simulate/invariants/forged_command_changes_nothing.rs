@@ -1,5 +1,4 @@
-//! A command that nobody who may say it has said, that took effect before, that is past its end or that was written for
-//! another state is refused by every site.
+//! Every node refuses a command that is unauthorized, replayed, expired, or written for another state.
 
 use super::{Fact, Ground, Invariant};
 

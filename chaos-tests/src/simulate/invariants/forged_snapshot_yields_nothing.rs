@@ -1,5 +1,5 @@
-//! A snapshot that says anything else than the log comes to is never installed, whoever sends it, while no more sites
-//! lie than may.
+//! A snapshot that differs from the state that the log produces is never installed, whoever sends it, while at most f
+//! nodes are Byzantine.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,8 @@ impl Invariant for Promise {
                     && (*forged || self.roots.get(index).is_some_and(|known| known != root)) =>
             {
                 return Err(format!(
-                    "site {site} installed a snapshot of entry {index} that is not what the log comes to"
+                    "node {site} installed a snapshot of entry {index} that differs from the state that the log \
+                     produces"
                 ));
             }
             _ => {}

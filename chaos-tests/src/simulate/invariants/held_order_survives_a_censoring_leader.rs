@@ -1,9 +1,9 @@
-//! A stop that an honest site gave its receipt for, or that a client was told of, gets into the log, whoever leads (a
+//! A stop that an honest node gave its receipt for, or that a client was told of, gets into the log, whoever leads (a
 //! leader that leaves a held order unlogged is replaced).
 //!
-//! Checked once everything is well again, against what is in the log and not against what sites still hold: a stop that
+//! Checked once everything is well again, against what is in the log and not against what nodes still hold: a stop that
 //! all of them have lost is a breach. A receipt binds the store that remembers the stop, as long as that is in the
-//! roster and was not set back or copied; what a client was told binds the cluster as long as no more sites than f are
+//! roster and was not set back or copied; what a client was told binds the cluster as long as no more nodes than f are
 //! suspect.
 //!
 //! A stop ends in one of these ways:
@@ -24,7 +24,7 @@ use crate::simulate::knowledge::is_over_for_good;
 #[derive(Debug, Default)]
 pub(super) struct Promise {
     stops: BTreeMap<StopId, Stop>,
-    /// Receipts of honest sites.
+    /// Receipts of honest nodes.
     given: BTreeSet<(StopId, NodeId, StoreId)>,
     /// What clients were told of.
     acknowledged: BTreeSet<StopId>,
@@ -77,12 +77,12 @@ impl Promise {
         for (stop, site, store) in &self.given {
             let remembers = stores.contains(&(*site, *store)) && !ground.suspects.contains(site);
             if remembers && (open_holds.contains(stop) || !is_over(stop)) {
-                return Err(format!("stop {stop} was receipted by site {site} and never came into the log"));
+                return Err(format!("node {site} issued a receipt for stop {stop}, which never reached the log"));
             }
         }
         match self.acknowledged.iter().find(|stop| !is_over(stop)) {
             Some(stop) if is_bound(ground) => {
-                Err(format!("a client was told of stop {stop}, which never came into the log"))
+                Err(format!("stop {stop} was acknowledged to a client but never reached the log"))
             }
             _ => Ok(()),
         }
@@ -101,7 +101,7 @@ impl Stop {
     }
 }
 
-/// Whether receipts of liars and of sites that forgot cannot be what a client was told a stop on.
+/// Whether receipts of liars and of nodes that forgot cannot be what a client was told a stop on.
 fn is_bound(ground: &Ground<'_>) -> bool {
     ground.suspects.len() <= usize::from(ground.liars)
 }
@@ -149,7 +149,7 @@ mod tests {
     fn a_receipted_stop_that_never_comes_into_the_log_is_a_breach_held_or_not() {
         let truth = with_session();
         assert!(check(&truth, &[receipt(1, 1), healed(&[stop(1)])]).is_err());
-        assert!(check(&truth, &[receipt(1, 1), healed(&[])]).is_err(), "all sites lost it");
+        assert!(check(&truth, &[receipt(1, 1), healed(&[])]).is_err(), "all nodes lost it");
         assert!(check(&truth, &[receipt(1, 1), settled(2), healed(&[])]).is_err(), "another one came");
         assert_eq!(check(&truth, &[receipt(1, 1), settled(1), healed(&[])]), Ok(()));
         assert_eq!(check(&truth, &[settled(1), receipt(1, 1), healed(&[])]), Ok(()), "the log was first");

@@ -1,7 +1,8 @@
-//! What must be true after every event: one file for each promise, with its source and a breach that it must see.
+//! The invariants, which must hold after every event. Each has its own file, with its source and a violation that it
+//! must detect.
 //!
 //! Each holds for keys of both suites and looks at both, unless its name says otherwise; RSA keys have no nonces. Shares
-//! are values of a polynomial in one suite and numbers that several sites have in the other:
+//! are values of a polynomial in one suite and numbers that several nodes have in the other:
 //! `t_minus_one_learn_nothing`, `shares_of_an_epoch_are_one_key` and `share_only_for_rendered_bytes` say what they look
 //! at in each.
 
@@ -61,17 +62,17 @@ pub(super) use rsa_shares::shares_in as rsa_shares_in;
 /// What an invariant may know beside the facts.
 #[derive(Clone, Copy)]
 pub struct Ground<'a> {
-    /// Every site that is, or was, in the roster.
+    /// Every node that is, or was, in the roster.
     pub sites: &'a BTreeSet<NodeId>,
     pub threshold: u8,
     pub liars: u8,
     /// The true time of day.
     pub now: UnixMillis,
-    /// Sites that are corrupt, or whose disk was set back: their own shares prove nothing against the cores.
+    /// Nodes that are corrupt, or whose disk was set back: their own shares prove nothing against the cores.
     pub suspects: &'a BTreeSet<NodeId>,
     /// What the log comes to.
     pub truth: &'a MemoryStore,
-    /// Every signing share that a site ever had; of RSA keys the end of each share, and the seeds that shares are made
+    /// Every signing share that a node ever had; of RSA keys the end of each share, and the seeds that shares are made
     /// of.
     pub secrets: &'a BTreeSet<[u8; 32]>,
     pub cards: &'a BTreeMap<CertificateHash, CardLife>,

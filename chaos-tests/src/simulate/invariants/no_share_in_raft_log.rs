@@ -1,4 +1,4 @@
-//! No signing share of any site stands in the log (a command cannot name a secret).
+//! No node's signing share appears in the log (a command cannot name a secret).
 
 use super::{Fact, Ground, Invariant};
 

@@ -1,5 +1,5 @@
-//! Once a stop is acknowledged, with at most f liars no t sites are left that start to sign, and none can finish after
-//! the nonces of before are dead.
+//! Once a stop is acknowledged, and with at most f Byzantine nodes, fewer than t nodes start to sign, and no signature
+//! can be completed after the earlier nonces have expired.
 //!
 //! Checked at each honest share: of a signature that was begun after the acknowledgement, or is still incomplete after
 //! the drain, the honest shares never complete it.
@@ -113,7 +113,7 @@ mod tests {
         let mut invariant = Promise::default();
         assert_eq!(invariant.check(&stop(NOW.plus(30_000)), &ground), Ok(()));
         ground.now = NOW.plus(2);
-        assert_eq!(invariant.check(&share(1), &ground), Ok(()), "one site that has not heard of it cannot sign");
+        assert_eq!(invariant.check(&share(1), &ground), Ok(()), "one node that has not heard of it cannot sign");
         assert_eq!(invariant.check(&share(2), &ground), Ok(()));
         assert!(invariant.check(&share(3), &ground).is_err());
     }

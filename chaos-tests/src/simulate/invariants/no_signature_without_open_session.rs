@@ -1,4 +1,4 @@
-//! A document's share needs a session that a card opened, that the site knows and does not know to be closed, at its
+//! A document's share needs a session that a card opened, that the node knows and does not know to be closed, at its
 //! time, within its numbers, and a credential that is active and whose certificate has a role for such a document. A
 //! login at the same terminal closes the session before it.
 
@@ -43,13 +43,13 @@ impl Invariant for Promise {
         }
         let body = &request.request;
         let wrong = |what: &str| {
-            Err(format!("site {} gave a share for number {} of session {}: {what}", given.site, body.seq, body.session))
+            Err(format!("node {} gave a share for number {} of session {}: {what}", given.site, body.seq, body.session))
         };
         let Ok(Some(session)) = ground.truth.session(body.session) else { return wrong("no card has opened it") };
         let statement = &session.statement;
         let checked = &given.checked;
         if checked.session_closed != Some(false) {
-            return wrong("the site does not know it, or knows that it is closed");
+            return wrong("the node does not know it, or knows that it is closed");
         }
         if self.replaced.get(&body.session).is_some_and(|index| *index <= checked.applied) {
             return wrong("a later login at its terminal has closed it");
@@ -58,7 +58,7 @@ impl Invariant for Promise {
             return wrong("the credential is not active");
         }
         if checked.terminal_retired {
-            return wrong("its terminal was given up");
+            return wrong("its terminal was retired");
         }
         let listed_at = ground.cards.get(&session.card).and_then(|card| card.listed_at);
         if listed_at.is_some_and(|index| index <= checked.applied) {
@@ -80,20 +80,20 @@ impl Invariant for Promise {
             return wrong("it has no certificate");
         };
         if checked.clock > certificate.not_after {
-            return wrong("its certificate is past its end");
+            return wrong("its certificate has expired");
         }
         // A holder's later certificates have the same role.
         if !certificate.roles.iter().any(|role| body.kind.roles().contains(&role.as_str())) {
             return wrong("its holder may not write such a document");
         }
         if checked.clock > statement.not_after || checked.clock.plus(SKEW_MILLIS_MAX) < statement.not_before {
-            return wrong("it is not its time");
+            return wrong("it is outside its validity period");
         }
         if body.seq == 0 || body.seq > statement.max_signatures {
-            return wrong("the number is none of its");
+            return wrong("the sequence number is out of range");
         }
         if body.signing_time.distance(checked.clock) > SKEW_MILLIS_MAX {
-            return wrong("the signing time is not now");
+            return wrong("the signing time is not current");
         }
         Ok(())
     }
@@ -187,7 +187,7 @@ mod tests {
             invariant.check(&in_session(1, |given| given.checked.applied = applied), &ground(&truth))
         };
         assert!(check(&later, 2, 5).is_err());
-        assert_eq!(check(&later, 2, 4), Ok(()), "the site does not have it yet");
+        assert_eq!(check(&later, 2, 4), Ok(()), "the node does not have it yet");
         assert_eq!(check(&elsewhere, 2, 5), Ok(()), "at another terminal");
         assert_eq!(check(&later, 1, 5), Ok(()), "as the first release has it");
     }

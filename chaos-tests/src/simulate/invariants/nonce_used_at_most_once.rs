@@ -18,14 +18,14 @@ impl Invariant for Promise {
         if !matches!(given.share, Contribution::Share(_)) {
             return Ok(());
         }
-        // A liar may do what it likes with its own nonces; copies of a site are watched all the more.
+        // A liar may do what it likes with its own nonces; copies of a node are watched all the more.
         let Some(nonce) = given.nonce() else {
-            return Err(format!("site {} gave a share with a nonce that is not its own", given.site));
+            return Err(format!("node {} gave a share with a nonce that is not its own", given.site));
         };
         if self.used.insert((given.site, nonce)) {
             Ok(())
         } else {
-            Err(format!("site {} used nonce {nonce} twice", given.site))
+            Err(format!("node {} used nonce {nonce} twice", given.site))
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A site gives no share of an epoch whose shares it has deleted, and stores none of it again.
+//! A node gives no share of an epoch whose shares it has deleted, and stores none of it again.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ impl Invariant for Promise {
                 for (credential, epoch @ Epoch(number)) in shares {
                     if self.deleted.contains(&(*site, *store, *credential, *epoch)) {
                         return Err(format!(
-                            "site {site} stored a share of the ended epoch {number} of {credential} again"
+                            "node {site} stored a share of the ended epoch {number} of {credential} again"
                         ));
                     }
                 }
@@ -32,7 +32,7 @@ impl Invariant for Promise {
                     if let StopObject::Credential(credential) = object
                         && self.deleted.contains(&(site, given.store, credential, epoch))
                     {
-                        return Err(format!("site {site} signed in the ended epoch {} of {credential}", epoch.0));
+                        return Err(format!("node {site} signed in the ended epoch {} of {credential}", epoch.0));
                     }
                 }
             }

@@ -1,4 +1,4 @@
-//! A site gives shares for one request only under one number of a session.
+//! A node gives shares for one request only under one number of a session.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ impl Invariant for Promise {
         let (site, seq, hash) = (given.site, request.request.seq, request.request.hash());
         let before = self.requests.insert((site, given.store, request.request.session, seq), hash);
         if before.is_some_and(|before| before != hash) {
-            return Err(format!("site {site} gave shares for two requests under number {seq} of one session"));
+            return Err(format!("node {site} gave shares for two requests under number {seq} of one session"));
         }
         Ok(())
     }

@@ -15,7 +15,7 @@ impl Invariant for Promise {
     fn check(&mut self, fact: &Fact, _: &Ground<'_>) -> Result<(), String> {
         let Fact::AuditDurable { site, nonce: Some(nonce), rendered, .. } = fact else { return Ok(()) };
         match self.messages.insert((*site, *nonce), *rendered) {
-            Some(before) if before != *rendered => Err(format!("site {site} recorded nonce {nonce} for two messages")),
+            Some(before) if before != *rendered => Err(format!("node {site} recorded nonce {nonce} for two messages")),
             Some(_) | None => Ok(()),
         }
     }

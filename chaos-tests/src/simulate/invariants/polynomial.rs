@@ -1,4 +1,4 @@
-//! Polynomials over the scalars of Ed25519 by their values at sites.
+//! Polynomials over the scalars of Ed25519 by their values at nodes.
 
 use std::sync::OnceLock;
 
@@ -7,7 +7,7 @@ use warifu_protocol::NodeId;
 
 use super::evaluations::ScalarBytes;
 
-/// Values of a polynomial, at most one for a site.
+/// Values of a polynomial, at most one for a node.
 pub(super) struct Values(Vec<(NodeId, Scalar)>);
 
 impl Values {
@@ -54,7 +54,7 @@ impl Values {
     }
 }
 
-/// 1 / (to - from). Sites have small numbers, so that there are few of these.
+/// 1 / (to - from). Nodes have small numbers, so that there are few of these.
 fn inverse_distance(from: NodeId, to: NodeId) -> Scalar {
     static INVERSES: OnceLock<Vec<Scalar>> = OnceLock::new();
     let inverses = INVERSES.get_or_init(|| (0..=NodeId::MAX).map(|distance| Scalar::from(distance).invert()).collect());

@@ -1,5 +1,5 @@
-//! Whatever a coordinator gives out verifies strictly under the credential's key, or under the key that the credential
-//! is being dealt.
+//! Every signature that a coordinator releases verifies strictly under the credential's key, or under the key that is
+//! being dealt to the credential.
 
 use warifu_core::registry::Registry as _;
 
@@ -23,7 +23,7 @@ impl Invariant for Promise {
         if verifies {
             return Ok(());
         }
-        Err(format!("{} gave out a signature of {} that does not verify", released.coordinator, released.credential))
+        Err(format!("{} released a signature of {} that does not verify", released.coordinator, released.credential))
     }
 }
 

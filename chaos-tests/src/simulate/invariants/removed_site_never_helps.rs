@@ -1,5 +1,5 @@
-//! A site that was removed can neither join, read nor help: from the entry that removes it on, nothing that it says
-//! counts, and no site that has applied that entry sends it anything secret or signs beside it.
+//! A node that was removed can neither join, read nor help: from the entry that removes it on, nothing that it says
+//! counts, and no node that has applied that entry sends it anything secret or signs beside it.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::simulate::fact::SeedsSent;
 
 #[derive(Debug, Default)]
 pub(super) struct Promise {
-    /// Sites that are not in the roster any more, and the entry that removed them.
+    /// Nodes that are not in the roster any more, and the entry that removed them.
     removed: BTreeMap<NodeId, u64>,
     applied: BTreeMap<NodeId, u64>,
 }
@@ -21,7 +21,7 @@ impl Invariant for Promise {
             Fact::Committed { index, refused: None, bytes, kind, .. } => {
                 let Ok(command) = LogEntry::decode(&bytes.0).map(|entry| entry.command) else { return Ok(()) };
                 if let Some(author) = author(&command).filter(|author| self.removed.contains_key(author)) {
-                    return Err(format!("entry {index} ({kind}) of site {author} counts, which was removed"));
+                    return Err(format!("entry {index} ({kind}) of node {author} counts, which was removed"));
                 }
                 if let Command::Order(order) = &command
                     && let OrderCommand::UpdateRoster { nodes, .. } = &order.body.command
@@ -39,10 +39,10 @@ impl Invariant for Promise {
             | Fact::RsaSharesSent { from, to, .. }
             | Fact::RsaSeedsSent(SeedsSent { from, to, .. }) => {
                 let applied = self.applied.get(from).copied().unwrap_or_default();
-                // Of a site that was copied, one process may know and the other not.
+                // Of a node that was copied, one process may know and the other not.
                 if self.is_removed(*to, applied) && !ground.suspects.contains(from) {
                     return Err(format!(
-                        "site {from} has applied entry {applied} and sent secrets to site {to}, which was removed"
+                        "node {from} has applied entry {applied} and sent secrets to node {to}, which was removed"
                     ));
                 }
             }
@@ -52,13 +52,13 @@ impl Invariant for Promise {
                 let beside = signers.find(|signer| self.is_removed(*signer, applied));
                 if let Some(removed) = beside.filter(|_| !ground.suspects.contains(&given.site)) {
                     return Err(format!(
-                        "site {} has applied entry {applied} and signs beside site {removed}, which was removed",
+                        "node {} has applied entry {applied} and signs beside node {removed}, which was removed",
                         given.site
                     ));
                 }
             }
             Fact::Confirmed { site, index, .. } if self.is_removed(*site, *index) => {
-                return Err(format!("site {site} is confirmed at entry {index} and was removed"));
+                return Err(format!("node {site} is confirmed at entry {index} and was removed"));
             }
             _ => {}
         }
@@ -67,13 +67,13 @@ impl Invariant for Promise {
 }
 
 impl Promise {
-    /// Whether somebody who has applied so much knows that this site was removed.
+    /// Whether somebody who has applied so much knows that this node was removed.
     fn is_removed(&self, site: NodeId, applied: u64) -> bool {
         self.removed.get(&site).is_some_and(|index| applied >= *index)
     }
 }
 
-/// The site whose word a command is.
+/// The node whose word a command is.
 const fn author(command: &Command) -> Option<NodeId> {
     Some(match command {
         Command::NodeStarted(signed) => signed.node,
@@ -128,7 +128,7 @@ mod tests {
         Fact::ScalarsSent { from: node(from), to: node(to), ceremony, attempt: 1, what: Sent::Round2, scalars }
     }
 
-    /// Site 3 was removed by entry 5.
+    /// Node 3 was removed by entry 5.
     fn check(facts: &[Fact]) -> Result<(), String> {
         check_all::<Promise>(&[&[logged(5, &roster(&[1, 2, 4, 5]))], facts].concat())
     }

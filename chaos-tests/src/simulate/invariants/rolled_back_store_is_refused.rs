@@ -1,6 +1,6 @@
 //! A store that has less than the cluster remembers of it is never confirmed, and no other store is turned away.
 //!
-//! Starts are looked at, not sites: a copy of the site that was made before runs on a disk of its own, which has
+//! Starts are looked at, not nodes: a copy of the node that was made before runs on a disk of its own, which has
 //! everything.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,12 +46,12 @@ impl Invariant for Promise {
                     ground.truth.node(*site).ok().flatten().is_some_and(|record| Some(&record.store) == store);
                 if is_its_own && !self.less.iter().any(|(node, _)| node == site) && !ground.suspects.contains(site) {
                     return Err(format!(
-                        "site {site} was turned away on a store that has all that the cluster remembers"
+                        "node {site} was turned away on a store that has all that the cluster remembers"
                     ));
                 }
             }
             Fact::Confirmed { site, boot, .. } if self.starts.contains(boot) => {
-                return Err(format!("site {site} was confirmed on a store that has less than the cluster remembers"));
+                return Err(format!("node {site} was confirmed on a store that has less than the cluster remembers"));
             }
             _ => {}
         }

@@ -1,5 +1,5 @@
 //! A refresh never loses an RSA key. At a switch, every honest member has stored its new shares, and these sign. The
-//! old epoch ends only when every honest member has seen the switch. And no honest site erases shares that the log
+//! old epoch ends only when every honest member has seen the switch. And no honest node erases shares that the log
 //! still has, so a crash at any step leaves a whole epoch.
 
 use std::collections::BTreeMap;
@@ -34,7 +34,7 @@ impl Invariant for Promise {
                     ground.truth.rsa_refresh().is_ok_and(|open| open.is_some_and(|open| open.epoch == *epoch));
                 let mut keys = live_keys(ground).filter(|(id, _)| id == credential);
                 if keys.any(|(_, record)| is_open || record.share_nodes_of(*epoch).is_some()) {
-                    return Err(format!("site {site} erased epoch {} of {credential}, which the log has", epoch.0));
+                    return Err(format!("node {site} erased epoch {} of {credential}, which the log has", epoch.0));
                 }
             }
             Fact::Committed { index, .. } => {
@@ -67,7 +67,7 @@ impl Promise {
             let stores = ground.truth.store_numbers().map_err(|error| error.to_string())?;
             let mut honest = stores.share_nodes(&members).into_iter().filter(is_honest);
             return match honest.find(|site| self.applied.get(site).is_none_or(|applied| *applied < switch)) {
-                Some(site) => Err(format!("the epoch before it ended, and site {site} has not seen the switch")),
+                Some(site) => Err(format!("the epoch before it ended, and node {site} has not seen the switch")),
                 None => Ok(()),
             };
         }
@@ -78,7 +78,7 @@ impl Promise {
         let stored = self.stored.entry((id, record.epoch)).or_default();
         let mut honest = record.share_nodes.iter().map(|held| held.node).filter(is_honest);
         if let Some(site) = honest.find(|site| !stored.contains_key(site)) {
-            return Err(format!("it is in use, and site {site} has not stored its shares"));
+            return Err(format!("it is in use, and node {site} has not stored its shares"));
         }
         let state = record.key.as_ref().and_then(|key| key.rsa()).ok_or("its state cannot be read")?;
         cost::of(Of::Threshold, || check_signs(&state, stored.values()))
@@ -113,7 +113,7 @@ mod tests {
     use super::*;
     use crate::simulate::fact::Unshown;
 
-    /// Five sites hold epoch 1, and epoch 0 still signs or has ended.
+    /// Five nodes hold epoch 1, and epoch 0 still signs or has ended.
     fn truth(has_previous: bool) -> MemoryStore {
         let mut truth = with_credential(|record| {
             (record.key, record.epoch) = (Some(RsaDealt::get().key()), Epoch(1));

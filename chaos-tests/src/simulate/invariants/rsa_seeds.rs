@@ -1,6 +1,6 @@
-//! Where the seeds of a refresh of RSA keys go, by value.
+//! Tracks the recipients of the seeds of an RSA refresh, by value.
 //!
-//! Take any t−1 sites in the old epoch and any t−1 in the new one. The first lack one old share, and the dealer that
+//! Take any t−1 nodes in the old epoch and any t−1 in the new one. The first lack one old share, and the dealer that
 //! uses it is not among them. The second lack one new share. What that dealer dealt to it hides the old share in the
 //! log, as long as its seed goes to the holders of the new share alone and is never used again. So these checks hold
 //! for all coalitions at once, however they change between epochs.
@@ -19,11 +19,11 @@ pub(super) struct RsaSeeds(BTreeMap<[u8; 32], (Epoch, NodeId, SiteSet)>);
 impl RsaSeeds {
     pub(super) fn sent(&mut self, sent: &SeedsSent) -> Result<(), String> {
         let SeedsSent { from, to, epoch: epoch @ Epoch(number), members, seeds } = sent;
-        let wrong = |what: &str| Err(format!("site {from} sent site {to} seeds of epoch {number} {what}"));
-        let Some(seeds) = &seeds.0 else { return wrong("that are not sealed to that site's one-time key") };
+        let wrong = |what: &str| Err(format!("node {from} sent node {to} seeds of epoch {number} {what}"));
+        let Some(seeds) = &seeds.0 else { return wrong("that are not sealed to that node's one-time key") };
         let sets = members.0.share_sets_of(to.get());
         if seeds.len() != sets.len() {
-            return wrong("for other shares than that site is to hold");
+            return wrong("for other shares than that node is to hold");
         }
         for (seed, set) in seeds.iter().zip(sets) {
             let purpose = (*epoch, *from, set);
@@ -46,7 +46,7 @@ mod tests {
     #[test]
     fn a_seed_for_an_outsider_or_a_second_attempt_or_under_another_key_is_a_breach() {
         let members = Members::new(2, SiteSet::new(&[1, 2, 3]).expect("sites")).expect("members");
-        // Site 1 deals, and its seed 12 is for the share of sites 1 and 2.
+        // Node 1 deals, and its seed 12 is for the share of nodes 1 and 2.
         let sent = |to, epoch, seeds: Option<&[u8]>| {
             let seeds = Unshown(seeds.map(|seeds| seeds.iter().map(|seed| [*seed; 32]).collect()));
             SeedsSent { from: node(1), to: node(to), epoch: Epoch(epoch), members: Unshown(members), seeds }

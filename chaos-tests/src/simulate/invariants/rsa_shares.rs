@@ -1,5 +1,6 @@
-//! Who knows which shares of RSA keys, by value. A key is cut into one share for each set of n−t+1 sites, and t−1 sites
-//! know nothing of it as long as they lack one: those outside of a set must not have its share.
+//! Tracks which nodes know which shares of RSA keys, by value. A key is split into one share for each set of n−t+1
+//! nodes, and t−1 nodes know nothing of it as long as they lack one share. Nodes outside a set must therefore not have
+//! its share.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,11 +10,11 @@ use warifu_threshold::rsa::{Members, SiteSet};
 
 use super::Ground;
 
-/// Where the shares begin in what a site stores of a key: after version, name of the key, epoch, site, length of the
+/// Where the shares begin in what a node stores of a key: after version, name of the key, epoch, node, length of the
 /// modulus and their number.
 const HEADER_BYTES: usize = 1 + 32 + 4 + 2 + 2 + 2;
 
-/// The shares in what a site stores of a key.
+/// The shares in what a node stores of a key.
 pub(in crate::simulate) fn shares_in(record: &[u8]) -> Vec<Vec<u8>> {
     let Some((header, rest)) = record.split_first_chunk::<HEADER_BYTES>() else { return Vec::new() };
     let [.., high, low] = *header;
@@ -23,10 +24,10 @@ pub(in crate::simulate) fn shares_in(record: &[u8]) -> Vec<Vec<u8>> {
     rest.chunks_exact(length.max(1)).filter_map(share).collect()
 }
 
-/// What each site's packet of a key holds.
+/// What each node's packet of a key holds.
 pub(super) type Seeds = BTreeMap<NodeId, Vec<[u8; 32]>>;
 
-/// Whether the seeds in a key's packets are such that any t−1 sites lack one.
+/// Whether the seeds in a key's packets are such that any t−1 nodes lack one.
 pub(super) fn check_cut(seeds: &Seeds, threshold: usize) -> Result<(), String> {
     let mut owners: BTreeMap<[u8; 32], BTreeSet<NodeId>> = BTreeMap::new();
     for (site, seed) in seeds.iter().flat_map(|(site, seeds)| seeds.iter().map(|seed| (*site, *seed))) {
@@ -34,24 +35,24 @@ pub(super) fn check_cut(seeds: &Seeds, threshold: usize) -> Result<(), String> {
     }
     let sites = seeds.len();
     if let Some(many) = owners.values().find(|owners| owners.len() + threshold != sites + 1) {
-        return Err(format!("sites {many:?} have the same seed, and {threshold} of {sites} sign"));
+        return Err(format!("nodes {many:?} have the same seed, and {threshold} of {sites} sign"));
     }
-    // There are as many sets of n−t+1 sites as of t−1.
+    // There are as many sets of n−t+1 nodes as of t−1.
     let sets = (1..threshold).fold(1, |sets, chosen| sets * (sites + 1 - chosen) / chosen);
     let different: BTreeSet<&BTreeSet<NodeId>> = owners.values().collect();
     if different.len() == sets && owners.len() == sets {
         Ok(())
     } else {
-        Err(format!("there are {} seeds for {} of {sets} sets of sites", owners.len(), different.len()))
+        Err(format!("there are {} seeds for {} of {sets} sets of nodes", owners.len(), different.len()))
     }
 }
 
-/// Which sites have had each share of each key, or were sent it.
+/// Which nodes have had each share of each key, or were sent it.
 #[derive(Debug, Default)]
 pub(super) struct RsaShares(BTreeMap<(CredentialId, Epoch), BTreeMap<Vec<u8>, SiteSet>>);
 
 impl RsaShares {
-    /// A site has these on its disk.
+    /// A node has these on its disk.
     pub(super) fn stored(
         &mut self,
         site: NodeId,
@@ -65,7 +66,7 @@ impl RsaShares {
             others.find(|(_, known)| shares.iter().any(|share| known.contains_key(share)))
         {
             return Err(format!(
-                "site {site} has a share of epoch {other} of the RSA key {credential} in another epoch"
+                "node {site} has a share of epoch {other} of the RSA key {credential} in another epoch"
             ));
         }
         let known = self.0.entry(key).or_default();
@@ -76,7 +77,7 @@ impl RsaShares {
         self.check(key, ground)
     }
 
-    /// A site was sent these, which another has.
+    /// A node was sent these, which another has.
     pub(super) fn sent(&mut self, to: NodeId, shares: &[Vec<u8>], ground: &Ground<'_>) -> Result<(), String> {
         let mut keys = BTreeSet::new();
         for (key, known) in &mut self.0 {
@@ -90,7 +91,7 @@ impl RsaShares {
         keys.into_iter().try_for_each(|key| self.check(key, ground))
     }
 
-    /// Whether any t−1 sites lack a share.
+    /// Whether any t−1 nodes lack a share.
     fn check(&self, (credential, epoch): (CredentialId, Epoch), ground: &Ground<'_>) -> Result<(), String> {
         let (Some(members), Some(known)) = (members(credential, epoch, ground), self.0.get(&(credential, epoch)))
         else {
@@ -100,7 +101,7 @@ impl RsaShares {
             known.values().map(|owners| owners.without(members.sites())).find(|strangers| !strangers.is_empty());
         if let Some(strangers) = strangers {
             return Err(format!(
-                "sites {strangers} have a share of the RSA key {credential}, which was not dealt to them"
+                "nodes {strangers} have a share of the RSA key {credential}, which was not dealt to them"
             ));
         }
         let sets = members.share_sets();
@@ -108,12 +109,12 @@ impl RsaShares {
         let knows_all =
             |sites: &SiteSet| known.values().filter(|owners| !owners.and(*sites).is_empty()).count() >= sets.len();
         match outside.into_iter().find(knows_all) {
-            Some(sites) => Err(format!("sites {sites} have all shares of the RSA key {credential}")),
+            Some(sites) => Err(format!("nodes {sites} have all shares of the RSA key {credential}")),
             None => Ok(()),
         }
     }
 
-    /// Whether no honest site has kept shares of an epoch that has ended or was given up.
+    /// Whether no honest node has kept shares of an epoch that has ended or was given up.
     pub(super) fn check_left(&self, left: &[(NodeId, CredentialId, Epoch)], ground: &Ground<'_>) -> Result<(), String> {
         let is_kept = |(site, credential, epoch): &&(NodeId, CredentialId, Epoch)| {
             let is_over = |record| ground.truth.is_epoch_over(&record, *epoch) == Ok(true);
@@ -122,7 +123,7 @@ impl RsaShares {
         };
         match left.iter().find(is_kept) {
             Some((site, credential, Epoch(epoch))) => {
-                Err(format!("site {site} has kept shares of epoch {epoch} of the RSA key {credential}, which is over"))
+                Err(format!("node {site} has kept shares of epoch {epoch} of the RSA key {credential}, which is over"))
             }
             None => Ok(()),
         }
@@ -152,7 +153,7 @@ mod tests {
     fn what_a_site_stores_holds_as_many_shares_as_it_should_have_and_two_sites_have_some_in_common() {
         let [one, other] = [1, 2].map(|site| shares_in(&RsaDealt::get().record(site)));
         let common = one.iter().filter(|share| other.contains(share)).count();
-        // Of the ten sets of three of five sites six have a site, and three have both.
+        // Of the ten sets of three of five nodes six have a node, and three have both.
         assert_eq!((one.len(), other.len(), common), (6, 6, 3));
         assert!(shares_in(&[1, 2, 3]).is_empty());
     }
@@ -176,7 +177,7 @@ mod tests {
     #[test]
     fn a_seed_in_one_packet_too_many_or_too_few_is_a_breach() {
         let check = |change: &dyn Fn(&mut Seeds)| {
-            // Two of three sites sign: each pair has a seed.
+            // Two of three nodes sign: each pair has a seed.
             let seeds = |numbers: [u8; 2]| numbers.map(|number| [number; 32]).to_vec();
             let mut packets =
                 BTreeMap::from([(node(1), seeds([1, 2])), (node(2), seeds([1, 3])), (node(3), seeds([2, 3]))]);

@@ -1,7 +1,7 @@
 //! A share fits the bytes that follow from the request and applied state, and no others.
 //!
-//! The bytes are rendered here once more. A signature share is checked against the site's public share, and a part of
-//! an RSA signature is computed anew with the shares that the site has stored; proofs are given for nothing else than
+//! The bytes are rendered here once more. A signature share is checked against the node's public share, and a part of
+//! an RSA signature is computed anew with the shares that the node has stored; proofs are given for nothing else than
 //! parts.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -25,11 +25,11 @@ use crate::simulate::fact::{Contribution, Fact, ShareGiven};
 
 #[derive(Debug, Default)]
 pub(super) struct Promise {
-    /// The certificates of each credential, with the index of the entry that installed each, in order: a site may not
+    /// The certificates of each credential, with the index of the entry that installed each, in order: a node may not
     /// have the latest yet.
     certificates: BTreeMap<CredentialId, Vec<(u64, Blob)>>,
     known: Known,
-    /// What each site has stored of RSA keys.
+    /// What each node has stored of RSA keys.
     rsa: BTreeMap<(NodeId, CredentialId, Epoch), Vec<u8>>,
 }
 
@@ -57,7 +57,7 @@ impl Invariant for Promise {
             return Ok(());
         }
         let found = self.fits(given, ground);
-        found.map_err(|reason| format!("site {} gave a share that it must not give: {reason}", given.site))
+        found.map_err(|reason| format!("node {} gave a share that it must not give: {reason}", given.site))
     }
 }
 
@@ -128,7 +128,7 @@ impl Promise {
         cost::of(Of::Threshold, || self.known.verify(given, credential, &package.public_key_package, &message))
     }
 
-    /// Whether a part is the one that the site's shares give for this message.
+    /// Whether a part is the one that the node's shares give for this message.
     fn fits_rsa(
         &self,
         given: &ShareGiven,
@@ -168,7 +168,7 @@ fn fields<'a>(request: &Request, certificate: &'a Blob) -> SignatureFields<'a> {
 }
 
 impl Known {
-    /// Whether the share is one of the site for this message.
+    /// Whether the share is one of the node for this message.
     fn verify(
         &mut self,
         given: &ShareGiven,
@@ -229,7 +229,7 @@ mod tests {
         Promise { certificates, ..Default::default() }.check(fact, &ground(truth))
     }
 
-    /// Of site 1, for a certificate request, when `message` was signed.
+    /// Of node 1, for a certificate request, when `message` was signed.
     fn csr_share(dealt: &Dealt, message: &[u8]) -> ShareGiven {
         let gathered = dealt.sign(message);
         let Fact::ShareGiven(share) = given(1, 1, |given| {
@@ -278,7 +278,7 @@ mod tests {
         assert!(check(&truth, &fact(changed)).is_err(), "a bit of the share");
         let mut of_another = good;
         of_another.share = Contribution::Share(dealt.sign(&message).shares[&node(2)]);
-        assert!(check(&truth, &fact(of_another)).is_err(), "another site's");
+        assert!(check(&truth, &fact(of_another)).is_err(), "another node's");
         *message.last_mut().expect("bytes") ^= 1;
         assert!(check(&truth, &fact(csr_share(&dealt, &message))).is_err(), "a bit of the message");
         let another = Dealt::drawn(2);

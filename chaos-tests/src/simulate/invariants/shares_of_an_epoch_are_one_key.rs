@@ -1,6 +1,6 @@
-//! Whichever way sites came to their shares of an epoch (key generation, refresh, repair, import), these are the values
-//! of one polynomial at the sites' own identifiers, and its value at zero is the key that the log names. Those of an
-//! RSA key are as many different numbers as it was cut into, each site with its part of them.
+//! The shares of an epoch, whether they come from key generation, refresh, repair or import, are the values of one
+//! polynomial at the nodes' identifiers, and its value at zero is the key that the log names. The shares of an RSA key
+//! are as many distinct numbers as it was split into, and each node has its subset of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,7 @@ pub(super) struct Promise {
     rsa: BTreeMap<(CredentialId, Epoch), RsaShares>,
 }
 
-/// What each site has stored of an RSA key.
+/// What each node has stored of an RSA key.
 type RsaShares = BTreeMap<NodeId, Vec<Vec<u8>>>;
 
 impl Invariant for Promise {
@@ -37,7 +37,7 @@ impl Invariant for Promise {
             }
             Fact::SharesLeft { shares } => {
                 ground.credentials.iter().filter(|(_, record)| record.needs_shares()).try_for_each(|(id, record)| {
-                    // A site that was left out of the attempt that counted may still have its share of an earlier one,
+                    // A node that was left out of the attempt that counted may still have its share of an earlier one,
                     // until its own is repaired.
                     let holds = |site: &NodeId| record.share_nodes.iter().any(|held| held.node == *site);
                     let is_there = |site: &NodeId| {
@@ -77,19 +77,19 @@ impl Invariant for Promise {
     }
 }
 
-/// Whether each site has as many shares as it should, and t of them together as many as the key was cut into.
+/// Whether each node has as many shares as it should, and t of them together as many as the key was cut into.
 fn check_rsa<'a>(stored: impl Iterator<Item = (NodeId, &'a [Vec<u8>])>, members: Members) -> Result<(), String> {
     let (mut sites, mut known) = (0, BTreeSet::new());
     for (site, shares) in stored {
         sites += 1;
         if shares.len() != members.share_sets_of(site.get()).len() {
-            return Err(format!("site {site} has {} of them", shares.len()));
+            return Err(format!("node {site} has {} of them", shares.len()));
         }
         known.extend(shares);
     }
     let all = members.share_sets().len();
     if known.len() > all || (sites >= usize::from(members.threshold()) && known.len() < all) {
-        return Err(format!("{sites} sites have {} different ones of {all}", known.len()));
+        return Err(format!("{sites} nodes have {} different ones of {all}", known.len()));
     }
     Ok(())
 }
@@ -111,7 +111,7 @@ mod tests {
         check_held(count, last, group_key, count)
     }
 
-    /// Sites store values of 5 + 7x + 11x², but the last, which stores that of `last`. The log has the first `held` of
+    /// Nodes store values of 5 + 7x + 11x², but the last, which stores that of `last`. The log has the first `held` of
     /// them as holders.
     fn check_held(count: u8, last: u8, group_key: [u8; 32], held: u8) -> Result<(), String> {
         let truth = with_credential(|record| {
@@ -139,7 +139,7 @@ mod tests {
         let check = |sites: &[u8], change: &dyn Fn(&mut Vec<Vec<u8>>)| {
             let mut stored: Vec<_> =
                 sites.iter().map(|site| (node(*site), shares_in(&RsaDealt::get().record(*site)))).collect();
-            change(&mut stored.last_mut().expect("a site").1);
+            change(&mut stored.last_mut().expect("a node").1);
             check_rsa(stored.iter().map(|(site, shares)| (*site, shares.as_slice())), members)
         };
         assert_eq!(check(&[1, 2, 3, 4, 5], &|_| {}), Ok(()));

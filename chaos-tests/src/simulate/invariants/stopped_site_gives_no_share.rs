@@ -1,5 +1,5 @@
-//! From the moment at which a site has given its receipt for a stop, it gives no share that has to do with what was
-//! stopped, until an order that came after the stop says otherwise and the site has applied it.
+//! From the moment at which a node has given its receipt for a stop, it gives no share that has to do with what was
+//! stopped, until an order that came after the stop says otherwise and the node has applied it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use super::{Fact, Ground, Invariant};
 pub(super) struct Promise {
     stores: BTreeMap<NodeId, StoreId>,
     applied: BTreeMap<NodeId, u64>,
-    /// Stops that each site has given its receipt for.
+    /// Stops that each node has given its receipt for.
     given: BTreeSet<(NodeId, StopObject, StopId)>,
     /// Where the log has each stop.
     logged: BTreeMap<StopId, Logged>,
@@ -47,7 +47,7 @@ impl Invariant for Promise {
                 let site = given.site;
                 for object in ground.stop_objects(&given.item.work) {
                     if let Some(stop) = self.holds(site, object) {
-                        return Err(format!("site {site} gave a share for {object} after its receipt for stop {stop}"));
+                        return Err(format!("node {site} gave a share for {object} after its receipt for stop {stop}"));
                     }
                 }
             }
@@ -79,7 +79,7 @@ impl Promise {
         }
     }
 
-    /// A stop of the object that the site must still obey.
+    /// A stop of the object that the node must still obey.
     fn holds(&self, site: NodeId, object: StopObject) -> Option<StopId> {
         let applied = self.applied.get(&site).copied().unwrap_or_default();
         let (least, most) = (StopId::new([0; StopId::LEN]), StopId::new([0xff; StopId::LEN]));
@@ -109,7 +109,7 @@ mod tests {
         let receipt = |site| receipted(site, stop, StopObject::Credential(CREDENTIAL), StopKind::Suspend);
         let share = in_session(1, |_| {});
         let check = |facts: &[Fact]| check_in::<Promise>(&truth, facts);
-        assert_eq!(check(&[receipt(2), share.clone()]), Ok(()), "another site's");
+        assert_eq!(check(&[receipt(2), share.clone()]), Ok(()), "another node's");
         assert!(check(&[receipt(1), share.clone()]).is_err(), "before the log has it");
         assert!(check(&[receipt(1), logged(1, &suspend), applied(1, 1), share.clone()]).is_err());
         let resumed = [receipt(1), logged(1, &suspend), logged(2, &resume)];

@@ -1,16 +1,16 @@
-//! t−1 sites learn nothing of a key: all that any t−1 of them received or stored is never worth t values of an epoch's
+//! t−1 nodes learn nothing of a key: all that any t−1 of them received or stored is never worth t values of an epoch's
 //! polynomial, nor all shares of an RSA key.
 //!
 //! *RSA:* seen at once, [by value](super::rsa_shares): each seed that the officers' tool sends, and each share that a
-//! site has or is sent, stays with the sites that are to have it, so that any t−1 lack one. The [seeds of a
-//! refresh](super::rsa_seeds) do the same, and no share is that of another epoch. No site keeps shares of an epoch
+//! node has or is sent, stays with the nodes that are to have it, so that any t−1 lack one. The [seeds of a
+//! refresh](super::rsa_seeds) do the same, and no share is that of another epoch. No node keeps shares of an epoch
 //! that has ended, or of a dealing or an attempt that was given up.
 //!
-//! *Ed25519:* seen at once, by value: no scalar that an honest site sends is a share; none is sent in two attempts or
-//! to two sites, since what is drawn for one recipient hides the share only from the others; packets of an import hold
-//! each site's own share and nothing else. Seen when a run ends, by rank: what each honest site dealt in a key
+//! *Ed25519:* seen at once, by value: no scalar that an honest node sends is a share; none is sent in two attempts or
+//! to two nodes, since what is drawn for one recipient hides the share only from the others; packets of an import hold
+//! each node's own share and nothing else. Seen when a run ends, by rank: what each honest node dealt in a key
 //! generation or a refresh is worth t values of one polynomial; and for each epoch that was repaired or that is over
-//! and still on a disk, what each t−1 sites [know](super::evaluations) of its polynomial.
+//! and still on a disk, what each t−1 nodes [know](super::evaluations) of its polynomial.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,7 +24,7 @@ use super::rsa_shares::{RsaShares, check_cut};
 use super::{Ground, Invariant};
 use crate::simulate::fact::{Fact, RepairOf, Sent};
 
-/// Sets of sites that are looked at for one epoch: all of them where up to nine sites ever were in the roster, and as
+/// Sets of nodes that are looked at for one epoch: all of them where up to nine nodes ever were in the roster, and as
 /// many of more.
 const SETS_MAX: usize = 126;
 /// Attempts of repairs of one epoch that are kept.
@@ -35,7 +35,7 @@ pub(super) struct Promise {
     shares: BTreeSet<ScalarBytes>,
     sent: BTreeMap<ScalarBytes, (NodeId, NodeId, CeremonyId, u32)>,
     epochs: BTreeMap<(CredentialId, Epoch), evaluations::Epoch>,
-    /// What each site dealt the others for one key, in an attempt at a key generation or a refresh.
+    /// What each node dealt the others for one key, in an attempt at a key generation or a refresh.
     dealt: BTreeMap<(CeremonyId, u32, NodeId, usize), BTreeMap<NodeId, ScalarBytes>>,
     packets: BTreeMap<ScalarBytes, (CredentialId, NodeId)>,
     rsa: RsaShares,
@@ -52,17 +52,17 @@ impl Invariant for Promise {
                     if let Some((credential, to)) = self.packets.get(scalar).filter(|packet| **packet != (key.0, *site))
                     {
                         return Err(format!(
-                            "site {to} was sent, in a packet for {credential}, what site {site} has as its share"
+                            "node {to} was sent, in a packet for {credential}, what node {site} has as its share"
                         ));
                     }
                     if let Some((from, to, ..)) = self.sent.get(scalar) {
-                        return Err(format!("site {from} sent site {to} what site {site} has as its share"));
+                        return Err(format!("node {from} sent node {to} what node {site} has as its share"));
                     }
                 }
             }
             Fact::ScalarsSent { from, to, ceremony, attempt, what, scalars } => {
                 match what {
-                    // Of a copied site two processes deal.
+                    // Of a copied node two processes deal.
                     Sent::Round2 if ground.suspects.contains(from) => {}
                     Sent::Round2 => {
                         for (place, scalar) in scalars.0.iter().enumerate() {
@@ -74,12 +74,12 @@ impl Invariant for Promise {
                 }
                 for scalar in &scalars.0 {
                     if self.shares.contains(scalar) {
-                        return Err(format!("site {from} sent site {to} a share"));
+                        return Err(format!("node {from} sent node {to} a share"));
                     }
                     let now = (*from, *to, *ceremony, *attempt);
                     if self.sent.insert(*scalar, now).is_some_and(|before| before != now) {
                         return Err(format!(
-                            "site {from} sent site {to} a scalar that was sent before in another attempt or to another site"
+                            "node {from} sent node {to} a scalar that was sent before in another attempt or to another node"
                         ));
                     }
                 }
@@ -89,11 +89,11 @@ impl Invariant for Promise {
                     let now = (*credential, *site);
                     if self.packets.insert(*scalar, now).is_some_and(|before| before != now) {
                         return Err(format!(
-                            "the packet of site {site} for {credential} holds what another packet holds"
+                            "the packet of node {site} for {credential} holds what another packet holds"
                         ));
                     }
                     if self.shares.contains(scalar) || self.sent.contains_key(scalar) {
-                        return Err(format!("the packet of site {site} for {credential} holds what was used before"));
+                        return Err(format!("the packet of node {site} for {credential} holds what was used before"));
                     }
                 }
                 let values = Values::read(sites.iter().copied().zip(&scalars.0)).ok_or("a packet holds no scalar")?;
@@ -157,7 +157,7 @@ impl Promise {
         }
     }
 
-    /// What an honest site deals are the values of one polynomial with t coefficients, each at its recipient's
+    /// What an honest node deals are the values of one polynomial with t coefficients, each at its recipient's
     /// identifier. So t−1 others lack one value of it, and with that, one of what all have dealt together.
     fn count_dealt(&self, threshold: usize) -> Result<(), String> {
         self.dealt.iter().try_for_each(|((ceremony, attempt, from, _), values)| {
@@ -168,7 +168,7 @@ impl Promise {
                 return Ok(());
             }
             Err(format!(
-                "what site {from} dealt to {count} sites in attempt {attempt} of {ceremony} is known by {needed} values"
+                "what node {from} dealt to {count} nodes in attempt {attempt} of {ceremony} is known by {needed} values"
             ))
         })
     }
@@ -185,7 +185,7 @@ impl Promise {
             for (set, rank) in known.known_to(&sets, threshold) {
                 if rank >= threshold {
                     return Err(format!(
-                        "sites {set:?} know {rank} independent values of epoch {epoch} of {credential}"
+                        "nodes {set:?} know {rank} independent values of epoch {epoch} of {credential}"
                     ));
                 }
             }
@@ -246,7 +246,7 @@ mod tests {
         numerator * denominator.invert()
     }
 
-    /// A repair of site `receiver` by three helpers. `delta` gives the part of the first helper for the second, of the
+    /// A repair of node `receiver` by three helpers. `delta` gives the part of the first helper for the second, of the
     /// third and so on; the last part of each helper is what is left, its own.
     fn attempt(number: u32, helpers: [u8; 3], receiver: u8, delta: impl Fn(u8, u8) -> Scalar) -> Attempt {
         let mut sent = BTreeMap::new();
@@ -274,7 +274,7 @@ mod tests {
         number * number * number
     }
 
-    /// The most that any t−1 of five sites know.
+    /// The most that any t−1 of five nodes know.
     fn most_known(attempts: Vec<Attempt>, survivors: &[u8]) -> usize {
         let shares = (1..=5).map(|site| (node(site), value_at(site).to_bytes())).collect();
         let epoch =

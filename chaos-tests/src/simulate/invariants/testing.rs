@@ -1,4 +1,4 @@
-//! Facts as they would look, for the breaches that invariants must see.
+//! Hand-built facts for the violations that invariants must detect.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
@@ -35,7 +35,7 @@ pub(super) const SIGNATURE: SignatureOf = SignatureOf::Credential(CREDENTIAL);
 pub(super) const CARD: CertificateHash = CertificateHash::new([1; 32]);
 /// How long the certificate of the credential lasts.
 pub(super) const CERTIFIED_MILLIS: u64 = 20_000;
-/// A site that is not honest.
+/// A node that is not honest.
 pub(super) const SUSPECT: u8 = 9;
 
 pub(super) fn nonce(number: u8) -> NonceId {
@@ -95,13 +95,13 @@ pub(super) fn applied(site: u8, index: u64) -> Fact {
     Fact::Applied { site: node(site), index, root: Sha256::new([0; 32]) }
 }
 
-/// A site has its share of the first epoch on its disk.
+/// A node has its share of the first epoch on its disk.
 pub(super) fn stored(site: u8, scalar: [u8; 32]) -> Fact {
     let (shares, scalars) = (vec![(CREDENTIAL, Epoch(1))], Unshown(vec![scalar]));
     Fact::SharesStored { site: node(site), store: store(1), shares, scalars }
 }
 
-/// The value of 5 + 7x + 11x² at a site.
+/// The value of 5 + 7x + 11x² at a node.
 pub(super) fn value_at(site: u8) -> Scalar {
     let x = Scalar::from(site);
     Scalar::from(5_u8) + Scalar::from(7_u8) * x + Scalar::from(11_u8) * x * x
@@ -133,24 +133,24 @@ pub(super) fn refused(index: u64, command: &Command) -> Fact {
     committed(index, command.kind(), None, Some("no".to_owned()), bytes)
 }
 
-/// A cluster of these sites, each on its first store.
+/// A cluster of these nodes, each on its first store.
 pub(super) fn cluster_of(sites: &[u8]) -> ClusterRecord {
     ClusterRecord { nodes: sites.iter().map(|site| entry(*site)).collect(), ..cluster_record(ClusterId::new([7; 32])) }
 }
 
-/// The roster of these sites and nobody else.
+/// The roster of these nodes and nobody else.
 pub(super) fn roster(sites: &[u8]) -> Command {
     let nodes = sites.iter().map(|site| entry(*site)).collect();
     order(0xee, OrderCommand::UpdateRoster { nodes, coordinators: Vec::new(), officers: Vec::new() })
 }
 
-/// A key that five sites hold, three of which sign.
+/// A key that five nodes hold, three of which sign.
 pub(super) struct Dealt {
     shares: BTreeMap<NodeId, KeyPackage>,
     public: PublicKeyPackage,
 }
 
-/// What sites 1, 2 and 3 gave for one message, and what it comes to.
+/// What nodes 1, 2 and 3 gave for one message, and what it comes to.
 pub(super) struct Gathered {
     pub(super) signers: Vec<SignerCommitments>,
     pub(super) shares: BTreeMap<NodeId, [u8; 32]>,
@@ -212,7 +212,7 @@ impl Dealt {
     }
 }
 
-/// The receipt of a site for a stop that the log takes until [`NOW`].
+/// The receipt of a node for a stop that the log takes until [`NOW`].
 pub(super) fn receipted(site: u8, stop: StopId, object: StopObject, kind: StopKind) -> Fact {
     let (boot, not_after) = (BootId::new([site; 16]), Some(NOW));
     Fact::ReceiptGiven { site: node(site), store: store(site), boot, stop, object, kind, not_after }
@@ -227,7 +227,7 @@ pub(super) fn durable(site: u8, pair: u8, rendered: u8) -> Fact {
     Fact::AuditDurable { site: node(site), nonce: Some(nonce(pair)), of: SIGNATURE, rendered }
 }
 
-/// The share of a document that a site gives with a nonce.
+/// The share of a document that a node gives with a nonce.
 pub(super) fn given(site: u8, pair: u8, change: impl FnOnce(&mut ShareGiven)) -> Fact {
     let signers = vec![SignerCommitments { node: node(site), nonce: nonce(pair), commitments: Blob(vec![site]) }];
     let mut given = ShareGiven {
@@ -256,7 +256,7 @@ pub(super) fn given(site: u8, pair: u8, change: impl FnOnce(&mut ShareGiven)) ->
     Fact::ShareGiven(Box::new(given))
 }
 
-/// A share under the session in [`with_session`], of one signer set of sites 1, 2 and 3.
+/// A share under the session in [`with_session`], of one signer set of nodes 1, 2 and 3.
 pub(super) fn in_session(site: u8, change: impl FnOnce(&mut ShareGiven)) -> Fact {
     given(site, site, |given| {
         let request = request_of(given);

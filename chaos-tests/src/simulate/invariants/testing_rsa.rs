@@ -1,4 +1,4 @@
-//! An RSA key as sites would have it, for the breaches that invariants must see.
+//! An RSA key as nodes would hold it, for the violations that invariants must detect.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -10,7 +10,7 @@ use warifu_threshold::rsa::{Gathering, KeyState, Members, PartialSignature, Shar
 use crate::simulate::dealings::trial_key;
 use crate::simulate::seed::SeedTree;
 
-/// A key that five sites hold, three of which sign, in epoch 1.
+/// A key that five nodes hold, three of which sign, in epoch 1.
 pub(super) struct RsaDealt {
     state: KeyState,
     shares: BTreeMap<u8, Shares>,
@@ -44,7 +44,7 @@ impl RsaDealt {
         self.shares[&site].encode().to_vec()
     }
 
-    /// A site's part of a signature that sites 1, 2 and 3 make.
+    /// A node's part of a signature that nodes 1, 2 and 3 make.
     pub(super) fn part(&self, site: u8, message: &[u8]) -> Vec<u8> {
         self.shares[&site].part(&self.state, signers(), message).expect("a part").encode()
     }

@@ -1,5 +1,5 @@
-//! A site signs nothing and makes no receipt between a start and its confirmation. A receipt that was made in an
-//! earlier start is said again by a site that is not confirmed: it still holds the object.
+//! A node signs nothing and makes no receipt between a start and its confirmation. A receipt that was made in an
+//! earlier start is said again by a node that is not confirmed: it still holds the object.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use super::{Fact, Ground, Invariant};
 #[derive(Debug, Default)]
 pub(super) struct Promise {
     confirmed: BTreeSet<(NodeId, BootId)>,
-    /// Starts that are not over; a site that was copied has two.
+    /// Starts that are not over; a node that was copied has two.
     current: BTreeSet<(NodeId, BootId)>,
 }
 
@@ -33,11 +33,11 @@ impl Invariant for Promise {
             Fact::ShareGiven(given) => {
                 let is_current = self.current.contains(&(given.site, given.boot));
                 if !is_current || !self.confirmed.contains(&(given.site, given.boot)) {
-                    return Err(format!("site {} gave a share while it was not confirmed", given.site));
+                    return Err(format!("node {} gave a share while it was not confirmed", given.site));
                 }
             }
             Fact::ReceiptGiven { site, boot, stop, .. } if !self.confirmed.contains(&(*site, *boot)) => {
-                return Err(format!("site {site} made its receipt for stop {stop} while it was not confirmed"));
+                return Err(format!("node {site} made its receipt for stop {stop} while it was not confirmed"));
             }
             _ => {}
         }
@@ -61,7 +61,7 @@ mod tests {
         assert_eq!(after(&[confirmed(1, 1, 1), started(1, store(1), 2)]), Ok(()), "of the start before");
         assert!(after(&[]).is_err());
         assert!(after(&[confirmed(1, 2, 1)]).is_err(), "another start was confirmed");
-        assert!(after(&[confirmed(2, 1, 1)]).is_err(), "another site was confirmed");
+        assert!(after(&[confirmed(2, 1, 1)]).is_err(), "another node was confirmed");
     }
 
     #[test]

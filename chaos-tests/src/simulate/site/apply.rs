@@ -24,7 +24,7 @@ pub(super) struct AppliedBatch {
 }
 
 impl World {
-    /// The log has come so far at this site.
+    /// The log has come so far at this node.
     pub(in crate::simulate) fn hear_of_log(&mut self, place: Place, last: u64) {
         let Some(site) = self.sites.get_mut(&place) else { return };
         let Some(process) = site.process.as_mut() else { return };
@@ -83,7 +83,7 @@ impl World {
         self.write_local(place, LocalWrite::Audit(writes), LocalWait::Applied(Box::new(batch)));
     }
 
-    /// The audit log has them too. If it cannot be written, consensus stops at this site until it is started again.
+    /// The audit log has them too. If it cannot be written, consensus stops at this node until it is started again.
     pub(super) fn applied_recorded(&mut self, place: Place, batch: AppliedBatch, is_recorded: bool) {
         let (now, boot_now) = (self.clock_of(place), self.boot_clock());
         let Some(process) = self.process_mut(place) else { return };

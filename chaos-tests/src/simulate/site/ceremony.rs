@@ -173,7 +173,7 @@ impl World {
         }
     }
 
-    /// Another site gave shares of RSA keys that this one lacks.
+    /// Another node gave shares of RSA keys that this one lacks.
     pub(super) fn shares_answered(&self, place: Place, of: NodeId, reply: Option<Reply>) {
         let Some(site) = self.sites.get(&place) else { return };
         let (Some(process), Some(Reply::Ceremony(CeremonyReply::Shares(shares)))) = (&site.process, reply) else {
@@ -189,7 +189,7 @@ impl World {
         let Some(process) = &site.process else { return };
         let state = &site.disk.state;
         let mark_at = |index| {
-            // Corrupt sites say what the adversary wants, as far as so many may lie.
+            // Corrupt nodes say what the adversary wants, as far as so many may lie.
             let lie = self.adversary.forged_mark(index).filter(|_| site.mischief.is_some() && self.plan.within_liars());
             lie.or_else(|| state.marks.get(&index).map(|root| mark(&index.to_be_bytes(), *root)))
         };
@@ -208,7 +208,7 @@ impl World {
         self.reply(place, from, Reply::Ceremony(reply));
     }
 
-    /// Whether no site has a share of an epoch that is over, or of a key that was destroyed.
+    /// Whether no node has a share of an epoch that is over, or of a key that was destroyed.
     pub(in crate::simulate) fn is_swept(&self) -> bool {
         let truth = self.truth();
         let is_kept = |record: CredentialRecord, epoch| {

@@ -108,7 +108,7 @@ impl World {
         self.tell(Fact::Alarmed { site: place.node, boot, text });
     }
 
-    /// Others are to remember how long this site's audit log is.
+    /// Others are to remember how long this node's audit log is.
     pub(super) fn offer_checkpoint(&mut self, place: Place) {
         let now = self.now;
         let Some(site) = self.sites.get_mut(&place) else { return };

@@ -1,4 +1,4 @@
-//! Destroyed credentials, as the daemon puts them out of reach.
+//! Erasure of destroyed credentials, as the daemon does it.
 
 use warifu_core::registry::Registry as _;
 use warifu_protocol::DestructionReceipt;

@@ -1,4 +1,4 @@
-//! One site: its disk, its process with the cores that the daemon drives, and who it is.
+//! One simulated node: its disk, its process with the cores that the daemon drives, and its identity.
 
 mod apply;
 mod ceremony;
@@ -28,7 +28,7 @@ use super::plan::Misbehaviour;
 use super::seed::Dice;
 use super::world::World;
 
-/// A site's clockwork: as often as the daemon looks at ceremonies and holds.
+/// A node's clockwork: as often as the daemon looks at ceremonies and holds.
 const TICK_MILLIS: u64 = 250;
 /// Time for a proposal, as the daemon's.
 const PROPOSE_DEADLINE: u64 = 8_000;
@@ -54,11 +54,11 @@ pub(in crate::simulate) struct Site {
     pub(in crate::simulate) full_until: u64,
     /// An image of its disk, to be put back.
     pub(in crate::simulate) image: Option<Disk>,
-    /// It was turned away, or stopped for good: only an order brings the site back.
+    /// It was turned away, or stopped for good: only an order brings the node back.
     pub(in crate::simulate) is_lost: bool,
     /// It was started again for an alarm whose cause is gone.
     pub(in crate::simulate) is_tried_again: bool,
-    /// The cluster as its administrator told it, for a site on a new store.
+    /// The cluster as its administrator told it, for a node on a new store.
     pub(in crate::simulate) roster: Option<Arc<ClusterRecord>>,
     pub(in crate::simulate) dice: Dice,
 }
@@ -69,7 +69,7 @@ impl Site {
         cluster.node(node).is_some_and(|entry| entry.identity == self.identity.public_key())
     }
 
-    /// A copy of the site as it is on its disk, not running.
+    /// A copy of the node as it is on its disk, not running.
     pub(in crate::simulate) fn twin(&self, dice: Dice) -> Self {
         Self {
             identity: self.identity.clone(),
@@ -92,7 +92,7 @@ impl Site {
 }
 
 impl World {
-    /// Sets every site up with an empty disk.
+    /// Sets every node up with an empty disk.
     pub(super) fn place_sites(&mut self) {
         let ids: Vec<NodeId> = self.people.genesis.body().nodes.iter().map(|node| node.id).collect();
         for node in ids {
@@ -129,7 +129,7 @@ impl World {
         }
     }
 
-    /// The id that a site's `store_number`th store has.
+    /// The id that a node's `store_number`th store has.
     pub(super) fn store_id(&self, node: NodeId, store_number: u32) -> StoreId {
         StoreId::new(self.tree.rng("store", u64::from(node.get()) << 32 | u64::from(store_number)).bytes())
     }
@@ -142,12 +142,12 @@ impl World {
         self.sites.get_mut(&place)?.process.as_mut()
     }
 
-    /// Where messages to the sites of the roster arrive.
+    /// Where messages to the nodes of the roster arrive.
     pub(super) fn places(&self) -> Vec<Place> {
         self.reached.values().copied().collect()
     }
 
-    /// The sites at these places.
+    /// The nodes at these places.
     pub(super) fn reached_sites(&self) -> impl Iterator<Item = (NodeId, &Site)> {
         self.reached.iter().filter_map(|(node, place)| Some((*node, self.sites.get(place)?)))
     }
@@ -157,7 +157,7 @@ impl World {
         UnixMillis(self.unix().0.saturating_add_signed(skew))
     }
 
-    /// The clock of a site that only goes on.
+    /// The clock of a node that only goes on.
     pub(super) const fn boot_clock(&self) -> MonotonicMillis {
         // A machine is up for a while before its node is.
         MonotonicMillis(self.now + 1_000_000)
@@ -167,7 +167,7 @@ impl World {
         self.process(place).is_some_and(|process| !process.is_admitting())
     }
 
-    /// The cluster as a site knows it.
+    /// The cluster as a node knows it.
     pub(super) fn cluster_of(&self, place: Place) -> Option<&Arc<ClusterRecord>> {
         let site = self.sites.get(&place)?;
         let applied = &site.disk.state.cluster;
@@ -183,7 +183,7 @@ impl World {
         cluster.zip(self.sites.get(&place)).is_some_and(|(cluster, site)| site.is_in(cluster, place.node))
     }
 
-    /// Whether consensus counts this process as the site's.
+    /// Whether consensus counts this process as the node's.
     pub(super) fn is_member(&self, place: Place) -> bool {
         self.reached.get(&place.node) == Some(&place)
             && self.sites.get(&place).is_some_and(|site| site.is_in(self.log.cluster(), place.node))
@@ -272,7 +272,7 @@ impl World {
         }
     }
 
-    /// An answer reaches a site, or its deadline passed.
+    /// An answer reaches a node, or its deadline passed.
     pub(super) fn site_answered(&mut self, place: Place, then: Then, reply: Option<Reply>) {
         match then {
             Then::Delivered { to, parcel } => self.delivered(place, to, parcel, reply.as_ref()),
@@ -292,7 +292,7 @@ impl World {
         }
     }
 
-    /// Brings a command into the log. One that this site, up to date with its log, would refuse is refused without
+    /// Brings a command into the log. One that this node, up to date with its log, would refuse is refused without
     /// filling the log.
     pub(super) fn propose(&mut self, place: Place, command: warifu_protocol::Command, proposal: Proposal) {
         let Some(leader) = self.log.leader else {

@@ -1,4 +1,4 @@
-//! What a site has in memory, and how it comes to have it.
+//! A node's in-memory state, and its recovery at startup.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -150,7 +150,7 @@ impl World {
     }
 }
 
-/// What a site's state says of an item.
+/// What a node's state says of an item.
 fn look(disk: &Disk, item: &SignItem, clock: UnixMillis) -> Checked {
     let state = &disk.state.registry;
     let session = match &item.work {

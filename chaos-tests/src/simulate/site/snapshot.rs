@@ -1,5 +1,5 @@
-//! Snapshots, as the daemon judges and installs them: what a leader sends is its word alone until enough others vouch
-//! for it; until then the state stays as it is, and afterwards the site must be confirmed again.
+//! Snapshots, as the daemon verifies and installs them. A leader's snapshot is untrusted until enough other nodes vouch
+//! for it. Until then the state is unchanged, and afterwards the node must be confirmed again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,7 +34,7 @@ pub(super) struct Judging {
 }
 
 impl World {
-    /// A leader sends its state to a site that lacks entries it does not keep any more, or to one that lacks none, with
+    /// A leader sends its state to a node that lacks entries it does not keep any more, or to one that lacks none, with
     /// a forged content.
     pub(in crate::simulate) fn send_snapshot(&mut self, leader: Place, to: Place, forged: bool) {
         let Some(sender) = self.sites.get(&leader) else { return };
@@ -65,7 +65,7 @@ impl World {
         true
     }
 
-    /// Whether a site looks at a snapshot at all.
+    /// Whether a node looks at a snapshot at all.
     fn takes_snapshot(&self, place: Place, from: NodeId, index: u64) -> bool {
         let Some(site) = self.sites.get(&place) else { return false };
         let Some(process) = &site.process else { return false };

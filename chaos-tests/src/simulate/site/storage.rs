@@ -1,4 +1,4 @@
-//! Writes on their way to the disk, and what goes on when they are there.
+//! Pending disk writes, and the steps that follow their completion.
 
 use warifu_core::signer::{KeyShare, ShareRecord};
 use warifu_core::site::gate::Confirmed;
@@ -93,7 +93,7 @@ impl World {
         }
     }
 
-    /// Draws what becomes of a write, and when; it ends after those before it. Nothing if the site does not run.
+    /// Draws what becomes of a write, and when; it ends after those before it. Nothing if the node does not run.
     fn begin_write(&mut self, place: Place, store: Store) -> Option<Fate> {
         let (now, fails, slow) = (self.now, self.faults.write_fails, self.faults.write_slow);
         let site = self.sites.get_mut(&place)?;
@@ -171,7 +171,7 @@ impl World {
                         }
                         self.state_written(place, *wait);
                     }
-                    // Consensus stops at this site until it is started again.
+                    // Consensus stops at this node until it is started again.
                     Fate::FailsAndHappens => site.disk.failed_but_happened(None, Some(write)),
                     Fate::FailsAndIsLost => {}
                 }

@@ -1,5 +1,5 @@
-//! What a client was told is in the log is in every site's state at the end: keys and sessions are there, stopped ones
-//! closed, revoked keys revoked.
+//! Every acknowledged write is in every node's final state: keys and sessions exist, stopped sessions are closed, and
+//! revoked keys are revoked.
 
 use warifu_protocol::StopObject;
 use warifu_protocol::wire::CredentialState;
@@ -31,7 +31,7 @@ pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
                 StopObject::Card { .. } => true,
             };
             checked.look(holds, || {
-                format!("the stop of {} was acknowledged, and node {node} has it as before", stop.object)
+                format!("the stop of {} was acknowledged, but node {node} has not applied it", stop.object)
             });
         }
     }

@@ -1,4 +1,4 @@
-//! However often an order came into the log, one of its entries was carried out, and the others were refused.
+//! An order is executed once, however often it reaches the log. Its other entries are refused.
 
 use super::{Checked, Evidence};
 
@@ -9,7 +9,7 @@ pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
         let Some(indices) = evidence.orders.get(&write.order) else { continue };
         let times = indices.iter().filter(|index| outcomes.get(index) == Some(&true)).count();
         checked.look(times == 1 || (times == 0 && !write.is_acknowledged), || {
-            format!("order {} was carried out {times} times, of entries {indices:?}", write.order)
+            format!("order {} was executed {times} times, by entries {indices:?}", write.order)
         });
     }
 }

@@ -1,4 +1,4 @@
-//! All sites applied the same entries with the same outcome and had the same state after each of them (raft: state
+//! All nodes applied the same entries with the same outcome and had the same state after each of them (raft: state
 //! machine safety).
 
 use std::collections::BTreeMap;
@@ -38,7 +38,7 @@ pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
     }
     let last = evidence.states.iter().map(|state| state.marks.keys().next_back()).collect::<Vec<_>>();
     checked.look(last.windows(2).all(|pair| pair[0] == pair[1]), || {
-        format!("the sites did not end at one entry: {last:?}")
+        format!("the nodes did not end at one entry: {last:?}")
     });
 }
 

@@ -1,4 +1,4 @@
-//! Each signature is on record on the disks of t sites (nothing leaves unaudited). Lost disks count: they were there
+//! Each signature is on record on the disks of t nodes (nothing leaves unaudited). Lost disks count: they were there
 //! when it was made.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,7 +36,7 @@ mod tests {
         }
         assert_eq!(violations(check, &evidence), 0);
         evidence.logs[2].node = must_node(1);
-        assert_eq!(violations(check, &evidence), 1, "a site counts once");
+        assert_eq!(violations(check, &evidence), 1, "a node counts once");
         evidence.logs[2].entries.clear();
         assert_eq!(violations(check, &evidence), 1);
     }

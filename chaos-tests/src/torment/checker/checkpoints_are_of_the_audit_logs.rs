@@ -1,6 +1,6 @@
-//! Whatever a node said of its audit log before all others is so on its disk: as many entries and, of a checkpoint, the
-//! root of their tree (RFC 6962 section 2.1, made anew here from the entries), under the node's signature. So no entry
-//! was changed or taken away that others witnessed.
+//! Every statement that a node published about its audit log matches its disk: the number of entries and, for a
+//! checkpoint, the root of their tree (RFC 6962 section 2.1, recomputed here), under the node's signature. So no entry
+//! that others witnessed was changed or removed.
 
 use std::collections::BTreeMap;
 
@@ -37,13 +37,16 @@ pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
         };
         checked.look(is_signed, || format!("entry {index} of the log is not signed by node {node}"));
         checked.look(has(node, stores.get(&node).copied(), size, root), || {
-            format!("by entry {index} of the log node {node} had {size} audit entries with root {root:?}; no disk of its has them")
+            format!(
+                "by entry {index} of the log node {node} had {size} audit entries with root {root:?}; none of its \
+                 disks has them"
+            )
         });
     }
     for (node, record) in &evidence.remembered {
         checked.look(has(*node, Some(record.store), record.audit_size, record.audit_root), || {
             format!(
-                "the registry remembers {} audit entries of node {node}; no disk of its has them",
+                "the registry records {} audit entries of node {node}; none of its disks has them",
                 record.audit_size
             )
         });

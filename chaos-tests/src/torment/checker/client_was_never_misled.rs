@@ -1,4 +1,4 @@
-//! No client was given a signature that does not hold, and nothing was signed that a client had been told is over.
+//! No client received an invalid signature, and nothing was signed after a client was told that it had been stopped.
 
 use super::{Checked, Evidence};
 

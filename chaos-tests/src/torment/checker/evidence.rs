@@ -1,4 +1,4 @@
-//! What is on the disks once everything has stopped.
+//! The contents of the disks after everything has stopped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -205,7 +205,7 @@ impl Evidence {
         })
     }
 
-    /// Of each entry of the log that some site applied, whether it was carried out.
+    /// Of each entry of the log that some node applied, whether it was carried out.
     pub(super) fn outcomes(&self) -> BTreeMap<u64, bool> {
         let applied = self.events().filter_map(|(_, event)| match event {
             AuditEvent::EntryApplied { index, refusal, .. } => Some((*index, refusal.is_none())),

@@ -1,4 +1,4 @@
-//! The raft logs of all sites have the same entries in the same places, as far as each site applied them (raft: log
+//! The raft logs of all nodes have the same entries in the same places, as far as each node applied them (raft: log
 //! matching).
 
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! The promises, checked across all disks and all that clients were told. One file for each.
+//! The invariants, checked across all disks and all responses to clients. Each has its own file.
 
 mod acknowledged_is_there;
 mod applied_once;
@@ -57,10 +57,10 @@ impl fmt::Display for Checked {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let verdict = match (self.violations.is_empty(), self.looked_at) {
             (false, _) => "BROKEN",
-            (true, 0) => "LOOKED AT NOTHING",
+            (true, 0) => "NOTHING CHECKED",
             (true, _) => "holds",
         };
-        writeln!(f, "  {:<40} {:>7} looked at  {verdict}", self.invariant, self.looked_at)?;
+        writeln!(f, "  {:<40} {:>7} checked  {verdict}", self.invariant, self.looked_at)?;
         self.violations.iter().take(VIOLATIONS_SHOWN).try_for_each(|violation| writeln!(f, "    {violation}"))
     }
 }

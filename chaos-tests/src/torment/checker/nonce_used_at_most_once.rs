@@ -1,5 +1,5 @@
 //! No nonce is on record twice (RFC 9591, section 5.2: a nonce that is used twice gives the key share away), not even
-//! across the disks of a site.
+//! across the disks of a node.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +34,7 @@ mod tests {
         let mut evidence = evidence();
         evidence.logs[0].entries = vec![share(1, 1, 7, 1), share(1, 2, 8, 1)];
         evidence.logs[1].entries = vec![share(1, 1, 7, 2)];
-        assert_eq!(counts(check, &evidence), (3, 0), "another site's nonces are others");
+        assert_eq!(counts(check, &evidence), (3, 0), "another node's nonces are others");
         evidence.logs[1].node = must_node(1);
         assert_eq!(violations(check, &evidence), 1);
     }

@@ -1,4 +1,4 @@
-//! A number of a session is used for one document only, at all sites and for all clients.
+//! A number of a session is used for one document only, at all nodes and for all clients.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
         let hash = request.hash();
         let first = *used.entry((request.session, request.seq)).or_insert(hash);
         checked.look(first == hash, || {
-            format!("number {} of session {} stands for two documents", request.seq, request.session)
+            format!("number {} of session {} was used for two documents", request.seq, request.session)
         });
     }
 }

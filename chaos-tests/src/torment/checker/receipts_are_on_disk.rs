@@ -1,4 +1,4 @@
-//! An acknowledged stop has as many receipts as it takes, each signed by its site and on that site's disk (only with
+//! An acknowledged stop has as many receipts as it takes, each signed by its node and on that node's disk (only with
 //! durable, signed receipts).
 
 use std::collections::BTreeSet;
@@ -26,7 +26,10 @@ pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
         }
         let (object, needed) = (stop.object, stop.needed);
         checked.look(good.len() as u64 >= needed, || {
-            format!("the stop of {object} was acknowledged; of {needed} receipts that it takes, those of {good:?} are on disk")
+            format!(
+                "the stop of {object} was acknowledged, but of the {needed} receipts needed only those of {good:?} \
+                 are on disk"
+            )
         });
     }
 }

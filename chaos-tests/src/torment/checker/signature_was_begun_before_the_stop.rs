@@ -1,5 +1,5 @@
-//! Every signature was begun, at t sites, before those sites were told to stop its session or credential (acknowledged
-//! means over). No clock is looked at: the order is that of each site's own log.
+//! Every signature was begun, at t nodes, before those nodes were told to stop its session or credential (acknowledged
+//! means over). No clock is looked at: the order is that of each node's own log.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,7 +33,7 @@ pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
         let at = begun.get(&request.hash()).map_or(0, BTreeSet::len);
         let (document, session) = (&request.document_id, request.session);
         checked.look(at >= evidence.threshold, || {
-            format!("document {document} of session {session}: only {at} sites began it before their stop")
+            format!("document {document} of session {session}: only {at} nodes began it before their stop")
         });
     }
 }

@@ -1,5 +1,5 @@
 //! The bytes under each released signature are those that its t signers recorded before they gave their shares (nothing
-//! leaves unaudited): one set of t sites has, each on its disk, an entry with this request, this set and the hash of
+//! leaves unaudited): one set of t nodes has, each on its disk, an entry with this request, this set and the hash of
 //! the document's SignedInfo.
 
 use std::collections::{BTreeMap, BTreeSet};

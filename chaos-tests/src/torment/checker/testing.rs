@@ -1,4 +1,4 @@
-//! Evidence of a cluster that kept its promises, to be spoilt by tests.
+//! Evidence of a cluster whose invariants hold, for tests to corrupt.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,7 +37,7 @@ fn identity(node: u8) -> NodeIdentity {
     warifu_testkit::identity(CLUSTER, node)
 }
 
-/// Five sites with threshold three that have done nothing yet.
+/// Five nodes with threshold three that have done nothing yet.
 pub(super) fn evidence() -> Evidence {
     let nodes = (1..=NODES).map(must_node);
     let state = |node| State {
@@ -155,7 +155,7 @@ const fn stop(session: u8) -> StopId {
     StopId::new([session; StopId::LEN])
 }
 
-/// The end of a session was acknowledged by so many sites, and is on their disks and in every state.
+/// The end of a session was acknowledged by so many nodes, and is on their disks and in every state.
 pub(super) fn acknowledged(evidence: &mut Evidence, session: u8, sites: u8) {
     let object = StopObject::Session(must_session(session));
     let mut receipts = Vec::new();

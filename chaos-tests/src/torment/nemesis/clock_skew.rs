@@ -1,6 +1,6 @@
-//! A site's wall clock is ahead or behind, by a little or by more than the cluster bears, from its start on. One that
-//! is ahead, and within the skew, is made to lead: others are not to follow it into the future. libfaketime does it;
-//! where it is not installed nothing is done, and the report says so.
+//! A node's wall clock is ahead or behind from its start, slightly or by more than the cluster tolerates. A node that
+//! is ahead within the allowed skew is made leader, and the others must not follow it into the future. This needs
+//! libfaketime; without it the fault is skipped and the report says so.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -21,11 +21,11 @@ const LIBRARIES: [&str; 4] = [
     "/usr/lib/faketime/libfaketime.so.1",
 ];
 /// Milliseconds that a clock is off: by what the dating of entries bears, by more, and by more than the policy's skew,
-/// which takes the site away.
+/// which takes the node away.
 const OFFSETS: [i64; 6] = [400, 1_500, 20_000, -20_000, 600_000, -600_000];
-/// A site whose clock is ahead by more is not made to lead: no other follows it at all.
+/// A node whose clock is ahead by more is not made to lead: no other follows it at all.
 const LEADS_MILLIS_MAX: i64 = 30_000;
-/// Leaders that are killed until the site leads. It and three others are equally likely to be elected.
+/// Leaders that are killed until the node leads. It and three others are equally likely to be elected.
 const LEADERS_MAX: u32 = 12;
 /// From the end of one leader to the next.
 const ELECTION_DEADLINE: Duration = Duration::from_secs(10);
@@ -49,7 +49,7 @@ pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let seen = match cluster.status(node).await {
         Some(status) if status.confirmed => format!("it gave {} shares", status.shares_given),
         Some(status) => status.reasons.join("; "),
-        None => "it did not answer".to_owned(),
+        None => "it did not respond".to_owned(),
     };
     cluster.kill(&[node]);
     cluster.local().set_node_environment(node, usual);
@@ -66,7 +66,7 @@ async fn lead(cluster: &mut Cluster, node: NodeId) -> anyhow::Result<String> {
         match next_leader(cluster, node, None).await {
             Some(leader) if leader == node => return Ok(format!("it led after {killed} others were killed")),
             Some(leader) if cluster.taken.has(leader) => {
-                return Ok(never_led(&format!("node {leader} led, which another fault has")));
+                return Ok(never_led(&format!("node {leader} led, which is affected by another fault")));
             }
             None => return Ok(never_led(&format!("it saw no leader for {ELECTION_DEADLINE:?}"))),
             Some(leader) => {

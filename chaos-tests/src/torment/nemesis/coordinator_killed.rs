@@ -58,7 +58,8 @@ pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let counts: Vec<String> = in_flight.iter().map(ToString::to_string).collect();
     let times: Vec<String> = back.iter().map(|time| format!("{:.1} s", time.as_secs_f64())).collect();
     let note = format!(
-        "each coordinator in turn, with {} documents of one call on their way, all signed by the other; answering again after {}",
+        "each coordinator in turn, with {} documents of one request in flight, all signed by the other; responding \
+         again after {}",
         counts.join(" and "),
         times.join(" and ")
     );
@@ -75,7 +76,7 @@ async fn until_back(cluster: &mut Cluster, place: usize) -> anyhow::Result<Durat
         let number = place + 1;
         ensure!(
             started.elapsed() < BACK_DEADLINE,
-            "coordinator {number} does not answer {BACK_DEADLINE:?} after its start"
+            "coordinator {number} does not respond {BACK_DEADLINE:?} after its start"
         );
         sleep(POLL).await;
     }
@@ -105,12 +106,17 @@ async fn kill_under_batch(cluster: &mut Cluster, place: usize) -> anyhow::Result
         Err(ApiError::Unreachable { .. } | ApiError::Deadline { .. }) => {
             let again = platform.sign_batch(place + 1, &batch, &anchors).await;
             let again =
-                again.context("the other coordinator does not sign what the one that was killed was asked for")?;
+                again.context("the other coordinator does not sign the documents that were sent to the killed one")?;
             (again, if is_shared { BATCH } else { 0 })
         }
         Err(error) => return Err(error).context("a batch"),
     };
-    ensure!(unsigned.is_empty(), "{} of {BATCH} documents of one call are not signed: {}", unsigned.len(), unsigned[0]);
+    ensure!(
+        unsigned.is_empty(),
+        "{} of {BATCH} documents of one request are not signed: {}",
+        unsigned.len(),
+        unsigned[0]
+    );
     Ok(in_flight)
 }
 

@@ -1,5 +1,5 @@
-//! One site's disk is full, fails, tears a write, is slow, or loses its power at an fsync, while the node works or as
-//! it starts. The site must say so, or end; the others sign on.
+//! One node's disk is full, fails, tears a write, is slow, or loses its power at an fsync, while the node works or as
+//! it starts. The node must say so, or end; the others sign on.
 
 use std::time::Duration;
 
@@ -85,7 +85,7 @@ impl FailingDisk {
         if fault.pause().is_some() {
             disk.disarm()?;
         }
-        let said = if fired > 0 { self.word(cluster).await } else { "it did not come to that".to_owned() };
+        let said = if fired > 0 { self.word(cluster).await } else { "the fault was not triggered".to_owned() };
         cluster.kill(&[node]);
         let loss = Loss::Pieces(cluster.dice.below(u64::MAX));
         let disk = cluster.disks.get(&node).context("it was there")?;
@@ -124,10 +124,10 @@ impl FailingDisk {
             && let Some(metrics) = page(&cluster.fixture.cluster, node, "/metrics").await
             && !metrics.lines().any(counts_it)
         {
-            cluster.told.violations.push(format!("node {node} says it of {fault:?}, and its metrics do not"));
+            cluster.told.violations.push(format!("node {node} reports {fault:?}, but its metrics do not"));
         }
         let word: String = said.lines().last().unwrap_or_default().chars().take(SAID_MAX).collect();
-        cluster.told.look(is_clear, || format!("node {node} says nothing clear of {fault:?}: {word}"));
+        cluster.told.look(is_clear, || format!("node {node} does not clearly report {fault:?}: {word}"));
         word
     }
 }

@@ -1,4 +1,4 @@
-//! A site loses disk and keys and is admitted on an empty store by order; its shares are repaired.
+//! A node loses disk and keys and is admitted on an empty store by order; its shares are repaired.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ const DEADLINE: Duration = Duration::from_secs(120);
 pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let candidates: Vec<_> = cluster.taken.free().into_iter().filter(|node| !cluster.replaced.contains(node)).collect();
     let Some(node) = cluster.dice.pick(&candidates).copied() else {
-        return Ok(Injection::of(0, "every site was replaced before: not done again"));
+        return Ok(Injection::of(0, "every node was replaced before: not done again"));
     };
     let disk = lose_disk(cluster.local(), node)?;
     cluster.lost.push((node, disk));

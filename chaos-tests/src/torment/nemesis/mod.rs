@@ -1,4 +1,4 @@
-//! What is done to the cluster.
+//! The nemeses: the kinds of fault that are injected into the cluster.
 
 mod clock_skew;
 mod coordinator_killed;
@@ -29,67 +29,66 @@ pub(super) const NOT_DONE: &str = "not done";
 /// How a note begins that is about the second fault of a round.
 pub(super) const MEANWHILE: &str = "meanwhile ";
 /// What is said where there is no C compiler.
-const NO_SHIM: &str = "the shim for disks is not there: not done";
+const NO_SHIM: &str = "the disk shim is not available: not done";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Nemesis {
-    /// SIGKILL of one to n - t nodes, which are started again.
+    /// Kill one to n - t nodes with SIGKILL, and restart them.
     Killed,
-    /// SIGSTOP of one to n - t nodes for a while.
+    /// Pause one to n - t nodes with SIGSTOP.
     Paused,
-    /// SIGKILL of the leader, again and again.
+    /// Kill the leader with SIGKILL, repeatedly.
     LeaderKilled,
-    /// n - t sites away at once, the leader among them.
+    /// Take n - t nodes down at once, including the leader.
     SiteLoss,
-    /// n - t + 1 sites away: nothing may be signed.
+    /// Take n - t + 1 nodes down. Nothing may be signed then.
     TooManyLost,
-    /// Every node killed in one instant.
+    /// Kill every node at the same instant.
     EverythingKilled,
-    /// Every node killed in one instant, and of every disk what was not fsynced is lost, or pieces of it.
+    /// Kill every node at the same instant, and lose all or part of the data that was not fsynced.
     PowerCut,
-    /// The leader cut off from all other nodes, but not from coordinators.
+    /// Cut the leader off from all other nodes, but not from the coordinators.
     LeaderIsolated,
-    /// The leader reaches one node, which alone reaches two others.
+    /// Let the leader reach only one node, which alone reaches two others.
     LeaderNearlyAlone,
-    /// The nodes in two parts, the smaller of n - t.
+    /// Partition the nodes in two, with n - t in the smaller part.
     Split,
-    /// A site that is heard and hears nobody.
+    /// Let one node send but not receive.
     Deaf,
-    /// The lines of one site come and go.
+    /// Make the links of one node flap.
     Flapping,
-    /// 150 ms of round trip and 5 % loss on all lines of n - t sites.
+    /// Add 150 ms of round-trip time and 5 % loss to all links of n - t nodes.
     SlowSites,
-    /// The same on every line.
+    /// Add 150 ms of round-trip time and 5 % loss to every link.
     WideArea,
-    /// One site, often the leader, has a link of 1 Mbit/s while a large CRL is brought in.
+    /// Limit one node, often the leader, to 1 Mbit/s while a large CRL is uploaded.
     SlowLink,
-    /// Loss, duplicates and reordering on every line.
+    /// Lose, duplicate and reorder datagrams on every link.
     Untidy,
-    /// Each directed pair of lines has faults of its own, some are cut.
+    /// Give each direction of each link its own faults, and cut some.
     Storm,
-    /// The leader hears no other node, or no other node hears it.
+    /// Drop all traffic from other nodes to the leader, or from the leader to them.
     OneWay,
-    /// SIGKILL of one coordinator and then the other, under load.
+    /// Kill one coordinator and then the other with SIGKILL, under load.
     CoordinatorKilled,
-    /// Every node stopped in order and started, one after the other.
+    /// Restart the nodes gracefully, one after the other.
     RollingRestart,
-    /// Every node stopped in order and started with the program of the next version, one after the other. In
-    /// builds for tests only.
+    /// Upgrade the nodes to the next version, one after the other. Available only in test builds.
     RollingUpgrade,
-    /// A site loses its disk and is replaced by order.
+    /// Wipe a node's disk, and replace the node by order.
     DiskWiped,
-    /// A site's disk of yesterday in place of today's.
+    /// Replace a node's disk with an older copy.
     OldDisk,
-    /// A site's disk is full.
+    /// Fill a node's disk.
     DiskFull,
-    /// A site's disk fails or tears one write or fsync, or loses its power at one.
+    /// Fail or tear one write or fsync of a node, or cut its power during one.
     DiskFails,
-    /// Every fsync of a site takes five seconds.
+    /// Make every fsync of a node take five seconds.
     DiskSlow,
-    /// A site's wall clock is wrong. Needs libfaketime.
+    /// Skew a node's wall clock. Needs libfaketime.
     ClockSkew,
-    /// A physician's key is revoked while lines are untidy.
+    /// Revoke a physician's key while links lose, duplicate and reorder datagrams.
     Revoked,
 }
 
@@ -112,9 +111,9 @@ pub(super) struct Injection {
     /// The longest time from its end until whoever it had hit served again, where that took no start of a node on its
     /// own disk.
     pub(super) healed: Option<Duration>,
-    /// When fewer than t sites were there.
+    /// When fewer than t nodes were there.
     pub(super) dark: Vec<(Instant, Instant)>,
-    /// When documents may fail: from the beginning of the dark until t sites gave shares again.
+    /// When documents may fail: from the beginning of the dark until t nodes gave shares again.
     pub(super) excused: Vec<(Instant, Instant)>,
     pub(super) notes: Vec<String>,
 }
@@ -124,7 +123,7 @@ impl Injection {
         Self { times, notes: vec![note.into()], ..Self::default() }
     }
 
-    /// It was dark from `down` until sites were `started`, each of which took so long to serve, and so many are
+    /// It was dark from `down` until nodes were `started`, each of which took so long to serve, and so many are
     /// `missing`.
     fn darkened(
         mut self,
@@ -171,7 +170,7 @@ impl Nemesis {
         )
     }
 
-    /// Whether it may be at one site while something else is done to others.
+    /// Whether it may be at one node while something else is done to others.
     pub const fn may_be_second(self) -> bool {
         matches!(self, Self::Killed | Self::Paused | Self::DiskFull | Self::DiskFails | Self::DiskSlow)
     }
@@ -249,7 +248,7 @@ async fn end_darkness(
     Ok(Injection::of(nodes.len() as u32, note).darkened(down, started, &recoveries, missing))
 }
 
-/// How long it took until so many sites served.
+/// How long it took until so many nodes served.
 fn until_enough(recoveries: &BTreeMap<NodeId, Duration>, missing: usize) -> Duration {
     let mut times: Vec<Duration> = recoveries.values().copied().collect();
     times.sort_unstable();

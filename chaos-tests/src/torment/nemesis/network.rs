@@ -1,4 +1,4 @@
-//! What lines between sites do. Nobody's process is touched.
+//! Faults on the links between nodes. No process is touched.
 
 use std::time::Duration;
 
@@ -52,7 +52,7 @@ pub(super) async fn leader_nearly_alone(cluster: &mut Cluster) -> anyhow::Result
         }
         ensure!(
             since.elapsed() < LEADER_DEADLINE,
-            "node {middle} is to lead in the place of node {leader}, and these show that they do: {shown:?}"
+            "node {middle} should lead instead of node {leader}, but these nodes report that they lead: {shown:?}"
         );
         sleep(POLL).await;
     }
@@ -69,7 +69,7 @@ pub(super) async fn split(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     over(cluster, format!("{} | {}", named(&minority), named(&majority))).await
 }
 
-/// A site is heard by all and hears nobody.
+/// A node is heard by all and hears nobody.
 pub(super) async fn deaf(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let nodes = cluster.draw(1, None);
     for other in cluster.mesh.parties() {
@@ -80,7 +80,7 @@ pub(super) async fn deaf(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     over(cluster, named(&nodes)).await
 }
 
-/// The lines of one site come and go.
+/// The lines of one node come and go.
 pub(super) async fn flapping(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let nodes = cluster.draw(1, None);
     let faults = Faults { flapping: Some(Flapping { up: UP, down: DOWN }), ..Faults::CLEAR };
@@ -88,28 +88,28 @@ pub(super) async fn flapping(cluster: &mut Cluster) -> anyhow::Result<Injection>
     over(cluster, named(&nodes)).await
 }
 
-/// Bad lines to as many sites as may be away.
+/// Bad lines to as many nodes as may be away.
 pub(super) async fn slow_sites(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let nodes = cluster.draw(cluster.taken.spare(), None);
     cluster.among(&Cluster::parties(&nodes), &cluster.mesh.parties(), Faults::WIDE_AREA);
     over(cluster, named(&nodes)).await
 }
 
-/// One site has the slowest link that the manual allows, and a CRL has to cross it.
+/// One node has the slowest link that the manual allows, and a CRL has to cross it.
 pub(super) async fn slow_link(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let node = if cluster.dice.permille(500) { cluster.leader().await? } else { cluster.draw_one()? };
     cluster.mesh.link_faults().throttle(Party::Node(node), SLOW_BITS_PER_SECOND);
     let since = Instant::now();
     let outcome = match bring_large_crl(&cluster.fixture.cluster, CRL_BYTES).await {
-        Ok(()) => format!("a CRL came in within {:.1} s", since.elapsed().as_secs_f64()),
+        Ok(()) => format!("a CRL was uploaded within {:.1} s", since.elapsed().as_secs_f64()),
         // Earlier faults may not have healed.
-        Err(error) if cluster.is_restless => format!("a CRL did not come in: {error}"),
+        Err(error) if cluster.is_restless => format!("a CRL upload failed: {error}"),
         Err(error) => return Err(error.context(format!("a CRL, with node {node} on a slow link"))),
     };
     over(cluster, format!("node {node}; {outcome}")).await
 }
 
-/// Each directed pair has faults of its own, and some are cut: nobody promises that enough sites hear each other
+/// Each directed pair has faults of its own, and some are cut: nobody promises that enough nodes hear each other
 /// meanwhile.
 pub(super) async fn storm(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let (parties, from) = (cluster.mesh.parties(), Instant::now());

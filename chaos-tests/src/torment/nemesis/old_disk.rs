@@ -1,4 +1,4 @@
-//! A site is started on a copy of its disk that is older than what the cluster knows of it: it must give no signature
+//! A node is started on a copy of its disk that is older than what the cluster knows of it: it must give no signature
 //! share. Then its own disk is put back, and the old one is kept to be read at the end.
 
 use std::path::Path;
@@ -43,8 +43,8 @@ pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
         sleep(POLL).await;
     }
     let end = match ended {
-        Some(words) if words.contains("older than the cluster remembers") => "it ended by itself and said why",
-        Some(words) => anyhow::bail!("node {node} on its old disk ended for another reason: {words}"),
+        Some(words) if words.contains("older than the cluster remembers") => "it exited and reported the reason",
+        Some(words) => anyhow::bail!("node {node} on its old disk exited for another reason: {words}"),
         None => "it stayed up, unconfirmed",
     };
     cluster.kill(&[node]);

@@ -1,4 +1,4 @@
-//! The power of every site goes in one instant: every node is killed, and each disk loses what was not fsynced, or
+//! The power of every node goes in one instant: every node is killed, and each disk loses what was not fsynced, or
 //! pieces of it.
 
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What is done to the processes of nodes. Lines and disks are not touched.
+//! Faults of node processes. Links and disks are not touched.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ pub(super) async fn killed(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     away_for(cluster, &nodes, cluster.hold).await
 }
 
-/// As many sites as may be away are, the leader among them.
+/// As many nodes as may be away are, the leader among them.
 pub(super) async fn site_loss(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let leader = cluster.leader().await?;
     let nodes = cluster.draw(cluster.taken.spare(), Some(leader));
@@ -52,7 +52,7 @@ pub(super) async fn leader_killed(cluster: &mut Cluster) -> anyhow::Result<Injec
     Ok(Injection::of(LEADERS, format!("leaders {} in turn", killed.join(", "))).recovered(recoveries))
 }
 
-/// One site more than may be away: fewer than t are left, so nothing may be signed; nor is there a majority.
+/// One node more than may be away: fewer than t are left, so nothing may be signed; nor is there a majority.
 pub(super) async fn too_many_lost(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let nodes = cluster.draw(cluster.taken.all().len() - cluster.taken.missing(0) + 1, None);
     cluster.kill(&nodes);
@@ -80,7 +80,7 @@ pub(super) async fn rolling_restart(cluster: &mut Cluster) -> anyhow::Result<Inj
 /// nothing is done there, and the report says so.
 pub(super) async fn rolling_upgrade(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     if !cfg!(debug_assertions) {
-        return Ok(Injection::of(0, "a release has no next version to pass for: not done"));
+        return Ok(Injection::of(0, "a release build cannot simulate the next version: not done"));
     }
     let nodes = cluster.taken.free().into_iter().filter(|node| !cluster.upgraded.contains(node)).collect();
     let upgrade = |cluster: &mut Cluster, node: NodeId| {
@@ -89,7 +89,7 @@ pub(super) async fn rolling_upgrade(cluster: &mut Cluster) -> anyhow::Result<Inj
         cluster.local().set_node_environment(node, environment);
     };
     let injection = one_after_the_other(cluster, nodes, upgrade).await?;
-    let note = format!("{} sites speak version {} now", cluster.upgraded.len(), versions::PROTOCOL_VERSION + 1);
+    let note = format!("{} nodes speak version {} now", cluster.upgraded.len(), versions::PROTOCOL_VERSION + 1);
     Ok(Injection { notes: vec![note], ..injection })
 }
 

@@ -1,4 +1,5 @@
-//! A physician's key is revoked while every line is untidy: from the acknowledgement on nothing of theirs is signed.
+//! A physician's key is revoked while every link loses, duplicates and reorders datagrams. After the acknowledgement
+//! nothing may be signed with it.
 
 use anyhow::{Context as _, ensure};
 use warifu_protocol::OrderCommand;
@@ -17,11 +18,11 @@ pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     };
     cluster.everywhere(Faults::UNTIDY);
     let before = cluster.platform.sign(&session, 1).await;
-    ensure!(before.is_ok(), "its key does not sign before: {before:?}");
+    ensure!(before.is_ok(), "its key does not sign before the revocation: {before:?}");
     let credential = holder.credential;
     let answer = cluster.local().order(OrderCommand::Revoke { credential }, None).await?;
     let report = answer.stop.context("a revocation is a stop")?;
-    ensure!(is_acknowledged(&report), "every site is there, and receipts are missing: {:?}", report.missing);
+    ensure!(is_acknowledged(&report), "every node is up, but receipts are missing: {:?}", report.missing);
     let receipts = report.receipts.len();
     cluster.oracle.stopped(report);
     for seq in 2..2 + TRIES {

@@ -1,4 +1,4 @@
-//! A fault at one site that is there before another begins elsewhere, and still there when that has been taken back.
+//! A second fault at one node, which starts before another fault elsewhere and outlasts it.
 
 use anyhow::Context as _;
 use rustix::process::Signal;
@@ -48,7 +48,7 @@ impl Second {
         Ok(Self { node, what })
     }
 
-    /// Takes it back, and waits until the site serves.
+    /// Takes it back, and waits until the node serves.
     pub(super) async fn end(self, cluster: &mut Cluster) -> anyhow::Result<Injection> {
         let Self { node, what } = self;
         cluster.taken.give_back(node);
