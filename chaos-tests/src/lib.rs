@@ -24,3 +24,5 @@ pub mod slow_links;
 pub mod state_size;
 pub mod torment;
 pub mod years;
+
+pub use site::node_page;

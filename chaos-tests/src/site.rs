@@ -328,11 +328,11 @@ fn enrolment(number: u32) -> anyhow::Result<Enrolment> {
 
 /// A gauge or counter of a node, if it answers.
 pub(crate) async fn metric(cluster: &LocalCluster, node: NodeId, name: &str) -> Option<f64> {
-    value_of(&page(cluster, node, "/metrics").await?, name)
+    value_of(&node_page(cluster, node, "/metrics").await?, name)
 }
 
-/// What a node's HTTP address says under a path, headers too, if it answers.
-pub(crate) async fn page(cluster: &LocalCluster, node: NodeId, path: &str) -> Option<String> {
+/// Returns the response, with its headers, to a `GET` at a node's HTTP address, or `None` if the node does not respond.
+pub async fn node_page(cluster: &LocalCluster, node: NodeId, path: &str) -> Option<String> {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     let read = async {
         let mut stream = tokio::net::TcpStream::connect(cluster.node_http(node)?).await.ok()?;

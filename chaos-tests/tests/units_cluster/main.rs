@@ -5,8 +5,7 @@ mod unit;
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -108,10 +107,11 @@ async fn story() -> anyhow::Result<()> {
     tell_new_generation()?;
     for node in confined {
         until("the kernel's word of a new generation is heard", async || {
-            Ok(page(&cluster, node, "/metrics")?.contains("warifu_node_vm_generations_total{sign=\"uevent\"} 1"))
+            Ok(page(&cluster, node, "/metrics").await?.contains("warifu_node_vm_generations_total{sign=\"uevent\"} 1"))
         })
         .await?;
-        until("the node is ready", async || Ok(page(&cluster, node, "/readyz")?.ends_with("\r\n\r\nready\n"))).await?;
+        until("the node is ready", async || Ok(page(&cluster, node, "/readyz").await?.ends_with("\r\n\r\nready\n")))
+            .await?;
         let log = std::fs::read_to_string(cluster.node_directory(node).join("log"))?;
         let complaints =
             ["uevents cannot be heard", "could not be hardened", "memory could not be locked", "cannot be written to"];
@@ -132,9 +132,11 @@ async fn story() -> anyhow::Result<()> {
         cluster.start_node(node)?;
         let says_so =
             |text: String| text.lines().any(|line| line.contains(place) && line.contains("cannot be written to"));
-        until("what cannot be written to is named", async || Ok(page(&cluster, node, "/readyz").is_ok_and(says_so)))
-            .await?;
-        ensure!(page(&cluster, node, "/metrics")?.contains("\nwarifu_node_kek_writable 0\n"), "node {node}");
+        until("what cannot be written to is named", async || {
+            Ok(page(&cluster, node, "/readyz").await.is_ok_and(says_so))
+        })
+        .await?;
+        ensure!(page(&cluster, node, "/metrics").await?.contains("\nwarifu_node_kek_writable 0\n"), "node {node}");
     }
     cluster.stop();
     Ok(())
@@ -262,12 +264,8 @@ async fn rotate(socket: &Path) -> anyhow::Result<()> {
     }
 }
 
-fn page(cluster: &LocalCluster, node: NodeId, path: &str) -> anyhow::Result<String> {
-    let mut stream = TcpStream::connect(cluster.node_http(node).context("a node")?)?;
-    stream.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes())?;
-    let mut text = String::new();
-    stream.read_to_string(&mut text)?;
-    Ok(text)
+async fn page(cluster: &LocalCluster, node: NodeId, path: &str) -> anyhow::Result<String> {
+    warifu_chaos::node_page(cluster, node, path).await.with_context(|| format!("node {node} does not serve {path}"))
 }
 
 /// Says what the kernel says on a machine that goes on from an image.

@@ -9,7 +9,7 @@ use warifu_protocol::NodeId;
 
 use super::{Injection, NO_SHIM};
 use crate::preload::{Fault, Loss, Occasion};
-use crate::site::page;
+use crate::site::node_page;
 use crate::torment::cluster::Cluster;
 
 /// How long an fsync takes on a slow disk, in milliseconds: longer than an election, shorter than what anybody would
@@ -107,7 +107,7 @@ impl FailingDisk {
         let is_clear = loop {
             let ended = cluster.local().check_node(node).err().map(|ended| ended.to_string());
             let is_over = ended.is_some() || Instant::now() >= end;
-            let page = if ended.is_some() { ended } else { page(&cluster.fixture.cluster, node, "/readyz").await };
+            let page = if ended.is_some() { ended } else { node_page(&cluster.fixture.cluster, node, "/readyz").await };
             said = page.unwrap_or(said);
             let is_clear = match fault {
                 Fault::CutBeforeSync | Fault::CutAfterSync => said.contains("SIGKILL"),
@@ -121,7 +121,7 @@ impl FailingDisk {
         };
         let counts_it = |line: &str| line.strip_prefix("warifu_node_stores_failed ").is_some_and(|count| count != "0");
         if said.contains("has failed")
-            && let Some(metrics) = page(&cluster.fixture.cluster, node, "/metrics").await
+            && let Some(metrics) = node_page(&cluster.fixture.cluster, node, "/metrics").await
             && !metrics.lines().any(counts_it)
         {
             cluster.told.violations.push(format!("node {node} reports {fault:?}, but its metrics do not"));
