@@ -32,8 +32,8 @@ pub struct Config {
     pub node_addresses: BTreeMap<String, String>,
     /// The listener for clients.
     pub https: Https,
-    /// Where `/metrics`, `/healthz` and `/readyz` are served, over plain HTTP: an address that only the operator's
-    /// network reaches.
+    /// The plain HTTP listener for `/metrics`, `/healthz` and `/readyz`. Use an address that only the operator's
+    /// network can reach.
     pub metrics: SocketAddr,
     /// The clients that may connect. Any other client is refused in the TLS handshake.
     #[serde(default)]

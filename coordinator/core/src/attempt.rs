@@ -18,7 +18,7 @@ pub(crate) struct Attempt {
     answered: BTreeSet<NodeId>,
     /// True if the attempt can no longer produce a signature. Further responses may still explain why.
     pub(crate) is_void: bool,
-    /// When its signers were chosen.
+    /// The time at which its signers were chosen.
     pub(crate) started: MonotonicMillis,
     /// The time at which the attempt counts as slow; `None` once that has been noted.
     pub(crate) overdue_at: Option<MonotonicMillis>,

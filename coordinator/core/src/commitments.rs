@@ -169,7 +169,7 @@ impl Demand {
 
     fn announce(&mut self, count: usize, now: MonotonicMillis) {
         self.advance(now);
-        // What is taken is counted again, so that half is enough for twice the demand.
+        // The commitments are counted again when they are taken, so adding half yields twice the demand.
         self.current = self.current.saturating_add(count.div_ceil(2));
     }
 

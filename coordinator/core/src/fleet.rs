@@ -29,7 +29,7 @@ pub struct Fleet {
 struct Member {
     health: Health,
     pool: Pool,
-    /// When it last answered a call.
+    /// The time of its last response.
     heard: MonotonicMillis,
 }
 
@@ -55,7 +55,7 @@ pub enum NodeNote {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("only {available} nodes are available, but a signature needs {needed}")]
 pub struct TooFewSigners {
-    /// How many can.
+    /// Number of available nodes.
     pub available: usize,
     pub needed: usize,
 }
@@ -134,7 +134,7 @@ impl Fleet {
         }
     }
 
-    /// Whether any pool is so low that [`Self::commitments_wanted`] may want more.
+    /// Returns true if any pool is so low that [`Self::commitments_wanted`] may want more.
     #[must_use]
     pub fn has_low_pool(&self, now: MonotonicMillis) -> bool {
         self.nodes.values().any(|member| member.pool.is_low(self.spare, now))
@@ -203,7 +203,7 @@ impl Fleet {
         }
     }
 
-    /// Takes a note.
+    /// Applies a note about a node.
     pub fn note(&mut self, node: NodeId, now: MonotonicMillis, note: NodeNote) {
         let Some(member) = self.nodes.get_mut(&node) else { return };
         match note {
@@ -244,7 +244,7 @@ impl Fleet {
         nodes
     }
 
-    /// Whether the node has answered a call after this instant.
+    /// Returns true if the node has responded after this instant.
     pub(crate) fn has_heard(&self, node: NodeId, after: MonotonicMillis) -> bool {
         self.nodes.get(&node).is_some_and(|member| member.heard > after)
     }
@@ -254,7 +254,7 @@ impl Fleet {
         self.nodes.get(&node).map_or(0, |member| member.health.overdue_micros() / 1_000)
     }
 
-    /// Whether the node is in the roster.
+    /// Returns true if the node is in the roster.
     pub(crate) fn has(&self, node: NodeId) -> bool {
         self.nodes.contains_key(&node)
     }

@@ -120,7 +120,7 @@ impl Health {
         now < self.suspected_until
     }
 
-    /// Whether the last that was heard of it is an answer, or nothing was heard yet.
+    /// Returns true unless its last request failed.
     pub(crate) const fn is_answering(&self) -> bool {
         self.failures == 0
     }

@@ -29,9 +29,10 @@ pub const SIGNERS_RETRY_MILLIS: u64 = 20;
 /// Documents of a call that share one signer set: their arithmetic takes ten times as long as the write that they
 /// share. Larger calls spread over all nodes.
 pub const SHARED_SET_DOCUMENTS_MAX: usize = 32;
-/// How long the first of them waits for the others at most: well below [`HEDGE_MILLIS_MIN`], which it counts towards.
+/// Longest time for which the first of them waits for the others. It counts towards [`HEDGE_MILLIS_MIN`] and is well
+/// below it.
 pub const SHARED_SET_MILLIS: u64 = 10;
-/// How long the documents of a call are expected to ask for signers.
+/// Time within which the documents of a request are expected to ask for signers.
 pub const ANNOUNCED_MILLIS: u64 = 100;
 
 /// Part of a nonce's life that is not used, for the way to the node and its queue.
@@ -65,8 +66,7 @@ pub const UNPROVED_MILLIS: u64 = 10_000;
 pub const LACKING_VIEW_LIFE_MILLIS: u64 = 3_000;
 /// The same while a document waits because it finds too few signers by that view.
 pub const LACKING_VIEW_LIFE_MILLIS_MIN: u64 = 250;
-/// What one item in a node's queue adds to the time that is expected of it, in microseconds: checks, rendering and
-/// arithmetic on a slow machine.
+/// Expected time for each item in a node's queue, in microseconds: checks, rendering and arithmetic on a slow machine.
 pub const ITEM_MICROS: u64 = 3_000;
 /// Longest latency that enters the estimate, in microseconds; longer ones are failures of their own kind.
 pub const LATENCY_MICROS_MAX: u64 = 5_000_000;

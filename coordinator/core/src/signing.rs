@@ -101,13 +101,13 @@ pub struct Signing {
     rules: Rules,
     started: MonotonicMillis,
     next: u32,
-    /// How many sets ended because a node was not ready, which is no failure.
+    /// Number of sets that ended because a node was not ready, which is not a failure.
     put_off: u32,
     hedges: u32,
     attempts: BTreeMap<AttemptId, Attempt>,
-    /// What was computed while the signers work.
+    /// The result of the precomputation that runs while the signers work.
     begun: Option<Begun>,
-    /// When the next set is to be started.
+    /// The time at which to start the next set.
     launch_at: Option<MonotonicMillis>,
     /// A set came to nothing and has not been replaced.
     lacks_set: bool,
@@ -116,7 +116,7 @@ pub struct Signing {
     /// Nodes that are of no use for this document until then.
     avoid: BTreeMap<NodeId, MonotonicMillis>,
     nonces_unknown: BTreeSet<NodeId>,
-    /// How often a node said that it is not ready.
+    /// The number of times that each node reported that it is not ready.
     not_ready: BTreeMap<NodeId, u64>,
     refusals: Refusals,
     stale: Refusals,
@@ -152,7 +152,7 @@ impl Signing {
         }
     }
 
-    /// Whether a signer set is to be started now.
+    /// Returns true if a signer set should be started now.
     #[must_use]
     pub fn wants_signers(&self, now: MonotonicMillis) -> bool {
         !self.is_done && self.launch_at.is_some_and(|at| at <= now)
@@ -212,7 +212,7 @@ impl Signing {
             })
     }
 
-    /// Whether [`Signing::work_ahead`] has something to do.
+    /// Returns true if [`Signing::work_ahead`] has something to do.
     #[must_use]
     pub fn can_work_ahead(&self) -> bool {
         self.begun.is_none() && !self.attempts.is_empty() && self.job.is_costly()
@@ -225,7 +225,7 @@ impl Signing {
         }
     }
 
-    /// Takes a node's answer.
+    /// Handles a node's response.
     pub fn handle_answer(&mut self, attempt: AttemptId, node: NodeId, answer: SignAnswer, now: MonotonicMillis) {
         let is_trial = self.attempts.get(&attempt).is_some_and(Attempt::is_trial);
         // A repeated partial signature is not a proof.
@@ -263,7 +263,7 @@ impl Signing {
         self.settle(now);
     }
 
-    /// Takes notice that a node could not be asked or did not answer.
+    /// Handles a node that could not be reached or did not respond.
     pub fn handle_failure(&mut self, attempt: AttemptId, node: NodeId, now: MonotonicMillis) {
         if !self.is_awaited(attempt, node) {
             return;
@@ -280,7 +280,7 @@ impl Signing {
         self.settle(now);
     }
 
-    /// Takes notice of the time; to be called when [`Signing::poll_timeout`] has come.
+    /// Handles timers. Call it at the time that [`Signing::poll_timeout`] returned.
     pub fn handle_timeout(&mut self, now: MonotonicMillis) {
         if self.is_done {
             return;
@@ -313,7 +313,7 @@ impl Signing {
         self.settle(now);
     }
 
-    /// When [`Signing::handle_timeout`] or [`Signing::launch`] is to be called at the latest.
+    /// Returns the latest time at which to call [`Signing::handle_timeout`] or [`Signing::launch`].
     #[must_use]
     pub fn poll_timeout(&self) -> Option<MonotonicMillis> {
         if self.is_done {
@@ -454,7 +454,8 @@ impl Signing {
         }
     }
 
-    /// Whether an honest node contradicts the view, or too few of its holders are left in the cluster that do not.
+    /// Returns true if an honest node contradicts the view, or too few of its holders are left in the cluster that do
+    /// not.
     fn is_contradicted(&self, fleet: &Fleet) -> bool {
         let share_nodes = self.job.key.share_nodes().iter();
         let left = share_nodes.filter(|holder| fleet.has(**holder) && !self.stale.contains(**holder)).count();
@@ -467,7 +468,7 @@ impl Signing {
         self.job.key.share_nodes().iter().filter(|holder| !self.stale.contains(**holder)).count()
     }
 
-    /// Gives a set up; false if it was given up before.
+    /// Abandons a set. Returns false if it was already abandoned.
     fn void(&mut self, attempt: AttemptId) -> bool {
         let Some(attempt) = self.attempts.get_mut(&attempt) else { return false };
         self.lacks_set = true;
@@ -491,14 +492,14 @@ impl Signing {
         }
     }
 
-    /// Whether too few of the view's holders can be asked for a further set. No node says so if others have been given
-    /// their shares since: the shell has to look, and start again if there are more.
+    /// Returns true if too few of the view's share holders are available for another set. No node reports that others
+    /// have received shares since, so the caller must check, and start again if there are more.
     #[must_use]
     pub const fn is_short_of_signers(&self) -> bool {
         self.is_short
     }
 
-    /// Whether a set is left that can bring the signature.
+    /// Returns true if a set remains that can produce the signature.
     #[must_use]
     pub fn is_hopeful(&self) -> bool {
         self.attempts.values().any(|attempt| !attempt.is_void)

@@ -17,7 +17,7 @@ pub struct StopRules {
     pub nodes: Vec<NodeEntry>,
     /// n, t and f.
     pub quorum: ReceiptQuorum,
-    /// How far a node's clock may be from this machine's.
+    /// The largest allowed offset between a node's clock and this machine's.
     pub clock_skew_millis_max: u64,
 }
 
@@ -62,7 +62,7 @@ pub enum StopState {
 }
 
 impl StopProgress {
-    /// Why a node is missing that has not answered yet.
+    /// The reason recorded for a node that has not responded yet.
     pub const NOT_ASKED: &'static str = "not asked yet";
 
     /// Starts without receipts; `None` for an order that stops nothing.
@@ -77,7 +77,7 @@ impl StopProgress {
         Some(Self { rules, stop, object, kind, obeyed: BTreeMap::new(), missing, logged: None, gone: BTreeMap::new() })
     }
 
-    /// Takes a node's answer. A receipt that does not count is a reason why the node is missing.
+    /// Records a node's response. An invalid receipt becomes the reason why the node is missing.
     pub fn answered(&mut self, now: UnixMillis, node: NodeId, answer: StopAnswer) {
         let (reason, refusal) = match answer {
             StopAnswer::Obeyed(receipt) => return self.receipt(now, node, receipt),
@@ -90,7 +90,7 @@ impl StopProgress {
         self.note(node, reason, refusal);
     }
 
-    /// Takes a receipt of this node.
+    /// Records a receipt of this node.
     pub fn receipt(&mut self, now: UnixMillis, node: NodeId, receipt: NodeSigned<Receipt>) {
         if receipt.node != node {
             return self.note(node, format!("it returned a receipt in the name of node {}", receipt.node), None);
@@ -116,7 +116,7 @@ impl StopProgress {
         }
     }
 
-    /// Which nodes said so, ascending.
+    /// Returns the destruction receipts, in ascending order of node.
     #[must_use]
     pub fn all_gone(&self) -> Vec<NodeSigned<DestructionReceipt>> {
         self.gone.values().cloned().collect()
@@ -132,7 +132,7 @@ impl StopProgress {
         self.logged.get_or_insert(index);
     }
 
-    /// Where the log has the stop, if it is known to.
+    /// Returns the log index of the stop, if it is known.
     #[must_use]
     pub const fn logged_at(&self) -> Option<u64> {
         self.logged
@@ -144,7 +144,7 @@ impl StopProgress {
         &self.stop
     }
 
-    /// What is stopped, and how it ends.
+    /// Returns the stopped object and the kind of stop.
     #[must_use]
     pub const fn target(&self) -> (StopObject, StopKind) {
         (self.object, self.kind)

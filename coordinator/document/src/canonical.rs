@@ -26,7 +26,7 @@ pub enum Canonicalization {
 pub struct CanonicalForm {
     /// The method.
     pub method: Canonicalization,
-    /// Whether comments are part of the bytes.
+    /// True if comments are part of the bytes.
     pub comments: bool,
     /// Prefixes whose namespaces the exclusive method treats as the inclusive one does; `#default` is the default
     /// namespace.

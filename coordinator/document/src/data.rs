@@ -29,7 +29,7 @@ pub enum DataError {
     /// The national service takes UTF-8 without a byte order mark.
     #[error("it is {found}; write it as UTF-8 without a byte order mark")]
     Encoding {
-        /// What it seems to be.
+        /// The apparent encoding.
         found: &'static str,
     },
     /// The service's error EPSB0052E.
@@ -41,9 +41,9 @@ pub enum DataError {
     /// Another first record than the kind has.
     #[error("its first record is not {expected}, so it is not a {kind}")]
     FirstRecord {
-        /// What it has to be.
+        /// The required first record.
         expected: &'static str,
-        /// What it was handed in as.
+        /// The kind of document that it was submitted as.
         kind: DocumentKind,
     },
     /// Cut off, or changed by a spreadsheet or a conversion.
@@ -57,7 +57,7 @@ pub enum DataError {
     CutOff {
         /// Its last line.
         line: usize,
-        /// What shows it.
+        /// The evidence that it is cut off.
         missing: &'static str,
     },
 }

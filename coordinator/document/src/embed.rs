@@ -24,7 +24,7 @@ pub struct Embedding {
     gap: Gap,
 }
 
-/// Where a signature goes: bytes of a document that give way to `open`, new content and `close`.
+/// The position of a signature: a range of the document that is replaced by `open`, the new content and `close`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Gap {
     range: Range<usize>,
@@ -62,7 +62,7 @@ impl Gap {
 }
 
 impl std::fmt::Debug for Embedding {
-    /// Says the size only: the content is a patient's.
+    /// Shows only the size, because the content is patient data.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Embedding({}, {} bytes)", self.kind, self.xml.len())
     }
@@ -104,7 +104,7 @@ impl Embedding {
         (self.xml, self.gap)
     }
 
-    /// What the signature is about, as [`canonical_digest`](super::canonical_digest) gives it.
+    /// Returns the digest to sign, as [`canonical_digest`](super::canonical_digest) computes it.
     #[must_use]
     pub const fn digest(&self) -> DocumentDigest {
         self.digest
@@ -128,7 +128,7 @@ impl Embedding {
         if self.has_room(request) { Ok(()) } else { self.try_signature(request) }
     }
 
-    /// Whether a signature can neither bring the document to a limit nor have an id that stands in it.
+    /// Returns true if a signature can neither push the document over a limit nor duplicate one of its ids.
     fn has_room(&self, request: RequestHash) -> bool {
         let text = self.xml.as_str();
         let count = |wanted: u8| text.bytes().filter(|byte| *byte == wanted).count();

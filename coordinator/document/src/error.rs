@@ -24,7 +24,7 @@ pub enum DocumentError {
     /// It is not UTF-8, or says that it is not.
     #[error("the document is not UTF-8: {detail}. Save it as UTF-8, with encoding=\"UTF-8\" in its declaration")]
     NotUtf8 {
-        /// Where or what.
+        /// The position or the encoding found.
         detail: String,
     },
     /// It is of another version of XML, in which other characters are line breaks and namespaces can be taken back.
@@ -36,10 +36,10 @@ pub enum DocumentError {
     /// It holds more tags, attributes or namespaces than any document of the service.
     #[error("the document has {count} {what}, but the limit is {max}")]
     TooMuchMarkup {
-        /// What there is too much of.
+        /// The kind of markup.
         what: &'static str,
         count: usize,
-        /// How much there may be.
+        /// The limit.
         max: usize,
     },
     /// It has a document type declaration, and with it possibly entities.
@@ -54,7 +54,7 @@ pub enum DocumentError {
     /// It is not well-formed XML with namespaces.
     #[error("the document is not well-formed XML")]
     Malformed {
-        /// What the parser found.
+        /// The parser's error.
         #[source]
         source: uppsala::XmlError,
     },
@@ -67,7 +67,7 @@ pub enum DocumentError {
     /// White space that XML parsers have to replace before anyone sees it, and that not all of them do.
     #[error("{place} has a tab or line break; write it on one line")]
     LineBreak {
-        /// Where it is.
+        /// The attribute or section.
         place: String,
     },
     /// Two elements have one id, so a Reference could mean either.
@@ -93,9 +93,9 @@ pub enum DocumentError {
     /// It is the other kind of document.
     #[error("the document is a {found}, not a {expected}")]
     WrongKind {
-        /// What was asked for.
+        /// The expected kind.
         expected: DocumentKind,
-        /// What it is.
+        /// The actual kind.
         found: DocumentKind,
     },
     /// An element that must be there is not.
@@ -138,7 +138,7 @@ pub enum DocumentError {
     PlaceTaken {
         /// Path of the element.
         path: String,
-        /// What is in it.
+        /// Its content.
         found: String,
     },
     /// The place of the signature, or a signature, stands where the format has none.
@@ -146,7 +146,7 @@ pub enum DocumentError {
     Misplaced {
         /// Path of the element.
         found: String,
-        /// What to do.
+        /// The remedy.
         advice: String,
     },
     /// An element has the id that the signature is to have.
@@ -162,20 +162,20 @@ pub enum DocumentError {
     BadDocumentId {
         /// Path of the element.
         path: String,
-        /// What an identifier is.
+        /// The rule for identifiers.
         #[source]
         source: ParseDocumentIdError,
     },
-    /// What was to be put in is not one signature of this kind, or it disturbs the document.
+    /// The content to embed is not one signature of this kind, or it damages the document.
     #[error("the signature does not fit the document: {detail}")]
     SignatureDoesNotFit {
-        /// What is wrong with it.
+        /// The defect.
         detail: String,
     },
     /// Canonicalization failed.
     #[error("the document cannot be canonicalized: {detail}")]
     Canonicalization {
-        /// What the library says.
+        /// The library's message.
         detail: String,
     },
 }

@@ -30,7 +30,7 @@ impl SignaturePlace {
         }
     }
 
-    /// Which signature it is: the doctor's or the pharmacist's.
+    /// Returns the kind of signature: the doctor's or the pharmacist's.
     #[must_use]
     pub const fn kind(self) -> DocumentKind {
         match self {
@@ -99,7 +99,7 @@ impl XmlDocument<'_> {
         Ok(signature)
     }
 
-    /// Whether this is a prescription or a dispensing.
+    /// Returns the kind of this document.
     ///
     /// # Errors
     ///

@@ -11,7 +11,7 @@ use super::xml::DOCUMENT_BYTES_MAX;
 /// Largest file of a document in bytes: UTF-16 takes two for a character of base64.
 pub const DOCUMENT_FILE_BYTES_MAX: usize = 2 * DOCUMENT_BYTES_MAX + 2;
 
-/// Where the XML declaration must have ended; the longest that means anything has some 70 bytes.
+/// Limit on the length of the XML declaration. The longest meaningful one has about 70 bytes.
 const DECLARATION_BYTES_MAX: usize = 512;
 
 /// The text of a document's file: UTF-8 as it stands, or UTF-16 or the encoding that the XML declaration names, turned
@@ -33,8 +33,8 @@ pub fn to_utf8(file: &[u8]) -> Result<Cow<'_, str>, DocumentError> {
         (None, Some(name)) => {
             let encoding = Encoding::for_label(name.as_bytes())
                 .ok_or_else(|| not_utf8(format!("it declares the unknown encoding {name}")))?;
-            // What can be read as far as its declaration is no UTF-16. Programs that write into a string declare it all
-            // the same.
+            // A file whose declaration was readable is not UTF-16, although software that writes to a string declares
+            // it.
             (encoding != UTF_16LE && encoding != UTF_16BE).then_some((encoding, name))
         }
     };
@@ -80,7 +80,7 @@ fn declared_encoding(file: &[u8]) -> Option<&str> {
     encoding_value(head).map(|value| &head[value])
 }
 
-/// Where the value of `encoding` stands in the XML declaration.
+/// Returns the position of the value of `encoding` in the XML declaration.
 fn encoding_value(text: &str) -> Option<Range<usize>> {
     let start = text.len() - text.strip_prefix('\u{feff}').unwrap_or(text).len();
     let declaration = text[start..].strip_prefix("<?xml")?.split_once("?>")?.0;

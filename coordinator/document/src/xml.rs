@@ -35,7 +35,7 @@ pub struct XmlDocument<'a> {
 }
 
 impl std::fmt::Debug for XmlDocument<'_> {
-    /// Says the size only: the content is a patient's.
+    /// Shows only the size, because the content is patient data.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "XmlDocument({} bytes)", self.text.len())
     }
@@ -123,7 +123,7 @@ impl<'a> XmlDocument<'a> {
         self.tree.children_iter(parent).filter(|&child| self.tree.element(child).is_some())
     }
 
-    /// Whether `node` is an element with this name.
+    /// Returns true if `node` is an element with this name.
     #[must_use]
     pub fn is_named(&self, node: NodeId, namespace: Option<&str>, name: &str) -> bool {
         self.tree.element(node).is_some_and(|element| element.name.matches(namespace, name))
@@ -143,7 +143,7 @@ impl<'a> XmlDocument<'a> {
         attributes.iter().find(|attribute| is_id(&attribute.name.local_name)).map(|attribute| attribute.value.as_ref())
     }
 
-    /// Whether `node` is a `Signature` of XML Signature.
+    /// Returns true if `node` is a `Signature` of XML Signature.
     #[must_use]
     pub fn is_signature(&self, node: NodeId) -> bool {
         self.is_named(node, Some(uri::XMLDSIG), "Signature")
@@ -156,7 +156,7 @@ impl<'a> XmlDocument<'a> {
         names.fold(String::new(), |path, name| path + "/" + &name)
     }
 
-    /// Where a node stands in the text.
+    /// Returns the position of a node in the text.
     pub(super) fn range_of(&self, node: NodeId) -> Range<usize> {
         self.tree.node_range(node).expect("nodes of a parsed document have a range")
     }

@@ -102,7 +102,7 @@ pub trait CallNode: Send + Sync + 'static {
         Some(protocol_version())
     }
 
-    /// Takes over a changed roster, verified before.
+    /// Adopts a changed roster that the caller has verified.
     fn follow(&self, cluster: &ClusterRecord);
 }
 
@@ -158,7 +158,7 @@ impl QuicNodes {
     /// Opens the socket.
     ///
     /// # Errors
-    /// When there is no socket for it.
+    /// Fails if the socket cannot be opened.
     pub(crate) fn new(
         cluster: &ClusterRecord,
         addresses: BTreeMap<NodeId, String>,

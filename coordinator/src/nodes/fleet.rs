@@ -53,7 +53,7 @@ pub(crate) struct Nodes {
     pub(crate) fleet: Mutex<Fleet>,
     pub(crate) probes: Mutex<BTreeMap<NodeId, Probe>>,
     pub(crate) metrics: Arc<Metrics>,
-    /// Tells upkeep that pools may have become short.
+    /// Wakes the upkeep tasks when pools may have run low.
     pub(crate) pools_used: Notify,
     /// RSA signatures that may be gathered now.
     pub(crate) rsa_turns: Semaphore,
@@ -61,11 +61,11 @@ pub(crate) struct Nodes {
     pub(super) crls: Mutex<Option<Vec<CrlView>>>,
     /// RSA keys by the number of nodes that have their shares, once enough nodes have agreed on them.
     pub(crate) rsa_keys: Mutex<Option<BTreeMap<u8, u64>>>,
-    /// Tells that a CRL was brought in here.
+    /// Notified when a CRL is uploaded through this coordinator.
     pub(crate) crls_brought: Notify,
     /// Keys whose shares made up no signature, with when that was last seen.
     pub(super) faulty_keys: Mutex<BTreeMap<CredentialId, MonotonicMillis>>,
-    /// How far the signing time of the last signed document was ahead of this coordinator's clock.
+    /// The offset by which the signing time of the last signed document was ahead of this coordinator's clock.
     pub(super) terminal_offset_millis: AtomicI64,
     calls: Arc<dyn CallNode>,
     cluster: RwLock<Arc<ClusterRecord>>,

@@ -45,7 +45,7 @@ struct TrackedStop {
 #[derive(Debug)]
 pub(crate) struct Stopped {
     pub(crate) report: StopReport,
-    /// What the log said, if it said anything in time.
+    /// The log's verdict, if it arrived in time.
     pub(crate) log: Option<Result<Proposed, ProposeError>>,
     /// The refusal, if too many nodes refused the stop for it to take effect.
     pub(crate) refused: Option<Refusal>,

@@ -41,7 +41,8 @@ impl Clocks {
         UnixMillis(now.0.saturating_add_signed(self.reference))
     }
 
-    /// Says how far the node's clock is off, if it refuses documents of this algorithm for that; without one, logins.
+    /// Describes the node's clock offset if it makes the node refuse documents of this algorithm, or logins if no
+    /// algorithm is given.
     pub(crate) fn why_wrong(&self, node: NodeId, algorithm: Option<KeyAlgorithm>) -> Option<String> {
         let ahead = self.offsets.get(&node)?.saturating_sub(self.reference);
         let limit = match algorithm {

@@ -59,7 +59,7 @@ pub(crate) struct Readiness {
     pub(crate) wrong_clocks: BTreeSet<NodeId>,
     /// The expiry of each certificate that the service depends on, by kind and subject.
     pub(crate) expiries: BTreeMap<(&'static str, String), UnixMillis>,
-    /// Whether a new CRL may change the result.
+    /// True if a new CRL may change the result.
     pub(crate) lacks_crls: bool,
 }
 

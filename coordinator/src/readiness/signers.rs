@@ -15,7 +15,7 @@ pub(super) struct Signers {
     pub(super) giving: BTreeSet<NodeId>,
     /// Those of them that keep up with the log, and so know new sessions.
     pub(super) current: BTreeSet<NodeId>,
-    /// Why each other node gives none.
+    /// The reason why each other node returns no shares.
     absent: BTreeMap<NodeId, String>,
 }
 
@@ -36,7 +36,7 @@ impl Signers {
         signers
     }
 
-    /// Says why too few of these holders of a key sign.
+    /// Explains why too few of these share holders can sign.
     pub(super) fn shortage(&self, inputs: &Inputs<'_>, holders: &[NodeId]) -> String {
         let why = |node: NodeId| match holders.contains(&node) {
             true => Some(format!("node {node} {}", self.absent.get(&node)?)),
@@ -73,12 +73,12 @@ fn why_absent(inputs: &Inputs<'_>, node: NodeId, algorithm: KeyAlgorithm) -> Opt
     Some(why.to_owned())
 }
 
-/// Says how long the node has lagged, if that is too long.
+/// Describes the node's lag, if it is too long.
 pub(super) fn lag(report: &Report) -> Option<String> {
     (report.lag_millis >= LAG_MILLIS_MAX).then(|| format!("lags {} s behind the log", report.lag_millis / 1000))
 }
 
-/// Why the node does not have new log entries.
+/// Returns the reason why the node does not get new log entries.
 pub(super) fn why_behind(report: &Report) -> Option<String> {
     report.health.reason(Cause::LogStopped).map(|reason| format!("reports: {reason}")).or_else(|| lag(report))
 }

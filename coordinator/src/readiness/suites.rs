@@ -18,9 +18,9 @@ struct Tally {
     unable: u64,
     /// The holders of the keys that are worst off; all nodes where there are no keys.
     weakest: Vec<NodeId>,
-    /// How many of these keep up with the log and give shares.
+    /// The number of these that keep up with the log and return shares.
     current: usize,
-    /// Whether no key signs; without keys, whether one that all nodes held would not.
+    /// True if no key can sign. Without keys, true if a key held by all nodes could not sign.
     is_stopped: bool,
 }
 

@@ -26,12 +26,13 @@ pub(crate) struct SigningView {
     pub(crate) key: Arc<GroupKey>,
     pub(crate) subject: SubjectFields,
     pub(crate) certificate: Option<Blob>,
-    /// When the nodes were last asked for it, also in vain. How long it is kept does not depend on that.
+    /// The time of the last attempt to read it from the nodes, successful or not. This does not affect its cache
+    /// lifetime.
     asked_at: Mutex<MonotonicMillis>,
 }
 
 impl SigningView {
-    /// Whether the caller is to read it anew. Others go on with this one meanwhile.
+    /// Returns true if the caller must read it again. Other callers keep using this view meanwhile.
     fn take_due(&self, now: MonotonicMillis, is_short: bool, nodes: &[NodeId]) -> bool {
         let mut asked_at = self.asked_at.lock();
         let is_due = is_view_due(now.since(*asked_at), is_short, self.key.share_nodes(), nodes);
@@ -141,7 +142,7 @@ impl Views {
         }
         let view = match (self.credential(credential).await, kept) {
             (Ok(view), _) => view,
-            // What can still be asked may well be enough to sign.
+            // The nodes that still respond may be enough to sign.
             (Err(_), Some(kept)) => return Ok(kept),
             (Err(problem), None) => return Err(problem),
         };

@@ -84,7 +84,7 @@ impl DigestMethod {
     }
 }
 
-/// How the value of a signature was made.
+/// The algorithm of a signature value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct SignatureMethod(SignatureAlgorithm);
 

@@ -21,9 +21,9 @@ const ARCHIVED_CERTIFICATES_MAX: usize = 32;
 /// The signer's certificate, not yet believed.
 pub(super) struct Signer {
     pub(super) certificate: Certificate,
-    /// What else KeyInfo brings along.
+    /// The other certificates in KeyInfo.
     pub(super) others: Vec<Certificate>,
-    /// Whether the signed properties name the certificate. If not, KeyInfo itself must be covered (ETSI TS 101 903
+    /// True if the signed properties name the certificate. If not, KeyInfo itself must be covered (ETSI TS 101 903
     /// section 4.4.1).
     pub(super) is_named: bool,
 }

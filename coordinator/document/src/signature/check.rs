@@ -13,16 +13,16 @@ use super::signer::{SigningTime, check_signer};
 use super::structure::{base64_of, dsig_child, only, text_of, xades_child};
 use crate::{SignaturePlace, XmlDocument};
 
-/// What a signature says of itself, as far as the check came. Before the check has passed it proves nothing.
+/// The claims of a signature, as far as the check got. They prove nothing until the check has passed.
 #[derive(Debug, Clone, Default)]
 pub struct Findings {
-    /// How the signature was made.
+    /// The signature algorithm.
     pub algorithm: Option<&'static str>,
     /// The signer's certificate.
     pub certificate: Option<Certificate>,
     /// Other certificates in KeyInfo.
     pub others: Vec<Certificate>,
-    /// When the signer says to have signed.
+    /// The claimed signing time.
     pub signing_time: Option<SigningTime>,
     /// The instant for which the certificate was checked.
     pub checked_at: Option<UnixMillis>,
@@ -31,7 +31,7 @@ pub struct Findings {
 /// Checks the signature `element`, which stands at `place`: its value, its References, and that its signer might sign
 /// such a document at the time, which is `at` or else the signing time that it claims. Returns what it covers.
 ///
-/// Who issued the certificate is not looked at, nor are time stamps and revocation.
+/// The certificate's issuer, timestamps and revocation are not checked.
 ///
 /// # Errors
 ///
@@ -131,7 +131,7 @@ impl Forms {
         }
     }
 
-    /// Gives `value` if there was none.
+    /// Returns `value` if no unsupported form was found.
     fn finish<T>(self, value: T) -> Result<T, SignatureProblem> {
         self.0.map_or(Ok(value), Err)
     }

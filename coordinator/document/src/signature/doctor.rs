@@ -12,7 +12,7 @@ pub enum PrescriptionProblem {
     /// The dispensing is not built as the format has it.
     #[error("the prescription in the dispensing cannot be found")]
     Document {
-        /// What is wrong.
+        /// The cause.
         #[from]
         source: DocumentError,
     },
@@ -22,7 +22,7 @@ pub enum PrescriptionProblem {
     /// There is one that does not hold, or that is not checked here.
     #[error("the doctor's signature in the dispensing {}", if source.is_form() { "has a form that Warifu cannot check" } else { "is invalid" })]
     Signature {
-        /// What is wrong with it.
+        /// The defect.
         #[source]
         source: SignatureProblem,
     },

@@ -16,7 +16,7 @@ const DECLARATIONS_MAX: usize = 6;
 /// Largest element of which this is tried, so that it stays quick.
 const ELEMENT_BYTES_MAX: usize = 1024 * 1024;
 
-/// What programs declare at the root whether they use it or not.
+/// Namespaces that software declares at the root even if it does not use them.
 const USUAL: [(&str, &str); 2] =
     [("xsi", "http://www.w3.org/2001/XMLSchema-instance"), ("xsd", "http://www.w3.org/2001/XMLSchema")];
 

@@ -13,7 +13,7 @@ pub enum SignatureProblem {
     /// The place or the element that it should cover is not as the format has it.
     #[error("the document does not have the structure that its signature needs")]
     Document {
-        /// What is wrong.
+        /// The cause.
         #[from]
         source: DocumentError,
     },
@@ -28,7 +28,7 @@ pub enum SignatureProblem {
     Content {
         /// Name of the part.
         part: &'static str,
-        /// What belongs there.
+        /// The expected content.
         expected: &'static str,
     },
     /// Built on a broken hash.
@@ -40,9 +40,9 @@ pub enum SignatureProblem {
     /// A Reference with more than one canonicalization, or with a transform of another element.
     #[error("a Reference to {part} has {count} transforms, but only a single canonicalization is supported")]
     Transforms {
-        /// What is referred to.
+        /// The referenced part.
         part: &'static str,
-        /// How many there are.
+        /// Number of transforms.
         count: usize,
     },
     /// An XML signature that is none of XAdES, and so says nothing of whose it is.
@@ -53,7 +53,7 @@ pub enum SignatureProblem {
     TooMany {
         part: &'static str,
         count: usize,
-        /// How many there may be.
+        /// The limit.
         max: usize,
     },
     /// A Reference to something that this signature has no business with.
@@ -72,7 +72,7 @@ pub enum SignatureProblem {
     #[error("{count} References cover {part}, but exactly one must")]
     ReferenceCount {
         part: &'static str,
-        /// How many do.
+        /// Number of References that cover it.
         count: usize,
     },
     /// The Reference to SignedProperties is not marked as one.
@@ -89,7 +89,7 @@ pub enum SignatureProblem {
     )]
     Namespaces {
         part: &'static str,
-        /// What is declared or not declared now.
+        /// The difference in the declarations.
         difference: String,
     },
     /// QualifyingProperties that belong to another signature.
@@ -104,7 +104,7 @@ pub enum SignatureProblem {
     /// No certificate that comes with the signature is the one that was signed for.
     #[error("{part} names none of the certificates in KeyInfo")]
     SigningCertificate {
-        /// What names it.
+        /// The element that should name it.
         part: &'static str,
     },
     /// Nothing that is signed says whose certificate it is.
@@ -141,11 +141,11 @@ pub enum SignatureProblem {
     /// The signer's licence does not allow this document.
     #[error("a {kind} must be signed by {}, but the certificate names {}", allowed.join(" or "), found_text(found))]
     Role {
-        /// What was signed.
+        /// The kind of document.
         kind: DocumentKind,
-        /// Who may sign it.
+        /// The roles that may sign it.
         allowed: &'static [&'static str],
-        /// What the certificate says.
+        /// The roles in the certificate.
         found: Vec<String>,
     },
     /// The certificate names a CA that did not issue it.

@@ -20,7 +20,7 @@ const ENVELOPED_SIGNATURE: &str = "http://www.w3.org/2000/09/xmldsig#enveloped-s
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Covered {
     pub node: NodeId,
-    /// How it is digested: what the form leaves out is not covered.
+    /// Its canonical form. Content that the form omits is not covered.
     pub form: CanonicalForm,
 }
 

@@ -8,7 +8,7 @@ use warifu_protocol::{DocumentKind, UnixMillis};
 
 use super::problem::SignatureProblem;
 
-/// When the signer says to have signed. Nothing here proves it.
+/// The claimed signing time. Nothing here proves it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SigningTime {
     /// At this instant.
