@@ -11,6 +11,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, Buf
 use tokio::net::unix::OwnedWriteHalf;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{Semaphore, mpsc, watch};
+use warifu_core::printable::error_chain;
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
 use warifu_protocol::wire::NodeStatus;
 use warifu_protocol::{AuditEntry, Checkpoint, Consent, NodeSigned, Order};
@@ -18,7 +19,6 @@ use warifu_protocol::{AuditEntry, Checkpoint, Consent, NodeSigned, Order};
 use crate::background::work::Work;
 use crate::consent::{ConsentError, ConsentService};
 use crate::kek::manager::KekManager;
-use crate::kek::manager::describe;
 pub use crate::kek::manager::{CustodyStatus, RotationOutcome};
 use crate::local::{BackupSummary, LocalStore};
 use crate::replicated::NodeRaft;
@@ -210,7 +210,7 @@ impl AdminService {
         }
         let reason = match making.await {
             Ok(Ok(_)) => return Ok(()),
-            Ok(Err(error)) => describe(&error),
+            Ok(Err(error)) => error_chain(&error),
             Err(error) => error.to_string(),
         };
         tracing::error!(reason, "a backup was broken off");
@@ -253,7 +253,7 @@ impl AdminService {
                 let local = Arc::clone(&self.local);
                 match crate::blocking::run(move || local.backup(&out)).await {
                     Ok(Ok(summary)) => AdminReply::BackedUp(summary),
-                    Ok(Err(error)) => AdminReply::Error(describe(&error)),
+                    Ok(Err(error)) => AdminReply::Error(error_chain(&error)),
                     Err(_) => AdminReply::Error("the backup was not written".to_owned()),
                 }
             }

@@ -4,10 +4,11 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use serde::Serialize;
+use warifu_core::printable::error_chain;
 use warifu_protocol::{Genesis, text};
 
 use crate::config::NodeConfig;
-use crate::kek::manager::{connect, describe};
+use crate::kek::manager::connect;
 use crate::local::{BackupSummary, LocalDamage, LocalStore, RestoredShares};
 use crate::store::{self, Database, DatabaseOptions};
 
@@ -68,7 +69,7 @@ pub fn check(config: &NodeConfig) -> anyhow::Result<CheckReport> {
         anyhow::ensure!(path.exists(), "there is no {}", path.display());
         match store::verify(&path) {
             Ok(()) => report.files.push(file.to_owned()),
-            Err(error @ store::StoreError::Damaged { .. }) => report.damage.push(describe(&error)),
+            Err(error @ store::StoreError::Damaged { .. }) => report.damage.push(error_chain(&error)),
             Err(error) => return Err(error).context("is the node stopped?"),
         }
     }
@@ -77,7 +78,8 @@ pub fn check(config: &NodeConfig) -> anyhow::Result<CheckReport> {
     }
     let database = store::open_unchanged(&config.node.data.join("local.redb"))?;
     let kek = connect(&config.kek_source()?, genesis.cluster(), config.node.id);
-    let found = LocalDamage::look(&database, config.node.id, genesis.cluster(), kek.map_err(|error| describe(&error)));
+    let found =
+        LocalDamage::look(&database, config.node.id, genesis.cluster(), kek.map_err(|error| error_chain(&error)));
     report.damage.extend(found.damage);
     (report.shares, report.audit_entries, report.locked) = (found.shares, found.audit_entries, found.locked);
     Ok(report)

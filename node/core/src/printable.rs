@@ -45,6 +45,13 @@ pub fn json(text: &str) -> String {
     shown
 }
 
+/// Joins an error and its causes with `: `. The result is not escaped.
+#[must_use]
+pub fn error_chain(error: &dyn std::error::Error) -> String {
+    let chain = std::iter::successors(Some(error), |error| error.source());
+    chain.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -221,12 +221,6 @@ impl Crl {
         self.hash
     }
 
-    /// DER of the issuer's name.
-    #[must_use]
-    pub fn issuer_der(&self) -> &[u8] {
-        self.issuer.der()
-    }
-
     /// The issuer's name.
     #[must_use]
     pub const fn issuer(&self) -> &DistinguishedName {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, watch};
+use warifu_core::printable::error_chain;
 use warifu_protocol::{ClusterId, NodeId};
 
 use crate::clock;
@@ -137,7 +138,7 @@ impl KekManager {
         match outcome {
             Ok(()) => true,
             Err(error) => {
-                let reason = describe(&error);
+                let reason = error_chain(&error);
                 if self.report.lock().is_news(&reason) {
                     tracing::warn!(
                         reason,
@@ -253,7 +254,7 @@ impl KekManager {
                 (done.into(), true)
             }
             Err(error) => {
-                let reason = describe(&error);
+                let reason = error_chain(&error);
                 if self.report.lock().is_news(&reason) {
                     tracing::error!(
                         reason,
@@ -277,18 +278,6 @@ pub fn connect(source: &KekSource, cluster: ClusterId, node: NodeId) -> Result<A
         KekSource::File(directory) => Ok(Arc::new(FileKek::open(directory)?)),
         KekSource::Pkcs11(settings) => Ok(Arc::new(Pkcs11Kek::new(settings.clone(), cluster, node))),
     }
-}
-
-/// The error with its causes in one line.
-pub(crate) fn describe(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(inner) = cause {
-        text.push_str(": ");
-        text.push_str(&inner.to_string());
-        cause = inner.source();
-    }
-    text
 }
 
 #[cfg(test)]

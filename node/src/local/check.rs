@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use redb::{ReadTransaction, ReadableTable as _};
 use warifu_core::audit as tree;
+use warifu_core::printable::error_chain;
 use warifu_core::signer::ShareRecord;
 use warifu_protocol::{AuditEntry, ClusterId, NodeId};
 
 use super::audit::{ENTRIES, HASHES, Reader};
 use super::shares::{SHARES, parse_share_key};
 use super::vault::{WRAPPED, context};
-use crate::kek::manager::describe;
 use crate::kek::{KekGeneration, KekProvider, RecordSealer, WrappedKey};
 use crate::store::{Database, StoreError};
 
@@ -47,7 +47,7 @@ impl LocalDamage {
             ("the audit log", database.read(|transaction| found.look_at_audit(transaction))),
         ] {
             if let Err(error) = outcome {
-                found.name(format!("{what} cannot be read: {}", describe(&error)));
+                found.name(format!("{what} cannot be read: {}", error_chain(&error)));
             }
         }
         if found.unnamed > 0 {
@@ -80,7 +80,7 @@ impl LocalDamage {
             return Ok(());
         }
         let sealer = kek.and_then(|kek| {
-            RecordSealer::open(&*kek, &stored, &context(cluster, node)).map_err(|error| describe(&error))
+            RecordSealer::open(&*kek, &stored, &context(cluster, node)).map_err(|error| error_chain(&error))
         });
         let sealer = match sealer {
             Ok(sealer) => sealer,

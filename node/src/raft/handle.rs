@@ -204,33 +204,6 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
         self.inner.raft.wait(Some(deadline)).applied_index_at_least(Some(index), "applied").await.is_ok()
     }
 
-    /// Makes `voters` the members of the cluster, at the leader. New ones are first brought up to date as learners.
-    /// Every node's [`InspectEntries`] judges the entries that say so.
-    ///
-    /// # Errors
-    /// [`ProposeError::Refused`] with raft's reason, also if this node does not lead; [`ProposeError::Deadline`].
-    pub async fn change_members(
-        &self,
-        voters: BTreeMap<NodeId, RosterNode>,
-        deadline: Duration,
-    ) -> Result<(), ProposeError> {
-        let refused = |error: &dyn std::fmt::Display| ProposeError::Refused { reason: error.to_string() };
-        let change = async {
-            let known: BTreeSet<u64> =
-                self.inner.raft.metrics().borrow_watched().membership_config.nodes().map(|(&id, _)| id).collect();
-            for (id, node) in &voters {
-                let id = u64::from(id.get());
-                if !known.contains(&id) {
-                    self.inner.raft.add_learner(id, node.clone(), true).await.map_err(|error| refused(&error))?;
-                }
-            }
-            let ids: BTreeSet<u64> = voters.keys().map(|id| u64::from(id.get())).collect();
-            self.inner.raft.change_membership(ids, false).await.map(drop).map_err(|error| refused(&error))
-        };
-        let late = || ProposeError::Deadline { deadline, last: "members are still changing".to_owned() };
-        tokio::time::timeout(deadline, change).await.unwrap_or_else(|_| Err(late()))
-    }
-
     /// Moves the members towards these, at the leader: voters first, then members, one committed entry after the other.
     /// A node that is given other data than before must not be a voter meanwhile. Safe to repeat: it goes on from
     /// wherever the members are.

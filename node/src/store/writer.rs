@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use redb::{Database, Durability, WriteTransaction};
 use tokio::sync::mpsc;
+use warifu_core::printable::error_chain;
 
 use super::acknowledged::{Acknowledged, count};
 use super::error::StoreError;
@@ -66,23 +67,11 @@ impl Latch {
     fn fail(&self, error: &StoreError) {
         let mut health = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if *health == StoreHealth::Sound {
-            let reason = describe(error);
+            let reason = error_chain(error);
             tracing::error!(reason, "the store failed; it takes no more writes");
             *health = StoreHealth::Failed { reason };
         }
     }
-}
-
-/// The error with its causes in one line.
-fn describe(error: &StoreError) -> String {
-    let mut text = error.to_string();
-    let mut cause = std::error::Error::source(error);
-    while let Some(inner) = cause {
-        text.push_str(": ");
-        text.push_str(&inner.to_string());
-        cause = inner.source();
-    }
-    text
 }
 
 /// What the commits are counted with.

@@ -7,6 +7,7 @@ use super::context::{ApplyAbort, Context};
 use super::crl::lookup::covering;
 use super::crl::serials::is_listed;
 use super::store::StateStore;
+use crate::printable::error_chain;
 pub(super) use warifu_pki::serial_digest;
 use warifu_pki::{Certificate, ListedAt, TrustAnchor, VerifiedPath, verify_card_signature, verify_path};
 
@@ -32,7 +33,7 @@ pub(super) fn check<S: StateStore>(
     context: &Context<'_>,
     evidence: &Evidence<'_>,
 ) -> Result<CheckedCard, ApplyAbort> {
-    let refused = |error: &dyn std::error::Error| Refusal::CardRefused { reason: chain(error) };
+    let refused = |error: &dyn std::error::Error| Refusal::CardRefused { reason: error_chain(error) };
     if evidence.signature.len() > SIGNATURE_BYTES_MAX {
         return Err(
             Refusal::TooLarge { what: "the card's signature".to_owned(), limit: SIGNATURE_BYTES_MAX as u64 }.into()
@@ -133,7 +134,7 @@ pub(super) fn anchors(context: &Context<'_>, kind: AnchorKind) -> Result<Vec<Tru
         .filter(|entry| entry.kind == kind)
         .map(|entry| {
             TrustAnchor::from_entry_in(context.profile(), entry)
-                .map_err(|error| Refusal::Malformed { what: "a pinned anchor".to_owned(), reason: chain(&error) })
+                .map_err(|error| Refusal::Malformed { what: "a pinned anchor".to_owned(), reason: error_chain(&error) })
         })
         .collect()
 }
@@ -152,16 +153,4 @@ pub(super) fn parse_all(
     ders.iter()
         .map(|der| Certificate::parse_in(context.profile(), der.as_slice()).map_err(|error| refused(&error)))
         .collect()
-}
-
-/// An error with its causes, since refusals carry text.
-pub(super) fn chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text.push_str(": ");
-        text.push_str(&error.to_string());
-        cause = error.source();
-    }
-    text
 }

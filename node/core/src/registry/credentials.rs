@@ -18,6 +18,7 @@ use super::reader::{Registry, encode, key, table};
 use super::records::{CeremonyKind, CertificateRecord, CredentialKey, CredentialRecord, Due, SerialOwner};
 use super::store::{Overlay, StateStore, StateStoreError};
 use super::{sessions, workplaces};
+use crate::printable::error_chain;
 use warifu_pki::{Certificate, check_signing_certificate};
 
 pub(super) fn enrol<S: StateStore>(
@@ -102,7 +103,7 @@ pub(super) fn install_certificate<S: StateStore>(
     if matches!(credential.state, CredentialState::Revoked | CredentialState::Destroyed) {
         return Err(wrong_state(&credential, "a credential that is not revoked").into());
     }
-    let refused = |error: &dyn std::error::Error| Refusal::CertificateRefused { reason: cards::chain(error) };
+    let refused = |error: &dyn std::error::Error| Refusal::CertificateRefused { reason: error_chain(error) };
     let certificate = Certificate::parse_in(context.profile(), der.as_slice()).map_err(|error| refused(&error))?;
     let intermediates = cards::parse_all(context, intermediates, |error| refused(error))?;
     let anchors = cards::anchors(context, AnchorKind::HpkiSigning)?;

@@ -9,11 +9,12 @@ use warifu_protocol::{
 };
 
 use super::context::{ApplyAbort, Context, must_read};
+use super::orders;
 use super::reader::{Registry, key, table};
 use super::records::{CredentialRecord, SessionRecord};
 use super::store::{StateStore, StateStoreError};
 use super::versions::log_version;
-use super::{cards, orders};
+use crate::printable::error_chain;
 use warifu_pki::{Certificate, verify_card_signature};
 
 /// How a valid stop stands against applied state.
@@ -127,7 +128,7 @@ pub(super) fn check_closing_card(record: &SessionRecord, closing: &CardClosing) 
         return Err(refused(reason.to_owned()));
     }
     let certificate =
-        Certificate::parse(closing.card_certificate.as_slice()).map_err(|error| refused(cards::chain(&error)))?;
+        Certificate::parse(closing.card_certificate.as_slice()).map_err(|error| refused(error_chain(&error)))?;
     let message = card_closing_message(closing.session);
     if verify_card_signature(certificate.key(), &message, closing.card_signature.as_slice()).is_err() {
         return Err(Refusal::CardSignatureInvalid);

@@ -15,6 +15,7 @@ use warifu_protocol::{
 use warifu_threshold::rsa::{KeyOrder, KeyState, Members, PublicKey, SiteSet};
 
 use super::rounds;
+use crate::printable::error_chain;
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::nodes::check_signature;
 use crate::registry::reader::{Registry, encode, key, table};
@@ -253,7 +254,7 @@ fn sites(nodes: &[NodeId]) -> Result<SiteSet, Refusal> {
 /// A certificate that comes with a key is checked as one that is installed, and must be of that key.
 fn check_certificate(context: &Context<'_>, to_deal: &KeyToDeal) -> Result<(), ApplyAbort> {
     let Some(der) = &to_deal.certificate else { return Ok(()) };
-    let refused = |error: &dyn std::error::Error| Refusal::CertificateRefused { reason: cards::chain(error) };
+    let refused = |error: &dyn std::error::Error| Refusal::CertificateRefused { reason: error_chain(error) };
     let certificate = Certificate::parse_in(context.profile(), der.as_slice()).map_err(|error| refused(&error))?;
     let modulus = certificate.key().rsa_modulus();
     let id = modulus.and_then(|modulus| PublicKey::from_modulus(&modulus).ok()).map(|key| key.id().0);

@@ -7,6 +7,7 @@ use warifu_protocol::{CertificateHash, CredentialId, Refusal, Sha256, SpkiHash};
 
 use super::issuers::{Issuer, Voucher, refused};
 use super::{lookup, serials};
+use crate::printable::error_chain;
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::reader::{Registry, encode, key, read, table};
 use crate::registry::records::{CredentialRecord, CrlRecord, SerialOwner};
@@ -15,7 +16,7 @@ use crate::registry::{bindings, cards, credentials, sessions};
 
 /// Reads a list by the rules that its entry goes by.
 pub(in crate::registry) fn read_list(context: &Context<'_>, der: &[u8]) -> Result<Crl, Refusal> {
-    Crl::parse_in(context.profile(), der).map_err(|error| refused(&cards::chain(&error)))
+    Crl::parse_in(context.profile(), der).map_err(|error| refused(&error_chain(&error)))
 }
 
 /// Makes a list active that this CA signed.
@@ -27,7 +28,7 @@ pub(in crate::registry) fn take<S: StateStore>(
 ) -> Result<(), ApplyAbort> {
     let policy = &context.cluster.policy;
     crl.freshness(context.now, policy.crl_age_millis_max, policy.clock_skew_millis_max)
-        .map_err(|error| refused(&cards::chain(&error)))?;
+        .map_err(|error| refused(&error_chain(&error)))?;
     let place = (issuer.spki_hash(), crl.series());
     if let Some(active) = read::<_, CrlRecord>(state, &lookup::list_key(place.0, place.1))?
         && crl.number() <= lookup::crl_number(state, place.1, &active)?

@@ -7,6 +7,7 @@ use warifu_pki::{Certificate, Crl, ListedAt, TrustAnchor, verify_authority};
 use warifu_protocol::{AnchorKind, Blob, Refusal, Sha256, SpkiHash};
 
 use super::lookup::has_crl;
+use crate::printable::error_chain;
 use crate::registry::cards;
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::reader::Registry;
@@ -53,9 +54,9 @@ impl Issuers {
         let mut brought = Vec::new();
         for der in certificates {
             let certificate = Certificate::parse_in(context.profile(), der.as_slice())
-                .map_err(|error| refused(&cards::chain(&error)))?;
-            let anchor = verify_authority(&certificate, &anchors, context.now)
-                .map_err(|error| refused(&cards::chain(&error)))?;
+                .map_err(|error| refused(&error_chain(&error)))?;
+            let anchor =
+                verify_authority(&certificate, &anchors, context.now).map_err(|error| refused(&error_chain(&error)))?;
             if cards::authority_revoked(state, context, &certificate, &anchor.certificate)? {
                 return Err(refused("its CA's certificate is revoked").into());
             }
@@ -79,7 +80,7 @@ impl Issuers {
         for issuer in &self.0 {
             match crl.verify(&issuer.certificate) {
                 Ok(()) => return Ok(issuer),
-                Err(error) if crl.issuer() == issuer.certificate.subject() => reason = cards::chain(&error),
+                Err(error) if crl.issuer() == issuer.certificate.subject() => reason = error_chain(&error),
                 Err(_) => {}
             }
         }
