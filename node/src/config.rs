@@ -248,9 +248,6 @@ pub enum ConfigError {
 
 impl NodeConfig {
     /// Reads and checks a file.
-    ///
-    /// # Errors
-    /// See [`ConfigError`].
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
         let read = |source| ConfigError::Read { path: path.to_owned(), source };
         if std::fs::metadata(path).map_err(read)?.len() > CONFIG_BYTES_MAX {
@@ -274,9 +271,6 @@ impl NodeConfig {
     }
 
     /// Parses and checks text; paths stay as they are written.
-    ///
-    /// # Errors
-    /// See [`ConfigError`].
     pub fn from_toml(text: &str) -> Result<Self, ConfigError> {
         let config: Self = toml::from_str(text)
             .map_err(|error| ConfigError::Parse { path: PathBuf::new(), reason: error.to_string() })?;

@@ -56,9 +56,6 @@ const SEALING_HEADER: &str = "warifu-sealing-key-v1";
 impl NodeKeys {
     /// Makes all keys in a new directory and returns what the genesis says of the node. Existing files are never
     /// overwritten.
-    ///
-    /// # Errors
-    /// See [`KeysError`].
     pub fn init(directory: &Path, id: NodeId, address: &str) -> Result<NodeEntry, KeysError> {
         std::fs::create_dir_all(directory).map_err(|source| file_error("create", directory, source))?;
         std::fs::set_permissions(directory, std::fs::Permissions::from_mode(0o700))
@@ -80,9 +77,6 @@ impl NodeKeys {
     }
 
     /// Reads the keys.
-    ///
-    /// # Errors
-    /// See [`KeysError`].
     pub fn load(directory: &Path) -> Result<Self, KeysError> {
         let tls = TlsIdentity::load(&directory.join("tls.crt"), &directory.join("tls.key")).map_err(KeysError::Tls)?;
         let path = directory.join("identity.key");

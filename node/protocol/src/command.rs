@@ -99,9 +99,6 @@ impl LogEntry {
     }
 
     /// Decodes exactly one entry.
-    ///
-    /// # Errors
-    /// See [`LogEntryError`].
     pub fn decode(bytes: &[u8]) -> Result<Self, LogEntryError> {
         if bytes.len() > LOG_ENTRY_BYTES_MAX {
             return Err(LogEntryError::TooLarge { size: bytes.len() });

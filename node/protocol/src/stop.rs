@@ -186,9 +186,6 @@ impl NodeStatement for DestructionReceipt {
 }
 
 /// Checks one node's word against the stop and the roster.
-///
-/// # Errors
-/// See [`ReceiptError`].
 pub fn check_gone(
     cluster: ClusterId,
     nodes: &[NodeEntry],
@@ -247,9 +244,6 @@ pub enum ReceiptError {
 }
 
 /// Checks one receipt against the stop and the roster.
-///
-/// # Errors
-/// See [`ReceiptError`].
 pub fn check_receipt(
     cluster: ClusterId,
     nodes: &[NodeEntry],

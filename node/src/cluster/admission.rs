@@ -12,9 +12,6 @@ use crate::local::StartRecord;
 
 /// Asks all others, and returns those that do not let this node call them, if they are so many. If all are down, the
 /// whole cluster is starting, and every start is checked again when it is logged.
-///
-/// # Errors
-/// See [`AdmissionError`].
 pub async fn check(
     node: NodeId,
     boot: BootId,

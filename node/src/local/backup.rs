@@ -206,9 +206,6 @@ impl LocalStore {
     ///
     /// What was destroyed without this store's knowledge is deleted and shredded once the node is confirmed. Whether
     /// the cluster counts the shares is another matter: a store that is new to it must be admitted by order.
-    ///
-    /// # Errors
-    /// See [`BackupError`].
     pub fn restore(&self, path: &Path, kek: &Arc<dyn KekProvider>) -> Result<RestoredShares, BackupError> {
         let failed = |source| BackupError::File { path: path.to_owned(), source };
         let mut file = File::open(path).map_err(failed)?;

@@ -71,9 +71,6 @@ pub fn checkpoint_note(identity: &NodeIdentity, checkpoint: &Checkpoint) -> Stri
 
 /// Checks a note against the log's origin and its node's identity key. Further signatures are those of witnesses and
 /// are passed over.
-///
-/// # Errors
-/// See [`CheckpointError`].
 pub fn verify_checkpoint(
     note: &str,
     origin: &CheckpointOrigin,

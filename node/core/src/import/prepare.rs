@@ -34,9 +34,6 @@ pub enum PrepareError {
 /// Splits the key of a seed for all nodes of a cluster, proves the shares by trial signatures, and has one packet for
 /// each node sealed, for this order alone. `seal` takes a sealing key, a context and a plaintext, as
 /// [`warifu_protocol::seal_packet`] does.
-///
-/// # Errors
-/// See [`PrepareError`].
 pub fn prepare(
     cluster: &ClusterRecord,
     order: OrderId,

@@ -100,9 +100,6 @@ impl Admission {
 
     /// Those that do not let this node call them, if they are so many. That does not turn the store away: nodes that
     /// have not heard yet of an order which takes this node in do so too.
-    ///
-    /// # Errors
-    /// See [`AdmissionError`].
     pub fn verdict(mut self) -> Result<Vec<NodeId>, AdmissionError> {
         if self.other_store.len() >= self.needed {
             return Err(AdmissionError::OtherStore { said: self.other_store });

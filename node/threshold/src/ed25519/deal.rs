@@ -55,9 +55,6 @@ impl ImportSeed {
     /// The secret scalar is the first half of the seed's SHA-512, clamped (RFC 8032, section 5.1.5), and reduced modulo
     /// the group's order: a share is of the scalar alone, so that signatures are no longer those that the seed would
     /// give, but verify under the same key.
-    ///
-    /// # Errors
-    /// See [`DealError`].
     pub fn deal(&self, threshold: u8, sites: &[u8], rng: &mut impl CryptoRngCore) -> Result<DealtKey, DealError> {
         let whole = self.key();
         let scalar = Zeroizing::new(whole.to_scalar().to_bytes());
@@ -178,9 +175,6 @@ pub enum DealtShareError {
 
 /// Checks the commitment to the polynomial that a key was split by, and makes the public part of the shares of these
 /// sites.
-///
-/// # Errors
-/// See [`CommitmentError`].
 pub fn check_commitment(points: &[[u8; 32]], sites: &[u8]) -> Result<PublicPackage, CommitmentError> {
     for (place, point) in points.iter().enumerate() {
         if let Some(flaw) = flaw(point) {
@@ -197,9 +191,6 @@ pub fn check_commitment(points: &[[u8; 32]], sites: &[u8]) -> Result<PublicPacka
 }
 
 /// A site's share, if it is the one of the commitment.
-///
-/// # Errors
-/// See [`DealtShareError`].
 pub fn dealt_share(points: &[[u8; 32]], site: u8, share: &[u8]) -> Result<KeyPackage, DealtShareError> {
     let share = SigningShare::deserialize(share).map_err(|_| DealtShareError::Share)?;
     let commitment = VerifiableSecretSharingCommitment::deserialize(points).map_err(|_| DealtShareError::Commitment)?;

@@ -54,9 +54,6 @@ pub enum SeedError {
 
 impl ImportSeed {
     /// Reads 32 raw bytes, 64 hexadecimal digits, or PKCS#8 in PEM or DER; white space around text does not count.
-    ///
-    /// # Errors
-    /// See [`SeedError`].
     pub fn parse(bytes: &[u8]) -> Result<Self, SeedError> {
         if let Ok(raw) = <[u8; SEED_BYTES]>::try_from(bytes) {
             return Self::checked(Zeroizing::new(raw));

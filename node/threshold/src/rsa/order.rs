@@ -56,9 +56,6 @@ impl KeyOrder {
     ///
     /// The caller's registry knows the rest: that officers opened an import for these holders, and that the key was
     /// never usable here before.
-    ///
-    /// # Errors
-    /// See [`KeyOrderError`].
     pub fn check(&self, epoch: u32) -> Result<KeyState, KeyOrderError> {
         let state = self.state(epoch)?;
         if self.has_product() { Ok(state) } else { Err(KeyOrderError::Product) }

@@ -80,9 +80,6 @@ impl SecretKey {
     ///
     /// Keys of Debian's broken generator (CVE-2008-0166) are not recognized: the list of them is no part of this
     /// program. For keys from 2006 to 2008 use a tool that has it. [`Self::shares_prime_with`] is a check of its own.
-    ///
-    /// # Errors
-    /// See [`SecretKeyError`].
     pub fn from_primes(p: &[u8], q: &[u8]) -> Result<Self, SecretKeyError> {
         let ((p, p_bits), (q, q_bits)) = (significant(p), significant(q));
         if p_bits != q_bits {
@@ -111,9 +108,6 @@ impl SecretKey {
 
     /// Reads a key from an unencrypted PKCS#8 or PKCS#1 file in DER. Everything in it but N, e and the primes is
     /// ignored.
-    ///
-    /// # Errors
-    /// See [`SecretKeyError`].
     pub fn from_der(der: &[u8]) -> Result<Self, SecretKeyError> {
         let inner = PrivateKeyInfo::from_der(der).ok().filter(|info| info.algorithm.oid == pkcs1::ALGORITHM_OID);
         let key = RsaPrivateKey::from_der(inner.map_or(der, |info| info.private_key))

@@ -78,9 +78,6 @@ impl Shares {
     /// The message is hashed and padded here, and nowhere can a number be given instead: a part for a chosen number
     /// could show the shares. The caller has made the message from fields that it has checked, and never signs bytes
     /// that it was sent.
-    ///
-    /// # Errors
-    /// See [`SignError`].
     pub fn part(&self, state: &KeyState, signers: SiteSet, message: &[u8]) -> Result<PartialSignature, SignError> {
         let exponent = self.exponent(state, signers, message)?;
         let key = state.key();

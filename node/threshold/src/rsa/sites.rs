@@ -204,9 +204,6 @@ pub struct SignersError {
 
 impl Members {
     /// Checks that t of these sites can hold a key.
-    ///
-    /// # Errors
-    /// See [`MembersError`].
     pub fn new(threshold: u8, sites: SiteSet) -> Result<Self, MembersError> {
         let members = sites.len();
         if threshold < 2 || usize::from(threshold) >= members {
