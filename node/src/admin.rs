@@ -213,7 +213,7 @@ impl AdminService {
             Ok(Err(error)) => error_chain(&error),
             Err(error) => error.to_string(),
         };
-        tracing::error!(reason, "a backup was broken off");
+        tracing::error!(reason, "a backup was interrupted");
         if has_begun { Ok(()) } else { say(&mut write, &AdminReply::Error(reason)).await }
     }
 
@@ -260,7 +260,8 @@ impl AdminService {
             AdminRequest::RotateKek => {
                 if !self.local.is_unlocked() {
                     return AdminReply::Error(
-                        "the shares are locked: the key-encryption key has not been reached since the start".to_owned(),
+                        "the shares are locked: the key-encryption key has been unreachable since the node started"
+                            .to_owned(),
                     );
                 }
                 self.custodian.rotate();

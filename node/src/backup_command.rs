@@ -19,9 +19,10 @@ use crate::local::BackupSummary;
 /// When there is a file already or none can be made, and when the node does not send all of it.
 pub(crate) async fn run(socket: &Path, out: &Path) -> anyhow::Result<BackupSummary> {
     let file = File::options().read(true).write(true).create_new(true).mode(0o600).open(out);
-    let file = file.with_context(|| format!("the backup {} cannot be made", out.display()))?;
-    let received =
-        tokio::time::timeout(CLIENT_DEADLINE_BACKUP, receive(socket, file)).await.context("the node sends too slowly");
+    let file = file.with_context(|| format!("cannot create the backup {}", out.display()))?;
+    let received = tokio::time::timeout(CLIENT_DEADLINE_BACKUP, receive(socket, file))
+        .await
+        .context("the node is sending the backup too slowly");
     let received = received.flatten();
     if received.is_err() {
         // The first error is what is told.
@@ -35,19 +36,20 @@ async fn receive(socket: &Path, file: File) -> anyhow::Result<BackupSummary> {
     if rustix::process::geteuid().is_root() {
         // Whoever restores it is the node.
         let node = stream.peer_cred()?;
-        fchown(&file, Some(node.uid()), Some(node.gid())).context("the backup cannot be given to the node's user")?;
+        fchown(&file, Some(node.uid()), Some(node.gid()))
+            .context("cannot change the backup's owner to the node's user")?;
     }
     let mut stream = BufReader::new(stream);
     stream.write_all(format!("{}\n", serde_json::to_string(&AdminRequest::SendBackup)?).as_bytes()).await?;
     let mut line = String::new();
     stream.read_line(&mut line).await?;
-    match serde_json::from_str(&line).context("the node answered something else")? {
+    match serde_json::from_str(&line).context("the node sent an unexpected response")? {
         AdminReply::BackupFollows => {}
         AdminReply::Error(error) if error.starts_with(UNREADABLE) => {
-            bail!("the node still runs an older program, which cannot send a backup: restart it with this one")
+            bail!("the node still runs an older version, which cannot send a backup: restart it with this binary")
         }
         AdminReply::Error(error) => bail!(error),
-        other => bail!("the node answered something else: {other:?}"),
+        other => bail!("the node sent an unexpected response: {other:?}"),
     }
     let mut out = tokio::fs::File::from_std(file);
     tokio::io::copy_buf(&mut stream, &mut out).await.context("writing the backup")?;
@@ -55,5 +57,5 @@ async fn receive(socket: &Path, file: File) -> anyhow::Result<BackupSummary> {
     let file = out.into_std().await;
     crate::blocking::run(move || BackupSummary::read(&file))
         .await?
-        .context("the node broke the backup off; its log says why")
+        .context("the node aborted the backup; see its log for the cause")
 }

@@ -37,7 +37,7 @@ pub(crate) fn step_back(niceness: i32) {
     if niceness > 0
         && let Err(error) = rustix::process::nice(niceness)
     {
-        tracing::warn!(%error, "the priority of background work cannot be lowered; signing may be slower beside it");
+        tracing::warn!(%error, "cannot lower the priority of background work; it may slow down signing");
     }
 }
 

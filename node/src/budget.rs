@@ -138,7 +138,7 @@ impl<P: Ord + Clone + fmt::Display> Budgets<P> {
         match tried.await {
             Ok(Some(tried)) if admission.allows(tried) => Ok(()),
             tried => {
-                tracing::debug!(%peer, ?admission, ?tried, "a peer is to wait before it brings more into the log");
+                tracing::debug!(%peer, ?admission, ?tried, "throttling a peer's log proposals");
                 Err(RETRY_AFTER)
             }
         }

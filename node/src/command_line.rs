@@ -171,12 +171,12 @@ pub fn run_main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
 fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
     match arguments.command {
         Some(NodeCommand::Init { dir, id, address, replace, genesis }) => {
-            let id = NodeId::new(id).context("a node id is 1 to 15")?;
+            let id = NodeId::new(id).context("a node id must be 1 to 15")?;
             let text = match (replace, genesis) {
                 (Some(data), Some(genesis)) => {
                     toml::to_string(&replacement::prepare(&dir, &data, &genesis, id, &address)?)?
                 }
-                _ => toml::to_string(&NodeKeys::init(&dir, id, &address).context("the keys cannot be made")?)?,
+                _ => toml::to_string(&NodeKeys::init(&dir, id, &address).context("cannot generate the keys")?)?,
             };
             put(&text)
         }
@@ -192,13 +192,13 @@ fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
             print(&report)?;
             anyhow::ensure!(
                 report.damage.is_empty(),
-                "{} damages found; see runbooks/damaged-store.md",
+                "found {} problem(s) in the stores; see runbooks/damaged-store.md",
                 report.damage.len()
             );
             Ok(())
         }
         None => {
-            let path = arguments.config.context("--config FILE is needed")?;
+            let path = arguments.config.context("--config FILE is required")?;
             let config = NodeConfig::load(&path)?;
             start_logging(&config.log)?;
             harden();
@@ -248,19 +248,19 @@ async fn rotate_kek(socket: &Path) -> anyhow::Result<()> {
         let status = match admin::ask(socket, &request).await? {
             AdminReply::Kek(status) => status,
             AdminReply::Error(error) => anyhow::bail!(error),
-            other => anyhow::bail!("the node answered something else: {other:?}"),
+            other => anyhow::bail!("the node sent an unexpected response: {other:?}"),
         };
         if !status.rotation_pending {
             print(&status)?;
             return match status.last {
                 Some(RotationOutcome::Done { .. }) => Ok(()),
-                Some(RotationOutcome::Failed(reason)) => anyhow::bail!("not rotated to the end: {reason}"),
-                None => anyhow::bail!("the node was restarted meanwhile; ask `admin kek`"),
+                Some(RotationOutcome::Failed(reason)) => anyhow::bail!("the rotation did not finish: {reason}"),
+                None => anyhow::bail!("the node restarted during the rotation; check its state with `admin kek`"),
             };
         }
         if told != Some(status.kek.records_left) {
             told = Some(status.kek.records_left);
-            writeln!(std::io::stderr(), "sealing again: {} shares left", status.kek.records_left)?;
+            writeln!(std::io::stderr(), "resealing: {} shares left", status.kek.records_left)?;
         }
         request = AdminRequest::Kek;
         tokio::time::sleep(PROGRESS_INTERVAL).await;
@@ -277,11 +277,11 @@ async fn serve(path: PathBuf, config: NodeConfig, found: bool, exit_with_stdin: 
     tokio::spawn(async move {
         while hangup.recv().await.is_some() {
             match running.has_changed(&path) {
-                Ok(false) => tracing::info!("SIGHUP: a node has nothing to read again"),
-                Ok(true) => tracing::warn!("SIGHUP: the configuration has changed; restart the node for it"),
+                Ok(false) => tracing::info!("SIGHUP: the configuration is unchanged; there is nothing to reload"),
+                Ok(true) => tracing::warn!("SIGHUP: the configuration has changed; restart the node to apply it"),
                 Err(error) => tracing::error!(
                     error = &error as &dyn std::error::Error,
-                    "SIGHUP: the node goes on, but would not start again with its configuration"
+                    "SIGHUP: the configuration is invalid; the node keeps running, but would fail to restart"
                 ),
             }
         }
@@ -306,7 +306,7 @@ async fn serve(path: PathBuf, config: NodeConfig, found: bool, exit_with_stdin: 
 }
 
 fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
-    tokio::runtime::Builder::new_multi_thread().enable_all().build().context("the async runtime")
+    tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the async runtime")
 }
 
 fn start_logging(log: &LogSection) -> anyhow::Result<()> {

@@ -231,14 +231,14 @@ pub enum ConfigError {
     #[error("the configuration {path} has more than {CONFIG_BYTES_MAX} bytes")]
     TooLarge { path: PathBuf },
     /// The file is not a configuration.
-    #[error("the configuration {path} is wrong: {reason}")]
+    #[error("the configuration {path} is invalid: {reason}")]
     Parse {
         path: PathBuf,
         /// Line and reason.
         reason: String,
     },
     /// A field has a value that cannot work.
-    #[error("configuration field `{field}` is wrong: {reason}")]
+    #[error("configuration field `{field}` is invalid: {reason}")]
     Field {
         field: &'static str,
         /// What it must be.
@@ -300,7 +300,7 @@ impl NodeConfig {
             if value {
                 Ok(())
             } else {
-                Err(ConfigError::Field { field, reason: "is needed by provider `pkcs11`".into() })
+                Err(ConfigError::Field { field, reason: "is required by provider `pkcs11`".into() })
             }
         };
         let foreign = |field, value: bool| {
@@ -336,23 +336,23 @@ impl NodeConfig {
     fn check(&self) -> Result<(), ConfigError> {
         let wrong = |field, reason: &str| Err(ConfigError::Field { field, reason: reason.to_owned() });
         if self.peers.keys().any(|id| id.parse().ok().and_then(NodeId::new).is_none()) {
-            return wrong("peers", "keys are node ids, 1 to 15");
+            return wrong("peers", "keys must be node ids, 1 to 15");
         }
         let raft = &self.raft;
         if raft.heartbeat.is_zero() || raft.election_min < raft.heartbeat * 2 {
             return wrong(
                 "raft.election_min",
-                "must be at least twice raft.heartbeat, or every delay costs an election",
+                "must be at least twice raft.heartbeat, or every delay causes an election",
             );
         }
         if raft.election_max <= raft.election_min {
-            return wrong("raft.election_max", "must be above raft.election_min, or votes split");
+            return wrong("raft.election_max", "must be greater than raft.election_min, or votes split");
         }
         if self.background.batch == 0 || self.background.batch > CEREMONY_CREDENTIALS_MAX {
-            return wrong("background.batch", "must be 1 to 256, the most credentials of one ceremony");
+            return wrong("background.batch", "must be 1 to 256, the maximum number of credentials in one ceremony");
         }
         if raft.snapshot_entries == 0 {
-            return wrong("raft.snapshot_entries", "must be above 0");
+            return wrong("raft.snapshot_entries", "must be greater than 0");
         }
         self.kek_source()?;
         if raft.snapshot_entries > MARKS_KEPT / 2 {

@@ -29,10 +29,12 @@ pub enum ConsentError {
     #[error("this node would refuse the order: {0}")]
     Refused(#[from] Refusal),
     /// Its consent is there already.
-    #[error("this site has consented to this order already")]
+    #[error("this site has already consented to this order")]
     GivenAlready,
     /// The node does not know how the cluster stands.
-    #[error("this node is not confirmed, so it does not know how the cluster stands; wait until /readyz is content")]
+    #[error(
+        "this node is not confirmed, so its view of the cluster may be out of date; wait until /readyz reports ready"
+    )]
     Unconfirmed,
     /// The state cannot be read.
     #[error("the state cannot be read")]
@@ -41,7 +43,7 @@ pub enum ConsentError {
     #[error(transparent)]
     Registry(#[from] registry::StateStoreError),
     /// The consent cannot be recorded, so it is not given.
-    #[error("the consent cannot be recorded, so it is not given")]
+    #[error("the consent was not given because it cannot be recorded")]
     Audit(#[from] LocalStoreError),
 }
 
@@ -64,12 +66,12 @@ impl ConsentService {
         let view = self.state.view()?;
         check(&view, &self.identity, order, clock::now())?;
         let mut lines = describe::order(&order.body);
-        lines.push("against the cluster as this node knows it:".to_owned());
+        lines.push("changes to the cluster, as this node knows it:".to_owned());
         lines.extend(describe::change(&view.cluster()?, &order.body).into_iter().map(|line| format!("  {line}")));
         let warnings = officer_reserve::warnings_after(&view.cluster()?, &order.body.command);
         lines.extend(warnings.iter().map(|warning| format!("warning: {warning}")));
         lines.push(format!("approved so far by {}", approvers(order)));
-        lines.push(format!("SHA-256 of what is consented to: {}", order.body.digest()));
+        lines.push(format!("SHA-256 of the order: {}", order.body.digest()));
         Ok(lines)
     }
 

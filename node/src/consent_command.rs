@@ -23,7 +23,7 @@ pub(crate) async fn run(socket: &Path, path: &Path, yes: bool) -> anyhow::Result
     let AdminReply::Preview(lines) =
         exchange(socket, &AdminRequest::PreviewConsent { order: Box::new(order.clone()) }).await?
     else {
-        anyhow::bail!("the node answered something else than the order in words")
+        anyhow::bail!("the node sent an unexpected response instead of the order's description")
     };
     let mut out = std::io::stderr();
     for line in lines {
@@ -39,7 +39,7 @@ pub(crate) async fn run(socket: &Path, path: &Path, yes: bool) -> anyhow::Result
     let AdminReply::Consent(consent) =
         exchange(socket, &AdminRequest::Consent { order: Box::new(order.clone()) }).await?
     else {
-        anyhow::bail!("the node answered something else than a consent")
+        anyhow::bail!("the node sent an unexpected response instead of a consent")
     };
     let node = consent.node;
     order.consents.push(*consent);
@@ -47,7 +47,7 @@ pub(crate) async fn run(socket: &Path, path: &Path, yes: bool) -> anyhow::Result
     // The consent is in the file by now.
     let _ = writeln!(
         out,
-        "node {node} consents; {} of the consents that are needed are in {}",
+        "node {node} consents; {} of the required consents are in {}",
         order.consents.len(),
         printable::line(&path.to_string_lossy())
     );
@@ -63,9 +63,13 @@ async fn exchange(socket: &Path, request: &AdminRequest) -> anyhow::Result<Admin
 
 fn read(path: &Path) -> anyhow::Result<Order> {
     let size = std::fs::metadata(path).with_context(|| format!("cannot read {}", path.display()))?.len();
-    anyhow::ensure!(size <= ORDER_FILE_BYTES_MAX, "{} has {size} bytes, more than an order", path.display());
+    anyhow::ensure!(
+        size <= ORDER_FILE_BYTES_MAX,
+        "{} has {size} bytes, which is too large for an order",
+        path.display()
+    );
     let text = text::read_file(path).with_context(|| format!("cannot read {}", path.display()))?;
-    serde_json::from_str(&text).with_context(|| format!("{} is no order", path.display()))
+    serde_json::from_str(&text).with_context(|| format!("{} is not an order", path.display()))
 }
 
 /// Puts the new file in the place of the old one at once: a crash leaves one of the two. It stays the file of whoever
@@ -74,7 +78,7 @@ fn replace(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
     let before = std::fs::metadata(path).with_context(|| format!("cannot read {}", path.display()))?;
     let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."));
     let mut file = tempfile::NamedTempFile::new_in(directory)
-        .with_context(|| format!("cannot write in {}", directory.display()))?;
+        .with_context(|| format!("cannot write to {}", directory.display()))?;
     if rustix::process::geteuid().is_root() {
         fchown(file.as_file(), Some(before.uid()), Some(before.gid()))?;
     }

@@ -57,7 +57,7 @@ pub async fn run(config: NodeConfig, found: bool, mut stop: watch::Receiver<bool
         .with_context(|| format!("cannot read the genesis {}", config.node.genesis.display()))?;
     let genesis = Arc::new(Genesis::from_toml(&text).context("the genesis is refused")?);
     if warifu_protocol::versions::is_next() {
-        tracing::warn!("this process is told to be the program of the next version: it is for tests");
+        tracing::warn!("this process is configured to simulate the next version; use this for tests only");
     }
     let node = Node::open(config, Arc::clone(&genesis), found).await?;
     let served = node.serve(&mut stop).await;
@@ -94,7 +94,7 @@ impl Node {
         let data = config.node.data.clone();
         if !data.join("local.redb").exists() && !found {
             anyhow::bail!(
-                "there is no store in {}: at the first start of a new site add --found; if a disk was lost, do NOT: the site must be repaired by order",
+                "there is no store in {}: add --found if this is the first start of a new node; do NOT add it if a disk was lost, because officers must then repair the node by order",
                 data.display()
             );
         }
@@ -123,7 +123,7 @@ impl Node {
         check_own_entry(&current, &own)?;
         if current.cluster().node(id).is_some_and(|entry| entry.sealing_key != *keys.sealing.public()) {
             tracing::warn!(
-                "sealing.key is not the key that the roster names for this node: it will refuse its packets of imported keys"
+                "sealing.key is not the key that the roster names for this node; the node will refuse its packets of imported keys"
             );
         }
         record_start(&local).await?;
@@ -280,7 +280,7 @@ impl Node {
         loop {
             let sign = generation.changed().await.label();
             self.context.metrics.vm_generations.with_label_values(&[sign]).inc();
-            tracing::warn!(sign, "this virtual machine is of another generation than before: all nonces are dropped");
+            tracing::warn!(sign, "the VM generation has changed; dropping all nonces");
             self.signing.drop_nonces();
         }
     }
@@ -297,16 +297,16 @@ impl Node {
             if news.is_new(raft.leader) {
                 match (raft.leader, raft.leaderless()) {
                     (None, reason) => tracing::warn!("{}", reason.unwrap_or_default()),
-                    (Some(leader), _) => tracing::info!(%leader, term = raft.term, "a leader orders what comes in"),
+                    (Some(leader), _) => tracing::info!(%leader, term = raft.term, "the cluster has a leader"),
                 }
             }
             if clocks.jumped() {
-                tracing::warn!("the clocks disagree on how long it has been: all nonces are dropped");
+                tracing::warn!("the clocks disagree on the elapsed time; dropping all nonces");
                 self.signing.drop_nonces();
             }
             self.signing.tick();
             if let Err(error) = self.context.local.note_damaged_shares().await {
-                tracing::error!(error = &error as &dyn std::error::Error, "damaged shares cannot be noted");
+                tracing::error!(error = &error as &dyn std::error::Error, "cannot record damaged shares");
             }
             if offered.0.elapsed() >= CHECKPOINT_INTERVAL {
                 offered.0 = tokio::time::Instant::now();
@@ -346,9 +346,9 @@ impl Node {
             Ok(Ok(_)) => tracing::info!("stopped"),
             Ok(Err(error)) => tracing::error!(
                 error = &error as &dyn std::error::Error,
-                "stopped, but the audit log could not be ended"
+                "stopped, but could not write the final audit log entry"
             ),
-            Err(_) => tracing::error!("not everything stopped in time"),
+            Err(_) => tracing::error!("some tasks did not stop in time"),
         }
     }
 }
@@ -363,7 +363,7 @@ fn open_stores(config: &NodeConfig, genesis: Arc<Genesis>, data: &Path) -> anyho
         .context("the state store")?;
     let view = state.view().context("the state store")?;
     if let Some(outdated) = warifu_core::registry::ProgramOutdated::look(&view).context("the state store")? {
-        return Err(outdated).context("this node's program was replaced by an older one");
+        return Err(outdated).context("this node's binary was downgraded");
     }
     state.begin_census().context("the state store")?;
     Ok((state, local))
@@ -386,7 +386,7 @@ fn read_roster(path: &Path, genesis: &Genesis) -> anyhow::Result<ClusterRecord> 
     let size = std::fs::metadata(path).with_context(|| format!("cannot read the roster {}", path.display()))?.len();
     anyhow::ensure!(
         size <= ROSTER_FILE_BYTES_MAX as u64,
-        "the roster {} has {size} bytes, more than can be",
+        "the roster {} has {size} bytes, which exceeds the size limit",
         path.display()
     );
     let text = text::read_file(path).with_context(|| format!("cannot read the roster {}", path.display()))?;
@@ -395,16 +395,15 @@ fn read_roster(path: &Path, genesis: &Genesis) -> anyhow::Result<ClusterRecord> 
 
 fn check_own_entry(current: &CurrentCluster, own: &OwnKeys) -> anyhow::Result<()> {
     let (cluster, id) = (current.cluster(), own.node);
-    let hint = "if an order admitted it with these keys, give the current roster: `warifu roster export`, then `roster = FILE` in [node]";
-    let entry =
-        cluster.node(id).with_context(|| format!("node {id} is not in the roster that is known here; {hint}"))?;
+    let hint = "if an order admitted the node with these keys, export the current roster with `warifu roster export` and set `roster = FILE` in [node]";
+    let entry = cluster.node(id).with_context(|| format!("node {id} is not in the locally known roster; {hint}"))?;
     anyhow::ensure!(
         entry.identity == own.identity,
-        "identity.key is not the key that the roster known here names for node {id}; {hint}"
+        "identity.key is not the key that the locally known roster names for node {id}; {hint}"
     );
     anyhow::ensure!(
         entry.tls_spki == own.tls_spki,
-        "tls.crt is not the identity that the roster known here names for node {id}; {hint}"
+        "tls.crt is not the identity that the locally known roster names for node {id}; {hint}"
     );
     Ok(())
 }

@@ -37,7 +37,7 @@ pub enum KeysError {
     #[error("{path} must not be readable by group or others (mode 600)")]
     Permissions { path: PathBuf },
     /// Not a key file of this program.
-    #[error("{path} is not a key as `init` writes it")]
+    #[error("{path} is not a key file written by `init`")]
     Malformed { path: PathBuf },
     /// The TLS identity.
     #[error("the TLS identity")]

@@ -195,11 +195,11 @@ impl NodeMetrics {
             Ok(metric)
         };
         Ok(Self {
-            shares_given: counter("warifu_node_signature_shares_total", "Signature shares given")?,
+            shares_given: counter("warifu_node_signature_shares_total", "Signature shares issued")?,
             items_refused: counters("warifu_node_items_refused_total", "Items refused, by refusal code", &["code"])?,
             items_not_yet: counters(
                 "warifu_node_items_not_yet_total",
-                "Items answered with not-yet, by reason",
+                "Items answered with not-yet (retry later), by reason",
                 &["reason"],
             )?,
             entries_applied: counters(
@@ -207,121 +207,136 @@ impl NodeMetrics {
                 "Log entries applied",
                 &["kind", "outcome"],
             )?,
-            sign_seconds: histogram("warifu_node_sign_batch_seconds", "From a batch's arrival to its reply")?,
-            audit_seconds: histogram("warifu_node_audit_commit_seconds", "Group commit that a batch waited for")?,
+            sign_seconds: histogram(
+                "warifu_node_sign_batch_seconds",
+                "Time from the arrival of a batch to its response",
+            )?,
+            audit_seconds: histogram(
+                "warifu_node_audit_commit_seconds",
+                "Time that a batch waited for its group commit",
+            )?,
             nonces_unused: gauge("warifu_node_nonces_unused", "Unused nonces in memory")?,
             vm_generations: counters(
                 "warifu_node_vm_generations_total",
-                "Signs that this virtual machine goes on from an image: uevent, uevents-lost or file.",
+                "Detected VM generation changes (clone or snapshot restore), by source: uevent, uevents-lost or file",
                 &["sign"],
             )?,
             nonces_dropped: counter(
                 "warifu_node_nonces_dropped_total",
-                "Times that all nonces were dropped: clocks disagreed, a new confirmation, or the administrator asked",
+                "Times that all nonces were dropped because clocks disagreed, the node was confirmed again, or the administrator requested it",
             )?,
             refusals_unrecorded: counter(
                 "warifu_node_refusals_unrecorded_total",
-                "Refused commands and calls that are not in the audit log, for there were too many in one second",
+                "Refused commands and requests that were omitted from the audit log because they exceeded the per-second limit",
             )?,
             snapshots_refused: counters(
                 "warifu_node_snapshots_refused_total",
-                "Snapshots of other nodes that were refused",
+                "Snapshots from other nodes that were refused",
                 &["reason"],
             )?,
-            confirmed: gauge("warifu_node_confirmed", "1 when signature shares may leave")?,
+            confirmed: gauge("warifu_node_confirmed", "1 when the node may issue signature shares")?,
             stores_failed: gauge(
                 "warifu_node_stores_failed",
-                "Stores that take no more writes until the node is restarted, for the disk was full or failed",
+                "Stores that reject writes until the node restarts, because the disk was full or failed",
             )?,
-            alarm: gauge("warifu_node_alarm", "1 when a promise looks broken and the node has stopped signing")?,
-            raft_leader: gauge("warifu_node_raft_leader", "1 when this node leads and a majority answers it")?,
+            alarm: gauge(
+                "warifu_node_alarm",
+                "1 when the node has detected a possible safety violation and has stopped signing",
+            )?,
+            raft_leader: gauge(
+                "warifu_node_raft_leader",
+                "1 when this node is the leader and a majority responds to it",
+            )?,
             raft_leader_known: gauge(
                 "warifu_node_raft_leader_known",
-                "1 when this node leads so, or hears a leader that does",
+                "1 when this node is, or hears from, a leader that a majority responds to",
             )?,
             raft_term: gauge("warifu_node_raft_term", "Raft term")?,
             raft_applied: gauge("warifu_node_raft_applied_index", "Last applied log index")?,
             audit_entries: gauge("warifu_node_audit_entries", "Entries in the audit log")?,
             shares_stored: gauge("warifu_node_shares_stored", "Sealed key shares")?,
-            shares_damaged: gauge("warifu_node_shares_damaged", "Sealed key shares that do not open")?,
+            shares_damaged: gauge("warifu_node_shares_damaged", "Sealed key shares that cannot be decrypted")?,
             kek_unlocked: gauge(
                 "warifu_node_kek_unlocked",
-                "1 when the key-encryption key was reached and shares can be opened",
+                "1 when the key-encryption key has been reached and shares can be decrypted",
             )?,
             kek_writable: gauge(
                 "warifu_node_kek_writable",
-                "1 when generations of the key-encryption key can be made and destroyed",
+                "1 when generations of the key-encryption key can be created and destroyed",
             )?,
             kek_generation: gauge("warifu_node_kek_generation", "Current generation of the key-encryption key")?,
-            kek_records_left: gauge("warifu_node_kek_records_left", "Shares that a rotation has not sealed again yet")?,
+            kek_records_left: gauge("warifu_node_kek_records_left", "Shares that a KEK rotation has not resealed yet")?,
             kek_retired: gauge(
                 "warifu_node_kek_retired_generations",
                 "KEK generations that are retired and not destroyed yet",
             )?,
             backup_missing: gauge(
                 "warifu_node_backup_missing",
-                "1 when this node has shares and no backup was made under the current key-encryption key",
+                "1 when this node has shares but no backup under the current key-encryption key",
             )?,
             stops: counters(
                 "warifu_node_stops_total",
-                "Stops obeyed directly, by whether a receipt was given",
+                "Stops enforced directly, by whether a receipt was issued",
                 &["outcome"],
             )?,
-            holds_open: gauge("warifu_node_holds_open", "Stops that this node obeys and the log does not have yet")?,
+            holds_open: gauge(
+                "warifu_node_holds_open",
+                "Stops that this node enforces and that are not in the log yet",
+            )?,
             leaders_replaced: counter(
                 "warifu_node_leaders_replaced_total",
                 "Times that the leader was replaced for not logging a stop",
             )?,
             shares_missing: gauge(
                 "warifu_node_shares_missing",
-                "Shares that this node lacks and will be given by repair",
+                "Shares that this node lacks and will receive by repair",
             )?,
             rsa_keys: gauges(
                 "warifu_node_rsa_keys",
-                "RSA keys in use, by the number of sites that have their shares",
+                "RSA keys in use, by the number of nodes that hold their shares",
                 &["sites"],
             )?,
             rsa_keys_set: Arc::default(),
-            shares_repaired: counter("warifu_node_shares_repaired_total", "Shares that this node was given by repair")?,
+            shares_repaired: counter("warifu_node_shares_repaired_total", "Shares that this node received by repair")?,
             shares_lost: counter(
                 "warifu_node_shares_lost_total",
-                "Shares of this node that were found damaged or gone and said to be lost",
+                "Shares of this node that were found damaged or missing and reported as lost",
             )?,
             shares_found: counter(
                 "warifu_node_shares_found_total",
-                "Shares that a backup brought back to this node and that count again",
+                "Shares that were restored to this node from a backup and are valid again",
             )?,
             refreshes_due: gauge("warifu_node_refreshes_due", "Keys that are due for a refresh in the background")?,
             rsa_refreshes_due: gauge("warifu_node_rsa_refreshes_due", "RSA keys that are due for a refresh")?,
             rsa_refresh_failures: gauge(
                 "warifu_node_rsa_refresh_failures",
-                "Attempts in a row at a refresh of RSA keys that failed",
+                "Consecutive failed attempts to refresh RSA keys",
             )?,
             rsa_refresh_waits_for: gauges(
                 "warifu_node_rsa_refresh_waits_for",
-                "1 for each site that holds up the refresh of RSA keys, by cause",
+                "1 for each node that blocks the refresh of RSA keys, by cause",
                 &["peer", "cause"],
             )?,
             rsa_refresh: Arc::default(),
             members_changing: gauge(
                 "warifu_node_members_changing",
-                "1 while members change or one of them does not vote yet",
+                "1 while the membership is changing or a member is not a voter yet",
             )?,
             shares_superseded: counter(
                 "warifu_node_shares_superseded_total",
-                "Shares of ended epochs that were deleted",
+                "Shares of retired epochs that were deleted",
             )?,
             requests_forgotten: counter(
                 "warifu_node_requests_forgotten_total",
-                "Used request numbers of sessions that ended over a day ago, dropped",
+                "Used request numbers that were deleted because their session expired over a day ago",
             )?,
             background_percent: gauge(
                 "warifu_node_background_percent",
-                "Part of the time that ceremonies and repairs may take beside signing, in percent",
+                "Percentage of time that ceremonies and repairs may use while the node is signing",
             )?,
             background_held: counter(
                 "warifu_node_background_held_total",
-                "Steps in which a ceremony or repair was not begun, to leave signing its time",
+                "Steps in which a ceremony or repair was deferred to leave time for signing",
             )?,
             crl_fresh_seconds: gauges(
                 "warifu_node_crl_fresh_seconds",
@@ -330,18 +345,14 @@ impl NodeMetrics {
             )?,
             crls: gauges("warifu_node_crls", "Active CRLs of a CA", &["issuer"])?,
             crls_stale: gauges("warifu_node_crls_stale", "Active CRLs of a CA that are stale", &["issuer"])?,
-            crl_missing: gauges(
-                "warifu_node_crl_missing",
-                "1 for each pinned CA of which there is no CRL",
-                &["issuer"],
-            )?,
+            crl_missing: gauges("warifu_node_crl_missing", "1 for each pinned CA that has no CRL", &["issuer"])?,
             bindings_pending: gauge(
                 "warifu_node_bindings_pending",
-                "Cards whose binding takes effect by itself unless an operator ends it before",
+                "Pending card bindings, which take effect automatically unless an operator cancels them",
             )?,
             destructions_pending: gauge(
                 "warifu_node_destructions_pending",
-                "Revoked credentials that are destroyed by themselves when the policy's time has come",
+                "Revoked credentials that will be destroyed automatically after the policy's delay",
             )?,
             registry,
         })

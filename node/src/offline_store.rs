@@ -35,7 +35,7 @@ pub fn restore(config: &NodeConfig, from: &Path) -> anyhow::Result<Restored> {
     std::fs::create_dir_all(&config.node.data)
         .with_context(|| format!("cannot create {}", config.node.data.display()))?;
     let database = Database::open(&config.node.data.join("local.redb"), options(config))
-        .context("the local store; is the node stopped?")?;
+        .context("cannot open the local store; is the node stopped?")?;
     let store = LocalStore::open_locked(database, config.node.id, cluster).context("the local store")?;
     let RestoredShares { backup, destroyed } = store.restore(from, &kek)?;
     Ok(Restored { store: store.meta().store, backup, destroyed })
@@ -66,7 +66,7 @@ pub fn check(config: &NodeConfig) -> anyhow::Result<CheckReport> {
     let mut report = CheckReport::default();
     for file in ["raft/raft.redb", "state.redb", "local.redb"] {
         let path = config.node.data.join(file);
-        anyhow::ensure!(path.exists(), "there is no {}", path.display());
+        anyhow::ensure!(path.exists(), "{} does not exist", path.display());
         match store::verify(&path) {
             Ok(()) => report.files.push(file.to_owned()),
             Err(error @ store::StoreError::Damaged { .. }) => report.damage.push(error_chain(&error)),

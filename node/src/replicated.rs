@@ -147,7 +147,11 @@ impl NodeState {
             .record_applied(writes, through)
             .await
             .map_err(|error| StateError::new("recording what was applied", error))?;
-        tracing::warn!(count, through, "entries were applied before this start and not recorded: they are now");
+        tracing::warn!(
+            count,
+            through,
+            "recorded entries that were applied before this start but were missing from the audit log"
+        );
         Ok(count)
     }
 
@@ -295,7 +299,7 @@ impl ReplicatedState for NodeState {
         applied: AppliedState,
         content: Box<dyn Read + Send>,
     ) -> Result<(), InspectRefusal> {
-        let Some(judge) = &self.judge else { return Err(InspectRefusal::new("this node takes no snapshots")) };
+        let Some(judge) = &self.judge else { return Err(InspectRefusal::new("this node does not accept snapshots")) };
         let index = applied.position.map_or(0, |position| position.index);
         let position = postcard::to_stdvec(&applied).map_err(|error| InspectRefusal::new(error.to_string()))?;
         let members =
@@ -371,7 +375,7 @@ impl Inspector {
         if self.current.plans().allow(&view.voters, &plan_members(&view.nodes)) {
             Ok(())
         } else {
-            Err(InspectRefusal::new("a membership that no order which is applied here plans"))
+            Err(InspectRefusal::new("the membership does not follow from any order that this node has applied"))
         }
     }
 }
@@ -435,11 +439,11 @@ impl InspectEntries for Inspector {
     fn may_vote(&self, candidate: NodeId) -> Result<(), InspectRefusal> {
         if !self.current.may_vote() {
             return Err(InspectRefusal::new(
-                "this node is on a new store and does not vote before the log names it a voter",
+                "this node has a new store and does not vote until the log makes it a voter",
             ));
         }
         if self.stale.is_ahead(candidate, Instant::now()) {
-            return Err(InspectRefusal::new("the candidate's entries were ahead of this node's clock a moment ago"));
+            return Err(InspectRefusal::new("the candidate's entries were recently ahead of this node's clock"));
         }
         Ok(())
     }

@@ -77,7 +77,7 @@ impl VmCloneWatch {
     /// # Panics
     /// Outside a tokio runtime.
     pub fn start(file: Option<PathBuf>) -> Result<Self, GenerationIdError> {
-        let unheard = |error: &std::io::Error| tracing::warn!(%error, "uevents cannot be heard: a new VM generation may go unnoticed");
+        let unheard = |error: &std::io::Error| tracing::warn!(%error, "cannot listen for uevents: a new VM generation may go unnoticed");
         let uevents = listen().inspect_err(unheard).ok();
         let file = match file {
             Some(path) => Some(
@@ -138,7 +138,7 @@ async fn heard(socket: &UnixDatagram) -> Sign {
             Ok(_) => {}
             Err(error) if error.raw_os_error() == Some(Errno::NOBUFS.raw_os_error()) => return Sign::UeventsLost,
             Err(error) => {
-                tracing::error!(%error, "uevents cannot be heard any more");
+                tracing::error!(%error, "cannot receive uevents any more");
                 return std::future::pending().await;
             }
         }

@@ -198,7 +198,7 @@ fn a_store_is_sealed_under_a_token_and_its_copies_die_with_the_generation() {
         assert_eq!((shredded.destroyed, shredded.current, shredded.proves_destruction), (vec![ONE], TWO, true));
         assert_eq!(store.share(credential, Epoch(1)).unwrap(), Some(package));
         let refused = open(&copy).err().map(|error| format!("{:#}", anyhow::Error::from(error)));
-        assert!(refused.as_deref().is_some_and(|text| text.contains("KEK generation 1 is not here")), "{refused:?}");
+        assert!(refused.as_deref().is_some_and(|text| text.contains("KEK generation 1 was not found")), "{refused:?}");
 
         // A token that goes away after the start is not needed to sign; a rotation says so and loses nothing.
         let away = directory.path().join("away");

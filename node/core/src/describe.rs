@@ -29,7 +29,7 @@ pub fn order(body: &OrderBody) -> Vec<String> {
             let mut facts = card_certificate("the card", Some(kind), certificate);
             facts.extend(issuers(intermediates));
             if let Some(approval) = bound_card {
-                facts.extend(card_certificate("the bound card that agrees", None, &approval.certificate));
+                facts.extend(card_certificate("the approving bound card", None, &approval.certificate));
             }
             facts
         }
@@ -49,25 +49,24 @@ pub fn change(cluster: &ClusterRecord, body: &OrderBody) -> Vec<String> {
     };
     let (sites, threshold) = (revised.nodes.len(), usize::from(revised.threshold.0));
     lines.push(format!(
-        "afterwards {threshold} of {sites} sites sign, and {} may fail",
+        "afterwards {threshold} of {sites} nodes are needed to sign, and {} may fail",
         sites.saturating_sub(threshold)
     ));
     let goes = cluster.nodes.iter().any(|node| revised.node(node.id).is_none());
     lines.push(match rsa_misfit(cluster, &revised) {
-        Some(refusal) => format!("RSA keys: THE SITES REFUSE THIS ORDER WHILE THERE IS ONE: {refusal}"),
+        Some(refusal) => format!("RSA keys: THE NODES REFUSE THIS ORDER WHILE ANY RSA KEY EXISTS: {refusal}"),
         None => format!(
-            "RSA keys: all are refreshed in the background, which needs ALL {sites} sites running version 0.3.0 or later; \
-             until then only the remaining old sites sign with them"
+            "RSA keys: all are refreshed in the background, which needs ALL {sites} nodes running version 0.3.0 or later; until then only the remaining old nodes sign with them"
         ),
     });
     lines.push(if goes {
-        format!("Ed25519 keys: all are refreshed in the background, which needs {} sites that hold them", threshold + 1)
+        format!("Ed25519 keys: all are refreshed in the background, which needs {} nodes that hold them", threshold + 1)
     } else {
-        format!("Ed25519 keys: a new site gets its shares in the background, from {threshold} sites that hold them")
+        format!("Ed25519 keys: a new node receives its shares in the background, from {threshold} nodes that hold them")
     });
     if goes {
         lines.push(
-            "a removed site's shares stay valid until these refreshes end: keep its disk safe, then destroy it"
+            "a removed node's shares stay valid until these refreshes finish: keep its disk safe, then destroy it"
                 .to_owned(),
         );
     }
@@ -80,7 +79,7 @@ fn holder_certificate(der: &Blob) -> Vec<String> {
         Err(error) => return vec![unreadable("the certificate", &error)],
     };
     let roles = match certificate.hc_roles() {
-        Ok(roles) if roles.is_empty() => "  NO hcRole: nothing could be signed with it".to_owned(),
+        Ok(roles) if roles.is_empty() => "  NO hcRole: this certificate cannot be used to sign".to_owned(),
         Ok(roles) => format!("  hcRole: {}", printable::line(&roles.join(", "))),
         Err(error) => format!("  hcRole UNREADABLE: {error}"),
     };
@@ -97,7 +96,7 @@ fn card_certificate(what: &str, kind: Option<AuthenticatorKind>, der: &Blob) -> 
     let mut lines = Vec::new();
     match kind {
         Some(AuthenticatorKind::MyNumberCard) => lines.push(
-            "  a My Number Card's authentication certificate carries no name: compare the card's face with the person before you"
+            "  a My Number Card's authentication certificate carries no name: compare the photo on the card with the person in front of you"
                 .to_owned(),
         ),
         Some(AuthenticatorKind::HpkiCard) => {

@@ -20,7 +20,7 @@ pub fn warnings(policy: &Policy, officers: &[OfficerEntry]) -> Vec<String> {
         let present = officers.iter().filter(|officer| officer.role == role).count();
         let is_final = roster_rules.iter().any(|rule| rule.role == role && present <= usize::from(rule.count));
         let consequence = if is_final {
-            "no officer, site or policy can ever be changed again"
+            "no officer, node or policy can ever be changed again"
         } else {
             "such orders wait until that officer is replaced"
         };

@@ -24,13 +24,13 @@ pub const ECDSA_P384_RAW_LEN: usize = 2 * P384_SCALAR_LEN;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CardSignatureError {
     /// A key that cards do not have.
-    #[error("the card's certificate has a {kind} key; cards have RSA or P-384 keys")]
+    #[error("the card's certificate has a {kind} key; only RSA and P-384 keys are accepted for cards")]
     KeyKind {
         /// Kind of the key.
         kind: &'static str,
     },
     /// The wrong number of bytes for the key.
-    #[error("the card's signature has {len} bytes, its key makes signatures of {expected}")]
+    #[error("the card's signature has {len} bytes, but its key produces signatures of {expected} bytes")]
     Length {
         /// How many there are.
         len: usize,
@@ -41,7 +41,7 @@ pub enum CardSignatureError {
     #[error("the card's signature does not verify")]
     Invalid,
     /// Not DER of two integers of the curve.
-    #[error("the ECDSA signature is not DER of two P-384 scalars")]
+    #[error("the ECDSA signature is not a DER encoding of two P-384 scalars")]
     NotEcdsaDer,
 }
 

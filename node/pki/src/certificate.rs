@@ -52,7 +52,7 @@ pub struct Certificate {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CertificateError {
     /// Longer than a certificate of the profile can be.
-    #[error("the certificate has {len} bytes, accepted are 1 to {}", Certificate::DER_LEN_MAX)]
+    #[error("the certificate has {len} bytes; it must have 1 to {}", Certificate::DER_LEN_MAX)]
     Length {
         /// How many bytes were given.
         len: usize,
@@ -65,7 +65,7 @@ pub enum CertificateError {
         source: der::Error,
     },
     /// Not version 3.
-    #[error("the certificate is not of version 3")]
+    #[error("the certificate is not X.509 version 3")]
     Version,
     /// The algorithm that is signed is not the one outside.
     #[error("the certificate names two different signature algorithms")]

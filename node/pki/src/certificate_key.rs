@@ -92,7 +92,7 @@ pub enum CertificateKeyError {
         len: usize,
     },
     /// RSA modulus outside the bounds.
-    #[error("the RSA modulus has {bits} bits, accepted are {RSA_BITS_MIN} to {RSA_BITS_MAX}")]
+    #[error("the RSA modulus has {bits} bits; it must have {RSA_BITS_MIN} to {RSA_BITS_MAX}")]
     RsaBits {
         /// Its length.
         bits: usize,
@@ -101,9 +101,7 @@ pub enum CertificateKeyError {
     #[error("the RSA public exponent is not an odd number from 65537 to 2^32")]
     RsaExponent,
     /// A signature algorithm built on a broken hash.
-    #[error(
-        "signature algorithm {algorithm} uses a broken hash; ask the issuer for one that is signed with SHA-256 or better"
-    )]
+    #[error("signature algorithm {algorithm} uses a broken hash; ask the issuer to sign with SHA-256 or stronger")]
     BrokenHash {
         /// Its object identifier.
         algorithm: ObjectIdentifier,

@@ -72,56 +72,56 @@ pub enum RevocationReason {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CrlError {
     /// Longer than a list may be.
-    #[error("the revocation list has {len} bytes, accepted are 1 to {}", Crl::DER_LEN_MAX)]
+    #[error("the CRL has {len} bytes; it must have 1 to {}", Crl::DER_LEN_MAX)]
     Length {
         /// How many bytes were given.
         len: usize,
     },
     /// Not one DER list, whole and without trailing bytes.
-    #[error("the revocation list is not valid DER")]
+    #[error("the CRL is not valid DER")]
     Malformed {
         /// What the decoder found.
         #[source]
         source: der::Error,
     },
     /// Not version 2.
-    #[error("the revocation list is not of version 2")]
+    #[error("the CRL is not version 2")]
     Version,
     /// The algorithm that is signed is not the one outside.
-    #[error("the revocation list names two different signature algorithms")]
+    #[error("the CRL names two different signature algorithms")]
     AlgorithmMismatch,
     /// Signature algorithm outside the profile.
-    #[error("the revocation list's signature algorithm is not accepted")]
+    #[error("the CRL's signature algorithm is not accepted")]
     Algorithm {
         #[source]
         source: CertificateKeyError,
     },
     /// Extension outside the profile.
-    #[error("an extension of the revocation list is not accepted")]
+    #[error("an extension of the CRL is not accepted")]
     Extension {
         #[source]
         source: ExtensionError,
     },
     /// A serial number outside RFC 5280.
-    #[error("a serial number in the revocation list is not accepted")]
+    #[error("a serial number in the CRL is not accepted")]
     Serial {
         #[source]
         source: SerialError,
     },
     /// Something mandatory is missing.
-    #[error("the revocation list has no {part}")]
+    #[error("the CRL has no {part}")]
     Missing { part: &'static str },
     /// CRLNumber of more octets than RFC 5280 allows.
-    #[error("the revocation list's number has more than {} octets", CrlNumber::OCTETS_MAX)]
+    #[error("the CRL number has more than {} octets", CrlNumber::OCTETS_MAX)]
     NumberTooLarge,
     /// A delta list, an indirect one, or one for some reasons only.
-    #[error("the revocation list is {kind}; only complete lists of the issuer itself are accepted")]
+    #[error("the CRL is {kind}; only complete, direct CRLs are accepted")]
     NotComplete {
         /// What it is.
         kind: &'static str,
     },
     /// Names no issuer's certificate that was given.
-    #[error("the revocation list of `{list}` is not one of issuer `{issuer}` or not of this key of it")]
+    #[error("the CRL of `{list}` was not issued by `{issuer}`, or not with this key of that CA")]
     WrongIssuer {
         /// Who issued the list.
         list: String,
@@ -132,19 +132,19 @@ pub enum CrlError {
     #[error("the issuer's certificate has no keyUsage cRLSign")]
     IssuerMayNotSign,
     /// The issuer's signature does not hold.
-    #[error("the revocation list's signature does not hold")]
+    #[error("the CRL's signature does not verify")]
     Signature {
         #[source]
         source: SignatureError,
     },
     /// A list for other certificates of the same issuer.
-    #[error("the revocation list does not cover this certificate: {why}")]
+    #[error("the CRL does not cover this certificate: {why}")]
     OutOfScope {
         /// What it covers.
         why: &'static str,
     },
     /// Issued after now.
-    #[error("the revocation list is dated {this_update}, it is {now}")]
+    #[error("the CRL is not valid yet: it is dated {this_update}, and the time is {now}")]
     FromTheFuture {
         /// Its date.
         this_update: UnixMillis,
@@ -152,7 +152,7 @@ pub enum CrlError {
         now: UnixMillis,
     },
     /// Its successor is due, or it is older than the policy allows. Fetch a new one.
-    #[error("the revocation list was usable until {until}, it is {now}; fetch a new one")]
+    #[error("the CRL expired at {until}, and the time is {now}; fetch a new one")]
     Stale {
         /// The end of its use: nextUpdate or the policy's age, whichever is sooner.
         until: UnixMillis,

@@ -85,7 +85,7 @@ impl ListExtensions {
                     scope = CrlScope::new(&point)?;
                 }
                 // Critical by its own rule; a list that forgot the mark is no less a delta.
-                rfc5280::ID_CE_DELTA_CRL_INDICATOR => return Err(CrlError::NotComplete { kind: "a delta list" }),
+                rfc5280::ID_CE_DELTA_CRL_INDICATOR => return Err(CrlError::NotComplete { kind: "a delta CRL" }),
                 extension_id => extensions::refuse_critical(extension, extension_id).map_err(refused)?,
             }
         }
@@ -141,14 +141,14 @@ fn parse_entry_extensions(list: &[Extension]) -> Result<Option<RevocationReason>
                     CrlReason::CessationOfOperation => RevocationReason::CessationOfOperation,
                     CrlReason::CertificateHold => RevocationReason::CertificateHold,
                     CrlReason::RemoveFromCRL => {
-                        return Err(CrlError::NotComplete { kind: "a delta list (removeFromCRL)" });
+                        return Err(CrlError::NotComplete { kind: "a delta CRL (removeFromCRL)" });
                     }
                     CrlReason::PrivilegeWithdrawn => RevocationReason::PrivilegeWithdrawn,
                     CrlReason::AaCompromise => RevocationReason::AaCompromise,
                 });
             }
             rfc5280::ID_CE_CERTIFICATE_ISSUER => {
-                return Err(CrlError::NotComplete { kind: "an indirect list (certificateIssuer)" });
+                return Err(CrlError::NotComplete { kind: "an indirect CRL (certificateIssuer)" });
             }
             extension_id => extensions::refuse_critical(extension, extension_id).map_err(refused)?,
         }

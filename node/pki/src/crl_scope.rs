@@ -69,18 +69,18 @@ impl CrlScope {
 
     pub(super) fn new(point: &IssuingDistributionPoint) -> Result<Self, CrlError> {
         if point.indirect_crl {
-            return Err(CrlError::NotComplete { kind: "an indirect list" });
+            return Err(CrlError::NotComplete { kind: "an indirect CRL" });
         }
         if point.only_some_reasons.is_some() {
-            return Err(CrlError::NotComplete { kind: "a list for some reasons only" });
+            return Err(CrlError::NotComplete { kind: "limited to some revocation reasons" });
         }
         if point.only_contains_attribute_certs {
-            return Err(CrlError::NotComplete { kind: "a list of attribute certificates" });
+            return Err(CrlError::NotComplete { kind: "a CRL for attribute certificates" });
         }
         let names = extensions::full_names(point.distribution_point.as_ref())
             .map_err(|source| CrlError::Malformed { source })?;
         if point.distribution_point.is_some() && names.is_empty() {
-            return Err(CrlError::NotComplete { kind: "a list of a distribution point without a full name" });
+            return Err(CrlError::NotComplete { kind: "for a distribution point without a full name" });
         }
         Ok(Self {
             only_user: point.only_contains_user_certs,

@@ -23,38 +23,38 @@ pub struct CsrParts {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CsrError {
     /// Longer than a request may be.
-    #[error("the request has {len} bytes, accepted are 1 to {CSR_DER_LEN_MAX}")]
+    #[error("the CSR has {len} bytes; it must have 1 to {CSR_DER_LEN_MAX}")]
     Length {
         /// How many bytes were given.
         len: usize,
     },
     /// Not one DER request, whole and without trailing bytes.
-    #[error("the request is not valid DER")]
+    #[error("the CSR is not valid DER")]
     Malformed {
         /// What the decoder found.
         #[source]
         source: der::Error,
     },
     /// A key that cannot be read.
-    #[error("the request's key is not accepted")]
+    #[error("the CSR's key is not accepted")]
     Key {
         #[source]
         source: CertificateKeyError,
     },
     /// A key or signature of another kind than sites hold in shares.
-    #[error("the request's key and signature are neither Ed25519 nor RSA with SHA-256")]
+    #[error("the CSR's key and signature are neither Ed25519 nor RSA with SHA-256")]
     KeyKind,
     /// A subject outside the profile.
-    #[error("the request's subject is not a holder's")]
+    #[error("the CSR's subject is not a valid holder subject")]
     Subject {
         #[source]
         source: SubjectMismatch,
     },
     /// Attributes, another order of names, other string types: not what [`render_csr`] gives.
-    #[error("the request is not in the one form that Warifu renders")]
+    #[error("the CSR is not in the exact form that Warifu renders")]
     NotCanonical,
     /// The signature does not hold.
-    #[error("the request's signature does not hold under its own key")]
+    #[error("the CSR's signature does not verify under its own key")]
     Signature {
         #[source]
         source: SignatureError,

@@ -26,10 +26,10 @@ pub fn check(
     }
     let times = |reason: &str| Err(Refusal::StatementTimes { reason: reason.to_owned() });
     if enquiry.at > now.plus(cluster.policy.clock_skew_millis_max) {
-        return times("the card's enquiry is of the future; check the terminal's clock");
+        return times("the card's enquiry is dated in the future; check the terminal's clock");
     }
     if enquiry.at < now.minus(STATEMENT_AGE_MILLIS_MAX) {
-        return times("the card's enquiry is too old; ask again, and check the terminal's clock");
+        return times("the card's enquiry is too old; check the terminal's clock and try again");
     }
     let card = CertificateHash::new(sha256(signed.card_certificate.as_slice()));
     if let Some(pending) = credential.pending.iter().find(|pending| pending.card == card) {

@@ -54,7 +54,7 @@ impl std::fmt::Display for KeyUsage {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ExtensionError {
     /// Critical, and nothing here honours it.
-    #[error("critical extension {extension} is not understood")]
+    #[error("critical extension {extension} is not supported")]
     UnknownCritical {
         /// Its object identifier.
         extension: ObjectIdentifier,

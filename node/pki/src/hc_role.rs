@@ -30,14 +30,14 @@ pub const ROLE_LEN_MAX: usize = 64;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum HcRoleError {
     /// Not DER, or not of the shape above.
-    #[error("the hcRole is not DER of the HCActorData structure")]
+    #[error("the hcRole is not a DER-encoded HCActorData structure")]
     Malformed {
         /// What the decoder found.
         #[source]
         source: der::Error,
     },
     /// An element that the structure does not have, or that stands there twice.
-    #[error("the hcRole has an element tagged {tag} where none belongs")]
+    #[error("the hcRole has an unexpected element with tag {tag}")]
     UnexpectedElement {
         /// Its tag.
         tag: Tag,
@@ -46,7 +46,7 @@ pub enum HcRoleError {
     #[error("an HCActor of the hcRole has no {part}")]
     Missing { part: &'static str },
     /// A role that is empty, too long or not plain text.
-    #[error("a role of the hcRole has {len} bytes or is not printable ASCII; allowed are 1 to {ROLE_LEN_MAX}")]
+    #[error("a role in the hcRole must be 1 to {ROLE_LEN_MAX} bytes of printable ASCII; this one has {len} bytes")]
     Text {
         /// Its length in bytes.
         len: usize,

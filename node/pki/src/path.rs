@@ -51,7 +51,7 @@ pub enum AnchorError {
     #[error("the anchor names no accepted policy")]
     NoPolicy,
     /// It could issue nothing.
-    #[error("the anchor's certificate is not that of a CA (basicConstraints and keyCertSign)")]
+    #[error("the anchor's certificate is not a CA certificate (basicConstraints and keyCertSign)")]
     NotACa,
 }
 
@@ -59,7 +59,7 @@ pub enum AnchorError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PathError {
     /// More intermediates than a path could use.
-    #[error("{given} intermediate certificates were given, at most {INTERMEDIATES_MAX} are read")]
+    #[error("{given} intermediate certificates were given; the limit is {INTERMEDIATES_MAX}")]
     TooManyIntermediates { given: usize },
     /// No pinned anchor of this kind, nor an intermediate under one, has the issuer's name and key.
     #[error("no pinned {kind:?} anchor issued certificate {certificate}; its issuer is `{issuer}`")]
@@ -80,7 +80,7 @@ pub enum PathError {
         issuer: String,
     },
     /// The end entity may issue certificates.
-    #[error("certificate {certificate} is a CA's, not a holder's")]
+    #[error("certificate {certificate} is a CA certificate, not a holder's certificate")]
     EndEntityIsCa {
         /// The end entity.
         certificate: CertificateHash,
@@ -100,7 +100,7 @@ pub enum PathError {
         certificate: CertificateHash,
     },
     /// Before its time.
-    #[error("certificate {certificate} is valid only from {not_before}, it is {now}")]
+    #[error("certificate {certificate} is not valid before {not_before}, and the time is {now}")]
     NotYetValid {
         /// Which one of the path.
         certificate: CertificateHash,
@@ -110,7 +110,7 @@ pub enum PathError {
         now: UnixMillis,
     },
     /// After its time.
-    #[error("certificate {certificate} ended at {not_after}, it is {now}")]
+    #[error("certificate {certificate} expired at {not_after}, and the time is {now}")]
     Expired {
         /// Which one of the path.
         certificate: CertificateHash,
@@ -120,13 +120,15 @@ pub enum PathError {
         now: UnixMillis,
     },
     /// An issuer that may not issue.
-    #[error("certificate {certificate} stands as an issuer but is not a CA's (basicConstraints and keyCertSign)")]
+    #[error(
+        "certificate {certificate} is used as an issuer but is not a CA certificate (basicConstraints and keyCertSign)"
+    )]
     NotACa {
         /// The issuer.
         certificate: CertificateHash,
     },
     /// An issuer that allows fewer CAs below it.
-    #[error("certificate {certificate} allows {allowed} CAs below it, the path has {below}")]
+    #[error("certificate {certificate} allows {allowed} CAs below it, but the path has {below}")]
     PathLength {
         /// The issuer.
         certificate: CertificateHash,
@@ -142,7 +144,7 @@ pub enum PathError {
         certificate: CertificateHash,
     },
     /// The issuer's signature does not hold.
-    #[error("the signature of certificate {certificate} does not hold under its issuer's key")]
+    #[error("the signature of certificate {certificate} does not verify under its issuer's key")]
     Signature {
         /// Which one of the path.
         certificate: CertificateHash,

@@ -20,7 +20,7 @@ pub struct CertificateSerial {
 
 /// Bytes that are no serial number.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("a serial number is 1 to {} bytes without leading zeros, not {len}", CertificateSerial::LEN_MAX)]
+#[error("a serial number must be 1 to {} bytes without leading zeros, not {len}", CertificateSerial::LEN_MAX)]
 pub struct SerialError {
     /// How many bytes were given, leading zeros included.
     pub len: usize,

@@ -23,7 +23,7 @@ pub struct CheckedSigningCertificate<'a> {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SigningCertificateError {
     /// A key of another kind than the credential's.
-    #[error("the certificate has a {kind} key, the credential's is {needs}")]
+    #[error("the certificate has a {kind} key, but the credential's key is {needs}")]
     KeyKind {
         /// Kind of its key.
         kind: &'static str,
@@ -31,7 +31,7 @@ pub enum SigningCertificateError {
         needs: &'static str,
     },
     /// Another key of the same kind.
-    #[error("the certificate is for another key than the credential's")]
+    #[error("the certificate's public key is not the credential's key")]
     OtherKey,
     /// No valid path.
     #[error("the certificate does not chain to a pinned HPKI signing anchor")]
@@ -46,10 +46,10 @@ pub enum SigningCertificateError {
         source: HcRoleError,
     },
     /// No hcRole, without which it may sign nothing.
-    #[error("the certificate has no hcRole of the HPKI table")]
+    #[error("the certificate has no hcRole that HPKI defines")]
     NoHcRole,
     /// A subject outside the profile.
-    #[error("the certificate's subject is not a holder's")]
+    #[error("the certificate's subject is not a valid holder subject")]
     Subject {
         #[source]
         source: SubjectMismatch,

@@ -35,7 +35,7 @@ pub enum RenderError {
     #[error("the certificate is empty; install the holder's certificate first")]
     CertificateEmpty,
     /// The certificate is out of bounds.
-    #[error("the certificate has {bytes} bytes and may have {max}")]
+    #[error("the certificate has {bytes} bytes; the limit is {max}")]
     CertificateTooLarge {
         /// Its length.
         bytes: usize,

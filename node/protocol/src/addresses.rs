@@ -23,7 +23,11 @@ pub const ADDRESSES_MAX: usize = 8;
 /// When the name cannot be resolved, or has no address.
 pub async fn resolve(name: &str) -> io::Result<Vec<SocketAddr>> {
     let found = by_turns(tokio::net::lookup_host(name).await?);
-    if found.is_empty() { Err(io::Error::new(io::ErrorKind::NotFound, "the name has no address")) } else { Ok(found) }
+    if found.is_empty() {
+        Err(io::Error::new(io::ErrorKind::NotFound, "the host name resolves to no address"))
+    } else {
+        Ok(found)
+    }
 }
 
 /// Each address once, in the resolver's order but for the families, which take turns (RFC 8305, section 4).

@@ -259,7 +259,8 @@ impl ClusterRecord {
                     || old.identity == node.identity
                     || old.sealing_key == node.sealing_key;
                 if has_old_keys {
-                    let reason = format!("node {} needs new keys: whoever has its lost disk has the old ones", node.id);
+                    let reason =
+                        format!("node {} needs new keys: anyone who has its lost disk has the old ones", node.id);
                     return Err(Refusal::RosterRefused { reason });
                 }
                 revised.nodes.retain(|other| other.id != node.id);
@@ -314,13 +315,15 @@ impl ClusterRecord {
         let gone = self.nodes.iter().filter(|node| revised.node(node.id).is_none()).count();
         let come = revised.nodes.iter().filter(|node| self.node(node.id).is_none()).count();
         if gone + come > 1 {
-            return refused(format!("{come} nodes come and {gone} go; one may come or go at a time"));
+            return refused(format!(
+                "it adds {come} nodes and removes {gone}; only one node may be added or removed at a time"
+            ));
         }
         for node in &revised.nodes {
             let Some(old) = self.node(node.id) else { continue };
             if old.tls_spki != node.tls_spki || old.identity != node.identity || old.sealing_key != node.sealing_key {
                 return refused(format!(
-                    "node {} has other keys than before; a lost site is replaced by an order of its own",
+                    "the keys of node {} have changed; use a separate order to replace a lost node",
                     node.id
                 ));
             }
@@ -339,7 +342,8 @@ impl ClusterRecord {
             let retired =
                 self.retired.iter().find(|retired| retired.tls_spki == tls_spki || retired.identity == identity);
             if let Some(old) = retired {
-                let reason = format!("a key of node {} that was removed or replaced comes back; make new keys", old.id);
+                let reason =
+                    format!("it reuses a key of node {}, which was removed or replaced; generate new keys", old.id);
                 return Err(Refusal::RosterRefused { reason });
             }
         }
@@ -349,7 +353,7 @@ impl ClusterRecord {
 
 /// Orders that do not lead on from the genesis.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("order {order} (number {position}) does not follow: {refusal}")]
+#[error("order {order} (number {position}) is not a valid next step: {refusal}")]
 pub struct RosterChainError {
     /// Which, from 1.
     pub position: u64,

@@ -41,9 +41,7 @@ pub enum LogEntryError {
     #[error("the log entry cannot be decoded")]
     Malformed,
     /// The command came with a later version than the entry's: whoever reads such entries cannot read it.
-    #[error(
-        "this takes version {needs} of log entries, and the cluster uses {version} until every site's program knows more"
-    )]
+    #[error("this needs log version {needs}, but the cluster uses version {version} until every node is upgraded")]
     TooNew {
         /// Version since which there is such a command.
         needs: u16,
@@ -52,7 +50,7 @@ pub enum LogEntryError {
     },
     /// Made by a newer version of the program.
     #[error(
-        "log entry version {version} is unknown to this program, which knows {LOG_ENTRY_VERSION_FIRST} to {knows}; upgrade this node"
+        "log entry version {version} is not supported: this binary supports {LOG_ENTRY_VERSION_FIRST} to {knows}; upgrade this node"
     )]
     UnknownVersion {
         /// Version found.

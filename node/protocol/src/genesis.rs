@@ -87,7 +87,7 @@ pub enum GenesisError {
         size: usize,
     },
     /// Another format number.
-    #[error("genesis format {format} is unknown to this version, which reads 1")]
+    #[error("genesis format {format} is not supported: this version reads format 1")]
     UnknownFormat {
         /// Number found.
         format: u32,
@@ -97,8 +97,7 @@ pub enum GenesisError {
     Threshold { threshold: u8, nodes: usize },
     /// t is not a majority and the flag for it is missing.
     #[error(
-        "t = {threshold} is not a majority of {nodes} nodes: two disjoint groups could sign; if that is wanted, set `minority_threshold` \
-         in the genesis, or give the order `warifu roster minority-threshold allow` first"
+        "t = {threshold} is not a majority of {nodes} nodes, so two disjoint groups could sign; to allow that, set `minority_threshold` in the genesis, or first submit the order `warifu roster minority-threshold allow`"
     )]
     MinorityThreshold { threshold: u8, nodes: usize },
     /// f out of range.
@@ -123,7 +122,7 @@ pub enum GenesisError {
     #[error(transparent)]
     Policy(#[from] PolicyError),
     /// An officer has not signed.
-    #[error("officer {officer} has not signed the genesis; every initial officer must")]
+    #[error("officer {officer} has not signed the genesis; every initial officer must sign it")]
     Unsigned {
         /// Who is missing.
         officer: Name,

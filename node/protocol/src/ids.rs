@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// A text that is not the hexadecimal form of an identifier.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{kind}` is {expected} hexadecimal digits, lower case")]
+#[error("`{kind}` must be {expected} lower-case hexadecimal digits")]
 pub struct ParseIdError {
     /// Name of the type that was wanted.
     pub kind: &'static str,
@@ -231,7 +231,7 @@ impl<'de> Deserialize<'de> for NodeId {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let number = u8::deserialize(deserializer)?;
         Self::new(number)
-            .ok_or_else(|| de::Error::custom(format_args!("a node id is 1 to {}, not {number}", Self::MAX)))
+            .ok_or_else(|| de::Error::custom(format_args!("a node id must be 1 to {}, not {number}", Self::MAX)))
     }
 }
 
@@ -255,7 +255,7 @@ pub struct Name(String);
 
 /// A text that is not a [`Name`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("a name is 1 to {} characters of a-z 0-9 - _ .", Name::LEN_MAX)]
+#[error("a name must be 1 to {} characters of a-z 0-9 - _ .", Name::LEN_MAX)]
 pub struct ParseNameError;
 
 impl Name {

@@ -34,7 +34,7 @@ const KNOWN_MAX: usize = 16_384;
 
 /// A text or bytes that are no public key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("a public key is `ed25519:`, `p256:` or `p384:` and the hexadecimal of a valid point")]
+#[error("a public key must be `ed25519:`, `p256:` or `p384:` followed by a valid point in hexadecimal")]
 pub struct ParsePublicKeyError;
 
 /// A signature that does not verify under the key that it is claimed for.

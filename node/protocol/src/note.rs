@@ -21,13 +21,13 @@ pub enum NoteError {
     #[error("the note is empty")]
     Empty,
     /// It is too long.
-    #[error("the note has {len} bytes, more than {max}: keep the long story elsewhere, and note where", max = Note::LEN_MAX)]
+    #[error("the note has {len} bytes, more than {max}: store the full text elsewhere and refer to it in the note", max = Note::LEN_MAX)]
     TooLong {
         /// Its length.
         len: usize,
     },
     /// It has a line break, a control character or one that is not seen.
-    #[error("the note has the character {character}, which cannot be shown: write one line of plain text")]
+    #[error("the note contains the unprintable character {character}: write one line of plain text")]
     Hidden {
         /// Which, escaped.
         character: String,

@@ -304,7 +304,7 @@ impl OrderBody {
         let is_stopping = spec.stops.is_some();
         let mut lines = (spec.words)();
         if let Some(roster) = self.dealing_roster() {
-            lines.push(format!("written for the sites of roster version {roster}"));
+            lines.push(format!("written for the nodes of roster version {roster}"));
         } else if !is_stopping {
             lines.push(format!("written for object version {}", self.object_version.0));
         }

@@ -7,15 +7,15 @@ use crate::{
 };
 
 pub(crate) fn policy(policy: &Policy) -> Vec<String> {
-    let mut lines = vec!["UPDATE THE POLICY; from then on all of it is:".to_owned()];
+    let mut lines = vec!["UPDATE THE POLICY; the complete new policy is:".to_owned()];
     lines.extend(policy_lines(policy));
     lines
 }
 
 pub(crate) fn anchors(anchors: &[AnchorEntry]) -> Vec<String> {
     let mut lines = vec![
-        format!("UPDATE THE PINNED CAs; from then on these {} are all:", anchors.len()),
-        "  whoever holds the key of one of them decides who is taken for a holder".to_owned(),
+        format!("UPDATE THE PINNED CAs; these {} replace all current ones:", anchors.len()),
+        "  anyone who has the key of one of these CAs decides who is accepted as a holder".to_owned(),
     ];
     lines.extend(anchors.iter().map(anchor_line));
     lines
@@ -23,7 +23,7 @@ pub(crate) fn anchors(anchors: &[AnchorEntry]) -> Vec<String> {
 
 pub(crate) fn roster(nodes: &[NodeEntry], coordinators: &[CoordinatorEntry], officers: &[OfficerEntry]) -> Vec<String> {
     let counts = format!("{} nodes, {} coordinators and {} officers", nodes.len(), coordinators.len(), officers.len());
-    let mut lines = vec![format!("UPDATE THE ROSTER; from then on these {counts} are all:")];
+    let mut lines = vec![format!("UPDATE THE ROSTER; these {counts} replace the current roster:")];
     lines.extend(nodes.iter().map(node_line));
     lines.extend(coordinators.iter().map(coordinator_line));
     lines.extend(officers.iter().map(officer_line));
@@ -37,8 +37,8 @@ pub(crate) fn replace_store(node: &NodeEntry, store: StoreId) -> Vec<String> {
         node_line(node),
         "  its old disk and its old keys are refused from then on; its shares must be repaired".to_owned(),
         "  Ed25519 keys: repaired and then refreshed in the background".to_owned(),
-        "  RSA keys: repaired and refreshed too; the refresh needs ALL sites running version 0.3.0 or later".to_owned(),
-        "  the shares on the old disk stay valid until these refreshes end".to_owned(),
+        "  RSA keys: repaired and refreshed too; the refresh needs ALL nodes running version 0.3.0 or later".to_owned(),
+        "  the shares on the old disk stay valid until these refreshes finish".to_owned(),
     ]
 }
 
@@ -49,31 +49,31 @@ pub(crate) fn import(import: &KeyImport) -> Vec<String> {
         .map_or_else(|| "NONE: every node will refuse this".to_owned(), |key| format!("ed25519:{key}"));
     let nodes: Vec<String> = packets.iter().map(|(node, _)| node.to_string()).collect();
     vec![
-        "IMPORT A KEY THAT EXISTED WHOLE BEFORE".to_owned(),
+        "IMPORT A KEY THAT HAS EXISTED AS A COMPLETE PRIVATE KEY".to_owned(),
         format!("  as credential {} for holder {}: {}", enrolment.credential, enrolment.holder, enrolment.subject),
         format!("  public key {key}"),
-        format!("  split for sites {}, of which {} sign together", nodes.join(" "), commitment.len()),
-        "  whoever has had its seed, or a copy of it, can sign as the holder without any site, for as long as the key counts".to_owned(),
-        "  no destruction here ends a copy elsewhere: prefer a generated key wherever the certificate can change".to_owned(),
-        "  the credential says `imported`, with your names, for ever".to_owned(),
+        format!("  split among nodes {}, of which {} are needed to sign", nodes.join(" "), commitment.len()),
+        "  anyone who has had its seed, or a copy of it, can sign as the holder without the cluster for as long as the key is valid".to_owned(),
+        "  destroying the key here does not destroy copies elsewhere: prefer a generated key if the certificate can be replaced".to_owned(),
+        "  the credential is permanently marked `imported`, with your names".to_owned(),
     ]
 }
 
 pub(crate) fn deal_keys(keys: &[KeyToDeal]) -> Vec<String> {
     let imported = keys.iter().filter(|key| key.made == KeyMaking::Imported).count();
-    let mut lines = vec![format!("CUT {} RSA KEY(S) INTO SHARES for all sites", keys.len())];
+    let mut lines = vec![format!("SPLIT {} RSA KEY(S) INTO SHARES for all nodes", keys.len())];
     if imported > 0 {
         lines.push(format!(
-            "  {imported} EXISTED WHOLE BEFORE: whoever has had one, or a copy of it, can sign as its holder without any site"
+            "  {imported} EXISTED AS COMPLETE PRIVATE KEYS: anyone who has had one, or a copy of it, can sign as its holder without the cluster"
         ));
         lines.push(
-            "  no destruction here ends a copy elsewhere; destroy files and backups once the keys are in use"
+            "  destroying a key here does not destroy copies elsewhere; destroy the key files and their backups once the keys are in use"
                 .to_owned(),
         );
     }
     if imported < keys.len() {
         lines.push(format!(
-            "  {} made by the officers' tool, which has each of them whole for a moment",
+            "  {} generated by the officers' tool, which briefly holds each complete private key",
             keys.len() - imported
         ));
     }
@@ -173,13 +173,14 @@ fn policy_lines(policy: &Policy) -> Vec<String> {
 /// Whoever may revoke may then destroy: that must not hide behind a number.
 fn destruction_line(after_millis: Option<u64>) -> String {
     let what = match after_millis {
-        None => "none: a revoked key is destroyed only by an order of its own".to_owned(),
+        None => "none: a revoked key is destroyed only by a separate order".to_owned(),
         Some(0) => {
-            "0: WHOEVER MAY REVOKE DESTROYS: a revoked key is destroyed at once, for good, at every site".to_owned()
+            "0: ANYONE WHO MAY REVOKE CAN DESTROY: a revoked key is destroyed immediately and permanently on every node"
+                .to_owned()
         }
         Some(millis) => {
             format!(
-                "{millis}: WHOEVER MAY REVOKE DESTROYS: a revoked key is destroyed that much later, for good, at every site"
+                "{millis}: ANYONE WHO MAY REVOKE CAN DESTROY: after this delay a revoked key is destroyed permanently on every node"
             )
         }
     };

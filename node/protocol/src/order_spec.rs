@@ -92,11 +92,11 @@ impl OrderCommand {
                         format!("  SHA-256 of the card's certificate {}", binding.card),
                         match bound_card {
                             Some(approval) => {
-                                format!("  agreed to by the bound card {}", CertificateHash::new(sha256(approval.certificate.as_slice())))
+                                format!("  approved by the bound card {}", CertificateHash::new(sha256(approval.certificate.as_slice())))
                             }
                             None => "  as the credential's first card".to_owned(),
                         },
-                        "  whoever holds this card and its PIN will sign as the holder".to_owned(),
+                        "  anyone who has this card and its PIN can sign as the holder".to_owned(),
                     ]
                 })
                 .with_certificates(OrderCertificates::Card {
@@ -111,9 +111,9 @@ impl OrderCommand {
                     vec![
                         format!("BIND A CARD ({}) to credential {} WITH NOTICE", card_kind(binding.kind), binding.credential),
                         format!("  SHA-256 of the card's certificate {}", binding.card),
-                        "  no card bound already agrees: make sure that the holder asked for this".to_owned(),
-                        "  it takes effect by itself when the policy's delay is over; until then one operator can end it".to_owned(),
-                        "  whoever holds this card and its PIN will sign as the holder".to_owned(),
+                        "  no bound card has approved this: make sure that the holder asked for it".to_owned(),
+                        "  it takes effect automatically after the policy's delay; until then one operator can cancel it".to_owned(),
+                        "  anyone who has this card and its PIN can sign as the holder".to_owned(),
                     ]
                 })
                 .with_certificates(OrderCertificates::Card {
@@ -130,7 +130,7 @@ impl OrderCommand {
             }
             Self::SuspendBinding { credential, card } => {
                 OrderSpec::new("authenticator-suspended", first, CommandClass::Suspend, of(*credential), move || {
-                    vec![format!("SUSPEND THE CARD {card} of credential {credential}; its sessions end, the holder's other cards go on")]
+                    vec![format!("SUSPEND THE CARD {card} of credential {credential}; its sessions end, and the holder's other cards keep working")]
                 })
                 .that_stops(StopObject::Card { credential: *credential, card: *card }, StopKind::SuspendBinding)
             }
@@ -138,7 +138,7 @@ impl OrderCommand {
                 OrderSpec::new("authenticator-resumed", first, CommandClass::Resume, of(*credential), move || {
                     vec![
                         format!("RESUME THE CARD {card} of credential {credential}"),
-                        "  whoever holds this card and its PIN will sign as the holder again".to_owned(),
+                        "  anyone who has this card and its PIN can sign as the holder again".to_owned(),
                     ]
                 })
             }
@@ -170,14 +170,14 @@ impl OrderCommand {
                 vec![format!("RESUME credential {credential}")]
             }),
             Self::Revoke { credential } => OrderSpec::new("credential-revoked", first, CommandClass::Revoke, of(*credential), move || {
-                vec![format!("REVOKE credential {credential} for good; its sessions end")]
+                vec![format!("REVOKE credential {credential} permanently; its sessions end")]
             })
             .that_stops(StopObject::Credential(*credential), StopKind::Revoke),
             Self::Destroy { credential } => {
                 OrderSpec::new("credential-destroyed", first, CommandClass::Destroy, of(*credential), move || {
                     vec![
-                        format!("DESTROY THE KEY of credential {credential} at every site"),
-                        "  no backup and nobody can bring it back; its sessions and cards end, and the holder may be enrolled anew"
+                        format!("DESTROY THE KEY of credential {credential} on every node"),
+                        "  the key cannot be recovered, even from a backup; its sessions and card bindings end, and the holder can be enrolled again"
                             .to_owned(),
                     ]
                 })
@@ -216,7 +216,7 @@ impl OrderCommand {
             // A refresh changes nothing that another order could be about.
             Self::Refresh { credentials } => {
                 OrderSpec::new("refresh-ordered", first, CommandClass::Refresh, OrderObject::Unversioned, move || {
-                    let mut lines = vec![format!("REFRESH the shares of {} credential(s); keys and certificates stay", credentials.len())];
+                    let mut lines = vec![format!("REFRESH the shares of {} credential(s); keys and certificates do not change", credentials.len())];
                     lines.extend(credentials.iter().map(|credential| format!("  {credential}")));
                     lines
                 })
@@ -225,10 +225,10 @@ impl OrderCommand {
                 OrderSpec::new("refresh-of-all-ordered", first, CommandClass::Refresh, OrderObject::Unversioned, move || {
                     vec![
                         match held_by {
-                            Some(node) => format!("REFRESH THE SHARES of every key of which node {node} was given shares"),
+                            Some(node) => format!("REFRESH THE SHARES of every key of which node {node} received shares"),
                             None => "REFRESH THE SHARES of every key".to_owned(),
                         },
-                        "  keys and certificates stay, and signing goes on; it is done in the background and may take hours".to_owned(),
+                        "  keys and certificates do not change, and signing continues; the refresh runs in the background and may take hours".to_owned(),
                     ]
                 })
             }
@@ -245,9 +245,9 @@ impl OrderCommand {
                 OrderSpec::new("credential-renamed", 2, CommandClass::BindFirst, of(*credential), move || {
                     vec![
                         format!("RENAME the holder of credential {credential}"),
-                        format!("  from now on {subject}"),
-                        "  the key stays; so does the certificate under the old name, until one under the new name is installed".to_owned(),
-                        "  make sure that this is the same person: whoever has the key signs under the new name".to_owned(),
+                        format!("  new subject: {subject}"),
+                        "  the key does not change; the certificate with the old name stays in use until one with the new name is installed".to_owned(),
+                        "  make sure that this is the same person: the key's holder will sign under the new name".to_owned(),
                     ]
                 })
             }
@@ -255,9 +255,9 @@ impl OrderCommand {
                 let object = OrderObject::Existing(ObjectRef::Roster);
                 OrderSpec::new("minority-threshold-set", 2, CommandClass::Roster, object, move || {
                     let text = if *allowed {
-                        "ALLOW A THRESHOLD that is no majority of the sites: two groups of sites that do not see each other can both sign"
+                        "ALLOW A THRESHOLD that is not a majority of the nodes: two groups of nodes that cannot reach each other can both sign"
                     } else {
-                        "DEMAND A THRESHOLD that is a majority of the sites"
+                        "REQUIRE A THRESHOLD that is a majority of the nodes"
                     };
                     vec![text.to_owned()]
                 })
@@ -266,10 +266,10 @@ impl OrderCommand {
                 OrderSpec::new("crl-set-announced", 2, CommandClass::UpdateCrl, OrderObject::Unversioned, move || {
                     let mut lines = vec![
                         format!("UPDATE {lists} CRL(s): {size} bytes"),
-                        "  each counts only if its CA signed it and it is newer than the one that is there".to_owned(),
+                        "  each CRL is accepted only if its CA signed it and it is newer than the active one".to_owned(),
                     ];
                     let hashes = issuers.iter().map(|issuer| CertificateHash::new(sha256(issuer.as_slice())));
-                    lines.extend(hashes.map(|hash| format!("  some may be of the CA with certificate {hash}, if a pinned CA issued it")));
+                    lines.extend(hashes.map(|hash| format!("  CRLs of the CA with certificate {hash} are accepted if a pinned CA issued that certificate")));
                     lines
                 })
             }
@@ -279,7 +279,7 @@ impl OrderCommand {
                     vec![
                         format!("ADD A NOTE to the history of credential {credential}"),
                         format!("  {note}"),
-                        "  everybody who may read the credential reads it, with your name, and nobody can take it back".to_owned(),
+                        "  everyone who may read the credential sees the note with your name, and it cannot be removed".to_owned(),
                     ]
                 })
             }

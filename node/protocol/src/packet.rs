@@ -34,16 +34,16 @@ const TAG_PACKET_KEY: &[u8] = b"warifu-packet-key-v1\n";
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum PacketError {
     /// Not a public sealing key.
-    #[error("this is no sealing key: an X25519 and an ML-KEM-768 public key are {} bytes", X25519_BYTES + KEM_PUBLIC_BYTES)]
+    #[error("this is not a sealing key: an X25519 and an ML-KEM-768 public key together have {} bytes", X25519_BYTES + KEM_PUBLIC_BYTES)]
     PublicKey,
     /// Not the private half of a sealing key.
-    #[error("this is no private sealing key as `init` writes it")]
+    #[error("this is not a private sealing key written by `init`")]
     PrivateKey,
     /// Not a packet of this version.
-    #[error("this is no sealed packet of version {VERSION}")]
+    #[error("this is not a sealed packet of version {VERSION}")]
     Malformed,
     /// Sealed for another key or context, or changed; which of them cannot be told.
-    #[error("the packet does not open: it was changed, or sealed for something else")]
+    #[error("the packet cannot be decrypted: it was modified, or sealed for another recipient or purpose")]
     Rejected,
     /// The cryptographic library failed on sound input.
     #[error("the cryptographic library failed while {doing}")]
@@ -69,7 +69,7 @@ impl SealingKey {
     /// # Errors
     /// [`PacketError::Library`].
     pub fn generate() -> Result<Self, PacketError> {
-        let failed = |_| PacketError::Library { doing: "making a sealing key" };
+        let failed = |_| PacketError::Library { doing: "generating a sealing key" };
         let (x25519, ml_kem) =
             (PrivateKey::generate(&X25519).map_err(failed)?, DecapsulationKey::generate(&ML_KEM_768).map_err(failed)?);
         let kem_secret = ml_kem.key_bytes().map_err(failed)?;

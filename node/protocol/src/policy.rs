@@ -249,7 +249,7 @@ pub enum PolicyError {
         value: u64,
     },
     /// An approval row asks for less than the default table.
-    #[error("approvals for {class:?} must ask for at least {minimum} officers")]
+    #[error("approvals for {class:?} must require at least {minimum} officers")]
     ApprovalsTooFew {
         /// The row.
         class: CommandClass,

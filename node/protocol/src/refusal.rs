@@ -30,7 +30,7 @@ pub enum Fault {
 #[serde(rename_all = "kebab-case")]
 pub enum Refusal {
     /// For another cluster.
-    #[error("this is for cluster {found}")]
+    #[error("this is addressed to a different cluster, {found}")]
     WrongCluster {
         /// Cluster named.
         found: ClusterId,
@@ -43,7 +43,7 @@ pub enum Refusal {
         reason: String,
     },
     /// More bytes or items than allowed.
-    #[error("{what} exceeds {limit}")]
+    #[error("{what} exceeds the limit of {limit}")]
     TooLarge { what: String, limit: u64 },
     /// A signature does not verify.
     #[error("the signature of {signer} does not verify")]
@@ -53,23 +53,23 @@ pub enum Refusal {
     },
 
     /// Past its not-after.
-    #[error("the order was valid until {not_after}; write it again")]
+    #[error("the order expired at {not_after}; create it again")]
     OrderExpired {
         /// Its end.
         not_after: UnixMillis,
     },
     /// Its not-after lies further ahead than policy allows.
-    #[error("an order may live {limit_millis} ms at most")]
+    #[error("an order may be valid for at most {limit_millis} ms")]
     OrderLifeTooLong {
         /// Policy's bound.
         limit_millis: u64,
     },
     /// Its id was used.
-    #[error("an order with this id was applied before")]
+    #[error("an order with this id was already applied")]
     OrderReplayed,
     /// The object has changed since the order was written.
     #[error(
-        "the order was written for version {written} of its object, which is at {current}; look again and write it anew"
+        "the order was written for version {written} of its object, which is now at version {current}; review the object and create the order again"
     )]
     ObjectVersionMoved {
         /// Version in the order.
@@ -78,13 +78,13 @@ pub enum Refusal {
         current: ObjectVersion,
     },
     /// Nobody of that name is an officer.
-    #[error("{officer} is no officer of this cluster")]
+    #[error("{officer} is not an officer of this cluster")]
     OfficerUnknown {
         /// The name.
         officer: Name,
     },
     /// An officer with another role approved.
-    #[error("{officer} may not approve this: it needs the role {needs}")]
+    #[error("{officer} may not approve this order: it needs the role {needs}")]
     OfficerRole {
         officer: Name,
         /// Role asked for.
@@ -94,7 +94,7 @@ pub enum Refusal {
     #[error("{officer} approved twice")]
     ApprovalDuplicate { officer: Name },
     /// Too few approvals.
-    #[error("{present} of {needed} approvals by officers of the role {role}")]
+    #[error("the order has {present} of {needed} approvals by officers with the role {role}")]
     ApprovalsMissing {
         /// Role asked for.
         role: OfficerRole,
@@ -108,10 +108,10 @@ pub enum Refusal {
     #[error("credential {credential} is unknown")]
     CredentialUnknown { credential: CredentialId },
     /// The identifier is taken.
-    #[error("credential {credential} exists already")]
+    #[error("credential {credential} already exists")]
     CredentialExists { credential: CredentialId },
     /// Not possible in its state.
-    #[error("the credential is {state}; this needs {needs}")]
+    #[error("the credential is {state}; this operation needs {needs}")]
     CredentialState {
         /// Its state.
         state: String,
@@ -119,19 +119,19 @@ pub enum Refusal {
         needs: String,
     },
     /// The holder has one already.
-    #[error("holder {holder} has a credential that is not destroyed")]
+    #[error("holder {holder} already has a credential that is not destroyed")]
     HolderHasCredential { holder: Name },
     /// No such facility.
     #[error("facility {facility} is not enrolled")]
     FacilityUnknown { facility: Name },
     /// The facility exists.
-    #[error("facility {facility} is enrolled already")]
+    #[error("facility {facility} is already enrolled")]
     FacilityExists { facility: Name },
     /// No such terminal, or retired.
     #[error("terminal {terminal} is not enrolled at that facility")]
     TerminalUnknown { terminal: TerminalId },
     /// The terminal exists.
-    #[error("terminal {terminal} exists already")]
+    #[error("terminal {terminal} already exists")]
     TerminalExists { terminal: TerminalId },
     /// A key of an algorithm that is not allowed there.
     #[error("{what} must be an Ed25519 or ECDSA P-256 key")]
@@ -150,7 +150,7 @@ pub enum Refusal {
     #[error("the holder's certificate is revoked")]
     CertificateRevoked,
     /// The certificate is past its end or not yet valid.
-    #[error("the holder's certificate is not valid now")]
+    #[error("the holder's certificate has expired or is not valid yet")]
     CertificateNotValid,
     /// The card's certificate fails a check.
     #[error("the card is refused: {reason}")]
@@ -165,22 +165,22 @@ pub enum Refusal {
     #[error("the card's signature does not verify")]
     CardSignatureInvalid,
     /// Bound to this or another credential.
-    #[error("the card is bound already")]
+    #[error("the card is already bound")]
     CardBoundAlready,
     /// Not bound to this credential.
     #[error("the card is not bound to this credential")]
     CardUnbound,
     /// The credential has had a card: a further one needs a bound card's word, or notice.
     #[error(
-        "the credential has had a card: a further one needs the signature of a card that is bound, or is bound with notice"
+        "the credential already has or had a card: another card must be approved by a bound card's signature, or be bound with notice"
     )]
     BoundCardNeeded,
     /// An HPKI card that names someone else.
-    #[error("the card's subject is not the credential's subject")]
+    #[error("the card's subject does not match the credential's subject")]
     CardSubjectMismatch,
 
     /// No CRL of that CA.
-    #[error("no CRL of {issuer} has been loaded; signing with its certificates waits for one")]
+    #[error("no CRL of {issuer} has been loaded; its certificates cannot be used until one is loaded")]
     CrlMissing {
         /// The CA.
         issuer: String,
@@ -198,7 +198,7 @@ pub enum Refusal {
         reason: String,
     },
     /// Not newer than the active one.
-    #[error("the CRL's number is not above the active one's")]
+    #[error("the CRL's number is not greater than that of the active CRL")]
     CrlOlder,
     /// A piece that was not expected.
     #[error("piece {index} of a CRL was not expected; {}", expected_piece(*next))]
@@ -210,20 +210,20 @@ pub enum Refusal {
     },
 
     /// Not-before, not-after and now do not fit.
-    #[error("the statement's times are refused: {reason}")]
+    #[error("the statement's validity period is refused: {reason}")]
     StatementTimes { reason: String },
     /// No signatures, or more than policy allows.
-    #[error("a session is for at least 1 and at most {limit} signatures")]
+    #[error("a session must allow at least 1 and at most {limit} signatures")]
     SessionSignatures {
         /// Policy's bound.
         limit: u32,
     },
     /// The statement opened a session before.
-    #[error("this statement has been used")]
+    #[error("this statement has already been used")]
     StatementUsed,
     /// Too many open sessions.
     #[error(
-        "the holder has {limit} open sessions: log out where one is not needed, or end some with the card (`warifu terminal sessions`)"
+        "the holder already has {limit} open sessions: log out of one that is not needed, or close some with the card (`warifu terminal sessions`)"
     )]
     SessionsTooMany { limit: u64 },
     /// A reserved field is used.
@@ -236,7 +236,7 @@ pub enum Refusal {
     #[error("the session is closed; log in again")]
     SessionClosed,
     /// Before its not-before or past its not-after.
-    #[error("the session is not valid now; log in again")]
+    #[error("the session has expired or is not valid yet; log in again")]
     SessionNotValid,
 
     /// Above max signatures, or 0.
@@ -246,10 +246,10 @@ pub enum Refusal {
         limit: u32,
     },
     /// Another document has this number.
-    #[error("this number of the session was used for another request")]
+    #[error("this request number was already used for another request in the session")]
     SeqUsed,
     /// Too far from the node's clock.
-    #[error("the signing time is more than {limit_millis} ms from now")]
+    #[error("the signing time differs from the node's clock by more than {limit_millis} ms")]
     SigningTimeSkew {
         /// Policy's bound.
         limit_millis: u64,
@@ -271,10 +271,10 @@ pub enum Refusal {
     #[error("the coordinator's view of the credential is older than this node's")]
     CertificateMoved,
     /// The signer set is not t different known nodes with this one among them.
-    #[error("the signers named are not {threshold} different holders of shares with this node among them")]
+    #[error("the signer set must be {threshold} distinct nodes that hold shares, including this node")]
     SignerSet { threshold: u8 },
     /// Its own commitments were changed.
-    #[error("the commitments given for this node are not those it made")]
+    #[error("the commitments given for this node are not the ones it generated")]
     CommitmentsChanged,
     /// The commitments cannot be used for signing.
     #[error("the commitments cannot be used: {reason}")]
@@ -296,7 +296,7 @@ pub enum Refusal {
     ShareMissing,
 
     /// No such ceremony or attempt.
-    #[error("ceremony {ceremony} is not at this attempt")]
+    #[error("ceremony {ceremony} is unknown or is at another attempt")]
     CeremonyUnknown { ceremony: CeremonyId },
     /// Not in that step.
     #[error("the ceremony is not at that step")]
@@ -305,10 +305,10 @@ pub enum Refusal {
     #[error("node {node} does not take part in this ceremony")]
     CeremonyParticipant { node: NodeId },
     /// Said before.
-    #[error("node {node} has said this already")]
+    #[error("node {node} has already sent this message")]
     CeremonyDuplicate { node: NodeId },
     /// The wrong number of packages.
-    #[error("the ceremony has {expected} credentials")]
+    #[error("the message does not match the ceremony, which expects {expected} entries")]
     CeremonyPackages {
         /// Number expected.
         expected: u64,
@@ -318,20 +318,22 @@ pub enum Refusal {
     #[error("node {node} is not in the roster")]
     NodeUnknown { node: NodeId },
     /// The store is not the one that the cluster remembers.
-    #[error("node {node} has another store than before; it must be admitted and repaired by order")]
+    #[error("node {node} has a different store than before; officers must admit and repair it by order")]
     NodeStoreChanged { node: NodeId },
     /// The store has less than the cluster remembers of it.
-    #[error("the store of node {node} is older than the cluster remembers; do not run it, repair the node")]
+    #[error(
+        "the store of node {node} is older than the cluster remembers; do not run the node on it, and repair the node"
+    )]
     NodeRolledBack { node: NodeId },
 
     /// The attempt's deadline is still to come by the log's time.
-    #[error("the ceremony's attempt has until {deadline}; this node's clock may be fast")]
+    #[error("the ceremony's attempt does not time out until {deadline}; this node's clock may be fast")]
     CeremonyNotOverdue {
         /// Its deadline.
         deadline: UnixMillis,
     },
     /// A consent on an order that needs none.
-    #[error("this order needs no consent of sites; submit it without")]
+    #[error("this order needs no site consents; submit it without them")]
     ConsentUnneeded,
     /// One site consented twice.
     #[error("node {node} consented twice")]
@@ -341,7 +343,7 @@ pub enum Refusal {
     ConsentForeign { node: NodeId },
     /// Too few consents.
     #[error(
-        "{present} of {needed} consents of sites; each is given at the site's own node (`warifu-node admin consent`)"
+        "the order has {present} of {needed} site consents; each site gives its consent on its own node (`warifu-node admin consent`)"
     )]
     ConsentsMissing {
         needed: u8,
@@ -359,7 +361,7 @@ pub enum Refusal {
     AnchorsRefused { reason: String },
     /// Consensus would be left to too few nodes.
     #[error(
-        "{voters} voters would be left of {nodes} nodes, which is no majority; wait until the node that comes back votes again"
+        "only {voters} of {nodes} nodes would remain voters, which is not a majority; wait until the returning node is a voter again"
     )]
     QuorumLost {
         /// Voters that would be left.
@@ -369,7 +371,7 @@ pub enum Refusal {
     },
     /// A key would be lost.
     #[error(
-        "credential {credential} would be left with {remaining} shares, and {needed} sign; repair or destroy it first"
+        "credential {credential} would be left with {remaining} shares, but signing needs {needed}; repair or destroy it first"
     )]
     SharesLost {
         credential: CredentialId,
@@ -378,7 +380,7 @@ pub enum Refusal {
         needed: u8,
     },
     /// An earlier change of the members is still being carried out.
-    #[error("consensus has not followed the last change of the members yet; try again in a moment")]
+    #[error("the previous membership change is still in progress; try again in a moment")]
     MembershipPending,
     /// This node's share does not open: its store is damaged.
     #[error("this node's share of the credential is damaged; it counts as missing until it is repaired")]
@@ -393,19 +395,19 @@ pub enum Refusal {
         at: UnixMillis,
     },
     /// A stop is obeyed here.
-    #[error("{object} may not sign: it was stopped, and this node obeys")]
+    #[error("{object} may not sign: this node is enforcing a stop on it")]
     Stopped {
         /// What was stopped.
         object: StopObject,
     },
     /// Sent as a stop, but stops nothing.
-    #[error("this order stops nothing; it takes effect through the log only")]
+    #[error("this order is not a stop; it takes effect only through the log")]
     NotStopping,
     /// The node holds as many objects that it does not know as it may.
-    #[error("this node holds {limit} stops of objects that it does not know, and takes no more")]
+    #[error("this node already holds {limit} stops for unknown objects and accepts no more")]
     HoldsTooMany { limit: u64 },
     /// Repair of a share that is not missing, or of a credential that needs none.
-    #[error("node {node} lacks no share of credential {credential}")]
+    #[error("node {node} is not missing a share of credential {credential}")]
     ShareNotMissing {
         /// Who asks.
         node: NodeId,
@@ -413,7 +415,7 @@ pub enum Refusal {
         credential: CredentialId,
     },
     /// Another ceremony is changing who holds its shares.
-    #[error("credential {credential} is in another ceremony; ask again when that has ended")]
+    #[error("credential {credential} is in another ceremony; try again when that has finished")]
     CredentialInCeremony { credential: CredentialId },
     /// Too few nodes hold shares of all the credentials.
     #[error("fewer than {needed} nodes hold shares of all these credentials")]
@@ -422,20 +424,20 @@ pub enum Refusal {
         needed: u64,
     },
     /// The scalar that was shown is right.
-    #[error("what node {node} sent is what it committed to")]
+    #[error("the accusation is unfounded: the value that node {node} sent matches its commitment")]
     AccusationUnfounded {
         /// The accused.
         node: NodeId,
     },
     /// A node says that it lost shares of which the log does not say that it has them.
-    #[error("node {node} holds none of these shares by the log's word")]
+    #[error("according to the log, node {node} holds none of these shares")]
     ShareNotHeld { node: NodeId },
     /// A refresh without an order, of shares that are not due for one.
     #[error("the shares of credential {credential} are not due for a refresh")]
     RefreshNotDue { credential: CredentialId },
     /// A removed node's identifier cannot come back yet.
     #[error(
-        "the shares that the removed node {node} had of credential {credential} still count; wait until all its keys are refreshed"
+        "the shares of credential {credential} that the removed node {node} held are still valid; wait until all its keys are refreshed"
     )]
     RefreshPending {
         /// The identifier.
@@ -451,11 +453,11 @@ pub enum Refusal {
     },
     /// The key is, or was once, another credential's.
     #[error(
-        "this is the key of credential {credential}, or was before that was destroyed; a key belongs to one credential for ever"
+        "this key belongs, or belonged, to credential {credential}; a key can never be used for another credential, even after destruction"
     )]
     KeyUsed { credential: CredentialId },
     /// An import that does not fit the cluster.
-    #[error("the import is refused: {reason}; make it anew for the cluster as it stands")]
+    #[error("the import is refused: {reason}; create it again for the current cluster")]
     ImportRefused { reason: String },
     /// A packet that is not what the order says, or does not hold what it should.
     #[error("the packet for node {node} is refused: {reason}")]
@@ -466,8 +468,7 @@ pub enum Refusal {
     },
     /// The entry is of a version that the cluster does not use.
     #[error(
-        "this takes version {found} of log entries, and the cluster uses {active} until the program of every site knows more: upgrade the sites \
-         that are behind"
+        "this needs log version {found}, but the cluster uses version {active} until every node supports a newer one: upgrade the nodes that are behind"
     )]
     LogVersionUnused {
         /// Of the entry.
@@ -477,7 +478,7 @@ pub enum Refusal {
     },
     /// The node's program is too old for the log.
     #[error(
-        "the program of node {node} knows version {knows} of log entries and the cluster uses {needs}; install the one that the others run"
+        "node {node} supports log versions up to {knows}, but the cluster uses {needs}; install the version that the other nodes run"
     )]
     ProgramOutdated {
         node: NodeId,
@@ -488,13 +489,12 @@ pub enum Refusal {
     },
     /// A node says that it has shares of which the log already says so, or that no log could count.
     #[error(
-        "none of the shares that node {node} says it has is one that it lacks by the log's word, of a key that is in use and in no ceremony"
+        "none of the shares that node {node} reports as found can be accepted: a share must be missing according to the log, and its key must be in use and not in a ceremony"
     )]
     SharesNotWanted { node: NodeId },
     /// What a node says of its shares is not its next word about them.
     #[error(
-        "what node {node} says of its shares has number {found}, where {expected} is next: it took effect before, or another word did since; the node \
-         says it anew if it is so still"
+        "the share report of node {node} has number {found}, but {expected} is next: this report or a later one was already applied; the node will report again if necessary"
     )]
     SharesWordNumber {
         node: NodeId,
@@ -629,5 +629,8 @@ impl Refusal {
 }
 
 fn expected_piece(next: Option<u32>) -> String {
-    next.map_or_else(|| "no CRL of that order is on its way".to_owned(), |next| format!("the next is {next}"))
+    next.map_or_else(
+        || "no CRL upload is in progress for that order".to_owned(),
+        |next| format!("the next piece is {next}"),
+    )
 }

@@ -27,13 +27,13 @@ macro_rules! texts {
 }
 
 texts! {
-    "Id16", "An identifier of 16 bytes in hexadecimal, lower case.", "^[0-9a-f]{32}$":
+    "Id16", "A 16-byte identifier in lower-case hexadecimal.", "^[0-9a-f]{32}$":
         BootId, CeremonyId, CredentialId, OrderId, StoreId, TerminalId;
-    "Id32", "A hash, or another value of 32 bytes, in hexadecimal, lower case.", "^[0-9a-f]{64}$":
+    "Id32", "A hash or another 32-byte value in lower-case hexadecimal.", "^[0-9a-f]{64}$":
         CertificateHash, Challenge, ClusterId, DocumentDigest, EncodedPoint, SessionId, Sha256, SpkiHash, StopId;
-    "Base64", "Bytes in base64 with padding.", "^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/][AQgw]==|[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=)?$":
+    "Base64", "Bytes in padded base64.", "^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/][AQgw]==|[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=)?$":
         Blob;
-    "PublicKey", "A public key: its algorithm and its bytes in hexadecimal, lower case; points of NIST curves uncompressed.",
+    "PublicKey", "A public key: its algorithm and its bytes in lower-case hexadecimal. Points on NIST curves are uncompressed.",
     "^(ed25519:[0-9a-f]{64}|p256:04[0-9a-f]{128}|p384:04[0-9a-f]{192})$":
         PublicKey;
 }

@@ -225,7 +225,7 @@ pub enum ReceiptError {
     #[error("node {node} is not in the roster")]
     NodeUnknown { node: NodeId },
     /// Not signed by that node.
-    #[error("the receipt of node {node} is not signed by it")]
+    #[error("the receipt of node {node} is not signed by that node")]
     Signature {
         node: NodeId,
         /// What was found.
@@ -233,13 +233,13 @@ pub enum ReceiptError {
         source: SignatureInvalid,
     },
     /// For another stop or object.
-    #[error("the receipt of node {node} is for something else")]
+    #[error("the receipt of node {node} is for another stop or object")]
     Other { node: NodeId },
     /// The same node twice.
     #[error("node {node} is counted twice")]
     Duplicate { node: NodeId },
     /// The order stops nothing.
-    #[error("this order stops nothing: there are no receipts of it")]
+    #[error("this order is not a stop, so it has no receipts")]
     NotStopping,
 }
 

@@ -40,7 +40,7 @@ pub enum SubjectField {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SubjectFieldsError {
     /// A field is empty or too long.
-    #[error("the subject's {field} has {len} bytes, allowed are 1 to {max}")]
+    #[error("the subject's {field} has {len} bytes; it must have 1 to {max}")]
     Length {
         field: SubjectField,
         /// Its length in bytes.
@@ -48,7 +48,7 @@ pub enum SubjectFieldsError {
         max: usize,
     },
     /// A field has a character that it may not have, or a space where none may be.
-    #[error("the subject's {field} may only have {allowed}")]
+    #[error("the subject's {field} may only contain {allowed}")]
     Characters {
         field: SubjectField,
         /// What it may have.
@@ -190,7 +190,7 @@ fn check(field: SubjectField, text: &str) -> Result<(), SubjectFieldsError> {
         }
         SubjectField::Organization | SubjectField::CommonName => (
             text.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic()) && is_trimmed(text),
-            "printable ASCII, with no space at either end and no two together",
+            "printable ASCII, without leading, trailing or consecutive spaces",
         ),
         SubjectField::SerialNumber => (
             text.bytes().all(is_printable_string_byte) && is_trimmed(text),

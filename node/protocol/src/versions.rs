@@ -59,7 +59,7 @@ pub const fn is_next() -> bool {
 pub fn is_next() -> bool {
     static IS_NEXT: std::sync::OnceLock<bool> = std::sync::OnceLock::new();
     *IS_NEXT.get_or_init(|| match std::env::var(VARIABLE) {
-        Ok(which) => which == "next" || panic!("{VARIABLE}={which}: there is only `next`"),
+        Ok(which) => which == "next" || panic!("{VARIABLE}={which}: the only valid value is `next`"),
         Err(_) => false,
     })
 }

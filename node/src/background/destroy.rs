@@ -59,7 +59,7 @@ impl DestroyService {
                 Err(error) => {
                     tracing::error!(
                         error = &error as &dyn std::error::Error,
-                        "destroyed credentials cannot be put out of reach yet"
+                        "cannot shred the shares of destroyed credentials yet"
                     );
                     shred_at = Some(Instant::now() + SHRED_RETRY);
                 }

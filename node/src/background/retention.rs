@@ -47,7 +47,7 @@ impl Retention {
                 Ok(Ok(true)) => ROUND_REST,
                 Ok(Ok(false)) => PAGE_REST,
                 Ok(Err(error)) => {
-                    tracing::error!(error = &error as &dyn std::error::Error, "used request numbers cannot be swept");
+                    tracing::error!(error = &error as &dyn std::error::Error, "cannot delete expired request numbers");
                     FAILURE_REST
                 }
                 Err(_) => FAILURE_REST,

@@ -57,7 +57,7 @@ impl ShredService {
         let service = Arc::clone(self);
         let swept = crate::blocking::run(move || service.sweep_if_due()).await.map_err(|_| StoreError::Closed)?;
         let Some(mark) = swept? else { return Ok(true) };
-        tracing::info!("all keys have new shares; the key-encryption key is rotated, so make a new backup afterwards");
+        tracing::info!("all keys have new shares; rotating the key-encryption key, so create a new backup afterwards");
         if !self.kek.rotate_now().await {
             return Ok(false);
         }

@@ -142,7 +142,7 @@ impl CurrentCluster {
             )),
             Some(entry) if !self.own.are_of(entry) => {
                 self.gate.retire(format!(
-                    "node {node} was replaced by order on a new store: stop this one and erase its disk and keys"
+                    "node {node} was replaced by order with a new store: stop this instance and erase its disk and keys"
                 ));
             }
             Some(_) => {}

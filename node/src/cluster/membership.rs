@@ -36,9 +36,9 @@ pub async fn run(raft: NodeRaft, current: Arc<CurrentCluster>, mut stop: watch::
         if is(&members, &plan, &nodes) {
             continue;
         }
-        tracing::info!(plan = plan.number, voters = ?plan.voters, "moving consensus to the planned members");
+        tracing::info!(plan = plan.number, voters = ?plan.voters, "changing the Raft membership to the planned members");
         if let Err(error) = raft.approach(&plan.voters, &nodes, STEP_DEADLINE).await {
-            tracing::info!(%error, "the members have not changed yet");
+            tracing::info!(%error, "the Raft membership has not changed yet");
         }
     }
 }

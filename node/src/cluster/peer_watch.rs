@@ -56,7 +56,7 @@ impl PeerWatch {
         });
         let clock = self.majority_offset.lock().map(|offset| {
             let (seconds, side) = (offset.unsigned_abs() / 1000, if offset > 0 { "behind" } else { "ahead of" });
-            format!("this machine's clock is {seconds} s {side} those of most other nodes; check the time sources")
+            format!("this machine's clock is {seconds} s {side} the clocks of most other nodes; check the time sources")
         });
         lag.into_iter().chain(clock).collect()
     }
@@ -93,7 +93,7 @@ async fn compare(watch: &PeerWatch, context: &NodeContext, raft: &NodeRaft) {
     let majority = differing_majority(&peers, cluster.nodes.len(), cluster.policy.clock_skew_millis_max);
     *watch.majority_offset.lock() = majority.map(|peer| peer.clock_offset_millis);
     if let Some(successor) = majority.filter(|_| raft.status().is_leader) {
-        tracing::warn!(to = %successor.node, "this node's clock differs from the majority's: it hands over leadership");
+        tracing::warn!(to = %successor.node, "this node's clock differs from the majority's; transferring leadership");
         raft.transfer_leadership(successor.node).await;
     }
 }

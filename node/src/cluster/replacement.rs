@@ -29,8 +29,12 @@ pub fn prepare(keys: &Path, data: &Path, genesis: &Path, id: NodeId, address: &s
     let text = text::read_file(genesis).with_context(|| format!("cannot read the genesis {}", genesis.display()))?;
     let genesis = Genesis::from_toml(&text).context("the genesis is refused")?;
     let path = data.join("local.redb");
-    anyhow::ensure!(!path.exists(), "there is a store in {}; a lost site begins on an empty directory", data.display());
-    let node = NodeKeys::init(keys, id, address).context("the keys cannot be made")?;
+    anyhow::ensure!(
+        !path.exists(),
+        "{} already contains a store; a replacement node must start with an empty directory",
+        data.display()
+    );
+    let node = NodeKeys::init(keys, id, address).context("cannot generate the keys")?;
     std::fs::create_dir_all(data).with_context(|| format!("cannot create {}", data.display()))?;
     let database = Database::open(&path, DatabaseOptions::default()).context("the local store")?;
     let local = LocalStore::open_locked(database, id, genesis.cluster()).context("the local store")?;

@@ -83,7 +83,7 @@ pub(crate) async fn run(raft: NodeRaft, stale: Arc<StaleEntries>, mut stop: watc
             () = stale.persists.notified() => {}
         }
         tracing::warn!(
-            "the leader's entries wait, for their time is too far from this node's clock: a new term begins"
+            "the leader's entries are held back because their time is too far from this node's clock; starting a new election"
         );
         raft.replace_leader().await;
         tokio::select! {

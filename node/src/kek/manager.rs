@@ -142,7 +142,7 @@ impl KekManager {
                 if self.report.lock().is_news(&reason) {
                     tracing::warn!(
                         reason,
-                        "the key-encryption key cannot be reached; this node does not sign until it can"
+                        "the key-encryption key is unreachable; this node does not sign until it is reachable"
                     );
                 }
                 self.gate.lock(reason);
@@ -164,7 +164,7 @@ impl KekManager {
         while !self.local.is_unlocked() {
             tokio::time::sleep(pause).await;
             if self.reach().await {
-                tracing::info!("the key-encryption key is there: shares are unlocked");
+                tracing::info!("the key-encryption key is available; shares are unlocked");
             }
             pause = (pause * 2).min(RETRY_MAX);
         }
@@ -258,7 +258,7 @@ impl KekManager {
                 if self.report.lock().is_news(&reason) {
                     tracing::error!(
                         reason,
-                        "the key-encryption key was not rotated to the end; no share is lost, and it is tried again"
+                        "the rotation of the key-encryption key did not finish; no share is lost, and the rotation will be retried"
                     );
                 }
                 (RotationOutcome::Failed(reason), false)

@@ -199,7 +199,7 @@ impl Pkcs11Kek {
         if fit {
             Ok(handle)
         } else {
-            Err(KekError::Unfit { generation, reason: "the token did not make it itself, or once let it out" })
+            Err(KekError::Unfit { generation, reason: "it was not generated in the token, or has been extractable" })
         }
     }
 }
@@ -232,7 +232,7 @@ impl KekProvider for Pkcs11Kek {
                 Attribute::Id(self.key_id()),
                 Attribute::Label(self.label(generation).into_bytes()),
             ];
-            session.generate_key(&Mechanism::AesKeyGen, &template).map_err(token("making a key"))?;
+            session.generate_key(&Mechanism::AesKeyGen, &template).map_err(token("generating a key"))?;
             self.key(session, generation)?;
             Ok(generation)
         })
@@ -307,7 +307,10 @@ impl KekProvider for Pkcs11Kek {
             }
             session.destroy_object(handle).map_err(token("destroying a key"))?;
             if self.keys(session)?.contains_key(&generation) {
-                return Err(KekError::Unfit { generation, reason: "the token still has it after destroying it" });
+                return Err(KekError::Unfit {
+                    generation,
+                    reason: "the key is still in the token after it was destroyed",
+                });
             }
             Ok(())
         })

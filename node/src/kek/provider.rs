@@ -100,27 +100,27 @@ pub enum KekError {
         mode: u32,
     },
     /// A key file is not 32 bytes, or a PIN file is no such thing.
-    #[error("{} has {len} bytes, which is not its size; restore it from its backup", path.display())]
+    #[error("{} has an invalid size of {len} bytes; restore it from its backup", path.display())]
     Malformed {
         path: PathBuf,
         /// Its length in bytes.
         len: usize,
     },
     /// There is no key at all.
-    #[error("no KEK in {}: mount that directory, or correct `kek.directory`; `init` makes one, for a node that has never had any", path.display())]
+    #[error("no KEK in {}: mount that directory, or correct `kek.directory`; for a node that has never had a KEK, `init` generates one", path.display())]
     Missing {
         /// Which directory.
         path: PathBuf,
     },
     /// The generation is not here.
-    #[error("KEK generation {generation} is not here: destroyed, or of another machine")]
+    #[error("KEK generation {generation} was not found: it was destroyed, or belongs to another machine")]
     UnknownGeneration { generation: KekGeneration },
     /// The newest generation is in use.
     #[error("KEK generation {generation} is the newest one; rotate before destroying it")]
     Current { generation: KekGeneration },
     /// The wrapped key was not made by this KEK for this purpose, or was changed.
     #[error(
-        "KEK generation {generation} that is here is not the one that sealed this: it is another site's, or was changed; bring back this site's own"
+        "the local KEK generation {generation} is not the one that sealed this record: it belongs to another node, or was modified; restore this node's own KEK"
     )]
     Unwrap { generation: KekGeneration },
     /// The PKCS#11 module is not there or is none.
@@ -131,13 +131,13 @@ pub enum KekError {
         source: Box<cryptoki::error::Error>,
     },
     /// No token of that label.
-    #[error("no token `{token}` is there: attach it, or correct kek.token")]
+    #[error("token `{token}` was not found: attach it, or correct kek.token")]
     TokenAbsent {
         /// Its label.
         token: String,
     },
     /// Keys may be there, and none can be made or destroyed.
-    #[error("{place} cannot be written to ({reason}); let the service write there, see runbooks/kek.md")]
+    #[error("{place} is not writable ({reason}); give the service write access, see runbooks/kek.md")]
     Unwritable {
         /// The directory or the token.
         place: String,
@@ -145,13 +145,13 @@ pub enum KekError {
         reason: String,
     },
     /// An earlier call has not come back.
-    #[error("the token `{token}` has not answered an earlier call yet")]
+    #[error("the token `{token}` has not responded to an earlier request yet")]
     TokenBusy {
         /// Its label.
         token: String,
     },
     /// The token refused the PIN.
-    #[error("the token refused the PIN in {}; it is not tried again until the file is changed, so that the token does not lock", path.display())]
+    #[error("the token refused the PIN in {}; to avoid locking the token, the node does not retry until the file changes", path.display())]
     PinRefused { path: PathBuf },
     /// The token or its module failed.
     #[error("{doing} failed")]
@@ -162,7 +162,7 @@ pub enum KekError {
         source: Box<cryptoki::error::Error>,
     },
     /// A key in the token must not be used.
-    #[error("KEK generation {generation} is not fit: {reason}")]
+    #[error("KEK generation {generation} is unusable: {reason}")]
     Unfit { generation: KekGeneration, reason: &'static str },
     /// The cryptographic library or its random generator failed.
     #[error("the cryptographic library failed")]

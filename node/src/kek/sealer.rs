@@ -46,10 +46,10 @@ pub enum SealError {
     #[error("there is no record key")]
     NoKeys,
     /// Sealed under a generation whose record key is not here: shredded, or of another store.
-    #[error("the record is sealed under KEK generation {generation}, which is not here")]
+    #[error("the record is sealed under KEK generation {generation}, which was not found")]
     UnknownGeneration { generation: KekGeneration },
     /// Another key, other associated data, or changed bytes; which of them cannot be told.
-    #[error("the sealed record does not open: it was changed, moved, or sealed elsewhere")]
+    #[error("the sealed record cannot be decrypted: it was modified, moved, or sealed on another node")]
     Rejected,
     /// The KEK failed.
     #[error("key-encryption key")]

@@ -93,13 +93,13 @@ pub enum BackupError {
     #[error("the backup {path}")]
     File { path: PathBuf, source: io::Error },
     /// Not a backup, cut off, or changed.
-    #[error("the backup is damaged or none: {reason}")]
+    #[error("the file is damaged or is not a backup: {reason}")]
     Damaged {
         /// What is wrong.
         reason: String,
     },
     /// Of another node or cluster.
-    #[error("the backup is of node {node} of cluster {cluster}; a node takes its own only")]
+    #[error("the backup belongs to node {node} of cluster {cluster}; a node can restore only its own backup")]
     Foreign {
         /// Node found.
         node: NodeId,
@@ -108,11 +108,11 @@ pub enum BackupError {
     },
     /// Sealed under a destroyed generation.
     #[error(
-        "the backup rests on KEK generation {generation}, which is not where `kek` of the configuration says: mount or attach it there. If it was destroyed, so was what the backup holds"
+        "the backup needs KEK generation {generation}, which is not at the location that `kek` in the configuration names: mount or attach it there. If it was destroyed, the backup cannot be restored"
     )]
     Shredded { generation: KekGeneration },
     /// There is something to lose.
-    #[error("the store has {shares} shares; a backup is restored onto an empty, replaced store only")]
+    #[error("the store has {shares} shares; a backup can be restored only into an empty replacement store")]
     NotEmpty { shares: u64 },
     /// This node's own store or KEK.
     #[error(transparent)]
@@ -175,7 +175,7 @@ impl LocalStore {
             let (key, sealed) = pair.map_err(|error| engine(error.into()))?;
             // Those of an RSA key have 48 KB at most: 165 of 294 bytes, at the site of a cluster of twelve.
             let length = u16::try_from(sealed.value().len())
-                .map_err(|_| BackupError::Damaged { reason: "a share of this store has no share's size".to_owned() })?;
+                .map_err(|_| BackupError::Damaged { reason: "a share in this store has an invalid size".to_owned() })?;
             out.write_all(key.value()).map_err(failed)?;
             out.write_all(&length.to_be_bytes()).map_err(failed)?;
             out.write_all(sealed.value()).map_err(failed)?;
@@ -221,7 +221,7 @@ impl LocalStore {
             .write_blocking(move |transaction| {
                 let declined = |error: BackupError| StoreError::declined(error.to_string());
                 if transaction.open_table(SHARES)?.len()? > 0 {
-                    return Err(StoreError::declined("shares were stored meanwhile"));
+                    return Err(StoreError::declined("shares were stored in the meantime"));
                 }
                 // No share is sealed under what is there.
                 transaction.open_table(WRAPPED)?.retain(|_, _| false)?;
@@ -273,7 +273,7 @@ impl LocalStore {
         let mut again = file;
         again.rewind().map_err(|source| BackupError::File { path: PathBuf::new(), source })?;
         read_backup(file, |key, sealed| {
-            let unfit = || BackupError::Damaged { reason: "a share in it does not open".to_owned() };
+            let unfit = || BackupError::Damaged { reason: "a share in it cannot be decrypted".to_owned() };
             let (credential, epoch) = parse_share_key(key).ok_or_else(unfit)?;
             let aad = ShareRecord::aad(self.cluster, self.node, credential, epoch);
             sealer.unseal(&aad, sealed).map_err(|_| unfit())?;
@@ -304,13 +304,13 @@ fn read_backup(
 ) -> Result<(BackupHeader, Sha256), BackupError> {
     let damaged = |reason: &str| BackupError::Damaged { reason: reason.to_owned() };
     let short = |error: io::Error| {
-        damaged(if error.kind() == io::ErrorKind::UnexpectedEof { "it is cut off" } else { "it cannot be read" })
+        damaged(if error.kind() == io::ErrorKind::UnexpectedEof { "it is truncated" } else { "it cannot be read" })
     };
     let mut input = Hashing { inner: BufReader::new(file), hasher: Hasher::default() };
     let mut magic = [0; MAGIC.len()];
     input.read_exact(&mut magic).map_err(short)?;
     if magic != *MAGIC {
-        return Err(damaged("it does not begin as one"));
+        return Err(damaged("it does not start with a backup header"));
     }
     let mut length = [0; 4];
     input.read_exact(&mut length).map_err(short)?;
@@ -333,10 +333,10 @@ fn read_backup(
     let mut stated = [0; 32];
     input.inner.read_exact(&mut stated).map_err(short)?;
     if stated != digest {
-        return Err(damaged("its digest is not that of its content"));
+        return Err(damaged("its digest does not match its content"));
     }
     if input.inner.read(&mut [0]).map_err(short)? != 0 {
-        return Err(damaged("something follows its end"));
+        return Err(damaged("it has trailing data"));
     }
     Ok((header, Sha256::new(digest)))
 }

@@ -92,7 +92,7 @@ impl LocalDamage {
         for pair in transaction.open_table(SHARES)?.iter()? {
             let (key, sealed) = pair?;
             let Some((credential, epoch)) = parse_share_key(key.value()) else {
-                self.name("a share has a key that is none".to_owned());
+                self.name("a share is stored under an invalid key".to_owned());
                 continue;
             };
             let aad = ShareRecord::aad(cluster, node, credential, epoch);
@@ -102,7 +102,7 @@ impl LocalDamage {
                 .and_then(|plain| ShareRecord::decode(&plain).ok()?.open().ok());
             match whole {
                 Some(_) => self.shares += 1,
-                None => self.name(format!("the share of {credential} in epoch {} does not open", epoch.0)),
+                None => self.name(format!("the share of {credential} in epoch {} cannot be decrypted", epoch.0)),
             }
         }
         Ok(())
@@ -132,7 +132,7 @@ impl LocalDamage {
             if fits {
                 self.audit_entries += 1;
             } else {
-                self.name(format!("audit entry {position} is not the one in the tree"));
+                self.name(format!("audit entry {position} does not match the Merkle tree"));
             }
         }
         Ok(())

@@ -63,7 +63,7 @@ impl LocalStore {
             let mut found = Vec::new();
             for pair in table.iter()?.take(limit) {
                 let id = <[u8; CredentialId::LEN]>::try_from(pair?.0.value());
-                found.push(CredentialId::new(id.map_err(|_| corrupt("its key has another length"))?));
+                found.push(CredentialId::new(id.map_err(|_| corrupt("its key has the wrong length"))?));
             }
             Ok(found)
         })?)

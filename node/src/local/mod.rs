@@ -157,10 +157,10 @@ pub enum LocalStoreError {
     #[error("the key-encryption key")]
     Kek(#[from] crate::kek::KekError),
     /// The KEK has not been reached since the start.
-    #[error("the shares are locked: the key-encryption key has not been reached since the start")]
+    #[error("the shares are locked: the key-encryption key has been unreachable since the node started")]
     Locked,
     /// The KEK does not answer.
-    #[error("the key-encryption key did not answer within {seconds} s")]
+    #[error("the key-encryption key did not respond within {seconds} s")]
     KekSilent {
         /// How long was waited.
         seconds: u64,

@@ -169,9 +169,9 @@ impl LocalStore {
         let before = std::mem::replace(&mut *self.vault.unwritable.write(), found.clone());
         match found {
             Some(reason) if before.as_ref() != Some(&reason) => {
-                tracing::warn!(reason, "this node signs, but its keys at rest can be neither rotated nor destroyed");
+                tracing::warn!(reason, "this node can sign, but cannot rotate or destroy its keys at rest");
             }
-            None if before.is_some() => tracing::info!("the key-encryption key can be written to again"),
+            None if before.is_some() => tracing::info!("the key-encryption key is writable again"),
             Some(_) | None => {}
         }
         Ok(())

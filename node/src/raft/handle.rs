@@ -49,20 +49,20 @@ struct Inner<S: ReplicatedState, I> {
 #[derive(Debug, thiserror::Error)]
 pub enum RaftStartError {
     /// The settings contradict each other.
-    #[error("raft settings: {detail}")]
+    #[error("invalid Raft configuration: {detail}")]
     Config { detail: String },
     /// The data directory cannot be used.
-    #[error("raft's data directory")]
+    #[error("the Raft data directory")]
     Directory {
         /// What the system said.
         #[source]
         source: std::io::Error,
     },
     /// The log store cannot be opened.
-    #[error("raft's log store")]
+    #[error("the Raft log store")]
     Store(#[from] StoreError),
     /// Log and state do not fit together, or the first members were refused.
-    #[error("raft cannot start: {detail}")]
+    #[error("Raft cannot start: {detail}")]
     Raft { detail: String },
 }
 
@@ -103,9 +103,9 @@ impl RaftStatus {
     pub const fn leaderless(&self) -> Option<&'static str> {
         match (self.leader, self.has_lost_majority) {
             (Some(_), _) => None,
-            (None, false) => Some("no leader is known: nothing can be ordered; signing is not affected"),
+            (None, false) => Some("no leader is known: nothing can be written to the log; signing is not affected"),
             (None, true) => Some(
-                "no leader is known, for this node leads and no majority answers it: nothing can be ordered; signing is not affected",
+                "no leader is known, because this node is the leader and no majority responds to it: nothing can be written to the log; signing is not affected",
             ),
         }
     }
@@ -221,12 +221,12 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
         let number = |id: &NodeId| u64::from(id.get());
         let members = || MembershipView::of(raft.metrics().borrow_watched().membership_config.membership());
         let change = async {
-            let found = members().ok_or_else(|| refused(&"members that cannot be"))?;
+            let found = members().ok_or_else(|| refused(&"the membership is invalid"))?;
             if found.voters.as_slice() != std::slice::from_ref(voters) {
                 let ids: BTreeSet<u64> = voters.iter().map(number).collect();
                 raft.change_membership(ids, false).await.map_err(|error| refused(&error))?;
             }
-            let found = members().ok_or_else(|| refused(&"members that cannot be"))?;
+            let found = members().ok_or_else(|| refused(&"the membership is invalid"))?;
             let extra: BTreeSet<u64> = found.nodes.keys().filter(|id| !nodes.contains_key(id)).map(number).collect();
             if !extra.is_empty() {
                 raft.change_membership(ChangeMembers::RemoveNodes(extra), true)
@@ -241,7 +241,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
             }
             Ok(())
         };
-        let late = || ProposeError::Deadline { deadline, last: "members are still changing".to_owned() };
+        let late = || ProposeError::Deadline { deadline, last: "the membership is still changing".to_owned() };
         tokio::time::timeout(deadline, change).await.unwrap_or_else(|_| Err(late()))
     }
 
@@ -301,7 +301,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
     /// Stops raft. What was acknowledged is on disk.
     pub async fn shutdown(&self) {
         if let Err(error) = self.inner.raft.shutdown().await {
-            tracing::error!(%error, "raft did not stop in order");
+            tracing::error!(%error, "Raft did not shut down cleanly");
         }
     }
 }

@@ -123,20 +123,20 @@ pub(super) fn examine<'a>(
 ) -> Result<Vec<InspectedEntry<'a>>, InspectRefusal> {
     let refuse = |index: u64, what: &str| InspectRefusal::new(format!("entry {index}: {what}"));
     if entries.len() > ENTRIES_PER_APPEND_MAX {
-        return Err(InspectRefusal::new(format!("{} entries at once", entries.len())));
+        return Err(InspectRefusal::new(format!("too many entries in one request: {}", entries.len())));
     }
     let mut before = previous.copied();
     if before.is_some_and(|id| id.leader_id > *leader) {
-        return Err(InspectRefusal::new("the previous entry is of a later leader than the sender"));
+        return Err(InspectRefusal::new("the previous entry is from a later leader than the sender"));
     }
     let mut inspected = Vec::with_capacity(entries.len());
     for entry in entries {
         let id = entry.log_id;
         if Some(id.index) != before.map_or(Some(0), |id| id.index.checked_add(1)) {
-            return Err(refuse(id.index, "does not follow the one before"));
+            return Err(refuse(id.index, "does not follow the previous entry"));
         }
         if before.is_some_and(|before| before.leader_id > id.leader_id) || id.leader_id > *leader {
-            return Err(refuse(id.index, "is of a leader out of order"));
+            return Err(refuse(id.index, "is from a leader that is out of sequence"));
         }
         let payload = match &entry.payload {
             EntryPayload::Blank => InspectedPayload::Blank,
@@ -146,7 +146,7 @@ pub(super) fn examine<'a>(
             EntryPayload::Normal(payload) => InspectedPayload::Command(&payload.0),
             EntryPayload::Membership(membership) => match MembershipView::of(membership) {
                 Some(view) if !view.voters.is_empty() => InspectedPayload::Membership(view),
-                _ => return Err(refuse(id.index, "names members that cannot be")),
+                _ => return Err(refuse(id.index, "contains an invalid membership")),
             },
         };
         // As raft compares them: it commits nothing that is of a later leader than the position that it is told of.

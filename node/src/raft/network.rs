@@ -69,10 +69,10 @@ impl PeerCaller {
     /// meant until an entry names it so: its empty log must not be taken for the old one.
     fn target(&self) -> Result<NodeId, RPCError<TypeConfig>> {
         let target = node_id(self.target)
-            .ok_or_else(|| Unreachable::from_string(format!("{} is no node's number", self.target)))?;
+            .ok_or_else(|| Unreachable::from_string(format!("{} is not a valid node id", self.target)))?;
         if self.client.spki_of(target).is_some_and(|spki| spki != self.spki) {
             return Err(
-                Unreachable::from_string(format!("node {target} has another key than the membership names")).into()
+                Unreachable::from_string(format!("the key of node {target} does not match the membership")).into()
             );
         }
         Ok(target)
@@ -80,7 +80,7 @@ impl PeerCaller {
 
     fn read<T: DeserializeOwned>(&self, reply: Vec<u8>) -> Result<T, RPCError<TypeConfig>> {
         messages::decode(&reply).map_err(|error| {
-            NetworkError::from_string(format!("node {} answered nonsense: {error}", self.target)).into()
+            NetworkError::from_string(format!("node {} sent an invalid response: {error}", self.target)).into()
         })
     }
 
@@ -89,10 +89,8 @@ impl PeerCaller {
     fn check_vote(&self, asked: &Vote, answered: &Vote) -> Result<(), RPCError<TypeConfig>> {
         let (asked, LeaderId { term, node_id }) = (asked.leader_id.term, answered.leader_id);
         if term > asked.saturating_add(TERM_LEAD_MAX) || (term > asked && node_id == u64::from(self.me.get())) {
-            let text = format!(
-                "node {} answered in term {asked} that it votes for node {node_id} in term {term}",
-                self.target
-            );
+            let text =
+                format!("node {} responded in term {asked} with a vote for node {node_id} in term {term}", self.target);
             return Err(NetworkError::from_string(text).into());
         }
         Ok(())

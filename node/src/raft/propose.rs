@@ -47,19 +47,19 @@ pub struct Proposed {
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum ProposeError {
     /// It is larger than an entry may be.
-    #[error("a command of {size} bytes; at most {ENTRY_BYTES_MAX} fit into an entry")]
+    #[error("the command has {size} bytes; at most {ENTRY_BYTES_MAX} fit into an entry")]
     TooLarge {
         /// Its size in bytes.
         size: usize,
     },
     /// The leader will not log it: the proposer or the command is at fault.
-    #[error("the leader refuses the command: {reason}")]
+    #[error("the leader refused the command: {reason}")]
     Refused {
         /// Its reason.
         reason: String,
     },
     /// No answer in time. The command may be in the log or still come into it.
-    #[error("no leader carried the command out within {deadline:?} (last: {last}); it may still be")]
+    #[error("no leader applied the command within {deadline:?} (last: {last}); it may still be applied")]
     Deadline {
         /// How long was tried.
         deadline: Duration,
@@ -189,11 +189,11 @@ pub(super) async fn anywhere<S: ReplicatedState, I: InspectEntries>(
                 tokio::select! {
                     reply = forward(client, leader, &command, remaining.min(ATTEMPT_DEADLINE) + transfer) => reply,
                     // One that has lost the others says nothing, and would be waited for.
-                    () = led_by_another_than(raft, leader) => Err(Failure::Passing(format!("node {leader} leads no more"))),
+                    () = led_by_another_than(raft, leader) => Err(Failure::Passing(format!("node {leader} is no longer the leader"))),
                 }
             }
             Ok(reply) => Ok(reply),
-            Err(_) => Err(Failure::Passing("this node leads but cannot commit".to_owned())),
+            Err(_) => Err(Failure::Passing("this node is the leader but cannot commit".to_owned())),
         };
         match reply {
             Ok(ProposeReply::Done { position, response }) => return Ok(Proposed { position, response, after_unknown }),
@@ -233,11 +233,11 @@ async fn forward(
     command: &[u8],
     deadline: Duration,
 ) -> Result<ProposeReply, Failure> {
-    let leader = node_id(leader).ok_or_else(|| Failure::Passing(format!("leader {leader} is no node's number")))?;
+    let leader = node_id(leader).ok_or_else(|| Failure::Passing(format!("leader {leader} is not a valid node id")))?;
     let request = messages::encode(&RaftRequest::Propose(LogPayload(command.to_vec())));
     match client.call(leader, Role::Raft, &request, deadline).await {
         Ok(reply) => messages::decode(&reply)
-            .map_err(|error| Failure::Passing(format!("node {leader} answered nonsense: {error}"))),
+            .map_err(|error| Failure::Passing(format!("node {leader} sent an invalid response: {error}"))),
         Err(CallError::Refused { refusal: refusal @ RpcRefusal::Malformed { .. }, .. }) => {
             Err(Failure::Final(refusal.to_string()))
         }

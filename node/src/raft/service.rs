@@ -109,13 +109,13 @@ impl<S: ReplicatedState, I: InspectEntries> RaftService<S, I> {
             return Err(RpcRefusal::TooLarge { limit: SNAPSHOT_BYTES_MAX });
         }
         let Some(_receiving) = self.snapshots.receive(from) else {
-            return Err(RpcRefusal::denied("a snapshot of this sender is being received already"));
+            return Err(RpcRefusal::denied("a snapshot from this sender is already being received"));
         };
         body.allow(head.bytes);
         let snapshot = self.receive(&head, body).await?;
         let (stated, content) = snapshot.open().map_err(|error| RpcRefusal::malformed(error.to_string()))?;
         if stated != head.meta {
-            return Err(RpcRefusal::malformed("the snapshot's file is of another position than was announced"));
+            return Err(RpcRefusal::malformed("the snapshot file is for a different log position than announced"));
         }
         let applied = AppliedState {
             position: head.meta.last_log_id.as_ref().map(LogPosition::of),
@@ -141,7 +141,10 @@ impl<S: ReplicatedState, I: InspectEntries> RaftService<S, I> {
                 .map_err(disk)?;
         }
         if received != head.bytes {
-            return Err(RpcRefusal::malformed(format!("{received} bytes of a snapshot of {}", head.bytes)));
+            return Err(RpcRefusal::malformed(format!(
+                "received {received} bytes of a snapshot of {} bytes",
+                head.bytes
+            )));
         }
         let snapshots = Arc::clone(&self.snapshots);
         crate::blocking::run(move || snapshots.adopt(file))
@@ -171,7 +174,10 @@ impl<S: ReplicatedState, I: InspectEntries> RaftService<S, I> {
             committed.is_some_and(|committed| entry.log_id > committed && entry.log_id.index <= committed.index)
         };
         if let Some(entry) = request.entries.iter().find(contradicts) {
-            return Err(RpcRefusal::denied(format!("entry {} contradicts what is committed here", entry.log_id.index)));
+            return Err(RpcRefusal::denied(format!(
+                "entry {} conflicts with this node's committed log",
+                entry.log_id.index
+            )));
         }
         let known =
             entries.partition_point(|entry| committed.is_some_and(|committed| entry.position.index <= committed.index));
@@ -191,7 +197,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftService<S, I> {
             tracing::warn!(%from, %refusal, "refused a leader's entries");
             return Err(denied(refusal));
         };
-        tracing::info!(%from, %refusal, taken = end, "took a leader's entries up to one that cannot be taken yet");
+        tracing::info!(%from, %refusal, taken = end, "accepted a leader's entries up to one that cannot be accepted yet");
         drop(entries);
         request.entries.truncate(end);
         Ok((request, true))
@@ -200,11 +206,11 @@ impl<S: ReplicatedState, I: InspectEntries> RaftService<S, I> {
     fn check_vote(&self, from: NodeId, vote: &Vote, committed: bool) -> Result<(), RpcRefusal> {
         let LeaderId { term, node_id } = vote.leader_id;
         if node_id != u64::from(from.get()) {
-            tracing::warn!(%from, claimed = node_id, "refused a raft message in another node's name");
-            return Err(RpcRefusal::denied(format!("node {from} speaks for node {node_id}")));
+            tracing::warn!(%from, claimed = node_id, "refused a Raft message sent in another node's name");
+            return Err(RpcRefusal::denied(format!("node {from} sent a message in the name of node {node_id}")));
         }
         if vote.committed != committed {
-            return Err(RpcRefusal::denied("a leader's vote is committed, a candidate's is not"));
+            return Err(RpcRefusal::denied("a leader's vote must be committed, and a candidate's must not be"));
         }
         let own = self.raft.metrics().borrow_watched().current_term;
         if term > own.saturating_add(TERM_LEAD_MAX) {
@@ -218,23 +224,25 @@ impl<S: ReplicatedState, I: InspectEntries> RaftService<S, I> {
         if *request.to_node_id() == u64::from(self.me.get()) {
             Ok(())
         } else {
-            Err(RpcRefusal::denied("this is not the node that is to lead"))
+            Err(RpcRefusal::denied("this node is not the target of the leadership transfer"))
         }
     }
 
     fn check_snapshot(&self, from: NodeId, head: &SnapshotHead) -> Result<(), RpcRefusal> {
         self.check_vote(from, &head.vote, true)?;
-        let Some(last) = head.meta.last_log_id else { return Err(RpcRefusal::denied("a snapshot of nothing")) };
+        let Some(last) = head.meta.last_log_id else {
+            return Err(RpcRefusal::denied("the snapshot has no log position"));
+        };
         if last.leader_id > head.vote.leader_id {
-            return Err(RpcRefusal::denied("the snapshot is of a later leader than its sender"));
+            return Err(RpcRefusal::denied("the snapshot is from a later leader than its sender"));
         }
         let committed = self.raft.metrics().borrow_watched().local_committed;
         if committed.is_some_and(|committed| last > committed && last.index <= committed.index) {
-            return Err(RpcRefusal::denied("the snapshot contradicts what is committed here"));
+            return Err(RpcRefusal::denied("the snapshot conflicts with this node's committed log"));
         }
         let view = |membership: &Membership| MembershipView::of(membership).filter(|view| !view.voters.is_empty());
         let Some(members) = view(head.meta.last_membership.membership()) else {
-            return Err(RpcRefusal::denied("the snapshot names members that cannot be"));
+            return Err(RpcRefusal::denied("the snapshot contains an invalid membership"));
         };
         let position =
             head.meta.last_membership.log_id().as_ref().map_or_else(|| LogPosition::of(&last), LogPosition::of);
@@ -255,5 +263,5 @@ fn denied(refusal: InspectRefusal) -> RpcRefusal {
 }
 
 fn stopped(error: impl std::fmt::Display) -> RpcRefusal {
-    RpcRefusal::failed(format!("raft has stopped here: {error}"))
+    RpcRefusal::failed(format!("Raft has stopped on this node: {error}"))
 }

@@ -80,7 +80,7 @@ pub(super) async fn hand_over_when_slow<S: ReplicatedState>(
         let Some((successor, _)) = best(&raft.metrics().borrow_watched()) else { continue };
         tracing::warn!(
             successor,
-            "this node reaches all its followers slowly, so it hands leadership over; check its network link"
+            "this node's links to all its followers are slow, so it is transferring leadership; check its network link"
         );
         // If raft has stopped there is nothing to hand over.
         let _ = raft.trigger().transfer_leader(successor).await;

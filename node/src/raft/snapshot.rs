@@ -200,7 +200,7 @@ fn open_file(path: &Path) -> io::Result<(SnapshotMeta, BufReader<File>)> {
     }
     let mut meta = vec![0; len];
     reader.read_exact(&mut meta)?;
-    let meta = postcard::from_bytes(&meta).map_err(|_| bad("meta data that cannot be read"))?;
+    let meta = postcard::from_bytes(&meta).map_err(|_| bad("the metadata cannot be read"))?;
     Ok((meta, reader))
 }
 

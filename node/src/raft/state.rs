@@ -147,7 +147,7 @@ impl MembershipView {
     /// [`StateError`] if the bytes are something else or name a node that cannot be.
     pub fn decode(bytes: &[u8]) -> Result<Self, StateError> {
         let stored = decode_membership(bytes)?;
-        Self::of(stored.membership()).ok_or_else(|| StateError::new(READING, "a node number is out of range"))
+        Self::of(stored.membership()).ok_or_else(|| StateError::new(READING, "a node id is out of range"))
     }
 
     /// Nothing if a number is not that of a node.

@@ -120,7 +120,7 @@ impl<S: ReplicatedState> RaftStateMachine<TypeConfig> for StateMachine<S> {
         if stated != *meta {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidData,
-                "the snapshot's file is of another position than was announced",
+                "the snapshot file is for a different log position than announced",
             ));
         }
         let applied = AppliedState {

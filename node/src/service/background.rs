@@ -28,14 +28,14 @@ pub(super) struct Sweep {
 impl OpenShare for LocalStore {
     fn open_share(&self, credential: CredentialId, epoch: Epoch) -> Option<KeyPackage> {
         self.share(credential, epoch).unwrap_or_else(|error| {
-            tracing::error!(%credential, error = &error as &dyn std::error::Error, "a share cannot be opened");
+            tracing::error!(%credential, error = &error as &dyn std::error::Error, "cannot decrypt a share");
             None
         })
     }
 
     fn open_record(&self, credential: CredentialId, epoch: Epoch) -> Option<ShareRecord> {
         self.share_record(credential, epoch).unwrap_or_else(|error| {
-            tracing::error!(%credential, error = &error as &dyn std::error::Error, "a share cannot be opened");
+            tracing::error!(%credential, error = &error as &dyn std::error::Error, "cannot decrypt a share");
             None
         })
     }
@@ -95,17 +95,14 @@ impl CeremonyService {
             Ok(swept) => {
                 self.context.metrics.shares_superseded.inc_by(swept.superseded as u64);
                 if swept.destroyed > 0 {
-                    tracing::warn!(
-                        credentials = swept.destroyed,
-                        "shares of destroyed credentials were here and are deleted"
-                    );
+                    tracing::warn!(credentials = swept.destroyed, "deleted leftover shares of destroyed credentials");
                 }
                 if swept.is_last {
                     sweep.rest_until = now.plus(SWEEP_REST_MILLIS);
                 }
             }
             Err(error) => {
-                tracing::error!(error = &error as &dyn std::error::Error, "shares that are over cannot be deleted")
+                tracing::error!(error = &error as &dyn std::error::Error, "cannot delete superseded shares")
             }
         }
     }

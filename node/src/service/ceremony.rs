@@ -110,7 +110,7 @@ impl CeremonyService {
         let NodeContext { gate, local, .. } = &self.context;
         let reply = self.ceremonies.answer(gate, from, call, (&view, local.as_ref()), mark_at, clock::boot_millis());
         let reply = reply.unwrap_or_else(|error| {
-            tracing::error!(error = &error as &dyn std::error::Error, "{what} cannot be taken");
+            tracing::error!(error = &error as &dyn std::error::Error, "cannot process {what}");
             CeremonyReply::NotYet
         });
         if is_bulk {
@@ -141,13 +141,13 @@ impl CeremonyService {
             let opened = open(&service.ceremonies, &service.context.gate, &view);
             opened
                 .inspect_err(|error| {
-                    tracing::error!(error = error as &dyn std::error::Error, "a packet cannot be taken")
+                    tracing::error!(error = error as &dyn std::error::Error, "cannot process a packet")
                 })
                 .ok()
         };
         let answer = self.bulk.thread.run(open).await.flatten().unwrap_or(PacketAnswer::NotYet);
         if let PacketAnswer::Refused(refusal) = &answer {
-            tracing::warn!(%order, %refusal, "a packet is refused");
+            tracing::warn!(%order, %refusal, "refused a packet");
         }
         if answer != PacketAnswer::NotYet {
             self.again.notify_one();
@@ -166,7 +166,7 @@ impl CeremonyService {
         {
             Ok(reply) => postcard::from_bytes::<CeremonyReply>(&reply),
             Err(error) => {
-                return tracing::info!(%of, error = &error as &dyn std::error::Error, "a site cannot be asked for lost shares");
+                return tracing::info!(%of, error = &error as &dyn std::error::Error, "cannot request lost shares from a node");
             }
         };
         if let Ok(CeremonyReply::Shares(shares)) = reply {
@@ -342,7 +342,7 @@ impl CeremonyService {
                     self.bulk.thread.run(move || service.ceremonies.delivered(to, parcel)).await;
                 }
                 Ok(CeremonyReply::Refused(refusal)) => tracing::info!(%to, %refusal, "{what} refused"),
-                Ok(_) | Err(_) => tracing::debug!(%to, "{what} not taken yet"),
+                Ok(_) | Err(_) => tracing::debug!(%to, "{what} not accepted yet"),
             },
             Err(error) => tracing::info!(%to, error = &error as &dyn std::error::Error, "{what} not delivered"),
         }

@@ -58,7 +58,7 @@ impl ConfirmService {
                 changed = installed.wait_for(|progress| progress.snapshots > snapshots) => if changed.is_err() { return },
             }
             if let Err(error) = self.begin_again().await {
-                tracing::error!(error = &error as &dyn std::error::Error, "a new confirmation cannot begin");
+                tracing::error!(error = &error as &dyn std::error::Error, "cannot start a new confirmation");
                 return;
             }
         }
@@ -103,7 +103,7 @@ impl ConfirmService {
                 Some(ConfirmStep::BeginAgain { index }) => {
                     tracing::info!(
                         index,
-                        "too few nodes have said what their state was when this start was logged; another is logged"
+                        "too few nodes reported their state root for this start; logging a new start"
                     );
                     return false;
                 }
@@ -124,7 +124,7 @@ impl ConfirmService {
         let starts = starts.map_err(|error| format!("the local store cannot be read: {error}"))?;
         let command = Command::NodeStarted(self.context.identity.sign(announcement(&starts, boot)));
         if let OrderReply::Unknown { reason } = self.orders.propose(command).await {
-            tracing::debug!(reason, "the start is not logged yet");
+            tracing::debug!(reason, "this node's start is not in the log yet");
         }
         Ok(())
     }
@@ -154,7 +154,7 @@ impl ConfirmService {
     }
 
     async fn alarm(&self, text: String) {
-        tracing::error!(text, "ALARM: this node stops signing");
+        tracing::error!(text, "ALARM: this node has stopped signing");
         self.context.gate.raise_alarm(text.clone());
         if let Err(error) = self.record(AuditEvent::Alarm { text }).await {
             tracing::error!(error = &error as &dyn std::error::Error, "the alarm cannot be recorded");

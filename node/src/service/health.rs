@@ -97,7 +97,7 @@ impl OrderService {
         reasons.extend(raft.leaderless().map(str::to_owned).map(other));
         reasons.extend(self.context.local.kek_unwritable().map(|reason| {
             other(format!(
-                "the key-encryption key cannot be written to, so no key can be rotated or destroyed; signing is not affected: {reason}"
+                "the key-encryption key is not writable, so no key can be rotated or destroyed; signing is not affected: {reason}"
             ))
         }));
         reasons.extend(self.failed_stores());
@@ -118,7 +118,7 @@ impl OrderService {
             reasons.extend(known.iter().filter_map(|of_ca| of_ca.trouble(policy, now)).map(other));
             for issuer in registry::crls_missing(&view).unwrap_or_default() {
                 reasons.push(other(format!(
-                    "there is no CRL of {issuer}; sessions with its certificates are refused until one is brought in"
+                    "there is no CRL of {issuer}; sessions with its certificates are refused until one is loaded"
                 )));
             }
         }

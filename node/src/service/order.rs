@@ -61,7 +61,7 @@ impl OrderService {
         match crate::blocking::run(move || service.look_up(&read)).await {
             Ok(Ok(view)) => OrderReply::View(view),
             Ok(Err(error)) => OrderReply::Unknown { reason: error },
-            Err(_) => OrderReply::Unknown { reason: "the read was cut off".to_owned() },
+            Err(_) => OrderReply::Unknown { reason: "the read was interrupted".to_owned() },
         }
     }
 
@@ -230,7 +230,7 @@ enum Trial {
 fn said(done: &Proposed) -> OrderReply {
     match postcard::from_bytes::<Verdict>(&done.response) {
         Ok(Verdict { outcome: Err(refusal), .. }) if done.after_unknown => OrderReply::Unknown {
-            reason: format!("an earlier try may have been applied, and another is refused: {refusal}"),
+            reason: format!("an earlier attempt may have been applied, and the retry was refused: {refusal}"),
         },
         Ok(verdict) => OrderReply::Verdict(verdict),
         Err(error) => OrderReply::Unknown { reason: format!("the verdict cannot be decoded: {error}") },

@@ -106,7 +106,7 @@ impl RpcHandler for NodeRpc {
                 | OrderCall::Stop(_)
                 | OrderCall::Receipts(_)
                 | OrderCall::ImportPacket(_)
-                | OrderCall::KeyPacket(_) => Err(RpcRefusal::denied("nodes may ask for status only")),
+                | OrderCall::KeyPacket(_) => Err(RpcRefusal::denied("nodes may only request the status")),
             },
             (role, peer) => Err(RpcRefusal::denied(format!("{peer} may not use {role}"))),
         }
@@ -133,7 +133,7 @@ impl RpcHandler for NodeRpc {
 /// What came later is no call of this version, as a program of that version would find.
 fn check_version(since: u8, version: u8) -> Result<(), RpcRefusal> {
     if since > version {
-        Err(RpcRefusal::malformed(format!("frames of version {version} have no such call")))
+        Err(RpcRefusal::malformed(format!("protocol version {version} does not have this request")))
     } else {
         Ok(())
     }
@@ -142,7 +142,7 @@ fn check_version(since: u8, version: u8) -> Result<(), RpcRefusal> {
 fn decode<T: DeserializeOwned>(request: &[u8]) -> Result<T, RpcRefusal> {
     match postcard::take_from_bytes(request) {
         Ok((value, [])) => Ok(value),
-        Ok(_) => Err(RpcRefusal::malformed("bytes are left over")),
+        Ok(_) => Err(RpcRefusal::malformed("the request has trailing bytes")),
         Err(error) => Err(RpcRefusal::malformed(error.to_string())),
     }
 }

@@ -75,7 +75,8 @@ impl SignService {
             let made = crate::blocking::run(move || service.commitments(&coordinator, refill)).await;
             (Vec::new(), made.unwrap_or_default())
         } else if items.len() > SIGN_BATCH_MAX {
-            let refusal = Refusal::TooLarge { what: "items in a batch".to_owned(), limit: SIGN_BATCH_MAX as u64 };
+            let refusal =
+                Refusal::TooLarge { what: "the number of items in a batch".to_owned(), limit: SIGN_BATCH_MAX as u64 };
             self.record_refused_batch(&coordinator, &refusal).await;
             (vec![SignAnswer::Refused(refusal); SIGN_BATCH_MAX], Vec::new())
         } else {
@@ -215,7 +216,7 @@ impl SignService {
                 Err(SignAnswer::Refused(Refusal::ShareDamaged))
             }
             Err(error) => {
-                tracing::error!(error = &error as &dyn std::error::Error, "a share cannot be opened");
+                tracing::error!(error = &error as &dyn std::error::Error, "cannot decrypt a share");
                 Err(SignAnswer::Refused(Refusal::ShareMissing))
             }
         }

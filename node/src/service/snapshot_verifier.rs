@@ -38,7 +38,7 @@ use crate::state::{SnapshotError, SnapshotSummary, mark};
 #[derive(Debug, thiserror::Error)]
 pub enum SnapshotRefused {
     /// Its sender sent a forged one shortly before.
-    #[error("node {from} sent a forged snapshot; nothing is taken of it for ten minutes")]
+    #[error("node {from} sent a forged snapshot; its snapshots are refused for ten minutes")]
     SenderPaused { from: NodeId },
     /// It cannot be read, or is of another cluster.
     #[error("the snapshot is refused")]
@@ -51,7 +51,7 @@ pub enum SnapshotRefused {
         reason: String,
     },
     /// More nodes contradict it than may lie.
-    #[error("the snapshot of {index} is forged: nodes {against:?} had another state there")]
+    #[error("the snapshot at index {index} is forged: nodes {against:?} had a different state at that index")]
     Forged {
         /// Its position.
         index: u64,
@@ -59,7 +59,7 @@ pub enum SnapshotRefused {
         against: Vec<NodeId>,
     },
     /// Too few nodes know a state of that position, or not yet.
-    #[error("the snapshot of {index} is vouched for by {vouching} other nodes, and needs {needed}")]
+    #[error("the snapshot at index {index} is vouched for by {vouching} other nodes, and needs {needed}")]
     NotVouchedFor {
         /// Its position.
         index: u64,
@@ -69,7 +69,7 @@ pub enum SnapshotRefused {
         needed: usize,
     },
     /// This node could not find out.
-    #[error("the snapshot cannot be judged: {reason}")]
+    #[error("the snapshot cannot be verified: {reason}")]
     Unable { reason: String },
 }
 
@@ -136,7 +136,7 @@ impl SnapshotVerifier {
         let judged = self.try_judge(from, announced, content).await;
         if let Err(refused) = &judged {
             self.context.metrics.snapshots_refused.with_label_values(&[refused.reason()]).inc();
-            tracing::warn!(%from, error = refused as &dyn std::error::Error, "a snapshot is not installed");
+            tracing::warn!(%from, error = refused as &dyn std::error::Error, "a snapshot was not installed");
         }
         judged
     }
@@ -178,7 +178,7 @@ impl SnapshotVerifier {
             }
             Asked::Contradicted { by } => by,
         };
-        tracing::error!(%from, index, ?against, "ALARM: a forged snapshot was sent to this node; its state stays as it is");
+        tracing::error!(%from, index, ?against, "ALARM: a forged snapshot was sent to this node; its state is unchanged");
         self.forgers.lock().insert(from, Instant::now());
         let event = AuditEvent::SnapshotForged { from, index, mark: found, against: against.clone() };
         if let Err(error) =
@@ -244,10 +244,10 @@ pub fn explain(
     let unexplained = |reason: String| SnapshotRefused::Unexplained { reason };
     let followed = follow_all(known, &examined.orders).map_err(|error| unexplained(error.to_string()))?;
     if followed != examined.cluster {
-        return Err(unexplained("the orders lead to another cluster than the one in it".to_owned()));
+        return Err(unexplained("its orders do not lead to the cluster record that it contains".to_owned()));
     }
     if !examined.plans.allow(&members.voters, &plan_members(&members.nodes)) {
-        return Err(unexplained("its members are not those of the plan in it".to_owned()));
+        return Err(unexplained("its members do not match the membership plan that it contains".to_owned()));
     }
     Ok(followed)
 }

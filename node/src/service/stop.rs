@@ -59,7 +59,7 @@ impl StopService {
         let record = match judged.await {
             Ok(Ok(record)) => record,
             Ok(Err(answer)) => return answer,
-            Err(_) => return StopAnswer::Failed { reason: "the check was cut off".to_owned() },
+            Err(_) => return StopAnswer::Failed { reason: "the check was interrupted".to_owned() },
         };
         let is_open = record.ended.is_none();
         let kept = match self.context.local.record_hold(record).await {
@@ -125,7 +125,7 @@ impl StopService {
                 tokio::spawn(async move { orders.propose(stop.into_command()).await });
             }
             if let (true, Some(leader)) = (due.replace_leader, status.leader) {
-                tracing::warn!(%leader, term = status.term, "the leader has not logged a stop that this node obeys: it is to be replaced");
+                tracing::warn!(%leader, term = status.term, "the leader has not logged a stop that this node enforces; replacing the leader");
                 self.context.metrics.leaders_replaced.inc();
                 self.raft.replace_leader().await;
             }
@@ -142,10 +142,10 @@ impl StopService {
         let ended = match found.await {
             Ok(Ok(ended)) if !ended.is_empty() => ended,
             Ok(Ok(_)) | Err(_) => return,
-            Ok(Err(reason)) => return tracing::error!(reason, "holds cannot be compared with the state"),
+            Ok(Err(reason)) => return tracing::error!(reason, "cannot compare the enforced stops with the state"),
         };
         if let Err(error) = self.context.local.end_holds(ended, clock::now()).await {
-            tracing::error!(error = &error as &dyn std::error::Error, "the end of a hold cannot be recorded");
+            tracing::error!(error = &error as &dyn std::error::Error, "cannot record the release of a stop");
         }
     }
 

@@ -160,12 +160,12 @@ impl StateDatabase {
         let body = self.genesis.body();
         match view.get(&registry::key(table::CLUSTER, &[])).map_err(corrupt)? {
             Some(_) => {}
-            None => return Err(SnapshotError::Malformed { reason: "it is of no cluster" }),
+            None => return Err(SnapshotError::Malformed { reason: "it names no cluster" }),
         }
         let found = view.cluster().map_err(corrupt)?;
         let ours =
             found.cluster == self.genesis.cluster() && found.threshold == body.threshold && found.liars == body.liars;
-        if ours { Ok(()) } else { Err(SnapshotError::Malformed { reason: "it is of another cluster" }) }
+        if ours { Ok(()) } else { Err(SnapshotError::Malformed { reason: "it belongs to another cluster" }) }
     }
 
     /// Replaces the registry by a snapshot's, in one transaction. Blocks. The cluster must be this one. Whether the
@@ -300,7 +300,7 @@ impl<R: Read> PairReader<R> {
         if magic == *MAGIC {
             Ok(reader)
         } else {
-            Err(SnapshotError::Malformed { reason: "it does not begin as this version's do" })
+            Err(SnapshotError::Malformed { reason: "it does not start with this version's snapshot header" })
         }
     }
 
@@ -341,12 +341,12 @@ impl<R: Read> PairReader<R> {
         let mut digest = [0; 32];
         self.inner.read_exact(&mut digest)?;
         if digest != self.hasher.clone().finish() {
-            return Err(SnapshotError::Malformed { reason: "its hash is not that of its content" });
+            return Err(SnapshotError::Malformed { reason: "its hash does not match its content" });
         }
         if self.inner.read(&mut [0])? == 0 {
             Ok(())
         } else {
-            Err(SnapshotError::Malformed { reason: "something follows its end" })
+            Err(SnapshotError::Malformed { reason: "it has trailing data" })
         }
     }
 

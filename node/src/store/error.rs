@@ -15,7 +15,7 @@ pub enum StoreError {
         source: Arc<redb::Error>,
     },
     /// The file is not what was written to it.
-    #[error("the store {} is damaged ({detail}): do not run this node on it, replace the disk and have the site repaired", path.display())]
+    #[error("the store {} is damaged ({detail}): do not run this node on it; replace the disk and have the node repaired", path.display())]
     Damaged {
         path: PathBuf,
         /// What was found.
@@ -30,9 +30,7 @@ pub enum StoreError {
         source: Arc<redb::Error>,
     },
     /// The store failed earlier and takes no writes until the process is restarted on a sound disk.
-    #[error(
-        "the store has failed before ({reason}) and takes no writes; free or replace the disk and restart the node"
-    )]
+    #[error("the store failed earlier ({reason}) and rejects writes; free or replace the disk and restart the node")]
     Latched {
         /// What failed first.
         reason: String,

@@ -32,7 +32,7 @@ pub fn verify(path: &Path) -> Result<(), StoreError> {
     let acknowledged = last_acknowledged(path).map_err(|error| open(error.into()))?;
     let absent = || match acknowledged {
         0 => Ok(()),
-        commits => Err(damaged(format!("it is gone or empty, and had {commits} commits"))),
+        commits => Err(damaged(format!("it is missing or empty, but had {commits} commits"))),
     };
     let file = match File::options().read(true).write(true).open(path) {
         Ok(file) => file,
@@ -57,9 +57,9 @@ pub fn verify(path: &Path) -> Result<(), StoreError> {
     match checked {
         Ok(Ok(Some(commits))) if commits >= acknowledged => Ok(()),
         Ok(Ok(Some(commits))) => Err(damaged(format!(
-            "it has {commits} commits, and {acknowledged} were on disk: the last is broken, or this is an older file"
+            "it has {commits} commits, but {acknowledged} were acknowledged: the last commit is corrupt, or this is an older file"
         ))),
-        Ok(Ok(None)) => Err(damaged("a page does not have its checksum".to_owned())),
+        Ok(Ok(None)) => Err(damaged("a page does not match its checksum".to_owned())),
         Ok(Err(error)) => Err(damaged(error.to_string())),
         Err(_) => Err(damaged("it cannot be read at all".to_owned())),
     }

@@ -68,7 +68,7 @@ impl Latch {
         let mut health = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if *health == StoreHealth::Sound {
             let reason = error_chain(error);
-            tracing::error!(reason, "the store failed; it takes no more writes");
+            tracing::error!(reason, "the store failed and rejects further writes");
             *health = StoreHealth::Failed { reason };
         }
     }

@@ -18,7 +18,7 @@ async fn a_node_without_its_store_on_a_new_one_or_on_yesterdays_is_not_let_in() 
     cluster.stop_node(victim).await?;
 
     std::fs::remove_dir_all(&data)?;
-    for (found, says) in [(false, "repaired by order"), (true, "another store")] {
+    for (found, says) in [(false, "repair the node by order"), (true, "a different store")] {
         cluster.start_node(victim, found);
         let error = cluster.ended_node(victim).await.expect_err("refuses to start");
         assert!(format!("{error:#}").contains(says), "{error:#}");

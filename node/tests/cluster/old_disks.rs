@@ -92,7 +92,7 @@ async fn a_backup_of_a_running_node_is_restored_but_its_new_store_is_not_let_in_
     assert_ne!(restored.store, made.store);
     cluster.start_node(victim, false);
     let error = format!("{:#}", cluster.ended_node(victim).await.expect_err("refuses to join"));
-    assert!(error.contains("another store"), "{error}");
+    assert!(error.contains("a different store"), "{error}");
     Ok(())
 }
 

@@ -188,7 +188,7 @@ async fn a_forged_snapshot_that_a_running_leader_streams_costs_its_victim_nothin
             (leader, &ahead, "vouched for by 0 other nodes, and needs 2"),
             (leader, &usurped, "not explained by orders"),
             (leader, &forged, "is forged"),
-            (leader, &forged, "nothing is taken of it for ten minutes"),
+            (leader, &forged, "its snapshots are refused for ten minutes"),
             (second, &moved, "is forged"),
             (third, &cut, "refused"),
         ];

@@ -37,7 +37,7 @@ pub(crate) async fn must(cluster: &TestCluster, at: u8, order: Order) -> anyhow:
 
 /// Again while consensus is still busy with the change before, or shares of a removed node still count.
 pub(crate) async fn must_in_time(cluster: &TestCluster, at: u8, order: &Order) -> anyhow::Result<u64> {
-    let passes = |error: &str| error.contains("has not followed") || error.contains("still count");
+    let passes = |error: &str| error.contains("still in progress") || error.contains("are still valid");
     let propose = async || match must(cluster, at, order.clone()).await {
         Err(error) if passes(&error.to_string()) => Ok(None),
         outcome => outcome.map(Some),
@@ -127,14 +127,14 @@ async fn a_consent_is_given_at_the_sites_own_socket_and_only_to_what_the_site_wo
     let given = cluster.change(2, 1, policy(), &[1]).await?;
     let small = OrderCommand::UpdatePolicy { policy: Policy { session_signatures_max: 0, ..Policy::default() } };
     for (case, order, said) in [
-        ("another cluster's", foreign, "for cluster"),
-        ("past its end", expired, "was valid until"),
+        ("another cluster's", foreign, "a different cluster"),
+        ("past its end", expired, "expired at"),
         ("a forged approval", forged, "does not verify"),
         ("another version", cluster.order_at(3, 7, policy(), 2), "written for version 7"),
         (
             "one that needs no consent",
             cluster.order(4, OrderCommand::EnrolFacility { facility: name("clinic-1") }, 1),
-            "needs no consent",
+            "needs no site consents",
         ),
         ("one that no node would apply", cluster.order_at(5, 1, small, 2), "session_signatures_max"),
         ("one that this site has consented to", given.clone(), "already"),

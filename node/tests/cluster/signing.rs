@@ -85,7 +85,7 @@ async fn a_node_says_why_it_is_not_ready_and_the_first_signature_of_a_key_is_its
     cluster.config_mut(node_id(1)).listen.http = ([127, 0, 0, 1], port).into();
     cluster.start_node(node_id(1), true);
     let reasons = until_page(port, "/readyz", |status, _| status == 503).await?;
-    assert!(reasons.contains("not confirmed since its start"), "one node of three is never confirmed: {reasons}");
+    assert!(reasons.contains("not confirmed since it started"), "one node of three is never confirmed: {reasons}");
     assert_eq!(metric(port, "warifu_node_confirmed").await?, 0);
 
     for node in [2, 3] {

@@ -86,7 +86,7 @@ async fn a_replaced_store_votes_and_signs_and_the_old_disk_is_let_in_nowhere() -
     *cluster.config_mut(victim) = old.clone();
     start_shut_out(&mut cluster, victim).await?;
     let reasons = async || anyhow::Ok(admin_status(&old.admin_socket()).await?.reasons.concat());
-    until("the old disk says why", async || Ok(reasons().await?.contains("keys are not those in their roster"))).await
+    until("the old disk says why", async || Ok(reasons().await?.contains("keys do not match their roster"))).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -98,7 +98,7 @@ async fn a_new_site_votes_and_signs_and_a_removed_one_is_let_in_nowhere() -> any
     let order = cluster.change(2, 1, roster(&cluster, five.clone()), &[1, 2, 3]).await?;
     let lacking = Order { consents: order.consents[..2].to_vec(), ..order.clone() };
     let refusal = must(&cluster, 1, lacking).await.expect_err("two consents of three").to_string();
-    assert!(refusal.contains("2 of 3 consents"), "{refusal}");
+    assert!(refusal.contains("2 of 3 site consents"), "{refusal}");
     must(&cluster, 1, order).await?;
     cluster.start_node(node_id(5), true);
     let error = format!("{:#}", cluster.ended_node(node_id(5)).await.expect_err("it does not stand in the genesis"));

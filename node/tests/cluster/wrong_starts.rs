@@ -40,7 +40,7 @@ async fn a_node_does_not_run_on_a_store_of_another_cluster_or_with_keys_that_are
         (config.data.join("kept.redb"), config.data.join("local.redb.acknowledged"), config.data.join("kept"));
     std::fs::rename(&local, &kept)?;
     let said = refused(&mut cluster, node, true).await?;
-    assert!(said.contains("local.redb is damaged (it is gone"), "{said}");
+    assert!(said.contains("local.redb is damaged (it is missing"), "{said}");
     std::fs::rename(&beside, &apart)?;
     let said = refused(&mut cluster, node, true).await?;
     assert!(said.contains(&format!("the state store belongs to cluster {own_id}")), "{said}");
@@ -58,8 +58,8 @@ async fn a_node_does_not_run_on_a_store_of_another_cluster_or_with_keys_that_are
     NodeKeys::init(&others, node, "127.0.0.1:1")?;
     std::fs::create_dir(&own)?;
     for (files, named) in [
-        (&["identity.key"][..], "identity.key is not the key that the roster known here names for node 1"),
-        (&["tls.crt", "tls.key"][..], "tls.crt is not the identity that the roster known here names for node 1"),
+        (&["identity.key"][..], "identity.key is not the key that the locally known roster names for node 1"),
+        (&["tls.crt", "tls.key"][..], "tls.crt is not the identity that the locally known roster names for node 1"),
     ] {
         for file in files {
             std::fs::copy(keys.join(file), own.join(file))?;

@@ -72,7 +72,7 @@ async fn a_server_that_speaks_no_version_of_its_caller_is_named_with_the_version
     let error = server.caller().call(node(1), Role::Raft, b"hello", PATIENCE).await.unwrap_err();
     let (oldest, newest) = (PROTOCOL_VERSION_OLDEST, protocol_version());
     assert_eq!(error, CallError::WrongVersion { node: node(1), theirs: 99, oldest, newest });
-    let words = format!("node 1 speaks protocol version 99, and this program needs {oldest} to {newest}");
+    let words = format!("node 1 speaks protocol version 99, but this request needs {oldest} to {newest}");
     assert!(error.to_string().contains(&words), "{error}");
     assert_eq!(*server.heard.lock().unwrap(), [newest], "it is not asked twice");
 }

@@ -86,7 +86,7 @@ async fn after_a_rotation_every_share_opens_and_neither_a_copy_nor_a_deleted_sha
     // The copy has everything but the generation, with the KEK that survived beside it.
     let refused = open(&copy, Arc::new(FileKek::open(&dir.path().join("kek")).unwrap())).await.err();
     let refused = format!("{:#}", anyhow::Error::from(refused.expect("it is refused")));
-    assert!(refused.contains("KEK generation 1 is not here"), "{refused}");
+    assert!(refused.contains("KEK generation 1 was not found"), "{refused}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -52,10 +52,10 @@ pub enum Given {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SignersError {
     /// Not those that the key needs, or without the site that is asked.
-    #[error("these sites cannot sign together with this key")]
+    #[error("these nodes cannot sign together with this key")]
     Set,
     /// One whose commitments are none.
-    #[error("those of node {site} {reason}")]
+    #[error("the commitments of node {site} {reason}")]
     Commitments {
         site: u8,
         /// What is wrong with them.
@@ -67,10 +67,10 @@ pub enum SignersError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum GiveError {
     /// The share is another site's, of another key or epoch, or not all that these signers need.
-    #[error("the share is not this site's of the key")]
+    #[error("the share is not this node's share of the key")]
     WrongShare,
     /// This site's nonces are not among those that are signed with.
-    #[error("the commitments of the signers are without those of this site's nonces")]
+    #[error("the signers' commitments do not include the commitments to this node's nonces")]
     Commitments,
 }
 
@@ -224,7 +224,7 @@ fn read(site: u8, bytes: &[u8]) -> Result<Commitments, SignersError> {
     if ![Commitments::BYTES, Commitments::BYTES_WITH_WITNESSES].contains(&bytes.len()) {
         return Err(invalid("have the wrong length"));
     }
-    Commitments::decode(bytes).ok_or_else(|| invalid("are not two points"))
+    Commitments::decode(bytes).ok_or_else(|| invalid("are not two valid points"))
 }
 
 #[cfg(test)]

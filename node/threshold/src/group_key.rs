@@ -26,13 +26,13 @@ pub enum GroupKeyError {
     #[error(transparent)]
     Rsa(DecodeError),
     /// Of a suite that came with a later program.
-    #[error("the key is of a suite that this program does not know; upgrade it")]
+    #[error("this binary does not support the key's suite; upgrade it")]
     UnknownSuite,
     /// A share that is of no site.
-    #[error("the key has shares of what is no site")]
+    #[error("the key has a share for an invalid node id")]
     Sites,
     /// An Ed25519 key whose signatures prove nothing.
-    #[error("the group key is no usable Ed25519 key")]
+    #[error("the group key is not a usable Ed25519 key")]
     WeakKey,
 }
 

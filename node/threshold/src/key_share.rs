@@ -23,7 +23,7 @@ pub enum KeyShare {
 
 /// Bytes that are no share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("these bytes are no share of a key")]
+#[error("these bytes are not a key share")]
 pub struct KeyShareError;
 
 impl KeyShare {

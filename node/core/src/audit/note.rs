@@ -35,7 +35,7 @@ pub enum CheckpointError {
         size: usize,
     },
     /// The key is not the Ed25519 key that nodes have.
-    #[error("checkpoints are signed with Ed25519; the key given is another")]
+    #[error("checkpoints are signed with Ed25519, but the given key has another algorithm")]
     KeyAlgorithm,
     /// Not a signed note, or not signed by that key under that name.
     #[error("the checkpoint is not signed by {origin}")]
@@ -47,7 +47,7 @@ pub enum CheckpointError {
         source: NoteError,
     },
     /// A signed note that holds something else than a checkpoint of this log.
-    #[error("the signed note is no checkpoint of {origin}")]
+    #[error("the signed note is not a checkpoint of {origin}")]
     Malformed {
         /// Of what it should be.
         origin: String,

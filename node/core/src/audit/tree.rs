@@ -30,7 +30,7 @@ pub enum AuditTreeError {
         size: u64,
     },
     /// The proof does not prove it: the entry, the root or the proof was changed.
-    #[error("the proof does not hold; do not rely on this log")]
+    #[error("the proof does not verify; do not rely on this log")]
     ProofInvalid,
 }
 

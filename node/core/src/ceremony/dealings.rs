@@ -98,10 +98,10 @@ impl<M: OneTimeKeys> Dealings<M> {
         let refused =
             |reason: &str| Ok(PacketAnswer::Refused(Refusal::PacketRefused { node: own, reason: reason.to_owned() }));
         if packet.node != own {
-            return refused("it is for another site");
+            return refused("it is addressed to another node");
         }
         if packet.sealed.len() > KEY_PACKET_BYTES_MAX {
-            return refused("it is larger than a packet can be");
+            return refused("it exceeds the maximum packet size");
         }
         let Some(record) = state.dealing(packet.order)? else { return Ok(PacketAnswer::NotYet) };
         let Some(dealt) = state.dealing_key(packet.order, packet.credential)? else {
@@ -116,7 +116,7 @@ impl<M: OneTimeKeys> Dealings<M> {
         let Some(public) = &dealt.state else { return Ok(PacketAnswer::NotYet) };
         let Some(open) = self.open.get_mut(&packet.order).filter(|open| is_logged(&record, own, &open.public)) else {
             return refused(
-                "the site was started anew since the dealing began, and forgot the packet's key; deal again when the dealing is over",
+                "the node restarted after the dealing began and no longer has the packet's key; deal again after this dealing has ended",
             );
         };
         if open.made.contains_key(&packet.credential) || open.read_back.contains(&packet.credential) {

@@ -134,7 +134,7 @@ impl Dkg {
     ) -> Result<CeremonyReply, CeremonyError> {
         let own = self.identity.node();
         if message.node != from || message.body.to != own {
-            let reason = format!("it says node {} to node {}", message.node, message.body.to);
+            let reason = format!("it is addressed from node {} to node {}", message.node, message.body.to);
             return Ok(refused(Refusal::Malformed { what: "the round-2 message".to_owned(), reason }));
         }
         let (ceremony, number) = (message.body.ceremony, message.body.attempt);
@@ -162,7 +162,8 @@ impl Dkg {
             Held::GivenUp => refused(Refusal::CeremonyStep),
             Held::Different => refused(Refusal::Malformed {
                 what: "the round-2 message".to_owned(),
-                reason: "its packages are not those that the log has the hash of, or that were sent first".to_owned(),
+                reason: "its packages match neither the hash in the log nor the packages that were sent first"
+                    .to_owned(),
             }),
         })
     }

@@ -61,7 +61,9 @@ pub enum CeremonyError {
     #[error(transparent)]
     Store(#[from] StateStoreError),
     /// The registry says that a message is in the log, but does not have it.
-    #[error("the registry of ceremony {ceremony} lacks a message of node {node} that it counts; the state is damaged")]
+    #[error(
+        "the registry lacks a message from node {node} that ceremony {ceremony} counts as received; the state is damaged"
+    )]
     MessageMissing {
         ceremony: CeremonyId,
         /// Whose message.
@@ -69,11 +71,11 @@ pub enum CeremonyError {
     },
     /// Whose outcome this node's own arithmetic contradicts although every part was checked: the state is damaged.
     #[error(
-        "the parts of repair {ceremony} fit their commitments but not the verifying share of this node; the state is damaged"
+        "the values of repair {ceremony} match their commitments but not this node's verifying share; the state is damaged"
     )]
     SharesUnfit { ceremony: CeremonyId },
     /// FROST refuses the numbers of participants or this node's own packages.
-    #[error("ceremony {ceremony} cannot be run at this node")]
+    #[error("ceremony {ceremony} cannot run on this node")]
     Own {
         ceremony: CeremonyId,
         /// What it found.

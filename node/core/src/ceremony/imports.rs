@@ -65,7 +65,7 @@ impl<K: OpenPacket> Imports<K> {
     pub fn handle<S: StateStore>(&mut self, packet: &ImportPacket, state: &S) -> Result<PacketAnswer, CeremonyError> {
         let (ceremony, own) = (CeremonyId::new(*packet.order.as_bytes()), self.identity.node());
         if packet.node != own {
-            let reason = format!("it was brought to node {own}");
+            let reason = format!("it was delivered to node {own}");
             return Ok(PacketAnswer::Refused(Refusal::PacketRefused { node: packet.node, reason }));
         }
         let Some(record) = state.import(ceremony)? else { return Ok(PacketAnswer::NotYet) };

@@ -143,7 +143,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
                 let holders = stores.share_nodes(&record.share_nodes);
                 if site_set(&holders).is_subset(gathered.tried) && !self.awaits_answer(now) {
                     if self.put_aside.insert(key.0) {
-                        tracing::warn!(credential = %key.0, "no site gave the missing shares of an RSA key; it is tried again later");
+                        tracing::warn!(credential = %key.0, "no node supplied the missing shares of an RSA key; the repair will be retried");
                     }
                     continue;
                 }
@@ -215,7 +215,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
     ) -> Result<CeremonyReply, CeremonyError> {
         if keys.len() > SHARES_ASKED_MAX {
             return Ok(CeremonyReply::Refused(Refusal::TooLarge {
-                what: "keys in one call".to_owned(),
+                what: "the number of keys in one request".to_owned(),
                 limit: SHARES_ASKED_MAX as u64,
             }));
         }

@@ -32,17 +32,17 @@ pub fn check_import(import: &KeyImport, threshold: Threshold, nodes: &[NodeId]) 
     let refused = |reason: String| Err(Refusal::ImportRefused { reason });
     if import.commitment.len() != usize::from(threshold.0) {
         return refused(format!(
-            "it is split so that {} sites sign, and {} do here",
+            "it is split for a threshold of {}, but the cluster's threshold is {}",
             import.commitment.len(),
             threshold.0
         ));
     }
     if !import.packets.iter().map(|(node, _)| node).eq(nodes) {
-        return refused("its packets are not for exactly the sites of the roster, ascending".to_owned());
+        return refused("it must have exactly one packet for each node of the roster, in ascending order".to_owned());
     }
     let mut distinct = BTreeSet::new();
     if !import.packets.iter().all(|(_, hash)| distinct.insert(hash)) {
-        return refused("two sites would get the same packet".to_owned());
+        return refused("two nodes would receive the same packet".to_owned());
     }
     let sites: Vec<u8> = nodes.iter().map(|node| node.get()).collect();
     check_commitment(&points(import), &sites).map_err(|error| Refusal::KeyRefused { reason: error.to_string() })
@@ -82,7 +82,7 @@ pub fn open_packet(
         Some((&PLAINTEXT_VERSION, share)) => {
             dealt_share(&points(import), packet.node.get(), share).map_err(|error| refused(&error.to_string()))
         }
-        Some(_) | None => Err(refused("it is of another version")),
+        Some(_) | None => Err(refused("it has an unsupported version")),
     }
 }
 
@@ -93,13 +93,13 @@ pub fn open_packet(
 pub(crate) fn check_packet(import: &KeyImport, packet: &ImportPacket) -> Result<(), Refusal> {
     let refused = |reason: &str| Err(Refusal::PacketRefused { node: packet.node, reason: reason.to_owned() });
     if packet.sealed.len() > IMPORT_PACKET_BYTES_MAX {
-        return refused("it is larger than a packet can be");
+        return refused("it exceeds the maximum packet size");
     }
     let hash = Sha256::new(sha256(packet.sealed.as_slice()));
     if import.packet(packet.node) == Some(hash) {
         Ok(())
     } else {
-        refused("it is not the packet that was ordered for this node")
+        refused("it is not the packet that the order names for this node")
     }
 }
 

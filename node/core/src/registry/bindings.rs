@@ -166,9 +166,11 @@ fn check<S: StateStore>(
         return Err(wrong_state(&credential, "a certified or active credential").into());
     }
     if credential.authenticators.len() + credential.pending.len() >= AUTHENTICATORS_MAX {
-        return Err(
-            Refusal::TooLarge { what: "bound and pending cards".to_owned(), limit: AUTHENTICATORS_MAX as u64 }.into()
-        );
+        return Err(Refusal::TooLarge {
+            what: "the number of bound and pending cards".to_owned(),
+            limit: AUTHENTICATORS_MAX as u64,
+        }
+        .into());
     }
     let checked = cards::check(
         state,

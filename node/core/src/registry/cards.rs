@@ -146,7 +146,7 @@ pub(super) fn parse_all(
 ) -> Result<Vec<Certificate>, Refusal> {
     if ders.len() > INTERMEDIATES_MAX {
         return Err(Refusal::TooLarge {
-            what: "intermediate certificates".to_owned(),
+            what: "the number of intermediate certificates".to_owned(),
             limit: INTERMEDIATES_MAX as u64,
         });
     }

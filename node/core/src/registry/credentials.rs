@@ -29,7 +29,7 @@ pub(super) fn enrol<S: StateStore>(
 ) -> Result<Applied, ApplyAbort> {
     if enrolments.is_empty() || enrolments.len() > CEREMONY_CREDENTIALS_MAX {
         return Err(Refusal::TooLarge {
-            what: "enrolments (1 or more)".to_owned(),
+            what: "the number of enrolments (at least 1)".to_owned(),
             limit: CEREMONY_CREDENTIALS_MAX as u64,
         }
         .into());

@@ -43,7 +43,7 @@ pub(super) fn settle<S: StateStore>(
                 Some(Due::Binding { credential, card }) => bindings::come_due(state, credential, card, now)?,
                 Some(Due::Destruction { credential }) => credentials::come_due(state, index, credential, now)?,
                 Some(Due::CertificateEnd { credential }) => credentials::certificate_ended(state, credential, now)?,
-                None => return Err(StateStoreError { reason: "a key of what comes due is damaged".to_owned() }),
+                None => return Err(StateStoreError { reason: "the key of a scheduled event is damaged".to_owned() }),
             }
             state.delete(due);
         }

@@ -47,7 +47,11 @@ pub(super) fn started<S: StateStore>(
         Some(record) => record,
     };
     if body.earlier.len() > EARLIER_BOOTS_MAX {
-        return Err(Refusal::TooLarge { what: "earlier boots".to_owned(), limit: EARLIER_BOOTS_MAX as u64 }.into());
+        return Err(Refusal::TooLarge {
+            what: "the number of earlier boots".to_owned(),
+            limit: EARLIER_BOOTS_MAX as u64,
+        }
+        .into());
     }
     let older = body.incarnation <= record.incarnation
         || body.audit_size < record.audit_size

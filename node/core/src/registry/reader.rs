@@ -467,7 +467,7 @@ pub trait Registry: StateStore {
     /// When the store fails or has no such repair.
     fn repair_basis(&self, id: CeremonyId) -> Result<RepairBasis, StateStoreError> {
         read(self, &key(table::REPAIR_MESSAGE, &[id.as_ref()]))?
-            .ok_or_else(|| StateStoreError { reason: format!("repair {id} has no points to check against") })
+            .ok_or_else(|| StateStoreError { reason: format!("repair {id} has no public points to verify against") })
     }
 
     /// A helper's commitments of the current attempt.

@@ -56,9 +56,8 @@ pub(super) fn revise<S: StateStore>(
         }
         OrderCommand::ReplaceStore { node, store } => {
             if Registry::node(state, node.id)?.is_some_and(|record| record.store == *store) {
-                let reason = format!(
-                    "store {store} is the one that was lost; found a new one with `warifu-node init --replace`"
-                );
+                let reason =
+                    format!("store {store} is the lost store; create a new one with `warifu-node init --replace`");
                 return Err(Refusal::RosterRefused { reason }.into());
             }
             plan::follow(state, &revised, order.body.digest(), Some(node.id))??;

@@ -184,19 +184,19 @@ fn check_terms(context: &Context<'_>, statement: &Statement) -> Result<(), Refus
         return Err(Refusal::WrongCluster { found: statement.cluster });
     }
     if not_after <= not_before {
-        return Err(times("not-after must follow not-before"));
+        return Err(times("not-after must be later than not-before"));
     }
     if not_after.0 - not_before.0 > policy.session_millis_max {
-        return Err(times("the session is longer than policy allows"));
+        return Err(times("the session is longer than the policy allows"));
     }
     if not_before > now.plus(policy.clock_skew_millis_max) {
-        return Err(times("not-before lies in the future; check the terminal's clock"));
+        return Err(times("not-before is in the future; check the terminal's clock"));
     }
     if not_before < now.minus(STATEMENT_AGE_MILLIS_MAX) {
         return Err(times("the statement is too old; log in again"));
     }
     if not_after <= now {
-        return Err(times("the session has ended"));
+        return Err(times("the session has expired"));
     }
     if statement.max_signatures == 0 || statement.max_signatures > policy.session_signatures_max {
         return Err(Refusal::SessionSignatures { limit: policy.session_signatures_max });

@@ -81,7 +81,7 @@ impl Loader {
     pub fn take(&mut self, taken: &[u8], value: &[u8]) -> Result<(Vec<u8>, [u8; 32]), StateStoreError> {
         if taken.first().is_none_or(|table| *table < table::HASHED_FROM) {
             return Err(StateStoreError {
-                reason: "a snapshot carries a table that only a node itself may make".to_owned(),
+                reason: "the snapshot contains a table that each node must compute itself".to_owned(),
             });
         }
         let (bucket, value_hash) = (bucket_of(taken), sha256(value));

@@ -25,7 +25,7 @@ pub fn log_version<S: StateStore>(state: &S) -> Result<u16, StateStoreError> {
 /// Entries that are in use need a newer program than this one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the cluster uses version {needs} of log entries and this program knows {knows}; install the program that the other nodes run"
+    "the cluster uses log version {needs}, but this binary supports only up to {knows}; install the version that the other nodes run"
 )]
 pub struct ProgramOutdated {
     /// What the cluster uses.

@@ -49,7 +49,7 @@ pub type SpendKey = (SessionId, u32, RequestHash);
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CheckError {
     /// Not refused, but not possible now.
-    #[error("not possible yet ({reason:?}); ask again in {retry_after_millis} ms")]
+    #[error("not possible yet ({reason:?}); retry in {retry_after_millis} ms")]
     NotYet {
         reason: NotYet,
         /// When to ask again.
@@ -395,7 +395,7 @@ fn check_proof<S: StateStore>(
 ) -> Result<CheckedWork, CheckError> {
     let malformed = |reason: &str| Refusal::Malformed { what: "the item".to_owned(), reason: reason.to_owned() };
     if matches!(of, SignWork::Proof(_)) {
-        return Err(malformed("a proof has none of its own").into());
+        return Err(malformed("a proof cannot be requested for another proof").into());
     }
     let mut work = check(state, context, &SignItem { work: of.clone(), ..item.clone() })?;
     if work.contribution.prove() {

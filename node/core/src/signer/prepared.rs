@@ -30,16 +30,16 @@ pub struct Prepared {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SignError {
     /// The share that the store gave is another one.
-    #[error("the share given is not this node's share of the credential's key; have the node's shares repaired")]
+    #[error("the given share is not this node's share of the credential's key; repair the node's shares")]
     WrongShare,
     /// The nonce pair's life ended while the work waited.
-    #[error("the nonces were made more than {NONCE_LIFE_MILLIS} ms ago")]
+    #[error("the nonces were generated more than {NONCE_LIFE_MILLIS} ms ago")]
     NonceExpired,
     /// Work without nonces waited past its deadline, as it does behind a stalled disk.
-    #[error("the work waited too long after its check; have the node's disk and load examined")]
+    #[error("the request waited too long after it was checked; check the node's disk and load")]
     Overdue,
     /// The commitments cannot be signed with as a whole.
-    #[error("the commitments of the signers are without those of this node's nonces")]
+    #[error("the signers' commitments do not include the commitments to this node's nonces")]
     Commitments,
 }
 

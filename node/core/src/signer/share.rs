@@ -32,7 +32,7 @@ pub struct ShareRecord {
 pub enum ShareRecordError {
     /// Made by a newer version.
     #[error(
-        "share record version {version} is unknown to this program, which knows up to {}; upgrade this node",
+        "share record version {version} is not supported: this binary supports up to {}; upgrade this node",
         KeyShare::FORM_MAX
     )]
     UnknownVersion {
@@ -40,7 +40,7 @@ pub enum ShareRecordError {
         version: u8,
     },
     /// Too short, too long, or no key package.
-    #[error("the share record is damaged; have the node's shares repaired")]
+    #[error("the share record is damaged; repair the node's shares")]
     Malformed,
 }
 

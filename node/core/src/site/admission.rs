@@ -17,7 +17,7 @@ const NEVER_STARTED: BootId = BootId::new([0; BootId::LEN]);
 pub enum AdmissionError {
     /// The cluster knows another store of this node.
     #[error(
-        "nodes {said:?} remember another store of this node: this one is new or another's. Do not run it; the site must be admitted and repaired by order"
+        "nodes {said:?} know this node by a different store: this store is new or belongs to another node. Do not run it; officers must admit and repair the node by order"
     )]
     OtherStore {
         /// Who says so.
@@ -25,7 +25,7 @@ pub enum AdmissionError {
     },
     /// The cluster knows a later start of this store.
     #[error(
-        "nodes {said:?} remember a later start of this store: it is older than the cluster remembers, a restored copy. Do not run it; the site must be repaired by order"
+        "nodes {said:?} know of a later start of this store: it is older than the cluster remembers, so it is a restored copy. Do not run it; officers must repair the node by order"
     )]
     Outdated {
         /// Who says so.
@@ -33,7 +33,7 @@ pub enum AdmissionError {
     },
     /// A copy of this store asked first.
     #[error(
-        "nodes {said:?} have just heard of another start of this store: a copy of it is starting elsewhere. Find the copy and stop it; the site's own store can be started {} s after that",
+        "nodes {said:?} have just seen another start of this store: a copy of it is starting elsewhere. Find the copy and stop it; the original store can be started {} s after that",
         PENDING_START_MILLIS / 1_000
     )]
     StartedTwice {

@@ -150,22 +150,22 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         {
             let mut dkg = self.dkg.lock();
             dkg.allow_starts(starts);
-            step.take("a ceremony cannot go on here", dkg.step(now, state, local, rng));
+            step.take("a ceremony cannot continue on this node", dkg.step(now, state, local, rng));
             step.starts_wait |= dkg.starts_wait();
         }
-        step.take("an import cannot go on here", self.imports.lock().step(now, state));
-        step.take("a dealing cannot go on here", self.dealings.lock().step(now, state, local));
-        step.take("lost shares of RSA keys cannot be asked for", self.rsa_repairs.lock().step(now, state, local));
+        step.take("an import cannot continue on this node", self.imports.lock().step(now, state));
+        step.take("a dealing cannot continue on this node", self.dealings.lock().step(now, state, local));
+        step.take("cannot request lost shares of RSA keys", self.rsa_repairs.lock().step(now, state, local));
         {
             let mut refreshes = self.rsa_refreshes.lock();
             refreshes.allow_starts(starts);
-            step.take("a refresh of RSA keys cannot go on here", refreshes.step(now, state, local, rng));
+            step.take("a refresh of RSA keys cannot continue on this node", refreshes.step(now, state, local, rng));
             step.starts_wait |= refreshes.starts_wait();
         }
         {
             let mut repairs = self.repairs.lock();
             repairs.allow_starts(starts);
-            step.take("a repair cannot go on here", repairs.step(now, state, local, rng));
+            step.take("a repair cannot continue on this node", repairs.step(now, state, local, rng));
             step.starts_wait |= repairs.starts_wait();
         }
         {
@@ -174,7 +174,7 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
                 let missing = backlog
                     .next(now, state, batch)
                     .map(|missing| (!missing.is_empty()).then(|| self.repairs.lock().ask(missing)));
-                step.take("missing shares cannot be looked for", missing.map(propose));
+                step.take("cannot scan for missing shares", missing.map(propose));
             }
             step.is_counting = backlog.is_counting();
         }
@@ -182,21 +182,21 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
             let mut due = self.due.lock();
             if may_ask || due.counts() {
                 let refresh = due.next(now, state, leads.then_some(batch));
-                step.take("keys that are due for a refresh cannot be looked for", refresh.map(propose));
+                step.take("cannot scan for keys that are due for a refresh", refresh.map(propose));
             }
         }
         {
             let mut due = self.rsa_due.lock();
             if may_ask || due.counts() {
                 let start = due.next(now, state, leads.then_some(batch));
-                step.take("RSA keys that are due for a refresh cannot be looked for", start.map(propose));
+                step.take("cannot scan for RSA keys that are due for a refresh", start.map(propose));
             }
         }
         let mut own_shares = self.own_shares.lock();
         let looked = own_shares.look(now, self.identity.node(), state, local);
-        step.take("this node's shares cannot be looked through", looked.map(|()| None));
+        step.take("cannot scan this node's shares", looked.map(|()| None));
         step.take(
-            "what the cluster remembers of this node cannot be read",
+            "cannot read the cluster's record of this node",
             own_shares.say(now, &self.identity, state).map(propose),
         );
         step

@@ -100,7 +100,7 @@ impl Confirming {
             Stage::Applying { until } => match own_start.filter(|start| start.boot == self.boot) {
                 Some(OwnStart { outcome: Err(refusal), .. }) => {
                     return Some(ConfirmStep::Alarm {
-                        text: format!("the cluster does not let this node in: {refusal}"),
+                        text: format!("the cluster does not admit this node: {refusal}"),
                     });
                 }
                 Some(OwnStart { index, outcome: Ok(root), .. }) => Some((*index, *root, after(now, GATHER_MILLIS))),
@@ -113,7 +113,7 @@ impl Confirming {
                 }
                 Some(RootVerdict::Diverged { with }) => {
                     let text = format!(
-                        "the state root at {index} differs from that of {with:?}: a snapshot was forged or a store is damaged"
+                        "the state root at index {index} differs from that of nodes {with:?}: a snapshot was forged or a store is damaged"
                     );
                     return Some(ConfirmStep::Alarm { text });
                 }

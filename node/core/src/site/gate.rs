@@ -108,7 +108,7 @@ impl Gate {
     pub fn retire(&self, text: String) {
         let mut inner = self.inner.write();
         if inner.retired.is_none() {
-            tracing::warn!(text, "this node gives no signature share any more");
+            tracing::warn!(text, "this node has stopped issuing signature shares");
         }
         inner.retired = Some(text);
     }
@@ -117,7 +117,7 @@ impl Gate {
     pub fn outdate(&self, outdated: ProgramOutdated) {
         let mut inner = self.inner.write();
         if inner.outdated.replace(outdated).is_none() {
-            tracing::error!(%outdated, "this node does not follow the log further, and gives no signature share");
+            tracing::error!(%outdated, "this node has stopped applying the log and issues no signature shares");
         }
     }
 
@@ -125,7 +125,7 @@ impl Gate {
     /// reason why it is not.
     pub fn note_shut_out(&self, by: &[NodeId]) {
         if !by.is_empty() {
-            tracing::warn!(?by, "other nodes do not let this one in");
+            tracing::warn!(?by, "other nodes do not admit this node");
         }
         self.inner.write().shut_out_by = by.to_vec();
     }
@@ -143,7 +143,8 @@ impl Gate {
         if inner.confirmed.is_none() {
             reasons.insert(
                 "unconfirmed",
-                "not confirmed since its start: its state has not been compared with other nodes' yet".to_owned(),
+                "this node is not confirmed since it started: its state has not been compared with other nodes yet"
+                    .to_owned(),
             );
         }
         if inner.confirmed.is_none() && !inner.shut_out_by.is_empty() {
@@ -151,7 +152,7 @@ impl Gate {
             reasons.insert(
                 "shut out",
                 format!(
-                    "nodes {nodes} do not let this node in: its keys are not those in their roster. If the site was replaced or removed by order, stop this node and erase its disk and keys: see runbooks/lost-disk.md"
+                    "nodes {nodes} do not admit this node: its keys do not match their roster. If the node was replaced or removed by order, stop it and erase its disk and keys: see runbooks/lost-disk.md"
                 ),
             );
         }
@@ -191,7 +192,7 @@ mod tests {
         let gate = Gate::new(first);
         assert!(!gate.is_open());
         gate.note_shut_out(&[NodeId::new(2).expect("a node id")]);
-        assert!(gate.reasons().iter().any(|reason| reason.contains("do not let this node in")), "{:?}", gate.reasons());
+        assert!(gate.reasons().iter().any(|reason| reason.contains("do not admit this node")), "{:?}", gate.reasons());
         assert!(gate.confirm(first, confirmed.clone()) && gate.is_open());
         assert_eq!(gate.reasons(), Vec::<String>::new(), "it was let in after all");
         gate.unconfirm(second);
@@ -217,7 +218,9 @@ mod tests {
         let reasons = gate.reasons();
         let [reason] = reasons.as_slice() else { panic!("{reasons:?}") };
         assert!(
-            reason.contains("uses version 9") && reason.contains("knows 4") && reason.contains("install the program"),
+            reason.contains("uses log version 9")
+                && reason.contains("up to 4")
+                && reason.contains("install the version"),
             "{reason}"
         );
     }

@@ -133,14 +133,14 @@ impl ShareCheck {
             let shares = named(&self.found);
             tracing::info!(
                 count = shares.len(),
-                "shares of this node were brought back by a backup: they are said to be here again"
+                "shares of this node were restored from a backup; reporting them as available again"
             );
             return Ok(Some(Command::SharesFound(identity.sign(SharesFound { number, shares }))));
         }
         let shares = named(&self.lost);
         tracing::warn!(
             count = shares.len(),
-            "shares of this node are damaged or gone: they are said to be lost and will be repaired"
+            "shares of this node are damaged or missing; reporting them as lost so that they are repaired"
         );
         Ok(Some(Command::SharesLost(identity.sign(SharesLost { number, shares }))))
     }

@@ -38,7 +38,7 @@ fn an_officer_reads_what_a_card_says_of_its_holder_and_that_a_my_number_card_say
     let order = world.binding(physician.credential, &card, Some(&physician.card));
     let text = words(&mut world, order);
     assert_says(&text, &["HPKI card", "Hanako Iryo", "Trial HPKI Authentication CA"]);
-    assert_says(&text, &["the bound card that agrees", "Trial JPKI CA"]);
+    assert_says(&text, &["the approving bound card", "Trial JPKI CA"]);
 
     let card = Card::p384(&world.card_ca, 72, |_| {});
     let order = world.binding(physician.credential, &card, None);
@@ -55,7 +55,7 @@ fn an_officer_reads_that_a_key_existed_whole_before_it_is_imported() {
     let text = words(&mut world, OrderCommand::Import { import: import.clone() });
     assert_says(&text, &["dr-1", "Hanako Iryo", "HPKI-1", &key]);
     assert_says(&text, &["sites 1 2 3 4 5, of which 3 sign", "a copy of it, can sign", "with your names"]);
-    assert!(text.starts_with("IMPORT A KEY THAT EXISTED WHOLE BEFORE"), "{text}");
+    assert!(text.starts_with("IMPORT A KEY THAT HAS EXISTED AS A COMPLETE PRIVATE KEY"), "{text}");
     let nothing = OrderCommand::Import { import: KeyImport { commitment: Vec::new(), ..import } };
     assert!(words(&mut world, nothing).contains("NONE: every node will refuse this"));
 }

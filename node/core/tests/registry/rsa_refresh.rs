@@ -305,9 +305,9 @@ fn whoever_approves_a_change_of_sites_reads_what_it_means_for_each_suite() {
     };
     let removal = says(&cluster, cluster.nodes[1..].to_vec());
     for part in [
-        "3 of 4 sites sign, and 1 may fail",
+        "3 of 4 nodes are needed to sign, and 1 may fail",
         "RSA keys: all are refreshed",
-        "ALL 4 sites",
+        "ALL 4 nodes",
         "Ed25519 keys: all",
         "stay valid",
     ] {
@@ -317,9 +317,11 @@ fn whoever_approves_a_change_of_sites_reads_what_it_means_for_each_suite() {
     let with = |cluster: &ClusterRecord, number| [cluster.nodes.clone(), vec![new_keys(number, 1)]].concat();
     let addition = says(&cluster, with(&cluster, 6));
     assert!(
-        addition.contains("ALL 6 sites") && addition.contains("a new site gets") && !addition.contains("stay valid")
+        addition.contains("ALL 6 nodes")
+            && addition.contains("a new node receives")
+            && !addition.contains("stay valid")
     );
     cluster.threshold.0 = 5;
     cluster.nodes.extend((6..=10).map(|number| new_keys(number, 1)));
-    assert!(says(&cluster, with(&cluster, 11)).contains("THE SITES REFUSE THIS ORDER"));
+    assert!(says(&cluster, with(&cluster, 11)).contains("THE NODES REFUSE THIS ORDER"));
 }

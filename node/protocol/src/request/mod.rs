@@ -22,7 +22,7 @@ pub struct DocumentId(String);
 
 /// A text that is not a [`DocumentId`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("a document's id or reference is 1 to 64 characters of A-Z a-z 0-9 - _ .")]
+#[error("a document id or reference must be 1 to 64 characters of A-Z a-z 0-9 - _ .")]
 pub struct ParseDocumentIdError;
 
 impl DocumentId {

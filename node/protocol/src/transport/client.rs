@@ -49,7 +49,7 @@ pub enum CallError {
         reason: String,
     },
     /// The node closed the connection: this process may not call it, or not for this role. Waiting does not help.
-    #[error("node {node} does not let us call it for {role}: {reason}")]
+    #[error("node {node} denied access to {role}: {reason}")]
     NotAdmitted {
         node: NodeId,
         /// What for.
@@ -59,17 +59,17 @@ pub enum CallError {
     },
     /// The node, or somebody on the way to it, says that it is a member of another cluster: that is said before any
     /// keys are agreed on, so that nobody can be held to it.
-    #[error("node {node} answers as a member of another cluster: compare this process's genesis file with the node's")]
+    #[error("node {node} belongs to another cluster: compare this process's genesis file with the node's")]
     OtherCluster { node: NodeId },
     /// The connection was lost during the call.
-    #[error("node {node} was lost during the call: {reason}")]
+    #[error("the connection to node {node} was lost during the request: {reason}")]
     Lost {
         node: NodeId,
         /// What happened.
         reason: String,
     },
     /// No answer within the deadline, or a transfer that stalled for as long.
-    #[error("node {node} did not answer within {deadline:?}")]
+    #[error("node {node} did not respond within {deadline:?}")]
     Deadline {
         node: NodeId,
         /// How long was waited.
@@ -85,7 +85,7 @@ pub enum CallError {
     },
     /// The node speaks no version that has this call: one of the programs is too old. Nothing was carried out.
     #[error(
-        "node {node} speaks protocol version {theirs}, and this program needs {oldest} to {newest} for this; upgrade the older side"
+        "node {node} speaks protocol version {theirs}, but this request needs {oldest} to {newest}; upgrade the older side"
     )]
     WrongVersion {
         node: NodeId,
@@ -97,7 +97,7 @@ pub enum CallError {
         newest: u8,
     },
     /// The request is larger than the role allows; it was not sent.
-    #[error("the request has {size} bytes, and {role} allows {limit}")]
+    #[error("the request has {size} bytes, but {role} allows at most {limit}")]
     TooLarge {
         /// What for.
         role: Role,
@@ -113,7 +113,7 @@ pub enum CallError {
         reason: String,
     },
     /// The node's answer is no frame of ours, or too large.
-    #[error("node {node} answered nonsense: {detail}")]
+    #[error("node {node} sent an invalid response: {detail}")]
     BadReply {
         node: NodeId,
         /// What is wrong with it.
@@ -400,7 +400,7 @@ impl PeerClient {
             }
         });
         task.await.unwrap_or_else(|error| {
-            Err(CallError::Unreachable { node, reason: format!("the attempt was broken off: {error}") })
+            Err(CallError::Unreachable { node, reason: format!("the connection attempt was aborted: {error}") })
         })
     }
 }

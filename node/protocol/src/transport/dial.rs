@@ -45,9 +45,9 @@ impl Dialer {
                 return Err(unreachable(format!("{address}: the name was not resolved within {HANDSHAKE_DEADLINE:?}")));
             }
         };
-        let first = *addresses.first().ok_or_else(|| unreachable(format!("{address} has no address")))?;
+        let first = *addresses.first().ok_or_else(|| unreachable(format!("{address} resolves to no address")))?;
         let config = tls::client_config(&self.identity, spki, role)
-            .map_err(|error| unreachable(format!("TLS settings: {error}")))?;
+            .map_err(|error| unreachable(format!("invalid TLS configuration: {error}")))?;
         let name = tls::server_name(self.directory.cluster());
         let shake_hands = |socket| {
             let connecting = self.endpoint.connect_with(config.clone(), socket, &name);
@@ -62,7 +62,7 @@ impl Dialer {
         match first_of(addresses, shake_hands).await {
             Ok((answering, connection)) => {
                 if answering != first {
-                    tracing::info!(%node, %role, name = address, %first, %answering, "a node does not answer at the first address of its name, but at another");
+                    tracing::info!(%node, %role, name = address, %first, %answering, "a node does not respond at the first address of its host name, but does at another");
                 }
                 Ok(connection)
             }
@@ -77,7 +77,7 @@ impl Dialer {
 /// What came of one address.
 #[derive(Debug, thiserror::Error)]
 enum NoHandshake {
-    #[error("it is of another cluster")]
+    #[error("it belongs to another cluster")]
     OtherCluster,
     #[error("{0}")]
     Failed(String),

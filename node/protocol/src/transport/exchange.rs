@@ -88,7 +88,7 @@ impl Exchange {
         }
         match postcard::from_bytes(&body) {
             Ok(refusal) => Err(CallError::Refused { node, refusal }),
-            Err(error) => Err(bad(format!("a refusal that cannot be read: {error}"))),
+            Err(error) => Err(bad(format!("the refusal cannot be decoded: {error}"))),
         }
     }
 

@@ -52,7 +52,7 @@ pub enum RpcRefusal {
     #[error("the request did not arrive in time")]
     TooSlow,
     /// This server does not serve the role, or not in this form.
-    #[error("not served here: {detail}")]
+    #[error("the server does not serve this request: {detail}")]
     Unsupported {
         /// What was asked for.
         detail: String,

@@ -40,7 +40,7 @@ pub enum IdentityError {
         source: std::io::Error,
     },
     /// The key file can be read by others: anybody could have taken it.
-    #[error("TLS key file {} has mode {mode:03o}; make a new identity, or set 0600 if nobody else could read it", path.display())]
+    #[error("TLS key file {} has mode {mode:03o}; generate a new identity, or set mode 0600 if nobody else could have read it", path.display())]
     Exposed {
         path: PathBuf,
         /// Its permission bits.
@@ -53,7 +53,7 @@ pub enum IdentityError {
         detail: String,
     },
     /// The certificate is of another key.
-    #[error("certificate and private key do not belong together")]
+    #[error("the certificate does not match the private key")]
     Mismatch,
 }
 

@@ -181,7 +181,7 @@ async fn serve_connection<H: RpcHandler>(
     let connection = match timeout(HANDSHAKE_DEADLINE, connecting).await {
         Ok(Ok(connection)) => connection,
         Ok(Err(error)) => return tracing::info!(%remote, %error, "refused a handshake"),
-        Err(_) => return tracing::info!(%remote, "gave up a handshake that took too long"),
+        Err(_) => return tracing::info!(%remote, "aborted a handshake that took too long"),
     };
     drop(permit);
     let Some((peer, spki, role)) = identify(&connection, shared.directory.as_ref()) else {
@@ -224,7 +224,7 @@ async fn serve_connection<H: RpcHandler>(
                     // Once for each connection: every frame of such a peer may be of that version.
                     let is_first = !told.swap(true, Ordering::Relaxed);
                     if is_first {
-                        tracing::warn!(%peer, %role, %refusal, "a peer speaks a version that this program does not");
+                        tracing::warn!(%peer, %role, %refusal, "a peer uses an unsupported protocol version");
                     }
                     is_first.then(|| refusal.clone())
                 }
@@ -262,7 +262,7 @@ async fn reply(
 ) -> Result<(), quinn::WriteError> {
     let outcome = match outcome {
         Ok(answer) if answer.len() > role.frame_max() => {
-            Err(RpcRefusal::failed(format!("the answer has {} bytes", answer.len())))
+            Err(RpcRefusal::failed(format!("the response has {} bytes", answer.len())))
         }
         other => other,
     };

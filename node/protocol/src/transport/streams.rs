@@ -33,7 +33,7 @@ pub enum BodyError {
     #[error("the body stopped arriving")]
     TooSlow,
     /// The connection or the sender broke off.
-    #[error("the body broke off")]
+    #[error("the body was interrupted")]
     BrokenOff,
 }
 
@@ -158,13 +158,13 @@ pub(super) async fn read_rest(
 
 /// What the caller sent may have been right: it took it back, or the line went.
 fn broken_off() -> RpcRefusal {
-    RpcRefusal::failed("the stream broke off")
+    RpcRefusal::failed("the stream was interrupted")
 }
 
 fn broken_header(error: &ReadExactError) -> RpcRefusal {
     match error {
         ReadExactError::FinishedEarly(read) => {
-            RpcRefusal::malformed(format!("the stream ends {read} bytes into a fixed part"))
+            RpcRefusal::malformed(format!("the stream ended after {read} bytes of a fixed-size field"))
         }
         ReadExactError::ReadError(_) => broken_off(),
     }

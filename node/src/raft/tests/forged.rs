@@ -138,11 +138,11 @@ async fn a_forged_snapshot_is_refused_and_stops_nobody() {
     let ours = members(roster_hash());
     let leaders = Vote::new_committed(term, u64::from(leader.get()));
     let table = [
-        ("speaks for node", head(leaders, Some(at(term, 99)), ours.clone(), 4)),
-        ("of a later leader than its sender", head(vote, Some(at(term + 1, 99)), ours.clone(), 4)),
-        ("contradicts what is committed", head(vote, Some(at(term, committed.index)), ours.clone(), 4)),
-        ("of nothing", head(vote, None, ours.clone(), 4)),
-        ("members that cannot be", head(vote, Some(at(term, 99)), StoredMembership::default(), 4)),
+        ("in the name of node", head(leaders, Some(at(term, 99)), ours.clone(), 4)),
+        ("from a later leader than its sender", head(vote, Some(at(term + 1, 99)), ours.clone(), 4)),
+        ("conflicts with this node's committed log", head(vote, Some(at(term, committed.index)), ours.clone(), 4)),
+        ("has no log position", head(vote, None, ours.clone(), 4)),
+        ("invalid membership", head(vote, Some(at(term, 99)), StoredMembership::default(), 4)),
         ("members of another roster", head(vote, Some(at(term, 99)), members(Sha256::new([1; 32])), 4)),
         ("is larger than", head(vote, Some(at(term, 99)), ours.clone(), u64::MAX)),
         ("body is larger", head(vote, Some(at(term, 99)), ours.clone(), 3)),

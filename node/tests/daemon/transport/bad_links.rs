@@ -61,7 +61,7 @@ async fn a_large_request_that_is_abandoned_stops_occupying_the_link() {
     let client = slow_client(&world).await;
     let large = vec![7; 2_000_000];
     timeout(Duration::from_millis(300), client.call(node(1), Role::Raft, &large, PATIENCE)).await.unwrap_err();
-    assert_eq!(world.refused(1).await[0].3, RpcRefusal::failed("the stream broke off"));
+    assert_eq!(world.refused(1).await[0].3, RpcRefusal::failed("the stream was interrupted"));
     assert_eq!(world.asked(), 1, "only the greeting was carried out");
 }
 

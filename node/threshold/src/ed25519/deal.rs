@@ -39,11 +39,11 @@ pub enum DealError {
     #[error("the key cannot be split")]
     Split(#[source] Error),
     /// The split key has another public key than the seed.
-    #[error("the shares are not those of the seed's key; nothing was written")]
+    #[error("the shares do not match the seed's key; nothing was written")]
     KeyMismatch,
     /// A signature by t shares does not verify under the seed's public key.
     #[error(
-        "a trial signature by the shares of sites {signers:?} does not verify under the seed's public key; nothing was written"
+        "a test signature with the shares of nodes {signers:?} does not verify under the seed's public key; nothing was written"
     )]
     Trial { signers: Vec<u8> },
 }
@@ -155,7 +155,7 @@ pub enum CommitmentError {
         flaw: &'static str,
     },
     /// By which a site has no share.
-    #[error("a site's share would be the zero of the group")]
+    #[error("a node's verifying share would be the identity element")]
     ZeroShare,
 }
 
@@ -163,10 +163,10 @@ pub enum CommitmentError {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum DealtShareError {
     /// No scalar.
-    #[error("it holds no share")]
+    #[error("it contains no share")]
     Share,
     /// Nothing that a share can be compared with.
-    #[error("its import has no sound commitment")]
+    #[error("its import has no valid commitment")]
     Commitment,
     /// Of another polynomial, or of another site.
     #[error("its share is not the one that the order commits to")]
@@ -204,20 +204,20 @@ fn describe(place: usize) -> String {
 
 /// What is wrong with a point, if anything.
 fn flaw(point: &[u8; 32]) -> Option<&'static str> {
-    let Some(found) = CompressedEdwardsY(*point).decompress() else { return Some("is no point of the curve") };
+    let Some(found) = CompressedEdwardsY(*point).decompress() else { return Some("is not a point on the curve") };
     if found.compress().as_bytes() != point {
-        return Some("is not encoded as RFC 8032 says");
+        return Some("is not encoded as RFC 8032 requires");
     }
     if EdwardsPoint::is_identity(&found) {
-        return Some("is the zero of the group");
+        return Some("is the identity element");
     }
     if found.is_small_order() {
         return Some("is of small order");
     }
     if !found.is_torsion_free() {
-        return Some("is not in the group of prime order");
+        return Some("is not in the prime-order subgroup");
     }
-    is_published_key(point).then_some("is a test vector of RFC 8032, whose private key everybody has")
+    is_published_key(point).then_some("is a test vector of RFC 8032, whose private key is public")
 }
 
 #[cfg(test)]
@@ -284,12 +284,12 @@ mod tests {
         // y = p + 1: the identity again.
         let non_canonical = point(&format!("ee{}7f", "ff".repeat(30)));
         let cases = [
-            (point(&format!("02{}", "00".repeat(31))), "is no point"),
+            (point(&format!("02{}", "00".repeat(31))), "is not a point"),
             (non_canonical, "is not encoded"),
-            (identity, "is the zero"),
+            (identity, "is the identity"),
             (encode(EIGHT_TORSION[1]), "is of small order"),
             (encode(EIGHT_TORSION[4]), "is of small order"),
-            (encode(ED25519_BASEPOINT_POINT + EIGHT_TORSION[1]), "is not in the group"),
+            (encode(ED25519_BASEPOINT_POINT + EIGHT_TORSION[1]), "is not in the prime-order"),
             (point("d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a"), "is a test vector"),
         ];
         for (bad, says) in cases {

@@ -27,25 +27,29 @@ pub struct ImportSeed(Zeroizing<[u8; SEED_BYTES]>);
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SeedError {
     /// Another number of bytes or digits.
-    #[error("a seed is 32 bytes, 64 hexadecimal digits or PKCS#8 (RFC 8410) in PEM or DER; this has {found} bytes")]
+    #[error(
+        "a seed must be 32 bytes, 64 hexadecimal digits or PKCS#8 (RFC 8410) in PEM or DER; this input has {found} bytes"
+    )]
     Length {
         /// Bytes found.
         found: usize,
     },
     /// A key in a form that holds more, or other, than the seed.
-    #[error("this has 64 bytes, as a seed with its public key or an expanded key has: give the 32 bytes of the seed")]
+    #[error(
+        "this input has 64 bytes, like a seed with its public key or an expanded key: supply only the 32 bytes of the seed"
+    )]
     Expanded,
     /// PEM of something else.
-    #[error("the PEM holds a {label}; an unencrypted PKCS#8 `PRIVATE KEY` is needed")]
+    #[error("the PEM contains a {label}; an unencrypted PKCS#8 `PRIVATE KEY` is required")]
     Label {
         /// What it says that it holds.
         label: String,
     },
     /// PEM or PKCS#8 that cannot be read as an Ed25519 key.
-    #[error("the PKCS#8 is not that of an Ed25519 key, or its public key is not that of its private one")]
+    #[error("the PKCS#8 data is not an Ed25519 key, or its public key does not match its private key")]
     Pkcs8,
     /// Never drawn by chance.
-    #[error("the seed is weak: {reason}; whoever guesses it has the key")]
+    #[error("the seed is weak: {reason}; anyone who guesses it has the key")]
     Weak {
         /// What shows it.
         reason: &'static str,
@@ -107,7 +111,7 @@ impl ImportSeed {
         }
         let seed = Self(seed);
         if is_published_key(&seed.public_key()) {
-            return Err(SeedError::Weak { reason: "it stands in RFC 8032 as a test vector" });
+            return Err(SeedError::Weak { reason: "it is a test vector of RFC 8032" });
         }
         Ok(seed)
     }

@@ -36,7 +36,7 @@ pub(super) fn pattern(seed: &[u8; 32]) -> Option<&'static str> {
         return Some("it counts");
     }
     if seed.iter().all(|byte| byte.is_ascii_graphic() || *byte == b' ') {
-        return Some("it is text: a passphrase is no seed, and a seed in hexadecimal has 64 digits");
+        return Some("it is text: a passphrase is not a seed, and a seed in hexadecimal has 64 digits");
     }
     None
 }

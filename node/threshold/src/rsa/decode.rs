@@ -7,7 +7,7 @@ use super::sites::{Members, MembersError, SiteSet, SiteSetError};
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum DecodeError {
     /// Too short, too long, or of a length that no valid encoding has.
-    #[error("{what}: no encoding of it has {length} bytes")]
+    #[error("{what}: {length} bytes is not a valid length")]
     Length {
         /// What was read.
         what: &'static str,
@@ -15,7 +15,7 @@ pub enum DecodeError {
         length: usize,
     },
     /// Written by another version of this program.
-    #[error("{what}: has version {version}, which this program does not know; a newer one may have written it")]
+    #[error("{what}: version {version} is not supported; a newer binary may have written it")]
     Version {
         /// What was read.
         what: &'static str,
@@ -31,7 +31,7 @@ pub enum DecodeError {
         field: &'static str,
     },
     /// A list that is no set of sites.
-    #[error("a set of sites: {0}")]
+    #[error("invalid set of nodes: {0}")]
     SiteSet(#[from] SiteSetError),
     /// Sites that cannot hold a key.
     #[error(transparent)]

@@ -22,13 +22,13 @@ pub struct Gathering {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum PartError {
     /// It was decoded with another key.
-    #[error("site {0} has sent a part for another key")]
+    #[error("node {0} sent a partial signature for another key")]
     OtherKey(u8),
     /// From a site that was not asked.
-    #[error("site {0} is not among the signers")]
+    #[error("node {0} is not among the signers")]
     NotSigning(u8),
     /// Not the first. The first one is kept: a signer that could replace it would never be shown wrong.
-    #[error("site {0} has sent its part already; the first one counts")]
+    #[error("node {0} has already sent its partial signature; the first one is used")]
     Again(u8),
 }
 
@@ -36,10 +36,10 @@ pub enum PartError {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum CombineError {
     /// Wait for these, or start again with others.
-    #[error("the parts of sites {0} are missing")]
+    #[error("the partial signatures of nodes {0} are missing")]
     Missing(SiteSet),
     /// Ask all signers for proofs, and give them to [`Gathering::blame`].
-    #[error("the parts do not make up a signature: one of them is wrong")]
+    #[error("the partial signatures do not combine to a valid signature: one of them is invalid")]
     WrongPart,
 }
 

@@ -27,12 +27,10 @@ pub struct KeyOrder {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum KeyOrderError {
     /// A share could be longer than a site may use.
-    #[error(
-        "the public part of the key's exponent has another length than a dealt key gives it; have the key dealt again"
-    )]
+    #[error("the public part of the private exponent has the wrong length for a dealt key; deal the key again")]
     Width,
     /// The shares are not of this key.
-    #[error("the shares do not make up the key; have it dealt again")]
+    #[error("the shares do not add up to the key; deal it again")]
     Product,
 }
 
@@ -102,12 +100,12 @@ impl KeyOrder {
         let size = sizes.find(|size| size * (sets.len() + 2) + 4 == reader.left()).ok_or_else(|| reader.length())?;
         let key = read_key(&mut reader, size)?;
         if u32::from_be_bytes(reader.array()?) != EXPONENT {
-            return Err(reader.range("the public exponent (here it is always 65537)"));
+            return Err(reader.range("the public exponent (which must be 65537)"));
         }
         let delta = integer(reader.bytes(size)?, key.bits());
         let mut images = Vec::with_capacity(sets.len());
         for set in sets {
-            let image = key.group().decode(reader.bytes(size)?).ok_or_else(|| reader.range("the image of a share"))?;
+            let image = key.group().decode(reader.bytes(size)?).ok_or_else(|| reader.range("a share commitment"))?;
             images.push((set, image));
         }
         reader.end()?;

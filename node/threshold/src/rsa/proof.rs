@@ -14,7 +14,7 @@ use super::sites::SiteSet;
 use super::size::KeySize;
 use super::state::KeyState;
 
-const WHAT: &str = "the proof of a part";
+const WHAT: &str = "the proof of a partial signature";
 const CHALLENGE_BITS: u32 = 128;
 
 /// That a signer's part was made with the shares that its marks stand for. It shows nothing of them.
@@ -32,13 +32,13 @@ pub struct Proof {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum ProofError {
     /// It was decoded with another key.
-    #[error("the proof is about another key")]
+    #[error("the proof is for another key")]
     OtherKey,
     /// Not the images of the shares that this signer has to use.
-    #[error("the proof is not about the shares that the signer has to use")]
+    #[error("the proof is not for the shares that the signer must use")]
     Marks,
     /// The part was made with another exponent.
-    #[error("the part was not made with the signer's shares")]
+    #[error("the partial signature was not computed with the signer's shares")]
     Part,
 }
 

@@ -33,10 +33,10 @@ impl fmt::Debug for KeyId {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum PublicKeyError {
     /// Of another length.
-    #[error("an RSA key of {0} bits is not held here: make one of 2048, 3072 or 4096 bits")]
+    #[error("RSA keys of {0} bits are not supported: use a key of 2048, 3072 or 4096 bits")]
     Length(usize),
     /// Even.
-    #[error("this is no RSA key: its modulus is even")]
+    #[error("this is not an RSA key: its modulus is even")]
     Even,
 }
 

@@ -50,22 +50,22 @@ pub fn weight(size: KeySize, members: Members) -> u32 {
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum RefreshError {
     /// The site is not among the new members.
-    #[error("site {0} is not a member in this refresh")]
+    #[error("node {0} is not a member in this refresh")]
     NoMember(u8),
     /// The site is not among the dealers.
-    #[error("site {0} is not a dealer in this refresh")]
+    #[error("node {0} is not a dealer in this refresh")]
     NoDealer(u8),
     /// The key is listed twice, its epoch is not older than the attempt, or the dealers are not t of its members.
     #[error("the key {0} cannot be part of this refresh")]
     UnfitKey(KeyId),
     /// Values of two attempts, sites or keys were mixed: a fault of the caller.
-    #[error("these values belong to another refresh, site or key")]
+    #[error("these values belong to another refresh, node or key")]
     Mismatch,
     /// The step needs something of these dealers first.
-    #[error("the refresh still waits for the dealers {0}")]
+    #[error("the refresh is still waiting for the dealers {0}")]
     Awaited(SiteSet),
     /// This dealer's own shares of a key are missing or damaged.
-    #[error("this site cannot deal the key {key}")]
+    #[error("this node cannot deal the key {key}")]
     OldShares {
         /// Which key.
         key: KeyId,
@@ -73,16 +73,16 @@ pub enum RefreshError {
         source: SignError,
     },
     /// The seeds of this dealer are not those whose hashes it logged.
-    #[error("the seeds from site {0} do not match the hashes that it logged; have that site examined")]
+    #[error("the seeds from node {0} do not match the hashes that it logged; investigate that node")]
     WrongSeeds(u8),
     /// This dealer logged an image that is not that of the share which the seeds give.
-    #[error("site {0} logged a wrong image of a new share; have that site examined")]
+    #[error("node {0} logged an invalid commitment to a new share; investigate that node")]
     WrongImage(u8),
     /// Width or product fails for this key. Every site can check that, and one of the dealers is at fault.
-    #[error("the new shares do not make up the key {0}; have the dealers examined")]
+    #[error("the new shares do not add up to the key {0}; investigate the dealers")]
     WrongKey(KeyId),
     /// The disk gave back something else than the new shares.
-    #[error("the new shares were not stored correctly; have this site's disk checked")]
+    #[error("the new shares were not stored correctly; check this node's disk")]
     Stored(#[source] SharesError),
 }
 
@@ -320,7 +320,7 @@ impl Piece {
         let mut images = Vec::new();
         for set in attempt.members.share_sets_used_by(dealer, attempt.dealers) {
             let image = key.group().decode(reader.bytes(key.size().bytes())?);
-            images.push((set, image.ok_or_else(|| reader.range("the image of a share"))?));
+            images.push((set, image.ok_or_else(|| reader.range("a share commitment"))?));
         }
         reader.end()?;
         Ok(Self { attempt, dealer, key: key.clone(), remainder, images })

@@ -27,7 +27,7 @@ pub enum RepairError {
     #[error(transparent)]
     Shares(#[from] SharesError),
     /// Nobody but its holders may have a share.
-    #[error("site {site} does not hold the share of sites {set}")]
+    #[error("node {site} does not hold the share of nodes {set}")]
     NotHeld {
         /// Who asks, or would take it.
         site: u8,
@@ -35,13 +35,15 @@ pub enum RepairError {
         set: SiteSet,
     },
     /// The state does not say that the site lacks shares.
-    #[error("site {0} has said that it has all its shares; it gets none until it reports one as lacking")]
+    #[error("node {0} has reported that it has all its shares; it receives none until it reports one as missing")]
     NotLacking(u8),
     /// This site lacks the share, too.
-    #[error("the share of sites {0} is not here; ask another of them")]
+    #[error("this node lacks the share of nodes {0}; request it from another of them")]
     NotHere(SiteSet),
     /// The share does not fit its mark.
-    #[error("what was sent is not the share of sites {0}; ask another of them, and have the site that sent it checked")]
+    #[error(
+        "the received value is not the share of nodes {0}; request it from another of them, and investigate the sender"
+    )]
     WrongShare(SiteSet),
 }
 

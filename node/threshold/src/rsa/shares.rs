@@ -54,13 +54,13 @@ pub enum SharesError {
         wanted: u32,
     },
     /// Of a site that holds nothing of this key.
-    #[error("site {0} is no member of this key")]
+    #[error("node {0} is not a member of this key")]
     NoMember(u8),
     /// A packet for another site, or one with other seeds than the officers' tool told all sites of.
-    #[error("the packet does not give site {0} the shares that it is to hold: have the key dealt again")]
+    #[error("the packet does not contain the shares that node {0} must hold: deal the key again")]
     OtherPacket(u8),
     /// Shares that are missing or do not fit their marks. These sites hold each of them, in order.
-    #[error("{} shares are missing or damaged: have them repaired", .0.len())]
+    #[error("{} shares are missing or damaged and must be repaired", .0.len())]
     Lacking(Vec<SiteSet>),
 }
 

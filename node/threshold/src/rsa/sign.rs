@@ -25,7 +25,7 @@ pub enum SignError {
     #[error(transparent)]
     Signers(#[from] SignersError),
     /// This site is none of the signers.
-    #[error("site {site} is not among the signers {signers}")]
+    #[error("node {site} is not among the signers {signers}")]
     NotSigning {
         /// This site.
         site: u8,
@@ -33,13 +33,13 @@ pub enum SignError {
         signers: SiteSet,
     },
     /// The message has the form of a test line, but is not that of this epoch.
-    #[error("this is the test line of another key or epoch; the shares of epoch {0} do not sign it")]
+    #[error("this is the test message of another key or epoch; the shares of epoch {0} do not sign it")]
     OtherTestLine(u32),
     /// The site lacks a share.
-    #[error("this site lacks the share of sites {0}: ask others to sign until it is repaired")]
+    #[error("this node lacks the share of nodes {0}: use other signers until it is repaired")]
     Lacking(SiteSet),
     /// The sum of the shares is longer than any sum of right shares.
-    #[error("the shares on disk are damaged: have them repaired")]
+    #[error("the shares on disk are damaged and must be repaired")]
     TooLong,
 }
 
@@ -55,7 +55,7 @@ impl PartialSignature {
     /// # Errors
     /// Another length, or a number that no part can be: whoever sent it did not compute it.
     pub fn decode(key: &PublicKey, bytes: &[u8]) -> Result<Self, DecodeError> {
-        let reader = Reader::new("a part of an RSA signature", bytes);
+        let reader = Reader::new("a partial RSA signature", bytes);
         if bytes.len() != key.size().bytes() {
             return Err(reader.length());
         }

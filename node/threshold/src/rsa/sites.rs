@@ -15,10 +15,10 @@ pub struct SiteSet(u16);
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum SiteSetError {
     /// A number that no site has.
-    #[error("there is no site {0}: sites have the numbers 1 to {SITE_MAX}")]
+    #[error("there is no node {0}: node ids are 1 to {SITE_MAX}")]
     NoSuchSite(u16),
     /// The same site twice, or a smaller number after a larger one.
-    #[error("site {0} is not in its place: a set lists each site once, in ascending order")]
+    #[error("node {0} is out of order: a set must list each node once, in ascending order")]
     NotAscending(u16),
 }
 
@@ -169,7 +169,9 @@ pub struct Members {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum MembersError {
     /// One site could sign alone, or a lost site would be the end of the key.
-    #[error("{threshold} of {members} sites cannot hold an RSA key: at least 2 have to sign, and fewer than there are")]
+    #[error(
+        "{threshold} of {members} nodes cannot hold an RSA key: the threshold must be at least 2 and less than the number of nodes"
+    )]
     Threshold {
         /// t.
         threshold: u8,
@@ -178,7 +180,7 @@ pub enum MembersError {
     },
     /// A share for each set of sites, and there are too many sets.
     #[error(
-        "{threshold} of {members} sites would need {shares} shares of an RSA key, and {SHARES_MAX} are the most: take fewer sites or another threshold"
+        "{threshold} of {members} nodes would need {shares} shares of an RSA key, but the limit is {SHARES_MAX}: use fewer nodes or another threshold"
     )]
     TooManyShares {
         /// t.
@@ -192,7 +194,7 @@ pub enum MembersError {
 
 /// Sites that cannot sign together.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("sites {signers} cannot sign together: {threshold} of the sites {members} do")]
+#[error("nodes {signers} cannot sign together: signing needs exactly {threshold} of the nodes {members}")]
 pub struct SignersError {
     /// Who was to sign.
     pub signers: SiteSet,

@@ -174,7 +174,7 @@ impl Repairs {
         let own = self.identity.node();
         let body = &message.part.body;
         if message.part.node != from || body.to != own || from == own {
-            let reason = format!("it says node {} to node {}", message.part.node, body.to);
+            let reason = format!("it is addressed from node {} to node {}", message.part.node, body.to);
             return Ok(CeremonyReply::Refused(Refusal::Malformed { what: "the repair message".to_owned(), reason }));
         }
         let ceremony = body.ceremony;
@@ -222,7 +222,7 @@ impl Repairs {
                     self.identity.sign(RepairAccusation { part: message.part.clone(), place, scalar: *scalar });
                 self.accusations.insert((ceremony, from), Accusation { attempt, message, proposed_at: None });
                 let (what, reason) =
-                    ("the repair message".to_owned(), "a scalar does not fit its commitments".to_owned());
+                    ("the repair message".to_owned(), "a scalar does not match its commitments".to_owned());
                 return Ok(CeremonyReply::Refused(Refusal::Malformed { what, reason }));
             }
         }

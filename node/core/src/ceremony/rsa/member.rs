@@ -75,7 +75,7 @@ impl From<StateStoreError> for Stop {
 
 impl From<RefreshError> for Stop {
     fn from(error: RefreshError) -> Self {
-        tracing::warn!(error = &error as &dyn std::error::Error, "this node aborts a refresh of RSA keys");
+        tracing::warn!(error = &error as &dyn std::error::Error, "this node is aborting a refresh of RSA keys");
         let accused = match error {
             RefreshError::WrongSeeds(dealer) | RefreshError::WrongImage(dealer) => NodeId::new(dealer),
             _ => None,
@@ -173,7 +173,9 @@ impl<K: OpenPacket> Member<K> {
             Stage::Keys { key, logged, dealing } => {
                 let is_in_log = step != RsaRefreshStep::Keys || !around.is_awaited();
                 if is_in_log && around.state.member_keys(around.own)? != logged {
-                    tracing::error!("the log has a one-time key in this node's name that this process did not make");
+                    tracing::error!(
+                        "the log contains a one-time key in this node's name that this process did not generate"
+                    );
                     return Err(Stop::Abort(RsaRefreshFault::ForeignKey));
                 }
                 if step == RsaRefreshStep::Keys {
@@ -256,7 +258,7 @@ impl<S: StateStore, O: OpenShare> StepContext<'_, S, O> {
             let Some(KeyShare::Rsa(shares)) =
                 self.shares.open_record(*id, *epoch).and_then(|stored| stored.open().ok())
             else {
-                tracing::warn!(credential = %id, "this node cannot deal an RSA key: its shares are damaged or gone");
+                tracing::warn!(credential = %id, "this node cannot deal an RSA key: its shares are damaged or missing");
                 return Err(OWN_FAULT);
             };
             keys.push((self.state.rsa_key(*id)?, shares));

@@ -34,12 +34,18 @@ pub(in crate::registry) fn open<S: StateStore>(
 ) -> Result<Applied, ApplyAbort> {
     let id = order.body.id;
     if keys.is_empty() || keys.len() > DEALING_KEYS_MAX {
-        return Err(
-            Refusal::TooLarge { what: "keys to deal (1 or more)".to_owned(), limit: DEALING_KEYS_MAX as u64 }.into()
-        );
+        return Err(Refusal::TooLarge {
+            what: "the number of keys to deal (at least 1)".to_owned(),
+            limit: DEALING_KEYS_MAX as u64,
+        }
+        .into());
     }
     if state.open_dealings(DEALINGS_OPEN_MAX)?.len() >= DEALINGS_OPEN_MAX {
-        return Err(Refusal::TooLarge { what: "open dealings".to_owned(), limit: DEALINGS_OPEN_MAX as u64 }.into());
+        return Err(Refusal::TooLarge {
+            what: "the number of open dealings".to_owned(),
+            limit: DEALINGS_OPEN_MAX as u64,
+        }
+        .into());
     }
     let current = context.cluster.roster_version;
     if let Some(written) = order.body.dealing_roster()
@@ -131,10 +137,12 @@ pub(in crate::registry) fn dealt<S: StateStore>(
     let order = KeyOrder::decode(dealt.dealing.as_slice()).map_err(|error| refused(error.to_string()))?;
     let rsa = order.key();
     if rsa.id().0 != *dealing_key.id.as_bytes() || rsa.bits() != u32::from(dealing_key.bits) {
-        return Err(refused("it is another key than the officers approved".to_owned()).into());
+        return Err(refused("it is not the key that the officers approved".to_owned()).into());
     }
     if order.members() != members(context)? || order.members().sites() != sites(&record.nodes())? {
-        return Err(refused("it was dealt to other sites than the cluster has; deal it again".to_owned()).into());
+        return Err(
+            refused("it was dealt to a different set of nodes than the cluster has; deal it again".to_owned()).into()
+        );
     }
     let checked = order.check(record.epoch.0).map_err(|error| refused(error.to_string()))?;
     dealing_key.state = Some(Blob(checked.encode()));
@@ -154,7 +162,7 @@ pub(in crate::registry) fn ready<S: StateStore>(
         || !credentials.is_sorted_by(|left, right| left < right)
     {
         return Err(Refusal::TooLarge {
-            what: "keys (1 or more, ascending)".to_owned(),
+            what: "the number of keys (at least 1, in ascending order)".to_owned(),
             limit: DEALING_KEYS_MAX as u64,
         }
         .into());
@@ -260,7 +268,7 @@ fn check_certificate(context: &Context<'_>, to_deal: &KeyToDeal) -> Result<(), A
     let id = modulus.and_then(|modulus| PublicKey::from_modulus(&modulus).ok()).map(|key| key.id().0);
     if id != Some(*to_deal.key.as_bytes()) {
         return Err(Refusal::CertificateRefused {
-            reason: "it is of another key than the one that it comes with".to_owned(),
+            reason: "it belongs to a different key than the one it accompanies".to_owned(),
         }
         .into());
     }

@@ -29,7 +29,11 @@ pub(in crate::registry) fn start<S: StateStore>(
 ) -> Result<Applied, ApplyAbort> {
     let id = credentials::new_ceremony(state, order.body.id)?;
     if state.open_imports(IMPORTS_OPEN_MAX)?.len() >= IMPORTS_OPEN_MAX {
-        return Err(Refusal::TooLarge { what: "open imports".to_owned(), limit: IMPORTS_OPEN_MAX as u64 }.into());
+        return Err(Refusal::TooLarge {
+            what: "the number of open imports".to_owned(),
+            limit: IMPORTS_OPEN_MAX as u64,
+        }
+        .into());
     }
     let unusable = || Refusal::ImportRefused { reason: "it has no public key".to_owned() };
     let package = check_import(import, context.cluster.threshold, &context.cluster.node_ids())?;

@@ -62,7 +62,7 @@ pub(in crate::registry) fn start<S: StateStore>(
     open(state, context, (ceremony, None), &others, |_, record| {
         let needs = match (record.needs_shares(), record.is_ed25519()) {
             (true, true) => return Ok(()),
-            (true, false) => "an Ed25519 key: RSA keys are refreshed once every site has been upgraded",
+            (true, false) => "an Ed25519 key: RSA keys can be refreshed only after every node has been upgraded",
             (false, _) => "a key that is in use",
         };
         Err(Refusal::CredentialState { state: record.state.to_string(), needs: needs.to_owned() })
@@ -73,7 +73,7 @@ pub(in crate::registry) fn start<S: StateStore>(
 pub(super) fn check_named(ids: &[CredentialId]) -> Result<(), Refusal> {
     if ids.is_empty() || ids.len() > CEREMONY_CREDENTIALS_MAX || !ids.is_sorted_by(|left, right| left < right) {
         return Err(Refusal::TooLarge {
-            what: "credentials (1 or more, ascending)".to_owned(),
+            what: "the number of credentials (at least 1, in ascending order)".to_owned(),
             limit: CEREMONY_CREDENTIALS_MAX as u64,
         });
     }
@@ -151,7 +151,7 @@ pub(in crate::registry) fn switch<S: StateStore>(
         let key = credential.key.as_mut().filter(|key| key.group_key == group_key);
         let key = key.ok_or_else(|| Refusal::Malformed {
             what: "a public key package".to_owned(),
-            reason: "it is of another key".to_owned(),
+            reason: "it belongs to another key".to_owned(),
         })?;
         key.public_key_package = package.clone();
         credential.previous =

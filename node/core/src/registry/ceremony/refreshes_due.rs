@@ -204,7 +204,7 @@ pub(in crate::registry) fn start<S: StateStore>(
     }
     if due_refreshes_open(state)? >= DUE_REFRESHES_OPEN_MAX {
         return Err(Refusal::TooLarge {
-            what: "open refreshes without an order".to_owned(),
+            what: "the number of open automatic refreshes".to_owned(),
             limit: DUE_REFRESHES_OPEN_MAX as u64,
         }
         .into());

@@ -35,15 +35,17 @@ pub(in crate::registry) fn start<S: StateStore>(
     let ascending = body.credentials.is_sorted_by(|left, right| left < right);
     if body.credentials.is_empty() || body.credentials.len() > CEREMONY_CREDENTIALS_MAX || !ascending {
         return Err(Refusal::TooLarge {
-            what: "credentials (1 or more, ascending)".to_owned(),
+            what: "the number of credentials (at least 1, in ascending order)".to_owned(),
             limit: CEREMONY_CREDENTIALS_MAX as u64,
         }
         .into());
     }
     if state.open_repairs()?.iter().filter(|(_, record)| record.receiver == receiver).count() >= REPAIRS_OPEN_MAX {
-        return Err(
-            Refusal::TooLarge { what: "open repairs of one node".to_owned(), limit: REPAIRS_OPEN_MAX as u64 }.into()
-        );
+        return Err(Refusal::TooLarge {
+            what: "the number of open repairs for one node".to_owned(),
+            limit: REPAIRS_OPEN_MAX as u64,
+        }
+        .into());
     }
     let stores = state.store_numbers()?;
     let holding = stores.holding(receiver).ok_or(Refusal::NodeUnknown { node: receiver })?;
@@ -56,7 +58,7 @@ pub(in crate::registry) fn start<S: StateStore>(
         if FeatureGate::NewSitesWait.is_in(context.version)
             && record.waits_for_refresh(receiver, &stores, context.cluster.threshold)
         {
-            let needs = "new shares: a site that has left has some of these".to_owned();
+            let needs = "a refresh first, because a removed node holds some of the current shares".to_owned();
             return Err(Refusal::CredentialState { state: record.state.to_string(), needs }.into());
         }
         if state.ceremony_of(*id)?.is_some() {
@@ -288,7 +290,7 @@ fn check_named(shares: &[(CredentialId, Epoch)]) -> Result<(), Refusal> {
     if shares.is_empty() || shares.len() > CEREMONY_CREDENTIALS_MAX || !shares.is_sorted_by(|left, right| left < right)
     {
         return Err(Refusal::TooLarge {
-            what: "shares (1 or more, ascending)".to_owned(),
+            what: "the number of shares (at least 1, in ascending order)".to_owned(),
             limit: CEREMONY_CREDENTIALS_MAX as u64,
         });
     }

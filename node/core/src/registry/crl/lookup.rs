@@ -186,7 +186,7 @@ pub(in crate::registry) fn keep<S: StateStore>(
     if is_new {
         if tally.lists >= CRLS_MAX {
             return Err(Refusal::TooLarge {
-                what: "CRLs, one for each distribution point,".to_owned(),
+                what: "the number of CRLs (one for each distribution point)".to_owned(),
                 limit: CRLS_MAX.into(),
             }
             .into());
@@ -194,7 +194,7 @@ pub(in crate::registry) fn keep<S: StateStore>(
         for point in list.scope.places() {
             let prefix = key(table::CRL_POINT, &[issuer.as_ref(), point.as_ref()]);
             if state.scan(&prefix, &prefix_end(&prefix), CRLS_AT_POINT_MAX)?.len() >= CRLS_AT_POINT_MAX {
-                let what = format!("CRLs of {} for one distribution point", list.issuer);
+                let what = format!("the number of CRLs of {} for one distribution point", list.issuer);
                 return Err(Refusal::TooLarge { what, limit: CRLS_AT_POINT_MAX as u64 }.into());
             }
             state.put(point_key(issuer, point, series), Vec::new());

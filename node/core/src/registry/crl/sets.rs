@@ -39,16 +39,16 @@ pub(in crate::registry) fn announce<S: StateStore>(
 ) -> Result<Applied, ApplyAbort> {
     let AnnouncedSet { lists, size, pieces, issuers } = *announced;
     let bounds = [
-        ("CRLs in one order", u64::from(lists), u64::from(CRLS_MAX)),
-        ("bytes of CRLs in one order", size, CRL_SET_BYTES_MAX),
-        ("pieces of CRLs in one order", pieces.len() as u64, CRL_SET_PIECES_MAX as u64),
-        ("certificates of CAs in one order", issuers.len() as u64, CRL_SET_ISSUERS_MAX as u64),
+        ("the number of CRLs in one order", u64::from(lists), u64::from(CRLS_MAX)),
+        ("the total size in bytes of the CRLs in one order", size, CRL_SET_BYTES_MAX),
+        ("the number of CRL pieces in one order", pieces.len() as u64, CRL_SET_PIECES_MAX as u64),
+        ("the number of CA certificates in one order", issuers.len() as u64, CRL_SET_ISSUERS_MAX as u64),
     ];
     if let Some((what, _, limit)) = bounds.into_iter().find(|(_, found, limit)| found > limit) {
         return Err(Refusal::TooLarge { what: what.to_owned(), limit }.into());
     }
     if lists == 0 || pieces.is_empty() {
-        return Err(refused("its order names none").into());
+        return Err(refused("its order announces no CRL or no piece").into());
     }
     // Its pieces are brought in under the order's id.
     if on_its_way(state, order)?.is_some() {
@@ -91,7 +91,8 @@ fn make_room<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>) -
     if left < CRL_SETS_MAX {
         Ok(())
     } else {
-        Err(Refusal::TooLarge { what: "sets of CRLs on their way".to_owned(), limit: CRL_SETS_MAX as u64 }.into())
+        Err(Refusal::TooLarge { what: "the number of CRL sets being uploaded".to_owned(), limit: CRL_SETS_MAX as u64 }
+            .into())
     }
 }
 
@@ -123,14 +124,14 @@ pub(in crate::registry) fn piece<S: StateStore>(
     let mut taken = CrlsTaken { next, active: 0, unchanged: 0, refused: Vec::new() };
 
     let begins = if upload.missing == 0 {
-        CrlSet::object_len(bytes).ok_or_else(|| wrong("a piece of the set is no CRL"))? as u64
+        CrlSet::object_len(bytes).ok_or_else(|| wrong("a piece of the set does not contain a valid CRL"))? as u64
     } else {
         upload.missing
     };
     let size = bytes.len() as u64;
     let is_large = upload.missing > 0 || begins > size;
     if size > CRL_SET_PIECE_BYTES as u64 || begins > CRL_BYTES_MAX || (upload.missing > 0 && size > begins) {
-        return Err(wrong("a piece of the set, or a CRL in it, is larger than it may be"));
+        return Err(wrong("a piece of the set, or a CRL in it, exceeds the size limit"));
     }
     if is_large {
         upload.missing = begins - size;
@@ -141,12 +142,12 @@ pub(in crate::registry) fn piece<S: StateStore>(
         let lists = if is_large {
             vec![gathered.as_slice()]
         } else {
-            CrlSet::objects(bytes).ok_or_else(|| wrong("a CRL of the set is cut off"))?
+            CrlSet::objects(bytes).ok_or_else(|| wrong("a CRL of the set is truncated"))?
         };
         upload.lists = u32::try_from(lists.len())
             .ok()
             .and_then(|found| upload.lists.checked_sub(found))
-            .ok_or_else(|| wrong("it has more CRLs than its order says"))?;
+            .ok_or_else(|| wrong("the set has more CRLs than its order announces"))?;
         if is_large {
             drop_chunks(state, order.as_ref())?;
         }
@@ -155,7 +156,7 @@ pub(in crate::registry) fn piece<S: StateStore>(
     if !is_last {
         state.put(set_key(order), encode(&upload));
     } else if upload.missing > 0 || upload.lists > 0 {
-        return Err(wrong("it ends before all of its CRLs are there"));
+        return Err(wrong("the set has fewer CRLs than its order announces"));
     } else {
         leave(state, order)?;
     }

@@ -86,7 +86,11 @@ fn make_room<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>) -
     }
     match running.into_iter().min() {
         Some((heard, upload_key)) if heard.plus(CRL_UPLOAD_IDLE_MILLIS) < context.now => give_up(state, upload_key),
-        _ => Err(Refusal::TooLarge { what: "CRLs on their way".to_owned(), limit: CRL_UPLOADS_MAX as u64 }.into()),
+        _ => Err(Refusal::TooLarge {
+            what: "the number of CRLs being uploaded".to_owned(),
+            limit: CRL_UPLOADS_MAX as u64,
+        }
+        .into()),
     }
 }
 

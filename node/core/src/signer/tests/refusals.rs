@@ -353,7 +353,7 @@ fn the_signers_are_t_different_holders_with_this_node_among_them() {
 #[test]
 fn commitments_are_two_points() {
     let length = "have the wrong length";
-    let points = "are not two points";
+    let points = "are not two valid points";
     let spoiled = [
         (Vec::new(), length),
         (vec![0; 68], length),
@@ -366,7 +366,7 @@ fn commitments_are_two_points() {
         // The node's own are held against its pool when it signs.
         assert_eq!(verdict(|_, item| item.signers[0].commitments = Blob(bytes.clone())), Ok(()));
         for (place, signer) in [(1, 3), (2, 4)] {
-            let reason = format!("those of node {signer} {what}");
+            let reason = format!("the commitments of node {signer} {what}");
             assert_refused(
                 verdict(|_, item| item.signers[place].commitments = Blob(bytes.clone())),
                 Refusal::CommitmentsInvalid { reason },

@@ -130,7 +130,7 @@ impl RsaRefreshRecord {
         let dealers = site_set(&self.dealers);
         let members = Members::new(dealers.len() as u8, site_set(&self.members)).ok();
         let attempt = members.and_then(|members| Attempt::new(self.epoch.0, members, dealers).ok());
-        attempt.ok_or_else(|| damaged("its members or dealers are impossible"))
+        attempt.ok_or_else(|| damaged("its members or dealers are invalid"))
     }
 }
 

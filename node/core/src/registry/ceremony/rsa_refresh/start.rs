@@ -32,7 +32,10 @@ impl RsaRefreshBatch {
     /// When the store fails.
     pub fn new<S: StateStore>(state: &S, now: UnixMillis) -> Result<Result<Self, Refusal>, StateStoreError> {
         if state.rsa_refresh()?.is_some() {
-            return Ok(Err(Refusal::TooLarge { what: "open refreshes of RSA keys".to_owned(), limit: 1 }));
+            return Ok(Err(Refusal::TooLarge {
+                what: "the number of open refreshes of RSA keys".to_owned(),
+                limit: 1,
+            }));
         }
         if let Some(failures) = state.rsa_refresh_failures()?.filter(|failures| now < failures.paused_until) {
             return Ok(Err(Refusal::CeremonyNotOverdue { deadline: failures.paused_until }));

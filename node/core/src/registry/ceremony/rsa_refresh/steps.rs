@@ -47,7 +47,7 @@ pub(in crate::registry) fn apply<S: StateStore>(
         (Message::Confirm { outcome }, Step::Confirm { outcome: expected }) => {
             heard(&mut record, node)?;
             if *outcome != expected {
-                return Err(malformed("the outcome", "the pieces in the log give another").into());
+                return Err(malformed("the outcome", "it does not match the pieces in the log").into());
             }
             if record.awaited.is_empty() {
                 switch(state, context, &mut record)?;
@@ -89,9 +89,11 @@ fn keys<S: StateStore>(
         logged.seed_hashes.is_empty()
     };
     if !has_right_length {
-        return Err(
-            malformed("the hashes of the seeds", "a dealer has one for each share, and others have none").into()
-        );
+        return Err(malformed(
+            "the hashes of the seeds",
+            "a dealer must send one for each share, and other nodes must send none",
+        )
+        .into());
     }
     state.put(Item::Keys(node).key(), encode(logged));
     if record.awaited.is_empty() {
