@@ -20,25 +20,25 @@ use crate::config::{LogFormat, LogSection, NodeConfig};
 use crate::keys::NodeKeys;
 use crate::{backup_command, consent_command, offline_store};
 
-/// A site's node of a Warifu cluster: holds key shares, checks every request itself, and gives signature shares.
+/// Run one node of a Warifu cluster. The node holds key shares, verifies every request and issues signature shares.
 #[derive(Parser, Debug)]
 #[command(name = "warifu-node", version, args_conflicts_with_subcommands = true, arg_required_else_help = true)]
 #[command(
     after_help = "Examples:\n  warifu-node init --dir keys --id 3 --address site-3.example:7400 > node-3.toml\n  \
-                        warifu-node --config node.toml --found    # first start of a new site only\n  \
+                        warifu-node --config node.toml --found    # first start of a new node only\n  \
                         warifu-node --config node.toml\n  warifu-node admin --socket data/admin.sock status\n  \
                         warifu-node admin --socket data/admin.sock consent --order order.json\n  \
                         warifu-node init --replace data --genesis genesis.toml --dir keys-2 --id 3 --address site-3.example:7400 > replacement-3.toml"
 )]
 struct Arguments {
-    /// Configuration file.
+    /// The node's configuration file.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Found empty stores. Only at the first start of a new site: a site that lost its disk must be repaired by order
-    /// instead.
+    /// Create empty stores. Use this only at the first start of a new node; a node that lost its disk must be repaired
+    /// by order instead.
     #[arg(long, requires = "config")]
     found: bool,
-    /// Stop when standard input ends; for a parent process that must leave nothing behind.
+    /// Exit when standard input is closed, so that the node does not outlive its parent process.
     #[arg(long, hide = true)]
     exit_with_stdin: bool,
     #[command(subcommand)]
@@ -47,44 +47,48 @@ struct Arguments {
 
 #[derive(Subcommand, Debug)]
 enum NodeCommand {
-    /// Make the node's keys and print its entry for the genesis (TOML).
+    /// Generate the node's keys and print its entry for the genesis (TOML).
     Init {
-        /// Directory for the keys; must not hold any yet.
+        /// Directory for the keys. It must not contain keys yet.
         #[arg(long)]
         dir: PathBuf,
-        /// Identifier, 1 to 15.
+        /// Node id, 1 to 15.
         #[arg(long)]
         id: u8,
-        /// Advertised `host:port` of its QUIC endpoint.
+        /// Advertised `host:port` of the node's QUIC endpoint.
         #[arg(long)]
         address: String,
-        /// For a site that lost its disk: also found the new store in this directory, and print what the order that
-        /// admits it needs.
+        /// Replace a node that lost its disk: also create a new store in this directory, and print the entry that
+        /// officers need for the order that admits it.
         #[arg(long, value_name = "DATA", requires = "genesis")]
         replace: Option<PathBuf>,
-        /// With --replace: the cluster's signed genesis.toml.
+        /// The cluster's signed genesis.toml. Required with --replace.
         #[arg(long, value_name = "FILE", requires = "replace")]
         genesis: Option<PathBuf>,
     },
-    /// Put a backup's sealed shares onto this node's empty, replaced store, while the node is stopped; prints JSON. The
-    /// store must still be admitted by order before it signs; then its shares count again.
+    /// Restore the sealed shares of a backup into an empty replacement store.
+    ///
+    /// The node must be stopped. The result is printed as JSON. The node signs with the restored shares only after
+    /// officers have admitted the store by order.
     Restore {
-        /// The node's configuration.
+        /// The node's configuration file.
         #[arg(long)]
         config: PathBuf,
-        /// The backup.
+        /// The backup file.
         #[arg(long)]
         from: PathBuf,
     },
-    /// Read all of a stopped node's stores and name what is damaged; changes nothing. Exit code 1 if anything is.
+    /// Check the stores of a stopped node for damage.
+    ///
+    /// This command changes nothing. It exits with code 1 if it finds damage.
     CheckStore {
-        /// The node's configuration.
+        /// The node's configuration file.
         #[arg(long)]
         config: PathBuf,
     },
-    /// Ask a running node over its admin socket; prints JSON.
+    /// Send a request to a running node through its admin socket and print the response as JSON.
     Admin {
-        /// The socket.
+        /// Path of the node's admin socket.
         #[arg(long)]
         socket: PathBuf,
         #[command(subcommand)]
@@ -94,49 +98,53 @@ enum NodeCommand {
 
 #[derive(Subcommand, Debug)]
 enum AdminCommand {
-    /// How the node is.
+    /// Show the node's status.
     Status,
-    /// What is under way beside signing: missing shares, refreshes that are due, and how far a change of the members
-    /// has come.
+    /// Show background work: missing shares, due refreshes and the progress of a membership change.
     Work,
-    /// Size and root of the audit log.
+    /// Show the size and root hash of the audit log.
     Checkpoint,
-    /// Entries of the audit log.
+    /// Print entries of the audit log.
     Audit {
-        /// First position.
+        /// Position of the first entry to print.
         #[arg(long, default_value_t = 0)]
         from: u64,
+        /// Maximum number of entries to print.
         #[arg(long, default_value_t = 100)]
         limit: u32,
     },
-    /// Make a snapshot now.
+    /// Take a Raft snapshot now.
     Snapshot,
     /// Drop all unused nonces.
     DropNonces,
-    /// How the key-encryption key (KEK) is.
+    /// Show the status of the key-encryption key (KEK).
     Kek,
-    /// Make a new KEK generation, seal all shares again while the node goes on signing, and destroy the old
-    /// generations. Backups sealed under them can never be restored again.
+    /// Rotate the KEK. Existing backups can never be restored afterwards.
+    ///
+    /// The node creates a new KEK generation, reseals all shares while it keeps signing, and destroys the old
+    /// generations.
     RotateKek,
-    /// Write the sealed shares and their wrapped record keys into a new file, wherever you may write. It dies with the
-    /// KEK generations that it names.
+    /// Back up the sealed shares and their wrapped record keys to a new file.
+    ///
+    /// This command writes the file with your permissions, not the node's. The backup can be restored only while the
+    /// KEK generations that it was sealed under exist.
     Backup {
-        /// The file; must not exist.
+        /// The backup file to create. It must not exist.
         #[arg(long)]
         out: PathBuf,
     },
-    /// Show an order in words and consent to it for this site; the consent is added to the file.
+    /// Show an order and add this site's consent to the order file.
     Consent {
-        /// The order, as `warifu` wrote it.
+        /// The order file that `warifu` wrote.
         #[arg(long, value_name = "FILE")]
         order: PathBuf,
-        /// Consent without asking.
+        /// Consent without asking for confirmation.
         #[arg(long)]
         yes: bool,
     },
 }
 
-/// The command line of `warifu-node`, for what describes it: completions of a shell.
+/// Returns the command-line definition of `warifu-node`, for generating shell completions.
 #[must_use]
 pub fn command() -> clap::Command {
     Arguments::command()
@@ -144,12 +152,12 @@ pub fn command() -> clap::Command {
 
 /// Runs `warifu-node` with these arguments, the program's name first.
 ///
-/// Exit codes: 0 stopped in order, 1 cannot start or go on, 2 wrong usage.
+/// Exit codes: 0 after a clean shutdown, 1 if the node cannot start or continue, 2 for a usage error.
 pub fn run_main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     let arguments = match Arguments::try_parse_from(arguments) {
         Ok(arguments) => arguments,
         Err(error) => {
-            // A closed terminal cannot be told.
+            // If the terminal is closed, the error cannot be reported.
             let _ = if error.use_stderr() {
                 // It quotes the argument, which may be a file's name.
                 write!(std::io::stderr(), "{}", printable::lines(&error.to_string()))
@@ -230,7 +238,7 @@ fn print(value: &impl serde::Serialize) -> anyhow::Result<()> {
     put(&printable::json(&serde_json::to_string_pretty(value)?))
 }
 
-/// Writes to standard output. A reader that has read enough is no error.
+/// Writes to standard output. A closed pipe is not an error.
 fn put(text: &str) -> anyhow::Result<()> {
     match writeln!(std::io::stdout(), "{text}") {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(error).context("standard output"),
@@ -238,7 +246,7 @@ fn put(text: &str) -> anyhow::Result<()> {
     }
 }
 
-/// How often a rotation's progress is asked for.
+/// The interval for polling the progress of a rotation.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
 
 async fn rotate_kek(socket: &Path) -> anyhow::Result<()> {
@@ -271,7 +279,7 @@ async fn serve(path: PathBuf, config: NodeConfig, found: bool, exit_with_stdin: 
     let (stop, stopped) = watch::channel(false);
     let mut terminate = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::terminate()).context("SIGTERM")?;
     let mut interrupt = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::interrupt()).context("SIGINT")?;
-    // Who rotates logs sends it to every daemon. This one writes to standard error, and its identity is the roster's.
+    // Log rotation sends SIGHUP to every daemon. A node logs to standard error and its identity is fixed by the roster.
     let mut hangup = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::hangup()).context("SIGHUP")?;
     let running = config.clone();
     tokio::spawn(async move {
@@ -289,7 +297,7 @@ async fn serve(path: PathBuf, config: NodeConfig, found: bool, exit_with_stdin: 
     let (ended, stdin_ended) = tokio::sync::oneshot::channel();
     if exit_with_stdin {
         std::thread::spawn(move || {
-            // Whatever comes or goes wrong, the end is the end.
+            // A read error counts as the end of input.
             let _ = std::io::stdin().read_to_end(&mut Vec::new());
             let _ = ended.send(());
         });
@@ -310,7 +318,7 @@ fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
 }
 
 fn start_logging(log: &LogSection) -> anyhow::Result<()> {
-    // Of each try to be elected consensus has several lines, up to `warn`, and a site that is alone tries every second.
+    // openraft logs several lines, up to `warn`, for each election attempt, and an isolated node tries every second.
     let filter = EnvFilter::try_new(format!("openraft=error,{}", log.filter))
         .with_context(|| format!("log.filter `{}`", log.filter))?;
     let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
@@ -321,7 +329,7 @@ fn start_logging(log: &LogSection) -> anyhow::Result<()> {
     started.map_err(|error| anyhow::anyhow!("logging: {error}"))
 }
 
-/// No core dumps, no debugger, and memory that is not swapped where the limit allows it.
+/// Disables core dumps and debuggers, and locks memory if the limit allows it.
 fn harden() {
     if let Err(error) = secmem_proc::harden_process() {
         tracing::warn!(%error, "the process could not be hardened: a core dump could hold secrets");
