@@ -198,10 +198,10 @@ pub trait NodeStatement: Serialize {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct NodeSigned<T> {
-    /// Who says it.
+    /// The node that signed the statement.
     pub node: NodeId,
     pub body: T,
-    /// Ed25519 by the node's identity key over tag, cluster, node and body.
+    /// Ed25519 signature by the node's identity key over tag, cluster, node and body.
     pub signature: Blob,
 }
 

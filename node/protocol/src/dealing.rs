@@ -51,20 +51,20 @@ impl OrderBody {
     }
 }
 
-/// A key that is to be dealt, without anything secret.
+/// The public description of a key that is to be dealt.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct KeyToDeal {
-    /// The credential that gets it.
+    /// The credential that receives the key.
     pub enrolment: Enrolment,
-    /// Identifier of the public key, as the threshold suite makes it of the modulus.
+    /// Identifier of the public key, which the threshold suite derives from the modulus.
     pub key: Sha256,
-    /// Length of the modulus in bits, for whoever reads the order: every site compares it with the key.
+    /// Length of the modulus in bits, shown to the order's readers. Every node compares it with the key.
     pub bits: u16,
-    /// How the key came to be.
+    /// The origin of the key.
     pub made: KeyMaking,
-    /// DER of the certificate that the key has already: it is installed with the key.
+    /// DER of the key's existing certificate, which is installed with the key.
     #[serde(default)]
     pub certificate: Option<Blob>,
     /// DER of CA certificates between it and an anchor.
@@ -72,24 +72,24 @@ pub struct KeyToDeal {
     pub intermediates: Vec<Blob>,
 }
 
-/// How a dealt key came to be.
+/// The origin of a dealt key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum KeyMaking {
-    /// It was there before, whole, and others may have it still.
+    /// The complete private key existed before, and others may still have it.
     Imported,
-    /// The officers' tool drew it, dealt it and forgot it.
+    /// The officers' tool generated the key, dealt it and zeroized it.
     Dealt,
 }
 
-/// A site's key for the packets of one dealing.
+/// A node's one-time key for the packets of one dealing.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct OneTimeKey {
     /// [`crate::OrderBody::digest`] of the order.
     pub order: Sha256,
-    /// The public half: X25519, then ML-KEM-768.
+    /// The public key: X25519, then ML-KEM-768.
     pub public: Blob,
 }
 
@@ -138,7 +138,7 @@ impl NodeStatement for DealingOverdue {
     const TAG: &'static str = TAG_DEALING_OVERDUE;
 }
 
-/// One site's seeds of one dealt key, sealed for its one-time key: see [`crate::packet`].
+/// One node's seeds of one dealt key, sealed to its one-time key: see [`crate::packet`].
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -158,31 +158,31 @@ impl KeyPacket {
     }
 }
 
-/// Where a dealing stands, for the tool that deals.
+/// The progress of a dealing, for the dealer.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct DealingView {
     pub order: OrderId,
-    /// The sites' one-time keys that are in the log.
+    /// The nodes' one-time keys that are in the log.
     pub one_time_keys: Vec<NodeSigned<OneTimeKey>>,
-    /// The sites that take part: all of the roster when the dealing began.
+    /// The participating nodes: the whole roster at the start of the dealing.
     pub nodes: Vec<NodeId>,
-    /// The generation of the shares.
+    /// The epoch of the shares.
     pub epoch: Epoch,
     pub keys: Vec<DealingKeyView>,
-    /// Whether it is over, well or not.
+    /// True if the dealing has ended, successfully or not.
     pub ended: bool,
 }
 
-/// Where one key of a dealing stands.
+/// The progress of one key of a dealing.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct DealingKeyView {
     pub credential: CredentialId,
-    /// The public part as it was logged; gone once the key is in use or given up.
+    /// The public part as it was logged. It is absent once the key is in use or abandoned.
     pub state: Option<Blob>,
-    /// Sites that are ready.
+    /// Nodes that are ready.
     pub ready: Vec<NodeId>,
-    /// Whether the key is in use.
+    /// True if the key is in use.
     pub in_use: bool,
 }

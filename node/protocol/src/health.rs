@@ -36,7 +36,7 @@ pub struct RefreshProgress {
     pub due: u64,
     /// The RSA keys among them.
     pub rsa_due: u64,
-    /// The nodes that hold up the refresh of RSA keys. They are hints: a lying node can accuse an honest one.
+    /// The nodes that block the refresh of RSA keys. They are only hints: a Byzantine node can accuse an honest one.
     pub waits_for: Vec<NodeId>,
 }
 

@@ -22,16 +22,16 @@ pub struct CredentialEvent {
     pub officers: Vec<Name>,
 }
 
-/// What changed.
+/// A change in a credential's history.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum CredentialChange {
-    /// It was enrolled.
+    /// The credential was enrolled.
     Enrolled,
-    /// It got its key.
+    /// The credential's key was generated.
     KeyMade {
-        /// The ceremony that made it.
+        /// The ceremony that generated the key.
         ceremony: CeremonyId,
         /// Nodes that confirmed and hold a share.
         holders: Vec<NodeId>,
@@ -40,34 +40,34 @@ pub enum CredentialChange {
     Certified { certificate: CertificateHash },
     /// A card was bound.
     Bound {
-        /// Its certificate.
+        /// Hash of the card's certificate.
         card: CertificateHash,
-        /// How it is recognised.
+        /// The kind of card.
         kind: AuthenticatorKind,
     },
     /// A card's binding ended.
     Unbound {
-        /// Its certificate.
+        /// Hash of the card's certificate.
         card: CertificateHash,
     },
-    /// It came into another state by other means than the above.
+    /// The credential's state changed for a reason that no other change describes.
     State {
         /// The new state.
         state: CredentialState,
     },
-    /// Its shares are of a new epoch.
+    /// The shares were refreshed to a new epoch.
     Refreshed {
         /// The new epoch.
         epoch: Epoch,
-        /// Nodes that hold a share of it.
+        /// Nodes that hold a share of the new epoch.
         holders: Vec<NodeId>,
     },
-    /// Nodes came to hold a share, or hold one no more.
+    /// The set of nodes that hold a share changed.
     Holders {
-        /// Nodes that hold one now.
+        /// Nodes that hold a share now.
         holders: Vec<NodeId>,
     },
-    /// It got a key that existed whole before.
+    /// An existing complete private key was imported.
     KeyImported {
         /// The order that imported it; the ceremony has the same identifier.
         order: OrderId,
@@ -76,38 +76,38 @@ pub enum CredentialChange {
         /// Nodes that confirmed and hold a share.
         holders: Vec<NodeId>,
     },
-    /// Its holder got another name. Told since version 2.
+    /// The holder was renamed. Recorded since version 2.
     Renamed {
-        /// The subject before.
+        /// The previous subject.
         from: SubjectFields,
-        /// The subject since then.
+        /// The new subject.
         to: SubjectFields,
     },
-    /// Officers wrote something down about it. Told since version 2.
+    /// Officers added a note. Recorded since version 2.
     Annotated {
-        /// What they wrote.
+        /// The text of the note.
         note: Note,
     },
-    /// It got a key that the officers' tool made and cut into shares. Told since version 2.
+    /// The officers' tool generated the key and split it into shares. Recorded since version 2.
     KeyDealt {
-        /// The order behind it.
+        /// The order that dealt the key.
         order: OrderId,
         /// The officers who approved that order.
         officers: Vec<Name>,
         /// Nodes that have their shares.
         holders: Vec<NodeId>,
     },
-    /// A card was bound whose binding takes effect by itself. Told since version 2.
+    /// A card was bound with notice; the binding takes effect automatically. Recorded since version 2.
     CardPending {
-        /// Its certificate.
+        /// Hash of the card's certificate.
         card: CertificateHash,
-        /// When, unless it is ended before.
+        /// The time at which the binding takes effect, unless it is cancelled.
         effective_at: UnixMillis,
     },
-    /// A card opens no session until it is resumed. Told since version 2.
+    /// A card was suspended and opens no session until it is resumed. Recorded since version 2.
     CardSuspended { card: CertificateHash },
-    /// A suspended card opens sessions again. Told since version 2.
+    /// A suspended card was resumed. Recorded since version 2.
     CardResumed { card: CertificateHash },
-    /// Its certificate came onto its CA's revocation list. Told since version 2.
+    /// The certificate appeared on its CA's CRL. Recorded since version 2.
     CertificateListed { certificate: CertificateHash },
 }

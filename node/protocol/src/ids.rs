@@ -198,7 +198,7 @@ byte_id! {
     Challenge, 32
 }
 
-/// An identifier of a site's node: 1 to 15, and the FROST identifier of the shares that it holds.
+/// A node id: 1 to 15. It is also the FROST identifier of the node's shares.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema), schema(minimum = 1, maximum = 15))]
 #[serde(transparent)]
@@ -315,7 +315,7 @@ impl fmt::Display for Epoch {
 #[serde(transparent)]
 pub struct Threshold(pub u8);
 
-/// How often an object of the registry has been changed; an order names the version that it was written for.
+/// The number of changes to a registry object. An order names the version that it was written for.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(transparent)]

@@ -12,14 +12,14 @@ use crate::canonical::{
 };
 use crate::{Blob, CeremonyId, ClusterId, EncodedPoint, Enrolment, Name, NodeId, NodeStatement, OrderId, Sha256};
 
-/// A key to import, without anything secret.
+/// The public description of a key that is to be imported.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct KeyImport {
-    /// The credential that gets it.
+    /// The credential that receives the key.
     pub enrolment: Enrolment,
-    /// Commitments to the t coefficients of the polynomial that the shares lie on, the constant first: that one is the
+    /// Commitments to the t coefficients of the sharing polynomial. The first is that of the constant term, and is the
     /// public key.
     pub commitment: Vec<EncodedPoint>,
     /// SHA-256 of each node's sealed packet: all nodes of the roster, ascending.
@@ -53,7 +53,7 @@ impl KeyImport {
     }
 }
 
-/// One node's share of a key that is imported, sealed for that node: see [`crate::packet`].
+/// One node's share of an imported key, sealed for that node: see [`crate::packet`].
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -65,25 +65,26 @@ pub struct ImportPacket {
     pub sealed: Blob,
 }
 
-/// Where a credential's key comes from. It never changes.
+/// The origin of a credential's key. It never changes.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Origin {
-    /// Generated across the sites: it was never whole.
+    /// The nodes generated the key jointly; the complete private key never existed.
     Generated,
-    /// It existed whole before.
+    /// The complete private key existed before the import.
     Imported {
         /// The order that imported it.
         order: OrderId,
-        /// The officers who approved that.
+        /// The officers who approved that order.
         officers: Vec<Name>,
     },
-    /// The officers' tool made it, cut it into shares and forgot it: it was whole for a moment.
+    /// The officers' tool generated the key, split it into shares and zeroized it; the complete private key existed
+    /// briefly.
     Dealt {
-        /// The order behind it.
+        /// The order that dealt the key.
         order: OrderId,
-        /// The officers who approved that.
+        /// The officers who approved that order.
         officers: Vec<Name>,
     },
 }

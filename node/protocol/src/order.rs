@@ -14,7 +14,7 @@ use crate::{
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Enrolment {
-    /// Identifier of the new credential, drawn by the officer's tool.
+    /// Identifier of the new credential, chosen at random by the officer's tool.
     pub credential: CredentialId,
     /// The CA's identifier of the holder; a holder has at most one credential that is not destroyed.
     pub holder: Name,
@@ -22,7 +22,7 @@ pub struct Enrolment {
     pub subject: SubjectFields,
 }
 
-/// What an order does.
+/// The action of an order.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
@@ -49,7 +49,7 @@ pub enum OrderCommand {
         intermediates: Vec<Blob>,
         /// The card's signature over [`Binding::message`].
         card_signature: Blob,
-        /// For a further card: a bound card's certificate and its signature over the same message.
+        /// For an additional card: a bound card's certificate and its signature over the same message.
         bound_card: Option<BoundCardApproval>,
     },
     /// Ends a binding; the sessions opened with the card end with it.
@@ -66,9 +66,9 @@ pub enum OrderCommand {
     /// Enrols a terminal with its own key.
     EnrolTerminal {
         terminal: TerminalId,
-        /// Where it stands.
+        /// The facility of the terminal.
         facility: Name,
-        /// Its key: Ed25519 or ECDSA P-256.
+        /// The terminal's key: Ed25519 or ECDSA P-256.
         key: PublicKey,
     },
     /// Ends a terminal's enrolment.
@@ -77,7 +77,7 @@ pub enum OrderCommand {
     Suspend { credential: CredentialId },
     /// Resumes a suspended credential.
     Resume { credential: CredentialId },
-    /// Revokes a credential for good; its sessions end.
+    /// Revokes a credential permanently; its sessions end.
     Revoke { credential: CredentialId },
     /// Closes a session.
     CloseSession { session: SessionId },
@@ -89,33 +89,33 @@ pub enum OrderCommand {
         number: u64,
         /// Its size in bytes.
         size: u64,
-        /// SHA-256 of each piece of [`crate::limits::CRL_CHUNK_BYTES`], in order: nobody else can put another piece in
-        /// its place.
+        /// SHA-256 of each piece of [`crate::limits::CRL_CHUNK_BYTES`], in order, so that nobody can substitute a
+        /// piece.
         pieces: Vec<Sha256>,
         /// DER of the CA's certificate when it is not pinned itself but was issued by a pinned CA.
         issuer: Option<Blob>,
     },
-    /// Puts another policy in the place of the whole present one.
+    /// Replaces the whole policy.
     UpdatePolicy {
         /// The new policy.
         policy: Policy,
     },
-    /// Puts other pinned CAs in the place of all present ones.
+    /// Replaces all pinned CAs.
     UpdateAnchors {
         /// The new anchors.
         anchors: Vec<AnchorEntry>,
     },
-    /// Puts another roster in the place of the whole present one. One node may come or go at a time; t and f stay.
+    /// Replaces the whole roster. Only one node may be added or removed at a time; t and f do not change.
     UpdateRoster { nodes: Vec<NodeEntry>, coordinators: Vec<CoordinatorEntry>, officers: Vec<OfficerEntry> },
-    /// Admits a site on an empty store in the place of a lost one. Its old store and old keys are refused from then on.
+    /// Admits a node with an empty store that replaces a lost one. Its old store and old keys are refused from then on.
     ReplaceStore {
-        /// The site's entry with new keys, under the identifier that it has.
+        /// The node's entry with its existing id and new keys.
         node: NodeEntry,
-        /// The new store, as `warifu-node init --replace` drew it.
+        /// The id of the new store, from `warifu-node init --replace`.
         store: StoreId,
     },
-    /// Binds a further card without the word of a bound one, for a holder who has lost it. It is listed as pending from
-    /// now on and takes effect by itself when the policy's delay is over, unless it is ended before.
+    /// Binds an additional card without the approval of a bound card, for a holder who has lost that card. The binding
+    /// is pending at first, and takes effect automatically after the policy's delay unless it is cancelled.
     BindWithNotice {
         /// The binding that the card signed.
         binding: Binding,
@@ -126,66 +126,65 @@ pub enum OrderCommand {
         /// The card's signature over [`Binding::message`].
         card_signature: Blob,
     },
-    /// Suspends one card's binding: the sessions opened with the card end and it opens no more. A pending binding is
-    /// ended for good.
+    /// Suspends one card's binding: its sessions end and it cannot open new ones. A pending binding is cancelled
+    /// permanently.
     SuspendBinding {
         credential: CredentialId,
         /// The card's certificate.
         card: CertificateHash,
     },
-    /// Ends the suspension of a card's binding: the card was found.
+    /// Resumes a suspended binding, for example after the card was found.
     ResumeBinding {
         credential: CredentialId,
         /// The card's certificate.
         card: CertificateHash,
     },
-    /// Gives the holders of credentials new shares of the same keys; the old ones are then worth nothing.
+    /// Gives the nodes new shares of the same keys. The old shares become useless.
     Refresh {
         /// 1 to [`crate::limits::CEREMONY_CREDENTIALS_MAX`] credentials, ascending, all held by the same nodes.
         credentials: Vec<CredentialId>,
     },
-    /// Destroys a credential's key at every site; the holder is free for a new one.
+    /// Destroys a credential's key on every node. The holder can then be enrolled again.
     Destroy { credential: CredentialId },
-    /// Makes every key due for a refresh that was last given shares before this order is applied. The nodes refresh
-    /// them in the background.
+    /// Marks every key whose current shares predate this order as due for a refresh. The nodes refresh them in the
+    /// background.
     RefreshAll {
-        /// Only keys of which this node was given shares.
+        /// Limits the refresh to keys of which this node received shares.
         held_by: Option<NodeId>,
     },
-    /// Creates a credential with a key that exists already. The shares go to the nodes in sealed packets of which only
-    /// the hashes are here.
+    /// Creates a credential with an existing key. The nodes receive their shares in sealed packets; the order contains
+    /// only the hashes of the packets.
     Import {
-        /// What is imported.
+        /// The key to import.
         import: KeyImport,
     },
-    /// Gives a credential's holder another name, for the next CSR and certificate. The certificate that is there stays
-    /// good.
+    /// Changes the holder's name for the next CSR and certificate. The installed certificate stays valid.
     Rename {
         credential: CredentialId,
         /// The whole new subject.
         subject: SubjectFields,
     },
-    /// Adds a note to a credential's history, for whoever reads it later.
+    /// Adds a note to a credential's history.
     Annotate {
         /// The credential that the note is about.
         credential: CredentialId,
-        /// What the officers have to say.
+        /// The text of the note.
         note: Note,
     },
-    /// Creates credentials with keys that the officers' tool cuts into shares: keys that CAs have, and new ones of
-    /// suites whose keys are not generated across the sites.
+    /// Creates credentials with keys that the officers' tool splits into shares: existing keys of a CA, and new keys of
+    /// suites without distributed key generation.
     DealKeys {
         /// 1 to [`crate::limits::DEALING_KEYS_MAX`] keys.
         keys: Vec<KeyToDeal>,
     },
-    /// Says whether the threshold may be less than a majority of the sites, which a cluster that grows comes to.
+    /// Allows or forbids a threshold below a majority of the nodes, which a growing cluster may need.
     SetMinorityThreshold { allowed: bool },
-    /// Announces a set of CRLs that follow in pieces, as [`crate::CrlSet`] packs them. Each is checked and becomes
-    /// active by itself.
+    /// Announces a set of CRLs that follow in pieces, as [`crate::CrlSet`] packs them. Each CRL is checked and
+    /// activated separately.
     UpdateCrls {
-        /// How many, at most [`crate::limits::CRLS_MAX`].
+        /// Number of CRLs, at most [`crate::limits::CRLS_MAX`].
         lists: u32,
-        /// Bytes of all, at most [`crate::limits::CRL_SET_BYTES_MAX`].
+        /// Total size in bytes, at most [`crate::limits::CRL_SET_BYTES_MAX`].
         size: u64,
         /// SHA-256 of each piece, in order.
         pieces: Vec<Sha256>,
@@ -194,7 +193,7 @@ pub enum OrderCommand {
     },
 }
 
-/// A card already bound that agrees to a further one.
+/// A bound card's approval of an additional card.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -213,7 +212,7 @@ pub struct Binding {
     pub cluster: ClusterId,
     /// Credential that the card will open sessions for.
     pub credential: CredentialId,
-    /// How the card is recognised.
+    /// The kind of card.
     pub kind: AuthenticatorKind,
     /// SHA-256 of the card certificate.
     pub card: CertificateHash,
@@ -234,16 +233,16 @@ impl Binding {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct OrderBody {
-    /// Cluster that it is for.
+    /// The cluster that the order is for.
     pub cluster: ClusterId,
     /// Random; an order is applied once.
     pub id: OrderId,
-    /// Refused from then on.
+    /// The expiry of the order.
     pub not_after: UnixMillis,
-    /// Version of the object it changes, at which it was written; 0 for an object that does not exist yet. Ignored for
-    /// stopping orders.
+    /// The version of the changed object that the order was written for; 0 for an object that does not exist yet.
+    /// Ignored for stop orders.
     pub object_version: ObjectVersion,
-    /// What it does.
+    /// The action of the order.
     #[serde(rename = "order")]
     pub command: OrderCommand,
 }
@@ -263,7 +262,7 @@ pub struct Approval {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Order {
-    /// What is signed.
+    /// The signed part of the order.
     pub body: OrderBody,
     pub approvals: Vec<Approval>,
     /// Consents of site administrators; only for classes that need them.
@@ -271,7 +270,8 @@ pub struct Order {
     pub consents: Vec<NodeSigned<Consent>>,
 }
 
-/// A site administrator agrees to an order. Signed by the site's own node, which does so at its admin socket only.
+/// A site administrator's consent to an order. The site's node signs it, and does so only on a request through its
+/// admin socket.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]

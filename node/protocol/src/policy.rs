@@ -22,13 +22,13 @@ pub enum CommandClass {
     Revoke,
     /// Close a session.
     CloseSession,
-    /// Bring a CRL into the log.
+    /// Load a CRL.
     UpdateCrl,
     /// Enrol or retire a facility or terminal.
     Facility,
     /// Bind a first card.
     BindFirst,
-    /// Bind a further card.
+    /// Bind an additional card.
     BindFurther,
     /// Unbind a card.
     Unbind,
@@ -36,7 +36,7 @@ pub enum CommandClass {
     Resume,
     /// Destroy a credential's key.
     Destroy,
-    /// Import a key that was made elsewhere.
+    /// Import a key that was generated elsewhere.
     Import,
     /// Refresh shares out of schedule.
     Refresh,
@@ -48,7 +48,8 @@ pub enum CommandClass {
     Policy,
     /// Change the pinned CAs.
     Anchors,
-    /// Bind a further card without the word of a bound one; what [`Self::BindFurther`] needs is needed too.
+    /// Bind an additional card without the approval of a bound card. The approvals of [`Self::BindFurther`] are
+    /// required too.
     BindWithNotice,
 }
 
@@ -133,7 +134,7 @@ impl CommandClass {
     }
 }
 
-/// How many officers of which role.
+/// The number of officers of one role who must approve.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -144,40 +145,42 @@ pub struct ApprovalRule {
     pub count: u8,
 }
 
-/// What a cluster chooses. A change needs an order.
+/// The cluster's policy. Only an order can change it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Policy {
-    /// Longest session, in milliseconds; at most 18 hours.
+    /// Maximum session length in milliseconds; at most 18 hours.
     #[serde(default = "default_session_millis")]
     pub session_millis_max: u64,
-    /// Most signatures in one session.
+    /// Maximum number of signatures in one session.
     #[serde(default = "default_session_signatures")]
     pub session_signatures_max: u32,
     /// A CRL older than this, counted from its thisUpdate, counts as stale even before its nextUpdate.
     #[serde(default = "default_crl_age")]
     pub crl_age_millis_max: u64,
-    /// How far clocks of nodes, terminals and log entries may lie apart.
+    /// Maximum difference between the clocks of nodes, terminals and log entries.
     #[serde(default = "default_skew")]
     pub clock_skew_millis_max: u64,
-    /// Time for each step of a ceremony. Past it the ceremony restarts; one for Ed25519 keys leaves out the nodes that
-    /// did not answer.
+    /// Timeout of each ceremony step. After it the ceremony restarts; a ceremony for Ed25519 keys restarts without the
+    /// nodes that did not respond.
     #[serde(default = "default_ceremony")]
     pub ceremony_millis_max: u64,
-    /// Longest life of an order.
+    /// Maximum validity period of an order.
     #[serde(default = "default_order")]
     pub order_millis_max: u64,
-    /// How long a binding that no bound card agrees to is pending, for the holder and the officers to notice it.
+    /// The time for which a binding without a bound card's approval is pending, so that the holder and the officers can
+    /// notice it.
     #[serde(default = "default_binding_delay")]
     pub binding_delay_millis: u64,
-    /// A key whose shares are older than this is refreshed in the background; 0 never refreshes by age. Shares that
-    /// thieves gather one by one from different sites are of use together only if they are of one epoch.
+    /// A key whose shares are older than this is refreshed in the background; 0 disables refreshes by age. Shares that
+    /// an attacker steals from different nodes can be combined only if they belong to the same epoch.
     #[serde(default)]
     pub refresh_after_millis: u64,
-    /// How long after its revocation a credential is destroyed at every site, without a further order: 0 at once, at
-    /// most a year. Left out: never, only by an order of its own. Counted from the revocation, under the policy of that
-    /// moment; a CRL that lists its certificate is no revocation of the credential.
+    /// The delay after which a revoked credential is destroyed on every node without a further order: from 0
+    /// (immediately) to one year. If it is omitted, only a separate order destroys a credential. The delay counts from
+    /// the revocation, under the policy of that moment. A CRL that lists the certificate does not revoke the
+    /// credential.
     #[serde(default)]
     pub destroy_after_revocation_millis: Option<u64>,
     /// Approvals per command where they differ from the default table; never fewer officers than the default.

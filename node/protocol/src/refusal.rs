@@ -7,21 +7,21 @@ use crate::{
     TerminalId, UnixMillis,
 };
 
-/// Whose move it is after a refusal.
+/// The party that must act after a refusal.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Fault {
-    /// Whoever made the request at the terminal: the platform's software or the holder.
+    /// The sender of the request at the terminal: the platform's software or the holder.
     Request,
-    /// The holder's card, its binding or its CA's lists.
+    /// The holder's card, its binding or its CA's CRLs.
     Card,
     /// The officers or their order.
     Order,
     Coordinator,
     /// A node.
     Node,
-    /// The cluster as a whole, for now: try again.
+    /// The cluster as a whole. The condition is temporary: try again.
     Cluster,
 }
 

@@ -4,24 +4,24 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Blob, Name, NodeId, PublicKey, SpkiHash};
 
-/// A site's node.
+/// A node's entry in the roster.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NodeEntry {
-    /// Identifier, also of its shares.
+    /// The node id, which also identifies its shares.
     pub id: NodeId,
     /// Advertised `host:port` of its QUIC endpoint. A peer's configuration may override it; identity is the SPKI.
     pub address: String,
     /// SHA-256 of the SubjectPublicKeyInfo of its TLS certificate.
     pub tls_spki: SpkiHash,
-    /// Ed25519 key that signs what the node says in the log.
+    /// Ed25519 key that signs the node's statements in the log.
     pub identity: PublicKey,
-    /// Hybrid sealing key for packets made offline: X25519 (32 bytes) then ML-KEM-768 (1184 bytes).
+    /// Hybrid sealing key for packets created offline: X25519 (32 bytes) then ML-KEM-768 (1184 bytes).
     pub sealing_key: Blob,
 }
 
-/// A coordinator: it may ask for signature shares and relay orders, and holds no secret of a credential.
+/// A coordinator. It may request signature shares and relay orders, and holds no secret of a credential.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -42,9 +42,9 @@ pub enum OfficerRole {
     SecurityOfficer,
     /// Runs the machines.
     Administrator,
-    /// Enrols, certifies, binds, revokes.
+    /// Enrols holders, installs certificates, binds cards and revokes credentials.
     Operator,
-    /// Reads.
+    /// Has read access only.
     Auditor,
 }
 
@@ -65,13 +65,13 @@ impl std::fmt::Display for OfficerRole {
 #[serde(deny_unknown_fields)]
 pub struct OfficerEntry {
     pub id: Name,
-    /// What the officer may approve.
+    /// The role, which determines the orders that the officer may approve.
     pub role: OfficerRole,
     /// Ed25519 or ECDSA P-256/P-384 key.
     pub key: PublicKey,
 }
 
-/// What a trust anchor may vouch for.
+/// The kind of certificates that a trust anchor may vouch for.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "kebab-case")]
@@ -89,7 +89,7 @@ pub enum AnchorKind {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AnchorEntry {
-    /// What it vouches for.
+    /// The kind of certificates that it vouches for.
     pub kind: AnchorKind,
     /// DER of the CA certificate.
     pub certificate: Blob,
@@ -97,7 +97,7 @@ pub struct AnchorEntry {
     pub policies: Vec<String>,
 }
 
-/// How a holder's card is recognised.
+/// The kind of a holder's card.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub enum AuthenticatorKind {

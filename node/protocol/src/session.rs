@@ -20,7 +20,7 @@ use crate::{
     Blob, CertificateHash, Challenge, ClusterId, CredentialId, Name, PublicKey, SessionId, TerminalId, UnixMillis,
 };
 
-/// What a session may be used for.
+/// The purpose that a session may be used for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub enum Purpose {
@@ -41,14 +41,14 @@ pub struct Statement {
     /// Key that signs the requests: Ed25519 or ECDSA P-256.
     pub session_key: PublicKey,
     pub facility: Name,
-    /// At which machine.
+    /// The terminal at which the session is opened.
     pub terminal: TerminalId,
     pub purpose: Purpose,
-    /// From when.
+    /// The start of the session.
     pub not_before: UnixMillis,
-    /// Until when, at most 18 hours later.
+    /// The expiry of the session, at most 18 hours after its start.
     pub not_after: UnixMillis,
-    /// Requests 1 to this number.
+    /// The highest request number; numbers start at 1.
     pub max_signatures: u32,
     /// Random; a statement opens one session.
     pub nonce: Challenge,
@@ -80,7 +80,7 @@ impl Statement {
     }
 }
 
-/// Everything that opens a session.
+/// The statement, certificates and signatures that open a session.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -98,7 +98,7 @@ pub struct SessionOpening {
     pub terminal_signature: Blob,
     /// The session key's signature over [`Statement::possession_message`].
     pub possession: Blob,
-    /// Room for a stapled OCSP response; must be absent.
+    /// Reserved for a stapled OCSP response; must be absent.
     pub ocsp: Option<Blob>,
 }
 
@@ -118,7 +118,7 @@ pub fn closing_message(session: SessionId) -> Vec<u8> {
     json_message(TAG_CLOSE, &session)
 }
 
-/// The card that opened a session ends it.
+/// A request to close a session, signed by the card that opened it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -136,7 +136,7 @@ pub fn card_closing_message(session: SessionId) -> Vec<u8> {
     json_message(TAG_CARD_CLOSE, &session)
 }
 
-/// A holder asks, by card, for the sessions that are open for a credential, wherever they are.
+/// A holder's request, signed by a card, to list the open sessions of a credential at all terminals.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -144,7 +144,7 @@ pub struct SessionEnquiry {
     pub cluster: ClusterId,
     /// The holder's credential.
     pub credential: CredentialId,
-    /// When; it is answered for [`crate::limits::STATEMENT_AGE_MILLIS_MAX`].
+    /// The time of the enquiry. It is accepted for [`crate::limits::STATEMENT_AGE_MILLIS_MAX`].
     pub at: UnixMillis,
 }
 
@@ -161,7 +161,7 @@ impl SessionEnquiry {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SignedEnquiry {
-    /// What is asked.
+    /// The enquiry.
     pub enquiry: SessionEnquiry,
     /// DER of the certificate of a card that is bound to the credential.
     pub card_certificate: Blob,
@@ -169,13 +169,13 @@ pub struct SignedEnquiry {
     pub card_signature: Blob,
 }
 
-/// A session that is open by the log. It may be past its end: nothing is logged when that comes.
+/// A session that is open according to the log. It may have expired, because expiry is not logged.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct OpenSession {
     pub session: SessionId,
-    /// What the card signed.
+    /// The statement that the card signed.
     pub statement: Statement,
     /// SHA-256 of the certificate of the card that opened it, and may close it.
     pub card: CertificateHash,

@@ -24,7 +24,7 @@ pub enum StopCommand {
     CardClosing(CardClosing),
 }
 
-/// What may not sign any more.
+/// The object that a stop prevents from signing.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "kebab-case")]
@@ -41,20 +41,20 @@ pub enum StopObject {
     },
 }
 
-/// How it ends.
+/// The kind of a stop.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum StopKind {
-    /// Until it is resumed.
+    /// Suspends a credential until it is resumed.
     Suspend,
-    /// For good.
+    /// Revokes a credential permanently.
     Revoke,
-    /// A session, for good.
+    /// Closes a session permanently.
     CloseSession,
-    /// A card, until its binding is resumed.
+    /// Suspends a card until its binding is resumed.
     SuspendBinding,
-    /// For good, with the key.
+    /// Destroys a credential's key permanently.
     Destroy,
 }
 
@@ -138,25 +138,25 @@ impl Command {
     }
 }
 
-/// A node says that it durably obeys a stop: from `held_since` on it starts no signature for the object until a later
-/// resume.
+/// A node's statement that it durably enforces a stop: from `held_since` on it starts no signature for the object until
+/// a later resume.
 ///
 /// # Security
-/// Shares that the node gave before may be put together with others for [`crate::limits::NONCE_LIFE_MILLIS`] more. Only
-/// a confirmed node gives a receipt.
+/// Signature shares that the node issued earlier can be combined with others for another
+/// [`crate::limits::NONCE_LIFE_MILLIS`]. Only a confirmed node issues a receipt.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Receipt {
     pub stop: StopId,
-    /// What may not sign.
+    /// The object that may not sign.
     pub object: StopObject,
-    /// How it ends.
+    /// The kind of the stop.
     pub kind: StopKind,
-    /// Since when, by the node's clock.
+    /// The start of the enforcement, by the node's clock.
     pub held_since: UnixMillis,
-    /// The store that remembers it.
+    /// The store that records the stop.
     pub store: StoreId,
-    /// The start that the node was confirmed in when it gave the receipt.
+    /// The node's confirmed start during which it issued the receipt.
     pub boot: BootId,
 }
 
@@ -164,20 +164,20 @@ impl NodeStatement for Receipt {
     const TAG: &'static str = TAG_RECEIPT;
 }
 
-/// A node says that no share of a destroyed credential is on its disk in a form that can be read: it was deleted,
-/// everything that lives was sealed anew, and the key-encryption keys of before were destroyed. Backups that were
-/// sealed under them die with them.
+/// A node's statement that its disk holds no readable share of a destroyed credential. The node has deleted the share,
+/// resealed all remaining records and destroyed the earlier key-encryption keys (KEKs). Backups sealed under those KEKs
+/// are undecryptable.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema), schema(as = Gone))]
 pub struct DestructionReceipt {
     pub credential: CredentialId,
-    /// The store that they were in.
+    /// The store that held the shares.
     pub store: StoreId,
     /// KEK generations that were destroyed after the deletion.
     pub destroyed: Vec<u32>,
-    /// Whether the KEK provably kept no copy of them; a KEK in a file cannot prove it.
+    /// True if the KEK provider provably kept no copy of those generations. A KEK in a file cannot prove this.
     pub proves_destruction: bool,
-    /// When, by the node's clock.
+    /// The time of the destruction, by the node's clock.
     pub at: UnixMillis,
 }
 

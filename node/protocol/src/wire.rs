@@ -390,13 +390,13 @@ pub struct RevocationQuery {
     pub issuer: crate::SpkiHash,
 }
 
-/// What the active CRLs say of a certificate.
+/// The revocation status of a certificate according to the active CRLs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct RevocationView {
-    /// Whether a CRL lists it.
+    /// True if a CRL lists the certificate.
     pub listed: bool,
-    /// Until when a CRL that covers it is fresh; absent if none covers it.
+    /// The time until which a CRL that covers the certificate is fresh; absent if no CRL covers it.
     pub fresh_until: Option<UnixMillis>,
 }
 
@@ -435,13 +435,13 @@ pub enum CredentialState {
     Generated,
     /// It has a certificate.
     Certified,
-    /// It has a card and may sign.
+    /// It has a bound card and may sign.
     Active,
     /// It may not sign for now.
     Suspended,
     /// It will never sign again.
     Revoked,
-    /// Its key is destroyed; what is left says that it was there.
+    /// Its key is destroyed; only a record of the credential remains.
     Destroyed,
 }
 
@@ -515,37 +515,37 @@ pub struct PendingView {
     pub order: OrderId,
 }
 
-/// What a session shows.
+/// The state of a session.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct SessionView {
     pub session: SessionId,
     /// The statement's fields.
     pub statement: crate::Statement,
-    /// Whether it was closed.
+    /// True if the session was closed.
     pub closed: bool,
 }
 
-/// What a ceremony shows.
+/// The state of a ceremony.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct CeremonyView {
     pub ceremony: CeremonyId,
-    /// Attempt, from 1.
+    /// The attempt number, starting at 1.
     pub attempt: u32,
-    /// Who takes part.
+    /// The participating nodes.
     pub participants: Vec<NodeId>,
     /// Participants whose round-1 packages are in the log.
     pub round1: Vec<NodeId>,
     /// Participants that confirmed.
     pub confirmed: Vec<NodeId>,
-    /// Whether the keys are in use.
+    /// True if the keys are in use.
     pub done: bool,
-    /// Whether it was given up.
+    /// True if the ceremony was abandoned.
     pub failed: bool,
 }
 
-/// What an active CRL shows.
+/// A summary of an active CRL.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct CrlView {
@@ -557,7 +557,7 @@ pub struct CrlView {
     pub this_update: UnixMillis,
     /// nextUpdate.
     pub next_update: UnixMillis,
-    /// Entries.
+    /// Number of entries.
     pub revoked: u64,
 }
 
@@ -572,19 +572,19 @@ pub struct CrlDetails {
     pub points: Vec<String>,
 }
 
-/// How a node is.
+/// The status of a node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct NodeStatus {
     pub node: NodeId,
     pub cluster: ClusterId,
-    /// This start.
+    /// The id of the node's current start.
     pub boot: BootId,
-    /// Whether it may sign.
+    /// True if the node is confirmed and may sign.
     pub confirmed: bool,
-    /// Reasons why it is not ready; empty when it is.
+    /// The reasons why the node is not ready; empty when it is ready.
     pub reasons: Vec<String>,
-    /// The leader that it sees.
+    /// The leader that the node knows of.
     pub leader: Option<NodeId>,
     /// Raft term.
     pub term: u64,
@@ -592,13 +592,13 @@ pub struct NodeStatus {
     pub applied: u64,
     /// Last index in its log.
     pub last_log: u64,
-    /// Its clock.
+    /// The time on the node's clock.
     pub now: UnixMillis,
-    /// Its audit log.
+    /// The checkpoint of the node's audit log.
     pub audit: Checkpoint,
-    /// Signature shares given since its start.
+    /// Signature shares issued since the node started.
     pub shares_given: u64,
-    /// Version of the program.
+    /// Version of the binary.
     pub version: String,
 }
 

@@ -11,10 +11,9 @@ pub use self::tree::VerifiedHeads;
 use crate::canonical::{TAG_REQUEST, json_message, sha256};
 use crate::{Blob, DocumentDigest, DocumentKind, RequestHash, SessionId, UnixMillis};
 
-/// What the caller calls a document: 1 to 64 characters of `A-Z a-z 0-9 - _ .`.
+/// The client's name for a document: 1 to 64 characters of `A-Z a-z 0-9 - _ .`.
 ///
-/// The national service gives a document its own id (a UUID) only after it was signed, so that this one is the
-/// caller's.
+/// The national service assigns its own id (a UUID) only after the document is signed, so the client chooses this one.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema), schema(pattern = "^[A-Za-z0-9._-]{1,64}$"))]
 #[serde(transparent)]
@@ -62,18 +61,18 @@ impl fmt::Debug for DocumentId {
     }
 }
 
-/// What the session key signs. The terminal computes the digest itself from the document that it shows.
+/// The request that the session key signs. The terminal computes the digest itself from the document that it shows.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Request {
-    /// Session that it belongs to.
+    /// The session that the request belongs to.
     pub session: SessionId,
-    /// 1 to the session's max signatures; one document per number.
+    /// The request number, from 1 to the session's `max_signatures`. Each number signs one document.
     pub seq: u32,
-    /// What kind of document.
+    /// The kind of document.
     pub kind: DocumentKind,
-    /// The caller's own reference for the document. Nothing compares it with the document.
+    /// The client's own reference for the document. It is not compared with the document.
     pub document_id: DocumentId,
     /// SHA-256 of the canonical signed element.
     pub digest: DocumentDigest,
@@ -100,8 +99,9 @@ impl Request {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SignedRequest {
-    /// What is asked.
+    /// The request.
     pub request: Request,
-    /// By the session key: over the request alone, or over a tree of requests, with the proof that this one is in it.
+    /// The session key's signature: over the request alone, or over a tree of requests with an inclusion proof for this
+    /// one.
     pub signature: Blob,
 }
