@@ -1,5 +1,5 @@
-//! The local administrator's Unix socket: one JSON request a line, one JSON reply a line. Whoever may open the socket
-//! is the administrator.
+//! The local administrator's Unix socket: one JSON request per line, one JSON response per line. Anyone who can open
+//! the socket is the administrator.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};

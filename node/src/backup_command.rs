@@ -1,5 +1,5 @@
-//! `warifu-node admin backup`: the node sends, and this process writes. A node under a service manager may have a
-//! `/tmp` of its own and may write to few directories, while its administrator wants the file where they say.
+//! `warifu-node admin backup`: the node sends the backup, and this process writes it. A node under a service manager
+//! may have a private `/tmp` and few writable directories, while its administrator wants to choose the file's location.
 
 use std::fs::File;
 use std::os::unix::fs::{OpenOptionsExt as _, fchown};

@@ -1,5 +1,4 @@
-//! Work that may wait for a disk: never on a thread that runs async code, where it would hold up everything else that
-//! runs there.
+//! Blocking work, such as disk access. It never runs on an async thread, where it would delay all other tasks.
 
 use std::cell::Cell;
 

@@ -1,4 +1,4 @@
-//! What one peer may bring into the log.
+//! Per-peer budgets for proposals to the log.
 //!
 //! Refused entries change nothing but take room in every log, and only whoever leads can keep them out. A peer whose
 //! commands are refused too often has each of them tried on applied state before it is logged; one that brings too much

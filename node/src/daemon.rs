@@ -1,4 +1,4 @@
-//! A running node: opens the stores, joins consensus, gets confirmed, serves, and stops in order.
+//! A running node: it opens the stores, joins Raft, gets confirmed, serves requests, and shuts down cleanly.
 
 use std::path::Path;
 use std::sync::Arc;

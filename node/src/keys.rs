@@ -1,4 +1,4 @@
-//! The node's own keys: made on the node by `init`, never leaving its disk.
+//! The node's own keys. `init` generates them on the node, and they never leave its disk.
 
 use std::io::Write as _;
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};

@@ -1,4 +1,4 @@
-//! What is done to a node's stores while the node is stopped: restoring a backup, and looking for damage.
+//! Operations on the stores of a stopped node: restoring a backup, and checking for damage.
 
 use std::path::Path;
 

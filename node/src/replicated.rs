@@ -1,5 +1,5 @@
-//! Between consensus and the registry: applies entries, records them, and judges what a leader sends before it is
-//! appended.
+//! The adapter between Raft and the registry: it applies entries, records them, and checks a leader's entries before
+//! they are appended.
 //!
 //! # The order of writes
 //!

@@ -1,5 +1,4 @@
-//! The generation of this virtual machine: another one means that the machine goes on from an image, perhaps beside
-//! others that do.
+//! Detection of a new VM generation, which means that the machine resumed from an image and may have clones.
 //!
 //! Linux tells it, where the hypervisor does, by a uevent with `NEW_VMGENID=1` (since 6.10), which needs no privilege
 //! to hear; the id itself is in no file of the mainline kernel. Some systems have a file with an id of the machine's

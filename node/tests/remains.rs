@@ -1,5 +1,5 @@
-//! What is left of a destroyed credential on a site's disk and in its backups: bytes, which the key-encryption key of
-//! today does not open.
+//! The remains of a destroyed credential on a node's disk and in its backups cannot be decrypted with the current
+//! key-encryption key.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 #[path = "support/thief.rs"]

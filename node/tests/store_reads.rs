@@ -1,4 +1,5 @@
-//! No store is read by async code: a whole cluster lives its life, and every read was made where it may wait.
+//! Async code never reads a store: a whole cluster runs through its lifecycle, and every read happens on a thread that
+//! may block.
 
 #[path = "cluster/support.rs"]
 #[expect(dead_code, reason = "a small part of what whole nodes are tested with")]

@@ -1,4 +1,4 @@
-//! What other nodes say of this node's state after a start, or of a snapshot that it was sent, and when that is enough.
+//! Tallies of other nodes' attestations of this node's state, after a start or for a received snapshot.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! Orders in words, with what the certificates in them say: what an officer or a site's administrator reads before
-//! approving.
+//! Human-readable descriptions of orders and their certificates, which an officer or a site's administrator reads
+//! before approving.
 
 use warifu_protocol::limits::INTERMEDIATES_MAX;
 use warifu_protocol::{AuthenticatorKind, Blob, ClusterRecord, OrderBody, OrderCertificates};

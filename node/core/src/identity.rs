@@ -1,4 +1,4 @@
-//! Who a node is to the other nodes.
+//! A node's identity key, with which it signs its statements to other nodes.
 
 use std::fmt;
 

@@ -1,5 +1,5 @@
-//! Text on its way to a terminal. File names, certificates and a coordinator's answers can hold characters that move
-//! the cursor, erase lines or reverse the direction of writing; the programs print them as `\u{1b}` instead.
+//! Escaping of text for a terminal. File names, certificates and a coordinator's responses can contain characters that
+//! move the cursor, erase lines or reverse the direction of writing; the programs print them as `\u{1b}` instead.
 
 use warifu_protocol::note::is_hidden;
 

@@ -1,4 +1,5 @@
-//! The calls into AWS-LC. Every object lives within one call on one thread, and AWS-LC wipes what it frees.
+//! The calls into AWS-LC. Every object lives within one call on one thread, and AWS-LC zeroizes the memory that it
+//! frees.
 
 use std::ffi::c_int;
 use std::ptr::{self, NonNull};

@@ -1,4 +1,4 @@
-//! The same powers by crypto-bigint: for Windows, and as the tests' reference.
+//! The same exponentiations with crypto-bigint: for Windows, and as the tests' reference.
 
 use crypto_bigint::modular::{BoxedMontyForm, BoxedMontyParams};
 use crypto_bigint::{BoxedUint, Odd};

@@ -1,4 +1,4 @@
-//! X.509 certificates as read from outside.
+//! Parsing of untrusted X.509 certificates.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Certificate revocation lists.
+//! Certificate revocation lists (CRLs).
 
 use std::fmt;
 

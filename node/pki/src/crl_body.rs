@@ -1,4 +1,4 @@
-//! What an issuer signs in a revocation list.
+//! The signed body of a CRL.
 
 use const_oid::db::rfc5280;
 use der::asn1::{IntRef, Uint};

@@ -1,4 +1,4 @@
-//! Numbers of revocation lists.
+//! CRL numbers.
 
 use std::fmt;
 

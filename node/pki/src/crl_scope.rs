@@ -1,4 +1,4 @@
-//! Which certificates a revocation list speaks of.
+//! The scope of a CRL: the certificates that it covers.
 
 use der::Decode;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! Whether a holder's card asks for the holder's sessions: what a coordinator looks at before it shows them.
+//! Verification of a card's enquiry, which a coordinator performs before it lists the holder's sessions.
 //!
 //! The sites tell every coordinator what it asks, so that the coordinator is who can keep it from others. What is shown
 //! opens nothing.

@@ -1,4 +1,4 @@
-//! The extensions of certificates that are understood, and the refusal of critical ones that are not.
+//! Supported certificate extensions, and the refusal of unsupported critical ones.
 
 use const_oid::ObjectIdentifier;
 use const_oid::db::{rfc5280, rfc5912};

@@ -1,4 +1,4 @@
-//! The hcRole of HPKI certificates: which national licence the holder has.
+//! The hcRole of HPKI certificates, which names the holder's national licence.
 //!
 //! It is an attribute of the subjectDirectoryAttributes extension (RFC 5280 section 4.2.1.8), of the ISO 17090-2 type:
 //!

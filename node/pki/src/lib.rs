@@ -1,4 +1,4 @@
-//! Certificates, revocation lists and card signatures, checked without a clock, a socket or a file.
+//! Certificates, CRLs and card signatures, verified without access to a clock, a socket or a file.
 //!
 //! HPKI and JPKI certificates carry critical certificatePolicies, and their issuers pin several generations of one
 //! name, so the rules of RFC 5280 are applied here to exactly the profile that those two infrastructures use; whatever

@@ -1,4 +1,4 @@
-//! When two names are equal: RFC 5280 section 7.1, with the string preparation of RFC 4518.
+//! Comparison of distinguished names: RFC 5280 section 7.1, with the string preparation of RFC 4518.
 
 use der::asn1::BmpString;
 use der::{Any, Decode, Encode, Tag, Tagged};

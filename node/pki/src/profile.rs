@@ -1,4 +1,4 @@
-//! Which certificates and lists are read.
+//! The profile that decides which certificates and CRLs are accepted.
 
 /// What is accepted of what RFC 5280 allows.
 ///

@@ -1,4 +1,4 @@
-//! What a certificate must be before it is installed for a threshold key.
+//! The checks of a certificate before it is installed for a threshold key.
 
 use warifu_protocol::{AnchorKind, SubjectFields, UnixMillis};
 

@@ -1,4 +1,4 @@
-//! What a signature says, and the bounds of it.
+//! The fields of a signature and their limits.
 
 use jiff::Timestamp;
 use warifu_protocol::{DocumentDigest, DocumentKind, RequestHash, UnixMillis};

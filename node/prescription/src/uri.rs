@@ -1,4 +1,4 @@
-//! Names of algorithms and namespaces that stand in a signature.
+//! URIs of the algorithms and namespaces in a signature.
 
 /// Namespace of XML Signature, <https://www.w3.org/TR/xmldsig-core1/>.
 pub const XMLDSIG: &str = "http://www.w3.org/2000/09/xmldsig#";

@@ -1,4 +1,5 @@
-//! What is hashed and signed: a domain tag, a line feed, then one canonical encoding of the typed fields.
+//! Canonical messages for hashing and signing: a domain tag, a line feed, then one canonical encoding of the typed
+//! fields.
 //!
 //! Objects that people or other programs also read (statements, requests, orders, genesis) are encoded as compact JSON
 //! in the order of the struct's fields; objects that only nodes make are encoded with postcard. A tag is never used

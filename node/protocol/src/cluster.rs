@@ -1,5 +1,5 @@
-//! The cluster as it stands: its genesis, changed by orders only. Nodes keep it in their state; whoever has the genesis
-//! and the orders can follow them offline and comes to the same.
+//! The current cluster record: the genesis, changed only by orders. Nodes keep it in their state; anyone who has the
+//! genesis and the orders can derive the same record offline.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! What stands in the replicated log. No variant can name a secret that is still worth anything; see
+//! The commands of the replicated log. No variant can contain a secret that is still useful; see
 //! [`CeremonyAccusation`].
 
 use serde::{Deserialize, Serialize};

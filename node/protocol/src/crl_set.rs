@@ -1,4 +1,4 @@
-//! Sets of CRLs on their way into the log.
+//! Sets of CRLs, packed for upload into the log.
 //!
 //! A piece holds whole CRLs, one after the other, so that each can be judged as soon as it is there. A CRL that is
 //! larger than a piece has pieces of its own. The order of CRLs follows from their hashes: whoever has the same CRLs

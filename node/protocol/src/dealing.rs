@@ -1,5 +1,5 @@
-//! Keys that a dealer cuts into shares: what officers approve, what sites, tool and log say to each other, and what a
-//! site gets beside the log.
+//! Keys that a dealer splits into shares: the order that officers approve, the messages between nodes, tool and log,
+//! and the packets that nodes receive outside the log.
 //!
 //! 1. Officers order [`OrderCommand::DealKeys`](crate::OrderCommand): whose keys, how they came to be, and for which
 //!    version of the roster ([`OrderId::of_dealing`]).

@@ -1,4 +1,4 @@
-//! The kinds of document that a cluster signs, and what follows from the kind.
+//! The kinds of document that a cluster signs, and their properties.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! The life of a credential as the log has seen it.
+//! The history of a credential, derived from the log.
 
 use serde::{Deserialize, Serialize};
 

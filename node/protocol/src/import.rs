@@ -1,5 +1,4 @@
-//! Import of a key that exists already: what officers order, what goes to each node beside the log, and what nodes tell
-//! the log.
+//! Import of an existing key: the order, the packets that nodes receive outside the log, and the nodes' log entries.
 //!
 //! The officer's tool splits the key and seals one share for each node. Log and state hold public points and the hashes
 //! of the packets; the packets themselves go to the nodes directly, for what lies in a log for years may one day be

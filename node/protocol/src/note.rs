@@ -1,4 +1,4 @@
-//! What an officer writes down about a credential.
+//! An officer's note about a credential.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! What the long orders say, in words.
+//! Human-readable descriptions of the longer orders.
 
 use crate::canonical::sha256;
 use crate::{

@@ -1,5 +1,5 @@
-//! What each order is, said once. Everything that depends on an order's kind follows from here: who must approve it,
-//! which object's version it names, what it stops, since when there is one, and what an officer reads.
+//! The specification of each kind of order, in one place: the approvals that it needs, the object whose version it
+//! names, the object that it stops, the version that introduced it, and its description for officers.
 //!
 //! A new order takes a variant of [`OrderCommand`], its arm in [`OrderCommand::spec`], and its rule in the registry
 //! (`orders::carry_out`).

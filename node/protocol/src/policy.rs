@@ -1,4 +1,4 @@
-//! Cluster policy: who must approve what, and the bounds that a cluster chooses inside the hard limits.
+//! Cluster policy: the approvals that orders need, and the bounds that a cluster chooses within the hard limits.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,4 @@
-//! What nodes tell the log when shares are refreshed, beside the messages that a refresh has in common with key
-//! generation.
+//! Log entries of a refresh, other than those that it shares with key generation.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! Why something is refused: one closed list for orders, log entries, sessions, requests and signature shares.
+//! Refusals: one closed set of reasons for orders, log entries, sessions, requests and signature shares.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! What nodes tell the log, and each other, while t of them give another node its shares (again).
+//! Log entries and messages of a repair, in which t nodes give another node its shares.
 //!
 //! Each helper splits what its share contributes into one part, a *delta*, for each helper and logs the public image of
 //! every part; each helper adds the deltas that it was sent up to a *sigma* for the receiver, whose share is the sum of

@@ -1,4 +1,4 @@
-//! How values that are one text look in JSON. All else is derived where the types are.
+//! JSON schemas of values that serialize as one string. All other schemas are derived at their types.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! Sessions: what the card signs, what opens and what closes one.
+//! Sessions: the statement that the card signs, and the messages that open and close a session.
 //!
 //! A session is closed by its own key or, where that is lost or at another terminal, by the card that opened it. What
 //! either signs is the session's identifier under a tag of its own, and nothing else. That is bound to cluster,

@@ -1,5 +1,5 @@
-//! Since which version each command, call and effect exists: whatever is new is dated here, and an order in its
-//! [`crate::OrderSpec`].
+//! The version that introduced each command, request and feature gate. Every addition is dated here, except orders,
+//! which are dated in their [`crate::OrderSpec`].
 //!
 //! In a log entry or frame of an earlier version it is what the programs of that version make of it: bytes that cannot
 //! be decoded. So programs of two versions come to the same state, and nobody is sent what it cannot read. Something

@@ -1,4 +1,4 @@
-//! Stops: what ends somebody's signing at once, and the receipts of the nodes that obey.
+//! Stops, which end signing for an object immediately, and the receipts of the nodes that enforce them.
 
 use std::collections::BTreeSet;
 use std::fmt;

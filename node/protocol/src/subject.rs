@@ -1,4 +1,4 @@
-//! The name of a holder as it stands in the subject of an HPKI certificate.
+//! The name of a holder in the subject of an HPKI certificate.
 
 use std::fmt;
 

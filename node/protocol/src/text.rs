@@ -1,4 +1,4 @@
-//! Text files as people and their systems save them.
+//! Decoding of text files in the encodings that editors and other systems write.
 
 use std::borrow::Cow;
 

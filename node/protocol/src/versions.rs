@@ -1,4 +1,4 @@
-//! What of other versions this program understands.
+//! The protocol and log versions that this binary supports.
 //!
 //! A build with debug assertions can be told by the environment to be the program of the next version, so that tests
 //! run both side by side as processes: the same program that stamps what it writes, and says what it knows, with

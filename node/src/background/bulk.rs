@@ -1,5 +1,5 @@
-//! The thread for bulk work. Ceremonies compute for seconds; at the lowest priority they take only what signing leaves
-//! of the processor.
+//! The thread for bulk work. Ceremonies compute for seconds; at the lowest priority they use only the CPU time that
+//! signing leaves.
 
 use std::sync::mpsc::{SyncSender, sync_channel};
 

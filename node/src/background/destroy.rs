@@ -1,5 +1,4 @@
-//! What a destroyed credential leaves at this node: nothing. Its shares are deleted, then shredded, and the node says
-//! so.
+//! Destruction of a credential at this node: its shares are deleted, then shredded, and the node issues a receipt.
 //!
 //! While the gate is open, this goes on from the log index that the local store remembers: shares are deleted, and
 //! tombstone and position written, in one transaction; then everything that lives is sealed under a new

@@ -1,4 +1,4 @@
-//! What is done beside signing, and how much of the machine it may take.
+//! Background work, and the limits on its use of the machine.
 
 pub mod bulk;
 pub(crate) mod census;

@@ -1,4 +1,4 @@
-//! How much of the time bulk work may take: what leaves signing about as quick as it is without.
+//! Pacing of bulk work, so that signing stays about as fast as without it.
 //!
 //! Ceremonies take steps here and cause entries that every node applies. Both take processors and disks from signing.
 //! How much is too much depends on the machine, so it is found by watching: signature shares are timed while bulk work

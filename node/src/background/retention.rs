@@ -1,4 +1,4 @@
-//! Forgetting what can never matter again.
+//! Deletion of records that are no longer needed.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What is under way beside signing, for the site's administrator.
+//! The report on background work for the site's administrator.
 
 use serde::{Deserialize, Serialize};
 use warifu_protocol::NodeId;

@@ -1,4 +1,4 @@
-//! Asks the others what they remember of this node, before it joins consensus: [`Admission`] judges it.
+//! Collects the other nodes' records of this node before it joins Raft; [`Admission`] evaluates them.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Who belongs to the cluster now: what every part of this process asks instead of the genesis.
+//! The current members of the cluster. Every part of this process consults them instead of the genesis.
 //!
 //! It follows applied state. A roster file stands in for the state of a node that is new or was away, until the state
 //! has come as far.

@@ -1,4 +1,4 @@
-//! Who leads, for the log: one line for each change, however long it lasts and however many elections it takes.
+//! Logging of leader changes: one line for each change, however long it lasts and however many elections it takes.
 
 use warifu_protocol::NodeId;
 

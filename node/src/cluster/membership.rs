@@ -1,4 +1,4 @@
-//! The leader's part in a changed membership: it moves consensus towards the plan in applied state, step by step.
+//! Membership changes at the leader, which moves Raft step by step towards the plan in applied state.
 //!
 //! Voters come first, joint and then uniform, then the other members. Followers accept a membership entry only if
 //! each voter set and member in it is of the plan in applied state, or of the one before. Of a batch that holds an

@@ -1,4 +1,4 @@
-//! This node's place in the cluster: who belongs to it now, and who may lead.
+//! This node's place in the cluster: current membership and leadership.
 
 pub mod admission;
 pub mod current;

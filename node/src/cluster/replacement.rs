@@ -1,4 +1,4 @@
-//! A site that lost its disk: new keys and an empty store, for the order that admits them.
+//! Replacement of a node that lost its disk: new keys and an empty store, for the order that admits them.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! A leader whose entries wait since they are too old, or of the future, is replaced.
+//! Replacement of a leader whose entries are held back because their times are too old or in the future.
 //!
 //! Followers append no entry of the present term that is older than clocks may differ, so that no leader can hold the
 //! log's time back. One that was without a majority for longer has such entries, and would lead for ever without being

@@ -1,5 +1,5 @@
-//! Keeps the shares within reach: reaches the KEK, says why not while it cannot, ends what a crash interrupted, and
-//! makes new generations on schedule or when asked.
+//! The KEK manager: it connects to the KEK, reports why while it cannot, finishes work that a crash interrupted, and
+//! rotates the KEK on schedule or on request.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Where the key-encryption key lives.
+//! The interface to providers of the key-encryption key (KEK).
 
 use std::collections::BTreeSet;
 use std::fmt;

@@ -1,4 +1,4 @@
-//! What keeps SoftHSM from its files.
+//! Diagnosis of SoftHSM's file access.
 //!
 //! SoftHSM keeps each token in a directory and writes to it at every login. Where it cannot, it says that there is no
 //! token, or that something failed; so its files are looked at here.

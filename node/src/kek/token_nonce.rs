@@ -1,4 +1,4 @@
-//! Whose nonce AES-GCM in a token goes by: the caller's, or one that the token makes.
+//! The source of the AES-GCM nonce in a token: the caller, or the token itself.
 //!
 //! In FIPS mode some tokens take no nonce from outside. AWS CloudHSM refuses any but zeros, and writes its own in their
 //! place; Luna appends its own to what it gives. What is stored begins with the nonce that counts, whoever made it.

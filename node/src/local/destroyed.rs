@@ -1,4 +1,4 @@
-//! Destroyed credentials: their shares are deleted, none is taken any more, and what became of them is remembered.
+//! Destroyed credentials: their shares are deleted, new shares are refused, and the destruction is recorded.
 
 use redb::{ReadableTable as _, TableDefinition, WriteTransaction};
 use warifu_protocol::{AuditEntry, AuditEvent, CredentialId, DestructionReceipt, NodeSigned, UnixMillis};

@@ -1,4 +1,4 @@
-//! Stops that this node obeys, with its receipts. Written before they are spoken of.
+//! Stops that this node enforces, with its receipts. They are written to disk before they are acknowledged.
 
 use redb::{ReadableTable as _, TableDefinition, WriteTransaction};
 use warifu_protocol::{AuditEntry, AuditEvent, StopId, StopObject, UnixMillis};

@@ -1,4 +1,4 @@
-//! Numbers that this node remembers of its own upkeep.
+//! Persistent numbers that track this node's maintenance.
 
 use redb::TableDefinition;
 

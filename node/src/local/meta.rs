@@ -1,4 +1,4 @@
-//! Who this store is, and how often it was started: what tells a store from an older copy of itself.
+//! The identity and start count of this store, which distinguish it from an older copy of itself.
 
 use rand_core::{OsRng, RngCore as _};
 use redb::{ReadableTable, TableDefinition, WriteTransaction};

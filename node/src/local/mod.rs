@@ -1,5 +1,5 @@
-//! What belongs to this node alone and never leaves it: its identity as a store, its audit log, the requests that it
-//! has signed, the stops that it obeys, its shares.
+//! The local store, which is not replicated: the store's identity, the audit log, the signed request numbers, the
+//! enforced stops and the shares.
 
 mod audit;
 mod backup;

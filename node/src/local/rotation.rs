@@ -1,4 +1,5 @@
-//! A new KEK generation, and the end of the old ones. The node goes on sealing and opening shares meanwhile.
+//! KEK rotation: creates a new generation and destroys the old ones. The node keeps sealing and opening shares
+//! meanwhile.
 //!
 //! 1. The KEK makes a generation. *A crash leaves a generation that nobody uses; the next rotation retires it.*
 //! 2. A record key, wrapped by it, is stored. From here on every new record is sealed under it.

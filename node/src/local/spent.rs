@@ -1,4 +1,4 @@
-//! Request numbers that sessions have used up, and which request used them.
+//! Request numbers that sessions have used, each with the request that used it.
 
 use redb::{ReadableTable as _, Table, TableDefinition};
 use warifu_protocol::{RequestHash, SessionId};

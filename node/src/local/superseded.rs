@@ -1,5 +1,4 @@
-//! Shares that are nobody's any more: of epochs that are over, and of credentials that were destroyed without this
-//! store's noticing.
+//! Superseded shares: those of retired epochs, and those of credentials whose destruction this store missed.
 
 use std::collections::BTreeSet;
 

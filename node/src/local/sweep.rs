@@ -1,4 +1,4 @@
-//! Deleting what is over from a table of any size, a page at a time.
+//! Paged deletion of obsolete records from a table of any size.
 
 use redb::{TableDefinition, Value};
 

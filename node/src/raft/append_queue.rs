@@ -1,4 +1,4 @@
-//! Commands that come to a leader while others are being logged are appended together.
+//! Batching of appends: commands that reach the leader during an append are appended together.
 //!
 //! Raft applies whatever one step of the commit index covers, and each such step costs every site two durable writes.
 //! Commands that are appended one by one commit one by one, however many wait.

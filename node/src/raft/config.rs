@@ -1,4 +1,4 @@
-//! Settings and bounds.
+//! Raft configuration and limits.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

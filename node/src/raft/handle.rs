@@ -1,4 +1,4 @@
-//! Running raft.
+//! The handle of a running Raft instance.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

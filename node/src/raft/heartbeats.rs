@@ -1,4 +1,4 @@
-//! Heartbeats whose answers may come late.
+//! Heartbeats whose responses may arrive late.
 //!
 //! openraft gives a heartbeat only until the next one is due, and a leader without answers accepts no commands. A long
 //! round trip, or a queue on a slow link, would so stop a cluster that works. Here a heartbeat stays in flight when

@@ -1,4 +1,4 @@
-//! What a follower checks of entries before they reach raft.
+//! A follower's checks of entries before they reach Raft.
 
 use std::time::Duration;
 

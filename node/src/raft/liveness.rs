@@ -1,4 +1,4 @@
-//! Whether the leader that raft names can order anything, as far as a follower can tell.
+//! A follower's estimate of whether its leader can still commit entries.
 //!
 //! Raft names the leader of the newest term that a node has heard of, for as long as it hears of no other: a node that
 //! is cut off from everybody would name it for ever. And a leader that has lost the majority is silent and shows itself

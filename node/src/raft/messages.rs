@@ -1,4 +1,4 @@
-//! What nodes send each other, in postcard.
+//! Raft messages between nodes, encoded with postcard.
 
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,

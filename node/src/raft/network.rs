@@ -1,4 +1,4 @@
-//! The calling side: openraft's requests to other nodes.
+//! The client side: openraft's requests to other nodes.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! The log of a node that does not run.
+//! Access to the log of a stopped node.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! Bringing a command into the log, from any node.
+//! Proposing a command to the log, from any node.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! What peers send, read without a raft: for whoever tries the decoders with anything.
+//! Decoding of peers' messages without a running Raft, for fuzzing the decoders.
 
 use super::inspect::examine;
 use super::messages::{

@@ -1,4 +1,4 @@
-//! The answering side: other nodes' requests to this one's raft.
+//! The server side: other nodes' requests to this node's Raft.
 
 use std::io::Write;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! What is replicated, as raft needs it.
+//! The interface of the replicated state that Raft needs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read, Write};

@@ -1,4 +1,4 @@
-//! Between openraft's state machine and [`ReplicatedState`].
+//! The adapter between openraft's state machine and [`ReplicatedState`].
 
 use std::io;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! What ceremonies and upkeep go by in the background of signing, and the search for shares of ended epochs.
+//! The inputs of background ceremonies and maintenance, and the search for shares of retired epochs.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Gets this node confirmed after each start and each installed snapshot: [`Confirming`] says how.
+//! Confirmation of this node after each start and each installed snapshot, as [`Confirming`] describes.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What the services of one node share.
+//! The context that the services of one node share.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! What is said of the active CRLs: how many each CA has, and how many of them are stale. A CA may have thousands and
-//! this is asked every second, so it is kept until a CRL comes or goes.
+//! Statistics of the active CRLs: the number per CA, and the number that are stale. A CA may have thousands and the
+//! statistics are read every second, so they are cached until a CRL is added or removed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

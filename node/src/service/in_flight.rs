@@ -1,4 +1,4 @@
-//! Messages of ceremonies that are on their way.
+//! Ceremony messages in flight.
 //!
 //! A ceremony repeats a message every second or two until it has had its effect. On a slow link the copies would
 //! compete with the original, and none of them would arrive.

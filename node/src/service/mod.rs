@@ -1,4 +1,4 @@
-//! What the node does for coordinators and other nodes.
+//! The node's services for coordinators and other nodes.
 
 mod all_cores;
 mod background;

@@ -1,4 +1,4 @@
-//! `warifu-order/1`: commands on their way into the log, and reads of applied state.
+//! `warifu-order/1`: proposals of commands to the log, and reads of applied state.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! Ceremonies that this node has asked the log for and not heard of yet.
+//! Ceremonies that this node has proposed and that have no response yet.
 
 use std::sync::Arc;
 

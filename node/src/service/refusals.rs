@@ -1,4 +1,4 @@
-//! What was refused without leaving a trace in the log, on its way into the audit log.
+//! Auditing of refusals that leave no trace in the replicated log.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Whether a snapshot that another node sent may take the place of this node's state.
+//! Verification of a snapshot from another node before it replaces this node's state.
 //!
 //! Whoever claims to lead can send one, so its sender's word is worth nothing: the state that its content makes is
 //! computed beside the registry, and the other nodes are asked what theirs was at that position.

@@ -1,4 +1,4 @@
-//! Stops: obeyed at once, receipted, and brought into the log.
+//! Stops: enforced immediately, acknowledged with a receipt, and proposed to the log.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Snapshots: the registry's pairs in key order, read from one consistent view while applying goes on. They hold no
-//! secret and no hash tree: whoever installs one computes the tree from the pairs.
+//! Snapshots: the registry's pairs in key order, read from one consistent view while entries continue to be applied.
+//! They contain no secret and no hash tree; the receiver computes the tree from the pairs.
 
 use std::io::{BufReader, BufWriter, Read, Write};
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! How many commits of a store its callers were told of, in a file beside it.
+//! The number of acknowledged commits of a store, kept in a file beside it.
 //!
 //! A commit is one fsync. After a crash the engine takes the last commit that is whole, since one that was cut short
 //! promised nothing. A commit that was promised and damaged afterwards looks the same to it, and would be gone without

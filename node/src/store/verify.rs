@@ -1,5 +1,4 @@
-//! Whether a store's file is what was written: every page is read and compared with its checksum, and nothing of the
-//! file is changed.
+//! Integrity check of a store's file: every page is read and compared with its checksum. The file is not changed.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

@@ -1,4 +1,4 @@
-//! Trial CAs whose certificates and lists can be made wrong in every part.
+//! Trial CAs whose certificates and CRLs can be made invalid in every part.
 
 use std::time::Duration;
 

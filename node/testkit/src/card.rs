@@ -1,4 +1,4 @@
-//! Cards, and what they sign.
+//! Test cards and their signatures.
 
 use std::sync::OnceLock;
 

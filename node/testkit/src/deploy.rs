@@ -1,4 +1,4 @@
-//! Reads what operators begin with: sample configurations, units, the compose file, Prometheus's files.
+//! Readers for the deployment files: sample configurations, units, the compose file and the Prometheus files.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! What tests build their clusters from. Keys here are made from small numbers, so no program of the product links it.
+//! Fixtures from which tests build their clusters. Keys here derive from small numbers, so no product binary links this
+//! crate.
 //!
 //! | a test needs | it takes |
 //! |---|---|

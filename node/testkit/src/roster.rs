@@ -1,4 +1,4 @@
-//! Sites and coordinators, with keys that follow from their numbers.
+//! Nodes and coordinators, with keys derived from their numbers.
 
 use ed25519_dalek::SigningKey;
 use warifu_core::identity::NodeIdentity;

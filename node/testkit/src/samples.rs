@@ -1,4 +1,4 @@
-//! The frozen samples of `node/protocol/tests/golden.txt`, and whether samples have every variant of a type.
+//! The frozen samples of `node/protocol/tests/golden.txt`, and a check that samples cover every variant of a type.
 
 use std::collections::BTreeSet;
 

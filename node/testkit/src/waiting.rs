@@ -1,4 +1,4 @@
-//! Waiting for what real processes do in their own time.
+//! Waiting for conditions in real processes.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! What a corrupt member can do: order, delay, and ship state. Forge, it cannot.
+//! A Byzantine member can order, delay and ship state, but cannot forge it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! An RSA key is dealt to whole nodes, signs, and gets new shares after a site lost its disk.
+//! An RSA key is dealt to full nodes, signs, and gets new shares after a node lost its disk.
 
 use anyhow::Context as _;
 use rand_core::OsRng;

@@ -1,5 +1,4 @@
-//! Keys that a policy destroys because they were revoked, at whole nodes, and what somebody finds who takes their disks
-//! and backups.
+//! Destruction of revoked keys by policy on full nodes, checked against an attacker who takes their disks and backups.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! A node that cannot write its audit log gives no share, and says so.
+//! A node that cannot write its audit log issues no share, and reports it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

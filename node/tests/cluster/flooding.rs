@@ -1,4 +1,4 @@
-//! Peers that want to fill the log.
+//! Peers that try to flood the log.
 
 use std::time::Instant;
 

@@ -1,4 +1,4 @@
-//! A key that exists already comes to whole nodes in sealed packets, and then lives as any other does.
+//! An existing key reaches full nodes in sealed packets, and then behaves like any other key.
 
 use rand_core::OsRng;
 use warifu_core::import::{ImportSeed, prepare};

@@ -1,4 +1,4 @@
-//! The key-encryption key of a running node: away at the start, back later, rotated while signing goes on.
+//! The key-encryption key of a running node: unreachable at the start, available later, and rotated during signing.
 
 use std::path::Path;
 use std::sync::Arc;

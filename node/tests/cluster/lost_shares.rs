@@ -1,4 +1,4 @@
-//! Shares that a disk has changed or forgotten: found without being asked for, said to be lost, and repaired.
+//! Shares that a disk has corrupted or lost are detected in the background, reported as lost, and repaired.
 
 use std::path::Path;
 

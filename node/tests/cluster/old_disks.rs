@@ -1,4 +1,4 @@
-//! Disks that changed, and disks that are copies: named, turned away, and good for nothing.
+//! Replaced and copied disks are detected, refused, and useless.
 
 use std::path::Path;
 use std::time::Duration;

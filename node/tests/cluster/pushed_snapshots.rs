@@ -1,5 +1,5 @@
-//! Snapshots that come from a running node: a forged one costs its victim nothing, a true one brings a node up to date
-//! that was away for long.
+//! Snapshots from a running node: a forged one does not harm its receiver, and a valid one updates a node that was down
+//! for long.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -1,4 +1,4 @@
-//! What a node refuses stands in its audit log, with the reason, what it was about and who asked.
+//! Every refusal is in the node's audit log, with its reason, its subject and the requester.
 
 use std::time::{Duration, Instant};
 

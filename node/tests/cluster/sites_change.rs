@@ -1,4 +1,4 @@
-//! What a change of the sites does to votes and shares: a site on a new store, one that goes, one that comes.
+//! The effect of roster changes on votes and shares: a replaced store, a removed node and an added node.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,4 @@
-//! Stops that go to a node directly: obeyed at once, with or without a leader, and brought into the log when there is
-//! one.
+//! Stops sent directly to a node are enforced immediately, with or without a leader, and logged when there is one.
 
 use crate::signing::{CREDENTIAL, answer, csr_item, enrolled, until_generated_at};
 use crate::support::{CALL, TestCluster, node_id};

@@ -1,4 +1,4 @@
-//! A virtual machine that goes on from an image.
+//! A virtual machine that resumes from an image.
 
 use std::time::{Duration, Instant};
 

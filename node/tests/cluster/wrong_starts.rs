@@ -1,4 +1,4 @@
-//! A node that is started on what is not its own does not run.
+//! A node refuses to start with another node's or cluster's files.
 
 use std::path::Path;
 

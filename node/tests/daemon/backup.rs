@@ -1,4 +1,4 @@
-//! Backups: what is in them, who takes them, and when they are noise.
+//! Backups: their content, the nodes that accept them, and when they become undecryptable.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

@@ -1,5 +1,4 @@
-//! Callers and servers that speak frames of different versions: they agree on the older one, or each is told what the
-//! other speaks.
+//! Clients and servers of different protocol versions: they agree on the older one, or each learns the other's version.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

@@ -1,4 +1,4 @@
-//! KEK generations: what opens after a rotation, what never opens again, and what a crash at any point leaves.
+//! KEK generations: the records that can and cannot be decrypted after a rotation, and a crash at any point of it.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -1,5 +1,5 @@
-//! What operators begin with is whole and holds: the sample configuration, the alert rules on a node's metrics, and
-//! what starts and scrapes nodes.
+//! The deployment files are complete and valid: the sample configuration, the alert rules on a node's metrics, and the
+//! files that start and scrape nodes.
 
 use std::collections::BTreeMap;
 use std::path::Path;

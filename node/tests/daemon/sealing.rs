@@ -1,4 +1,4 @@
-//! Sealing of records: what opens, and everything that must not.
+//! Sealing of records, and every case in which decryption must fail.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;

@@ -1,4 +1,4 @@
-//! Request numbers: used once while their session can be signed for, forgotten long after it.
+//! Request numbers: used once while their session is valid, and deleted long after it expires.
 
 use warifu_node::local::{AuditWrite, LocalStoreError, SpendOutcome, SweepCursor};
 use warifu_protocol::{AuditEntry, AuditEvent, RequestHash, SessionId, UnixMillis};

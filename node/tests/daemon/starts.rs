@@ -1,4 +1,4 @@
-//! What a store says of itself when its node starts on it.
+//! The start record that a store reports when its node starts.
 
 use warifu_node::local::{AuditWrite, LocalStore, StartRecord};
 use warifu_protocol::{AuditEntry, AuditEvent, BootId, UnixMillis};

@@ -1,4 +1,4 @@
-//! What the tests of several parts begin with.
+//! Fixtures that the tests of several parts share.
 
 use std::path::Path;
 use std::sync::LazyLock;

@@ -1,4 +1,4 @@
-//! The channel between nodes and coordinators: who gets in, and what becomes of everything else.
+//! The channel between nodes and coordinators: accepted peers, and the handling of everything else.
 
 mod bad_links;
 

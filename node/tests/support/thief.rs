@@ -1,4 +1,4 @@
-//! Somebody who has every byte of a site's disks and backups, and the key-encryption key as it is today.
+//! An attacker who has every byte of a node's disks and backups, and the current key-encryption key.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -1,5 +1,5 @@
-//! The coordinator's side of a signature: what the signers gave, put together, and whose fault it is if nothing comes
-//! of it.
+//! The coordinator's side of a signature: it combines the signers' contributions, and identifies the faulty signer if
+//! that fails.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! A site's side of a signature: whom it signs with, and what it gives.
+//! A node's side of a signature: its signer set and its contribution.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What a site has of a key, as it is stored.
+//! The stored form of a node's share of a key.
 
 use zeroize::Zeroizing;
 

@@ -1,4 +1,4 @@
-//! Which suite a key is of, told by its public material.
+//! The suite of a key, determined from its public material.
 
 use std::fmt;
 use std::str::FromStr;

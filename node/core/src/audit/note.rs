@@ -1,4 +1,4 @@
-//! Checkpoints as signed notes, which anybody can check with the tools of transparency logs.
+//! Checkpoints as signed notes, which standard transparency-log tools can verify.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Roots and proofs.
+//! Merkle roots, inclusion proofs and consistency proofs.
 
 use tlog_tiles::tlog::{
     self, Hash, HashReader, check_record, check_tree, prove_record, prove_tree, record_hash, stored_hash_index,

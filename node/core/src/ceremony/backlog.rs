@@ -1,4 +1,4 @@
-//! What this node lacks: found by reading through the credentials, again and again, a page at a time.
+//! The search for shares that this node lacks: a repeated, paged scan of the credentials.
 
 use warifu_protocol::limits::REPAIRS_OPEN_MAX;
 use warifu_protocol::{CredentialId, FeatureGate, NodeId, UnixMillis};

@@ -1,4 +1,5 @@
-//! This node's part in dealings: a key for their packets, its shares of the dealt keys, and its word that it has them.
+//! This node's role in dealings: it generates a one-time key for the packets, stores its shares of the dealt keys, and
+//! reports that it is ready.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

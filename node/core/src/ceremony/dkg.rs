@@ -1,4 +1,4 @@
-//! The driver: which attempts this node takes part in, and the messages that reach it.
+//! The driver of distributed key generation (DKG): this node's attempts and their incoming messages.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

@@ -1,5 +1,4 @@
-//! Which Ed25519 keys are due for a refresh without an order of their own: found by reading through the credentials, a page at
-//! a time.
+//! The search for Ed25519 keys that are due for an automatic refresh: a paged scan of the credentials.
 
 use warifu_protocol::limits::DUE_REFRESHES_OPEN_MAX;
 use warifu_protocol::{Command, RefreshStart, UnixMillis};

@@ -1,4 +1,4 @@
-//! What a ceremony asks of the shell, and how it fails.
+//! Effects that a ceremony asks the shell to perform, and ceremony errors.
 
 use warifu_protocol::wire::{RepairScalars, Round2};
 use warifu_protocol::{Blob, CeremonyId, Command, CredentialId, Epoch, NodeId, NodeSigned};

@@ -1,4 +1,4 @@
-//! This node's part in imports: it opens its packet, and says that it has its share once that is on its disk.
+//! This node's role in imports: it decrypts its packet, and confirms its share once the share is on disk.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,4 +1,4 @@
-//! Ceremonies: how nodes come to hold shares of a key that exists nowhere whole.
+//! Ceremonies: the protocols by which nodes obtain key shares without assembling the private key.
 //!
 //! [`Dkg`] runs distributed key generation (Pedersen's, with proofs of knowledge, as frost-core implements it) for
 //! batches of credentials. Its round 1 and the hashes of its round 2 go through the log, so that all participants have

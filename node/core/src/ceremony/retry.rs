@@ -1,4 +1,4 @@
-//! What is said again until it is heard.
+//! Retransmission of messages until they are acknowledged.
 
 use std::collections::BTreeMap;
 

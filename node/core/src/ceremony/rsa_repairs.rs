@@ -1,5 +1,5 @@
-//! How a site that lost its shares of RSA keys gets them again: each other holder of a share has the very same, and
-//! gives it when the log says that the site lacks it.
+//! Repair of lost RSA shares. Shares are replicated, so any other holder of a share sends its copy once the log records
+//! that the node lacks it.
 //!
 //! The site asks one holder after the other, each time with a new key that the shares are sealed for. What comes is
 //! checked against the marks in the state. Once all shares of a key are on its disk and read back, it says that it has

@@ -1,4 +1,4 @@
-//! Where a ceremony gets this node's own shares from.
+//! The source of this node's own shares for a ceremony.
 
 use warifu_protocol::{CredentialId, Epoch};
 use warifu_threshold::ed25519::KeyPackage;

@@ -1,8 +1,9 @@
-//! How many ceremonies a node may begin, so that bulk work leaves room for signing.
+//! The quota of ceremonies that a node may start, so that bulk work leaves room for signing.
 
 use warifu_protocol::UnixMillis;
 
-/// What may be begun in a step. What is under way is not held up by it: others wait for it.
+/// The number of ceremonies that may start in one step. It does not delay running ceremonies, since other nodes wait
+/// for them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct StartQuota {
     left: usize,
@@ -10,23 +11,23 @@ pub(super) struct StartQuota {
 }
 
 impl StartQuota {
-    /// As many as there are.
+    /// An unlimited quota.
     pub(super) const fn free() -> Self {
         Self { left: usize::MAX, waiting: false }
     }
 
-    /// So many until this is called again.
+    /// Sets the quota for this step.
     pub(super) const fn allow(&mut self, count: usize) {
         *self = Self { left: count, waiting: false };
     }
 
-    /// Whether something was not begun since [`Self::allow`].
+    /// Returns true if a start was deferred since [`Self::allow`].
     pub(super) const fn waiting(self) -> bool {
         self.waiting
     }
 
-    /// Whether one may be begun now. One that has half of its time behind it always may: a node that came too late
-    /// would be left out of it.
+    /// Returns true if a ceremony may start now. A ceremony that has used half of its time may always start, because a
+    /// node that joins too late is excluded from it.
     pub(super) const fn take(&mut self, now: UnixMillis, deadline: UnixMillis, ceremony_millis_max: u64) -> bool {
         if self.left == 0 && now.0.saturating_add(ceremony_millis_max / 2) < deadline.0 {
             self.waiting = true;

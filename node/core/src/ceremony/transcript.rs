@@ -1,4 +1,4 @@
-//! What binds the messages of a ceremony together.
+//! The hashes that bind the messages of a ceremony together.
 
 use warifu_protocol::canonical::{Hasher, postcard_message, sha256};
 use warifu_protocol::{Blob, NodeId, NodeSigned, Round1, Round2Hashes, Sha256};

@@ -1,5 +1,4 @@
-//! A walk through all credentials, again and again, a page at a time, in search of those that something is to be done
-//! about.
+//! A repeated, paged scan of all credentials for those that need work.
 
 use warifu_protocol::{CredentialId, UnixMillis};
 

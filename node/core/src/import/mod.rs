@@ -1,4 +1,4 @@
-//! Import of a key that exists already: what the officer's tool does with its seed, and what every node checks of it.
+//! Import of an existing key: splitting its seed in the officer's tool, and the checks that every node performs.
 //!
 //! 1. The officer's tool reads the RFC 8032 seed, splits the clamped scalar, signs with every run of t neighbouring
 //!    shares, and verifies each signature under the public key that the seed itself gives. It seals one packet for

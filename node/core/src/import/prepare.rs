@@ -1,4 +1,4 @@
-//! An import as the officer's tool makes it: what is ordered, and the packets beside it.
+//! Preparation of an import in the officer's tool: the order's content and the sealed packets.
 
 use rand_core::CryptoRngCore;
 use warifu_protocol::canonical::sha256;

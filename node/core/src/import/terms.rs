@@ -1,4 +1,4 @@
-//! What every node checks of an import: the public part alone, then its own packet against it.
+//! The checks of an import at every node: first the public part, then the node's own packet against it.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Which cards open sessions for a credential: bound, pending, suspended, unbound.
+//! Bindings of cards to credentials: bound, pending, suspended, unbound.
 //!
 //! A first card is bound on the word of two operators, a further one on that of a bound card too. A credential that
 //! ever had a card has no first one again: else two operators could unbind a holder's cards and bind their own.

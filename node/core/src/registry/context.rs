@@ -1,4 +1,4 @@
-//! What every rule of the registry is given, and how it ends without a change.
+//! The context that every rule of the registry receives, and the ways in which a rule aborts without a change.
 
 use warifu_pki::Profile;
 use warifu_protocol::{FeatureGate, OrderId, Refusal, UnixMillis};

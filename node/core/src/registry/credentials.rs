@@ -1,4 +1,4 @@
-//! The life of a credential: enrolled, certified, suspended, resumed, revoked.
+//! The lifecycle of a credential: enrolled, certified, suspended, resumed, revoked.
 
 use std::collections::BTreeSet;
 

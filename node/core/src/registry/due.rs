@@ -1,4 +1,4 @@
-//! What happens by itself when its time has come: entry time is the only clock that all nodes share.
+//! Scheduled events. They run on the time of log entries, the only clock that all nodes share.
 //!
 //! Bindings with notice, destructions after a revocation and the ends of certificates wait here. The first entry
 //! whose time is past them settles them, whatever that entry is and whether or not it is refused. Where more come

@@ -1,4 +1,4 @@
-//! The life of each credential, written down as it happens: what a CA is asked about years later.
+//! The history of each credential, recorded as it happens, so that a CA can answer questions years later.
 //!
 //! It is told from the records before and after an entry, so that no change can go by unnoticed.
 

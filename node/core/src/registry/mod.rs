@@ -1,4 +1,4 @@
-//! The replicated registry: what every node knows, decided by the log and by nothing else.
+//! The replicated registry: the state that all nodes share, determined by the log alone.
 
 mod apply;
 mod bindings;

@@ -1,4 +1,4 @@
-//! What the cluster remembers of its nodes, so that an old or foreign store is recognised.
+//! The cluster's records of its nodes, by which an old or foreign store is recognised.
 
 use warifu_protocol::limits::EARLIER_BOOTS_MAX;
 use warifu_protocol::wire::Applied;

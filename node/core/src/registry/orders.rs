@@ -1,4 +1,4 @@
-//! Orders: who approved them, whether they still apply, and what they do.
+//! Orders: the checks of their approvals and validity, and their execution.
 
 use warifu_protocol::wire::{Applied, ObjectRef};
 use warifu_protocol::{Name, ObjectVersion, Order, OrderCommand, OrderObject, PublicKey, Refusal, TerminalId};

@@ -1,4 +1,4 @@
-//! Which nodes consensus should have: follows the roster and the stores that have started, never what a leader likes.
+//! The planned Raft membership. It follows from the roster and the stores that have started; a leader cannot choose it.
 //!
 //! A plan is made only when consensus has reached the one before, so that every membership entry of an honest log is of
 //! the plan that stands at that point of the log or of the one before it. Followers accept nothing else.

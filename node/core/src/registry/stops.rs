@@ -1,4 +1,4 @@
-//! Whether a stop is valid, judged by a node for itself before the log has it.
+//! Validation of a stop by a single node, before the stop is in the log.
 
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::SIGNATURE_BYTES_MAX;

@@ -1,4 +1,4 @@
-//! The part of a login's check that needs no state, so that a shell can do it for many entries on all its cores.
+//! The stateless part of a login's checks, which a shell can run for many entries in parallel.
 
 use warifu_pki::{Certificate, Profile, verify_card_signature};
 use warifu_protocol::{Blob, Command, LogEntry};

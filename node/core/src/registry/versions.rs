@@ -1,4 +1,4 @@
-//! Which version of log entries the cluster uses: the newest that the program of every node in the roster knows.
+//! The log version that the cluster uses: the newest that every node in the roster supports.
 //!
 //! A program that meets an entry which it cannot read must neither skip it, since others may apply it, nor stop for any
 //! number that somebody wrote in front of one. So the state says which versions are in use: an entry of another is

@@ -1,5 +1,5 @@
-//! Where holders work. A login is signed by the holder's card and by a terminal of the facility, so that it shows who
-//! works where. By it a facility's platform finds the credentials of its own holders and of nobody else.
+//! The facilities at which holders work. A login is signed by the holder's card and by a terminal of the facility, so
+//! it shows who works where. A facility's platform can thereby find the credentials of its own holders, and no others.
 
 use warifu_protocol::limits::WORKPLACES_MAX;
 use warifu_protocol::wire::Workplace;

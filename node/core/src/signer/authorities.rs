@@ -1,5 +1,4 @@
-//! Whether the CAs still stand for what a document rests on: the card that opened its session, and the holder's
-//! certificate.
+//! Revocation checks for the certificates that a signature depends on: that of the session's card, and the holder's.
 
 use warifu_pki::{Certificate, ListedAt};
 use warifu_protocol::{Refusal, SessionId, SpkiHash};

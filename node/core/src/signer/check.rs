@@ -1,4 +1,4 @@
-//! Whether an item may be signed, decided by this node alone from applied state.
+//! The checks before an item is signed. Each node performs them independently, on its applied state.
 
 use warifu_prescription::{SignatureFields, render_with};
 use warifu_protocol::canonical::sha256;

@@ -1,4 +1,5 @@
-//! Signature shares: from a coordinator's item to a share, each step a type that only the step before can make.
+//! Signature shares. Each step from a coordinator's item to a share is a type that only the previous step can
+//! construct.
 //!
 //! [`check()`] decides from applied state whether the item may be signed, renders the message and gives
 //! [`CheckedWork`]; the shell takes the node's nonce out of [`NoncePools`]; [`CheckedWork::take`] binds the two into

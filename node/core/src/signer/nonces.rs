@@ -1,4 +1,4 @@
-//! Nonces: made ahead, kept in memory only, moved out once.
+//! Nonces: generated in advance, kept in memory only, and used once.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,4 +1,4 @@
-//! What applied state says of a session: the same for all documents of a call, so that it is read once.
+//! A cache of a session's applied state, which is the same for all documents of a request and is read once.
 
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 

@@ -1,5 +1,5 @@
-//! Before a node joins consensus it asks the others what they remember of it: a wiped, foreign or outdated store must
-//! not even vote, nor must the second of two copies that start at once.
+//! Admission: before a node joins Raft, it compares its store with the other nodes' records of it. An erased, foreign
+//! or outdated store must not even vote, nor must the second of two copies that start at the same time.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! What an applied entry means for this node beyond the registry.
+//! The local consequences of an applied entry, beyond the registry.
 
 use warifu_protocol::{BootId, Command, LogEntry, NodeId, NodeStarted, Refusal, Sha256, StopId, StopObject, StoreId};
 

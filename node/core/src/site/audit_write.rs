@@ -1,4 +1,4 @@
-//! What goes into the audit log together with the request numbers that it uses up.
+//! Audit entries that are written together with the request numbers that they consume.
 
 use warifu_protocol::{AuditEntry, RequestHash, SessionId};
 

@@ -1,4 +1,4 @@
-//! This node's part in all ceremonies, and in keeping its own shares whole.
+//! This node's role in all ceremonies, and the upkeep of its own shares.
 //!
 //! Each part has a lock of its own: steps compute for long, and answers to other nodes and acknowledgements wait only
 //! for the part that they concern.
@@ -51,15 +51,15 @@ pub struct Ceremonies<K = SealingKey, M: OneTimeKeys = SystemKeys> {
     pending_starts: Mutex<PendingStarts>,
 }
 
-/// What the shell lets one step do.
+/// The limits that the shell sets for one step.
 #[derive(Clone, Copy, Debug)]
 pub struct StepBudget {
-    /// Ceremonies that may be begun. What is under way goes on.
+    /// The number of ceremonies that may start. Running ceremonies continue regardless.
     pub starts: usize,
-    /// Whether repairs and refreshes may be asked for. What to ask for next is told from applied state, which does not
-    /// show what is on its way.
+    /// True if the step may request repairs and refreshes. The next request is derived from applied state, which does
+    /// not show requests in flight.
     pub may_ask: bool,
-    /// Whether this node leads: then it asks for the refreshes that are due.
+    /// True if this node is the leader, which requests the refreshes that are due.
     pub leads: bool,
     /// Credentials in one repair or refresh that is asked for.
     pub batch: usize,

@@ -1,4 +1,4 @@
-//! Whether this node may sign: confirmed since its start, and no alarm.
+//! The signing gate: the node may sign only if it has been confirmed since its start and has no alarm.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What a node keeps on its disk of a stop.
+//! The on-disk record of a stop.
 
 use serde::{Deserialize, Serialize};
 use warifu_protocol::wire::StopAnswer;

@@ -1,4 +1,4 @@
-//! When a node that holds a stop on its own acts to bring it into the log.
+//! The schedule on which a node acts to get a stop that it holds into the log.
 
 use crate::signer::MonotonicMillis;
 

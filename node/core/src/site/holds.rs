@@ -1,4 +1,4 @@
-//! What this node holds, in memory: every signature share asks it last.
+//! The stops that this node enforces (holds), in memory. They are the last check before a signature share leaves.
 //!
 //! A stop reaches each node directly. It is judged as the log will judge it: cluster, approvals and time. What the
 //! state says of the object does not matter, since this node may be behind.

@@ -1,4 +1,4 @@
-//! What a node decides by itself, beside the log: whether it may sign, what it signs, and which stops it obeys.
+//! A node's local decisions outside the log: whether it may sign, what it signs, and which stops it enforces.
 //!
 //! The daemon and the simulator run the same code. They bring time, disk and network, and do what is asked of them here
 //! in its order.

@@ -1,5 +1,5 @@
-//! The look through this node's own shares: one that the log says is here and that is damaged or gone is said to be
-//! lost, and one that the log says is not here and that a backup brought back is said to be found.
+//! The scan of this node's own shares. A share that the log assigns to this node but that is damaged or missing is
+//! reported as lost. A share that the log counts as lost but that a backup restored is reported as found.
 //!
 //! Either word has the next number of this node's record, so it takes effect once and not after a later one.
 

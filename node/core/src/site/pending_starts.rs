@@ -1,4 +1,4 @@
-//! Starts of other nodes that this node has heard of and that the log does not have yet.
+//! Starts of other nodes that this node has seen and that are not in the log yet.
 //!
 //! The log lets in one of two copies of a store, but only after both have joined consensus. There they are one voter
 //! with two votes: both can win the same term and give one index two entries. So each node lets one start follow a

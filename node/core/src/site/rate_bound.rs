@@ -1,4 +1,4 @@
-//! A bound on how often something happens in a second.
+//! A per-second rate limit.
 
 use parking_lot::Mutex;
 

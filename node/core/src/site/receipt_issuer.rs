@@ -1,5 +1,5 @@
-//! A stop on its way to a receipt: judged and obeyed in memory, then written, then answered. And the end of holds that
-//! applied state has made needless.
+//! Receipts for stops: a stop is validated, enforced in memory, written to disk, and then acknowledged. Holds are
+//! released once applied state makes them unnecessary.
 
 use warifu_protocol::limits::HOLDS_UNKNOWN_MAX;
 use warifu_protocol::wire::StopAnswer;

@@ -1,5 +1,5 @@
-//! One call's items on their way to answers: what is checked, what must be on disk before a share may leave, and what
-//! leaves then.
+//! Processing of one batch of items: the checks, the writes that must be durable before a share leaves, and the
+//! responses.
 //!
 //! Everything but the waiting for the disk is here, without a clock of its own, so that the simulator runs the same
 //! steps in the same order.

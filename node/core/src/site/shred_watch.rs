@@ -1,4 +1,4 @@
-//! When a site rotates its key-encryption key because of refreshes.
+//! The decision to rotate the key-encryption key after refreshes.
 //!
 //! A deleted share can be read from the disk, and from backups, until that key is rotated. A rotation also ends all
 //! backups, so it follows only the refreshes that a removal, a replaced store or an order for all keys caused, once they

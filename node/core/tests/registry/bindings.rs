@@ -1,4 +1,4 @@
-//! Which cards are bound to whom.
+//! Bindings of cards to credentials.
 
 use warifu_core::registry::Registry;
 use warifu_protocol::limits::AUTHENTICATORS_MAX;

@@ -1,4 +1,4 @@
-//! What nodes may say in a key generation, and how one goes on without a node that is away.
+//! Messages of a key generation, and its restart without a node that is down.
 
 use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
 use rand_chacha::ChaCha20Rng;

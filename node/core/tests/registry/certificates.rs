@@ -1,4 +1,4 @@
-//! Which certificates are installed.
+//! Installation of certificates.
 
 use rcgen::{CertificateParams, KeyUsagePurpose};
 use warifu_core::registry::{Registry, table};

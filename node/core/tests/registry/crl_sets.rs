@@ -1,4 +1,4 @@
-//! CAs with a list for each of many distribution points, and orders that bring in whole sets of them.
+//! CAs with a CRL for each of many distribution points, and orders that upload whole sets of CRLs.
 
 use rcgen::{CrlDistributionPoint, CrlIssuingDistributionPoint};
 use warifu_core::registry::{crl_tally, crls_after, table};

@@ -1,4 +1,4 @@
-//! How revocation lists come into the log, and what they do there.
+//! Upload of CRLs into the log, and their effects.
 
 use der::asn1::ObjectIdentifier;
 use warifu_core::registry::{Registry, crls_missing, table};

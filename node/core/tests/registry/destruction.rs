@@ -1,4 +1,4 @@
-//! What a revocation leads to when the policy says so.
+//! Automatic destruction after a revocation, when the policy asks for it.
 
 use warifu_core::describe;
 use warifu_core::registry::{DESTROYED_PER_ENTRY_MAX, Registry};

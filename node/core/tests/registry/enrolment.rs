@@ -1,4 +1,4 @@
-//! Which credentials can be created.
+//! Enrolment of credentials.
 
 use warifu_core::registry::Registry;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;

@@ -1,4 +1,4 @@
-//! Imports of keys: what an order may import, who must confirm, and what is left of one that comes to nothing.
+//! Imports of keys: valid orders, the required confirmations, and the cleanup of a failed import.
 
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;

@@ -1,4 +1,4 @@
-//! Lists, cards and certificates of CAs that are not pinned themselves.
+//! CRLs, cards and certificates of CAs that are not pinned themselves.
 
 use warifu_core::registry::Registry;
 use warifu_protocol::wire::Applied;

@@ -1,5 +1,4 @@
-//! The registry's apply: what every command changes, and that a refused one changes nothing, seen from outside the
-//! crate.
+//! Black-box tests of the registry: the changes that each command makes, and that a refused command changes nothing.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on should stop where it is")]
 
 mod bindings;

@@ -1,4 +1,4 @@
-//! Bytes that are no log entry.
+//! Bytes that are not a valid log entry.
 
 use proptest::prelude::*;
 use warifu_core::registry::{apply, state_root};

@@ -1,4 +1,4 @@
-//! What the cluster remembers of its nodes.
+//! The cluster's records of its nodes.
 
 use warifu_core::registry::Registry;
 use warifu_protocol::limits::EARLIER_BOOTS_MAX;

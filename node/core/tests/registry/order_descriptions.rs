@@ -1,4 +1,4 @@
-//! What officers read before they approve.
+//! The descriptions that officers read before they approve an order.
 
 use warifu_core::describe;
 use warifu_protocol::{Blob, KeyImport, OrderCommand};

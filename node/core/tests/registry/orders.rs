@@ -1,4 +1,4 @@
-//! Who may order what, when and how often.
+//! Authorization, expiry and replay of orders.
 
 use warifu_core::registry::{Registry, is_stop_logged};
 use warifu_protocol::limits::{APPROVALS_MAX, ORDER_MILLIS_MAX};

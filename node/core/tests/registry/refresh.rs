@@ -1,4 +1,4 @@
-//! Orders to refresh shares: what they may name.
+//! Orders to refresh shares, and the credentials that they may name.
 
 use warifu_core::registry::Registry;
 use warifu_protocol::wire::Applied;

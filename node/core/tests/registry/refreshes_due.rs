@@ -1,4 +1,4 @@
-//! Which keys are due for a refresh without an order of their own, and who may open one.
+//! Automatic refreshes: the keys that are due, and the nodes that may open a refresh.
 
 use warifu_core::registry::{Holding, RefreshCause, RefreshRules, Registry, RepairRecord, encode, key, table};
 use warifu_protocol::wire::Applied;

@@ -1,5 +1,4 @@
-//! Orders that change the cluster itself: who approves and consents, what no cluster may become, and what consensus is
-//! to follow.
+//! Orders that change the cluster: their approvals and consents, invalid rosters, and the planned Raft membership.
 
 use std::collections::BTreeSet;
 use std::slice::from_ref;

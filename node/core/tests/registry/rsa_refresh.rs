@@ -1,4 +1,4 @@
-//! Refreshes of RSA keys: what starts them, and what they leave.
+//! Refreshes of RSA keys: their triggers and their results.
 
 use warifu_core::describe;
 use warifu_core::registry::{Registry as _, RsaRefreshStep, VoidCause, encode, table};

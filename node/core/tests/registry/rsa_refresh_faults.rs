@@ -1,4 +1,4 @@
-//! Refreshes of RSA keys among sites that lie and crash: no key is lost, and no secret goes astray.
+//! Refreshes of RSA keys with Byzantine and crashing nodes: no key is lost, and no secret leaks.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Sites that hold RSA keys and run their real ceremonies on one log.
+//! A fixture of nodes that hold RSA keys and run their real ceremonies on one log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;

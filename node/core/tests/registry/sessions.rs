@@ -1,4 +1,4 @@
-//! What opens a session and what ends it.
+//! Opening and closing of sessions.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,4 @@
-//! A node says that it has shares no more, or again: they count as missing, or as there, and nobody else is touched by
-//! it.
+//! Reports of lost and found shares: the shares count as missing or as present, and other nodes are not affected.
 
 use warifu_core::registry::Registry;
 use warifu_protocol::{

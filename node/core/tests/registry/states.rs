@@ -1,4 +1,4 @@
-//! What may be done with a credential in each of its states.
+//! The operations that each state of a credential allows.
 
 use warifu_core::registry::{HISTORY_MAX, Registry};
 use warifu_protocol::wire::Applied;

@@ -1,4 +1,4 @@
-//! Stops as a node judges them by itself, before the log has them.
+//! Validation of stops by a single node, before they are in the log.
 
 use warifu_core::registry::{StopStanding, check_stop, is_stop_logged};
 use warifu_protocol::limits::ORDER_MILLIS_MAX;

@@ -1,4 +1,4 @@
-//! Steps that tests of many subjects take.
+//! Helpers that many tests share.
 
 use rcgen::CertificateParams;
 use warifu_core::registry::{CredentialRecord, MemoryStore, Overlay};

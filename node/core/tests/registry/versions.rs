@@ -1,4 +1,4 @@
-//! Programs of two versions in one cluster: either all nodes apply an entry or none does.
+//! Two versions in one cluster: either all nodes apply an entry or none does.
 
 use warifu_core::registry::{ApplyError, Overlay, ProgramOutdated, Registry as _, apply, log_version};
 use warifu_protocol::{

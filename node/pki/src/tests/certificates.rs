@@ -1,4 +1,4 @@
-//! What counts as a certificate at all.
+//! Parsing of certificates.
 
 use der::asn1::BitString;
 use der::{Any, Decode, Encode};

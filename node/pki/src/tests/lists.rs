@@ -1,4 +1,4 @@
-//! Revocation lists: what is read, whose it is, what it covers and how long it counts.
+//! CRLs: parsing, issuer, scope and freshness.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Certificates, lists and requests made for the purpose, good and bad, and the real sample.
+//! Tests with generated certificates, CRLs and CSRs, valid and invalid, and with the real sample.
 
 #![expect(clippy::unwrap_used, reason = "tests")]
 

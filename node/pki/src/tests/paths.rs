@@ -1,4 +1,4 @@
-//! Which certificates chain to an anchor.
+//! Certification paths to an anchor.
 
 use std::str::FromStr as _;
 

@@ -1,4 +1,4 @@
-//! The certificates and lists inside the real sample document, which is not part of the project.
+//! The certificates and CRLs inside the real sample document, which is not part of the project.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -1,4 +1,4 @@
-//! The calling end.
+//! The client side of the transport.
 
 use std::collections::HashMap;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};

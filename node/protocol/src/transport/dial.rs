@@ -1,4 +1,4 @@
-//! Making a connection: to whichever address of a node's name answers first.
+//! Connecting to a node: the first address of its host name that responds is used.
 
 use std::io;
 use std::net::SocketAddr;

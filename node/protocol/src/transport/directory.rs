@@ -1,4 +1,4 @@
-//! Who is who: the roster as the transport needs it.
+//! The directory of peers: the part of the roster that the transport needs.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, RwLock};

@@ -1,4 +1,4 @@
-//! One call on its stream: the request goes out, and the reply comes back.
+//! One request and its response on a stream.
 
 use std::pin::pin;
 

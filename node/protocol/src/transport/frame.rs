@@ -1,4 +1,4 @@
-//! Frames: what stands on a stream.
+//! The format of frames on a stream.
 //!
 //! A request is `version, suite, kind` (one byte each) and then, for a unary request, the body to the end of the
 //! stream; for a streamed one the length of the head (4 bytes, big endian), the head, and the body to the end of the

@@ -1,4 +1,4 @@
-//! The key with which a process proves who it is.
+//! The TLS key with which a process authenticates itself.
 
 use std::fmt;
 use std::io::Write;

@@ -1,4 +1,4 @@
-//! Every bound of the transport. The bounds on frames and streams stand with their role, in [`Role`](super::Role).
+//! The limits of the transport. Limits on frames and streams are defined per role, in [`Role`](super::Role).
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Deadlines that go by progress: a transfer may take long on a slow link, but it may not stall or trickle.
+//! Progress-based deadlines: a transfer may take long on a slow link, but it may not stall or trickle.
 
 use std::pin::pin;
 use std::time::Duration;

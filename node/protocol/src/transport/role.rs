@@ -1,4 +1,4 @@
-//! Who may call what.
+//! Roles: the services that each kind of peer may call.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! The listening end.
+//! The server side of the transport.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! TLS and QUIC settings, the same at every end.
+//! TLS and QUIC configuration, shared by clients and servers.
 
 use std::sync::Arc;
 

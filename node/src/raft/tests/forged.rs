@@ -1,4 +1,4 @@
-//! A member that lies.
+//! A Byzantine member.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

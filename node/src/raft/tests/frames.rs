@@ -1,4 +1,4 @@
-//! The bytes of every message between rafts, as they are on the wire and, of entries, on disk.
+//! The bytes of every Raft message on the wire, and of entries on disk.
 
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, VoteRequest, VoteResponse,

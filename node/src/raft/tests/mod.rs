@@ -1,4 +1,4 @@
-//! The log store and the adapter against openraft's own suite, and the checks on what peers send.
+//! The log store and the adapter against openraft's own suite, and the checks of peers' messages.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod cluster;

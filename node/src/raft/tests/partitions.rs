@@ -1,4 +1,4 @@
-//! Lines that fail one by one, so that some nodes hear each other and not all.
+//! Network links that fail one by one, so that only some nodes can reach each other.
 
 use warifu_protocol::NodeId;
 

@@ -1,4 +1,4 @@
-//! A key that exists already: its seed is split into one share for each site, and every site checks what it was dealt.
+//! Dealing of an existing key: its seed is split into one share for each node, and every node verifies its share.
 
 use std::collections::{BTreeMap, BTreeSet};
 

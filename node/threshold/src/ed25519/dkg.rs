@@ -1,4 +1,5 @@
-//! The three parts of frost-core's DKG, or of its refresh, for many keys at once and with whoever is to blame.
+//! The three parts of frost-core's DKG, or of its refresh, for many keys at once and with identification of the faulty
+//! participant.
 
 use std::collections::BTreeMap;
 

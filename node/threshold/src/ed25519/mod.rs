@@ -1,5 +1,5 @@
-//! FROST(Ed25519, SHA-512) of RFC 9591. A key is made across the sites ([`dkg`]) or split when it exists already
-//! ([`ImportSeed::deal`]), by frost-core; a share that is lost comes back by [`repair`].
+//! FROST(Ed25519, SHA-512) of RFC 9591. frost-core generates a key across the nodes ([`dkg`]) or splits an existing one
+//! ([`ImportSeed::deal`]); [`repair`] restores a lost share.
 
 mod deal;
 pub mod dkg;

@@ -1,4 +1,4 @@
-//! What anybody can check of a repair from public points alone. frost-core checks none of it.
+//! Checks of a repair that need only public points. frost-core performs none of them.
 //!
 //! Points may be equal up to a component of small order: a helper that adds one to its commitments changes nothing that
 //! a check or a share depends on, and so cannot make another one's part look wrong.

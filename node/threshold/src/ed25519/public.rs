@@ -1,4 +1,4 @@
-//! What is public of a key and of its shares.
+//! The public data of a key and of its shares.
 
 use frost_ed25519::Error;
 use frost_ed25519::keys::{KeyPackage, PublicKeyPackage, VerifyingShare};

@@ -1,5 +1,5 @@
-//! The arithmetic of frost-core's `keys::repairable`, with the checks that it leaves to its caller: t helpers give a
-//! site its share again.
+//! The arithmetic of frost-core's `keys::repairable`, with the checks that it leaves to its caller: t helpers restore a
+//! node's share.
 
 use frost_ed25519::keys::KeyPackage;
 use frost_ed25519::keys::repairable::{Delta, Sigma, repair_share_part1, repair_share_part2, repair_share_part3};

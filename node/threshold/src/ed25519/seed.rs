@@ -1,4 +1,4 @@
-//! The seed of a key that exists already.
+//! The seed of an existing key.
 
 use std::fmt;
 

@@ -1,5 +1,5 @@
-//! Signing as RFC 9591 sections 4 and 5 say, by the curve's own library: in variable time what is public, in constant
-//! time what is secret. Hashes are frost-core's, and tests hold every result against it.
+//! Signing as in RFC 9591 sections 4 and 5, directly on the curve library: variable time for public values, constant
+//! time for secrets. The hashes are frost-core's, and tests compare every result with frost-core.
 //!
 //! frost-core encodes and decodes each point anew at each step, and divides anew for each signature, which together
 //! takes longer than the rest.

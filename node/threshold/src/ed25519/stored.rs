@@ -1,4 +1,4 @@
-//! A site's share as it is stored: what signing needs of it is read without any arithmetic on points.
+//! The stored form of a node's share, from which signing reads its inputs without point arithmetic.
 
 use curve25519_dalek::edwards::CompressedEdwardsY;
 use frost_ed25519::keys::{KeyPackage, SigningShare, VerifyingShare};

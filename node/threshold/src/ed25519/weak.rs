@@ -1,4 +1,4 @@
-//! Keys that the whole world has, and seeds that were never drawn by chance.
+//! Detection of publicly known keys and of seeds that are not random.
 
 /// Public keys of the test vectors of RFC 8032, sections 7.1 to 7.3: their seeds are printed there.
 const PUBLISHED: [&str; 7] = [

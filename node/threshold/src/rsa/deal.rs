@@ -1,4 +1,4 @@
-//! Cutting a key into shares, in the officers' tool.
+//! Splitting a key into shares, in the officers' tool.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The coordinator's side of a signature: parts come in, and nothing leaves that does not verify.
+//! The coordinator's side of a signature: it combines partial signatures and returns only a signature that verifies.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The public half of an import: what the officers' tool sends to every site.
+//! The public half of an import, which the officers' tool sends to every node.
 
 use crypto_bigint::BoxedUint;
 

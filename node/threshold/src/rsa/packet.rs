@@ -1,4 +1,4 @@
-//! The secret half of an import: what the officers' tool sends to one site.
+//! The secret half of an import, which the officers' tool sends to one node.
 
 use zeroize::{Zeroize as _, ZeroizeOnDrop, Zeroizing};
 

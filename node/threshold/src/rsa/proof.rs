@@ -1,4 +1,5 @@
-//! Showing that a part is right, when a signature is wrong: the proof of Chaum and Pedersen, in a group without signs.
+//! The proof that a partial signature is correct, requested when a signature is invalid: a Chaum-Pedersen proof in the
+//! group modulo ±1.
 
 use crypto_bigint::BoxedUint;
 use rand_core::CryptoRngCore;

@@ -1,4 +1,4 @@
-//! RSA public keys: their names, the messages that are signed under them, and their signatures.
+//! RSA public keys: their identifiers, message encoding and signature verification.
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};

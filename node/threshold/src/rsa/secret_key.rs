@@ -1,4 +1,4 @@
-//! Whole RSA keys, which only the officers' tool ever has: reading, making, and refusing weak ones.
+//! Complete RSA private keys, which only the officers' tool ever holds: parsing, generation, and refusal of weak keys.
 
 use crypto_bigint::modular::{BoxedMontyForm, BoxedMontyParams};
 use crypto_bigint::{BoxedUint, ConcatenatingMul as _, Limb, NonZero, Resize as _, Word};

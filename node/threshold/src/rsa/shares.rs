@@ -1,4 +1,4 @@
-//! What one site holds of a key: making it from a packet, storing it, and reading it back.
+//! One node's shares of a key: derived from a packet, stored, and read back.
 
 use std::collections::BTreeMap;
 

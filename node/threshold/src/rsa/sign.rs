@@ -1,4 +1,4 @@
-//! One site's part of a signature.
+//! One node's partial signature.
 
 use crypto_bigint::BoxedUint;
 use zeroize::Zeroizing;

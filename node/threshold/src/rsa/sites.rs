@@ -1,4 +1,4 @@
-//! Sets of sites, and which sites hold which share.
+//! Sets of nodes, and the assignment of shares to them.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! What every site knows of a key in one epoch.
+//! The public state of a key in one epoch.
 
 use std::collections::BTreeMap;
 

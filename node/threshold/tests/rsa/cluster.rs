@@ -1,4 +1,4 @@
-//! Sites that hold a key, and throw-away keys for them.
+//! Test nodes that hold a key, and throw-away keys for them.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;

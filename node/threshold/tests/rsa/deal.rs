@@ -1,4 +1,4 @@
-//! Dealing a key, and what every site checks of it.
+//! Dealing a key, and the checks that every node performs.
 
 use warifu_threshold::rsa::{
     KeyOrder, KeyOrderError, KeyState, Members, MembersError, Packet, Shares, SharesError, SiteSet, SiteSetError,

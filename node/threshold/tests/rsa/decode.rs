@@ -1,4 +1,4 @@
-//! Decoders get whatever somebody sends.
+//! Decoders with arbitrary input.
 
 use rand_core::RngCore as _;
 use warifu_threshold::rsa::{

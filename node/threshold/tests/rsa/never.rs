@@ -1,4 +1,4 @@
-//! What would give a key away or lose it. Each test fails without the guard that it is about.
+//! Guards against leaking or losing a key. Each test fails without the guard that it covers.
 
 use std::fmt::{Debug, Display};
 

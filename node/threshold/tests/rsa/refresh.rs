@@ -1,4 +1,4 @@
-//! Refreshes: honest ones with the same and with other members, and each lie that a dealer can tell.
+//! Refreshes: honest ones with the same and with other members, and each way in which a dealer can cheat.
 
 use std::collections::BTreeMap;
 

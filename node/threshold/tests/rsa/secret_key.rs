@@ -1,4 +1,4 @@
-//! Keys from elsewhere: what is read, and what is refused.
+//! Parsing and refusal of external keys.
 
 use std::sync::OnceLock;
 

@@ -1,4 +1,4 @@
-//! Signing, and finding out who is wrong.
+//! Signing, and identification of a faulty signer.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The encodings to the byte, and the numbers that follow from seeds.
+//! Byte-exact encodings, and the numbers derived from seeds.
 
 use std::collections::{BTreeMap, VecDeque};
 

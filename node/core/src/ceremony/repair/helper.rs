@@ -1,4 +1,4 @@
-//! One attempt at a helper.
+//! One repair attempt at a helper node.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,4 @@
-//! Repair: t nodes that hold shares give another node its share, without the key or any of their shares being seen by
-//! anybody.
+//! Repair: t nodes that hold shares give another node its share, without revealing the key or their own shares.
 //!
 //! The scheme is frost-core's `keys::repairable`, run for many credentials at once. It trusts its participants; here
 //! everything that is sent is checked against commitments in the log, so that whoever lies is named and left out.

@@ -1,4 +1,4 @@
-//! One attempt at the node that lacks the shares.
+//! One repair attempt at the node that lacks the shares.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The driver: which repairs this node helps in or is repaired by, and the messages that reach it.
+//! The driver of repairs: this node's attempts as helper or receiver, and their incoming messages.
 
 use std::collections::BTreeMap;
 use std::fmt;

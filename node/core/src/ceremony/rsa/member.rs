@@ -1,5 +1,5 @@
-//! One member's secrets and progress in one attempt. Each stage owns the secrets that are still needed, so that leaving
-//! it wipes the others.
+//! One member's secrets and progress in one attempt. Each stage owns the secrets that are still needed, so leaving a
+//! stage zeroizes the others.
 
 use std::collections::BTreeMap;
 

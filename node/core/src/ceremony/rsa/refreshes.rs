@@ -1,4 +1,5 @@
-//! Follows the open attempt: begins this node's part, repeats what is not in the log, and erases what has ended.
+//! The driver of RSA refreshes: it joins the open attempt, resends messages that are not in the log, and erases the
+//! state of ended attempts.
 
 use std::fmt;
 

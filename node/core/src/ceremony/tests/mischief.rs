@@ -1,4 +1,4 @@
-//! What a corrupt site does with the effects of its core before they leave.
+//! Tampering by a Byzantine node with the effects of its core before they are sent.
 
 use frost_ed25519::keys::dkg::part1;
 use rand_chacha::ChaCha20Rng;

@@ -1,4 +1,4 @@
-//! A node that may begin nothing holds the others up, but not for so long that they go on without it.
+//! A node with no start quota delays the others, but not so long that they continue without it.
 
 use warifu_protocol::{Command, Policy};
 

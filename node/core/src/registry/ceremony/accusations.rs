@@ -1,4 +1,4 @@
-//! Who of two participants lies: judged by every node from the log and what the accuser brings.
+//! Accusations between two participants. Every node decides who is at fault from the log and the accuser's evidence.
 
 use warifu_protocol::wire::{Applied, Round2};
 use warifu_protocol::{Blob, CeremonyAccusation, NodeId, NodeSigned, Refusal, Round1, Round2Hashes};

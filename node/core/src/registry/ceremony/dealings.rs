@@ -1,5 +1,5 @@
-//! Dealt keys as the log sees them: whose they are, who has shares, and when they come into use. The way of a key is
-//! described at [`warifu_protocol::dealing`].
+//! The replicated state of dealt keys: their credentials, the nodes that hold shares, and their activation. The
+//! protocol is described at [`warifu_protocol::dealing`].
 //!
 //! Every site checks the public part of a key by itself: that its shares make the key up, and that none is longer than
 //! a site may use. *A site that restarts has lost its one-time key: if its packet had not come, the dealing ends at its

@@ -1,5 +1,4 @@
-//! Imports as the log sees them: who must confirm, what they must agree on, and what is left of one that came to
-//! nothing.
+//! The replicated state of imports: the confirmations that they need, and the cleanup of a failed import.
 
 use warifu_protocol::limits::IMPORTS_OPEN_MAX;
 use warifu_protocol::wire::{Applied, CredentialState};

@@ -1,4 +1,4 @@
-//! Ceremonies as the log sees them: everything that makes shares or changes who holds them.
+//! The replicated state of ceremonies: everything that creates shares or changes their holders.
 
 pub(super) mod accusations;
 pub(super) mod dealings;

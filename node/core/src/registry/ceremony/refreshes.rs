@@ -1,5 +1,5 @@
-//! Refreshes of Ed25519 keys as the log sees them: the same rounds as a key generation, then two epochs beside each
-//! other until all have the new one.
+//! The replicated state of Ed25519 refreshes: the same rounds as a key generation, then two epochs side by side until
+//! all nodes have the new one.
 //!
 //! A refresh is a key generation among the nodes that hold shares, with polynomials that have no constant: the key
 //! and the threshold stay. At least t + 1 take part.

@@ -1,5 +1,5 @@
-//! Keys that are due for a refresh by the state alone, and the refreshes that nodes open for them, without an order for
-//! each.
+//! Automatic refreshes: the keys that the state marks as due, and the refreshes that nodes open for them without an
+//! order.
 //!
 //! A key is due when a node that was ever given a share of its epoch has left the roster, or lost its store and has
 //! been given its shares on another one (repairs go first); when `RefreshAll` was ordered after the epoch began; or

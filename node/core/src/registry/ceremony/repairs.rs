@@ -1,4 +1,4 @@
-//! Repairs as the log sees them: who asks, who helps, whether the helpers' commitments fit their shares, and who lied.
+//! The replicated state of repairs: the receiver, the helpers, the checks of the helpers' commitments, and blame.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! Key-generation ceremonies as the log sees them: the broadcast channel of round 1, the hashes of round 2, and the
-//! confirmations of all.
+//! The replicated state of key generation: the broadcast channel of round 1, the hashes of round 2, and the
+//! confirmations.
 
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::CEREMONY_ATTEMPTS_MAX;

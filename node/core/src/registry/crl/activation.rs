@@ -1,5 +1,4 @@
-//! A whole CRL takes the place of the one before it: compared with the active one, kept, and carried out on whatever it
-//! revokes.
+//! Activation of a complete CRL: it is compared with the active one, stored, and applied to everything that it revokes.
 
 use warifu_pki::{Certificate, Crl};
 use warifu_protocol::wire::CredentialState;

@@ -1,4 +1,4 @@
-//! The CAs whose lists are taken: pinned ones, and those that a pinned one issued and whose certificate comes with the
+//! The CAs whose CRLs are accepted: pinned CAs, and CAs that a pinned CA issued and whose certificate comes with the
 //! order.
 
 use std::collections::BTreeSet;

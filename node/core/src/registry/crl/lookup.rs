@@ -1,5 +1,5 @@
-//! Active CRLs, found by what they cover. A CA may have one for each of thousands of distribution points, as JPKI has
-//! for municipalities: what a login or a document asks costs the same then as with one.
+//! Lookup of active CRLs by the certificates that they cover. A CA may have a CRL for each of thousands of distribution
+//! points, as JPKI has for municipalities; a lookup for a login or a document costs the same as with one CRL.
 //!
 //! The first list that comes in by an entry with [`FeatureGate::ListsFound`] makes the index for all that are there. Until
 //! then a CA's lists are gone through, of which the first release saw [`Registry::crls_of`].

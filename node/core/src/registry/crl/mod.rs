@@ -1,4 +1,4 @@
-//! CRLs: how they come into the log, and what they say of a certificate.
+//! CRLs: their upload into the log, and revocation checks against them.
 
 pub(super) mod activation;
 pub(super) mod issuers;

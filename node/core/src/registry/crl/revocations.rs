@@ -1,4 +1,4 @@
-//! What the active CRLs say of certificates, for those who ask before they write an order.
+//! Revocation queries against the active CRLs, for clients that check certificates before they write an order.
 
 use warifu_pki::{Certificate, ListedAt, serial_digest};
 use warifu_protocol::limits::REVOCATION_QUERIES_MAX;

@@ -1,5 +1,5 @@
-//! The serials of active CRLs, by the million: short digests in blocks of some hundred, so that a list which is renewed
-//! every day changes little, and a look-up reads one block.
+//! Storage for millions of revoked serial numbers: short digests in blocks of a few hundred, so that a daily CRL update
+//! changes little and a lookup reads one block.
 //!
 //! Entries of the first version of the log keep a record for each serial instead. Both forms are read; a list that is
 //! renewed gets the form of its entry.

@@ -1,4 +1,5 @@
-//! Sets of CRLs: announced by one order, brought in pieces that hold whole lists, each judged as soon as it is there.
+//! Sets of CRLs. One order announces a set, pieces that contain whole CRLs upload it, and each CRL is checked on
+//! arrival.
 //!
 //! A list that is refused keeps no other out; whoever sent its piece is told. What a piece completes is done with its
 //! entry, so that nothing is done twice, and no entry has more to do than 60 KiB of lists give, or one list that is

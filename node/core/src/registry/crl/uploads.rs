@@ -1,4 +1,5 @@
-//! CRLs: announced by an order, brought in pieces, checked whole and activated with the last piece.
+//! Uploads of single CRLs. An order announces a CRL, pieces upload it, and the last piece triggers its check and
+//! activation.
 //!
 //! The order names hash, number, size and the hash of each piece, so nobody can put in another piece. With the last
 //! piece the list is parsed, verified under a pinned CA, or under a CA whose certificate the order carries and that

@@ -1,4 +1,4 @@
-//! Sessions, facilities, terminals and nodes: who may ask for signatures, and who gives them.
+//! Records of sessions, facilities, terminals and nodes.
 
 use serde::{Deserialize, Serialize};
 use warifu_protocol::wire::SessionView;

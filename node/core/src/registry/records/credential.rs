@@ -1,4 +1,4 @@
-//! Credentials: their keys, who holds shares, their certificates and cards.
+//! Records of credentials: their keys, share holders, certificates and cards.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Active CRLs, and those on their way into the log.
+//! Records of active CRLs and of uploads in progress.
 
 use serde::{Deserialize, Serialize};
 use warifu_pki::CrlScope;

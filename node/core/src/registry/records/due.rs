@@ -1,4 +1,4 @@
-//! Events that wait for their time. The key says all; the record is empty.
+//! Records of scheduled events. The key holds all the information; the value is empty.
 
 use warifu_protocol::{CertificateHash, CredentialId, UnixMillis};
 

@@ -1,4 +1,4 @@
-//! The membership that consensus should have.
+//! The record of the planned Raft membership.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Refreshes of RSA keys as the log sees them. One attempt is open at a time.
+//! The replicated state of RSA refreshes. One attempt is open at a time.
 //!
 //! 1. **Start.** Any site names keys that are due. The members are the roster. The dealers are the first t sites that
 //!    hold all these keys, or the next such set after a void attempt.

@@ -1,4 +1,4 @@
-//! The start of an attempt: which keys it may have, and who deals.
+//! The start of an attempt: the choice of its keys and dealers.
 
 use warifu_protocol::{ClusterRecord, CredentialId, Epoch, NodeId, Refusal, UnixMillis};
 use warifu_threshold::Suite;
