@@ -1,18 +1,21 @@
-# First alert rules. Severity `page` wakes a person; `ticket` waits for working hours. `runbook` is a path in this repository.
+# Alert rules. Severity `page` needs an immediate response, and `ticket` can wait for working hours. `runbook` is a path
+# in this repository.
 #
-# Two numbers below belong to a cluster of 5 with t = 3: change them in WarifuSignersTooFew (t) and WarifuSignersNoReserve (t + 1).
-# A labelled counter appears with its first event, and has no increase then. Hence the second half of some rules: it is there, it was not there
-# before, and the program was scraped before (`up offset`), so that a counter that is only seen again after a gap says nothing.
+# Two thresholds assume t = 3. For another t, change WarifuSignersTooFew (t) and WarifuSignersNoReserve (t + 1).
+#
+# A labelled counter first appears with its first event, which increase() does not see. Some rules therefore also fire
+# when a series is new and its target was already being scraped (`up offset`). A counter that merely reappears after a
+# scrape gap does not fire.
 groups:
   - name: warifu-watched
     rules:
-      # Every other rule here is silent about a program that is not scraped.
+      # No other rule can fire for a process that is not scraped.
       - alert: WarifuCoordinatorDown
         expr: up{job="warifu-coordinator"} == 0
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.coordinator }} does not answer: who uses only this coordinator can neither log in nor sign."
+          summary: "Coordinator {{ $labels.coordinator }} is not responding. Clients that use no other coordinator cannot log in or sign."
           runbook: "deploy/runbooks/coordinator-down.md"
 
       - alert: WarifuNotWatched
@@ -20,7 +23,7 @@ groups:
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: "Prometheus has no target in the job {{ $labels.job }}: no alert on it can fire."
+          summary: "Prometheus has no targets in the job {{ $labels.job }}, so no alert can fire for it."
           runbook: "deploy/runbooks/coordinator-down.md"
 
       - alert: WarifuNodeUnreachable
@@ -28,7 +31,7 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.coordinator }} does not reach node {{ $labels.node }}, whether or not that node runs."
+          summary: "Coordinator {{ $labels.coordinator }} cannot reach node {{ $labels.node }}."
           runbook: "deploy/runbooks/coordinator-down.md"
 
   - name: warifu-signing
@@ -38,7 +41,7 @@ groups:
         for: 15s
         labels: { severity: page }
         annotations:
-          summary: "A coordinator can ask fewer nodes than a signature needs; nothing is signed through it."
+          summary: "A coordinator has fewer than t nodes ready to sign, so it cannot sign."
           runbook: "deploy/runbooks/node-unconfirmed.md"
 
       - alert: WarifuSignersNoReserve
@@ -46,7 +49,7 @@ groups:
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "Signing goes on, but the next node that is lost stops it."
+          summary: "Signing works, but it will stop if one more node fails."
           runbook: "deploy/runbooks/node-unconfirmed.md"
 
       - alert: WarifuSigningImpossible
@@ -54,7 +57,7 @@ groups:
         for: 15s
         labels: { severity: page }
         annotations:
-          summary: "No document, or none with an RSA key, would be signed through {{ $labels.instance }} now; its /readyz says why."
+          summary: "Coordinator {{ $labels.instance }} cannot sign, or cannot sign with RSA keys. Its /readyz gives the reason."
           runbook: "deploy/runbooks/README.md"
 
       - alert: WarifuKeysCannotSign
@@ -62,7 +65,7 @@ groups:
         for: 15s
         labels: { severity: page }
         annotations:
-          summary: "{{ $value }} keys of the suite {{ $labels.suite }} cannot sign now; `warifu status` says why."
+          summary: "{{ $value }} {{ $labels.suite }} keys cannot sign. `warifu status` gives the reason."
           runbook: "deploy/runbooks/keys-cannot-sign.md"
 
       - alert: WarifuKeysNoReserve
@@ -70,7 +73,7 @@ groups:
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "Keys of the suite {{ $labels.suite }} sign, but the loss of one more site can stop them."
+          summary: "The {{ $labels.suite }} keys can sign, but some may stop if one more node fails."
           runbook: "deploy/runbooks/keys-cannot-sign.md"
 
       - alert: WarifuLoginsImpossible
@@ -78,7 +81,7 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "No holder could log in through {{ $labels.instance }} now; its /readyz says why."
+          summary: "No holder can log in through coordinator {{ $labels.instance }}. Its /readyz gives the reason."
           runbook: "deploy/runbooks/README.md"
 
       - alert: WarifuDocumentsUnavailable
@@ -94,7 +97,7 @@ groups:
         expr: max by (node) (warifu_coordinator_node_excluded) == 1
         labels: { severity: page }
         annotations:
-          summary: "Node {{ $labels.node }} gave a false signature share, false commitments or no proof, and is left out for up to ten minutes."
+          summary: "Node {{ $labels.node }} returned an invalid signature share, invalid commitments or no proof, and is excluded for up to ten minutes."
           runbook: "deploy/runbooks/culprit-named.md"
 
       - alert: WarifuProofMissing
@@ -103,14 +106,14 @@ groups:
           or (warifu_coordinator_proofs_missing_total unless warifu_coordinator_proofs_missing_total offset 10m and on (job, instance) (up offset 10m == 1)) > 0
         labels: { severity: page }
         annotations:
-          summary: "An RSA signature was wrong, and node {{ $labels.node }} gave no proof of its part."
+          summary: "An RSA signature was invalid, and node {{ $labels.node }} did not prove its partial signature correct."
           runbook: "deploy/runbooks/culprit-named.md"
 
       - alert: WarifuKeyFaulty
         expr: increase(warifu_coordinator_key_faults_total[10m]) > 0
         labels: { severity: page }
         annotations:
-          summary: "The shares of an RSA key do not make up a signature; the log of {{ $labels.instance }} names the credential."
+          summary: "The shares of an RSA key do not combine to a valid signature. The log of {{ $labels.instance }} names the credential."
           runbook: "deploy/runbooks/culprit-named.md"
 
       - alert: WarifuCertificateExpiring
@@ -118,14 +121,14 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "The certificate {{ $labels.subject }} ({{ $labels.kind }}) ends in less than three weeks, or has ended."
+          summary: "The certificate {{ $labels.subject }} ({{ $labels.kind }}) expires in less than three weeks, or has expired."
           runbook: "deploy/runbooks/certificate-expiry.md"
 
       - alert: WarifuHttpsCertificateExpired
         expr: min by (instance) (warifu_coordinator_certificate_expiry_timestamp_seconds{kind="https"}) < time()
         labels: { severity: page }
         annotations:
-          summary: "The HTTPS certificate of {{ $labels.instance }} has expired: no client can connect."
+          summary: "The HTTPS certificate of {{ $labels.instance }} has expired, so no client can connect."
           runbook: "deploy/runbooks/certificate-expiry.md"
 
   - name: warifu-nodes
@@ -135,14 +138,14 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "The node of site {{ $labels.site }} does not answer."
+          summary: "The node at site {{ $labels.site }} is not responding."
           runbook: "deploy/runbooks/node-unconfirmed.md"
 
       - alert: WarifuNodeAlarm
         expr: warifu_node_alarm == 1
         labels: { severity: page }
         annotations:
-          summary: "The node of site {{ $labels.site }} has raised an alarm and has stopped signing."
+          summary: "The node at site {{ $labels.site }} has raised an alarm and stopped signing."
           runbook: "deploy/runbooks/node-alarm.md"
 
       - alert: WarifuKekAway
@@ -150,7 +153,7 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "The node of site {{ $labels.site }} cannot reach its key-encryption key and does not sign."
+          summary: "The node at site {{ $labels.site }} cannot access its key-encryption key (KEK) and is not signing."
           runbook: "deploy/runbooks/kek.md"
 
       - alert: WarifuKekUnfinished
@@ -158,7 +161,7 @@ groups:
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: "The node of site {{ $labels.site }} has not destroyed KEK generations that it has retired."
+          summary: "The node at site {{ $labels.site }} has not destroyed its retired KEK generations."
           runbook: "deploy/runbooks/kek.md"
 
       - alert: WarifuKekReadOnly
@@ -166,14 +169,14 @@ groups:
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: "The node of site {{ $labels.site }} cannot write to its key-encryption key: no rotation ends, and no destroyed key is put out of reach."
+          summary: "The node at site {{ $labels.site }} cannot write to its key-encryption key (KEK). Rotations cannot finish, and destroyed shares remain recoverable."
           runbook: "deploy/runbooks/kek.md"
 
       - alert: WarifuSharesDamaged
         expr: warifu_node_shares_damaged > 0
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $value }} shares of site {{ $labels.site }} do not open; the site cannot sign for their holders."
+          summary: "The node at site {{ $labels.site }} cannot decrypt {{ $value }} shares, and cannot sign with those keys."
           runbook: "deploy/runbooks/damaged-store.md"
 
       - alert: WarifuSharesMissing
@@ -181,31 +184,31 @@ groups:
         for: 1h
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $value }} shares of site {{ $labels.site }} are missing for an hour; the site cannot sign for their holders."
+          summary: "The node at site {{ $labels.site }} has been missing shares for an hour ({{ $value }} now), and cannot sign with those keys."
           runbook: "deploy/runbooks/shares-missing.md"
 
       - alert: WarifuSharesLost
         expr: increase(warifu_node_shares_lost_total[1h]) > 0
         labels: { severity: ticket }
         annotations:
-          summary: "Shares of site {{ $labels.site }} were found damaged or gone; they are being repaired. Look at its disk."
+          summary: "The node at site {{ $labels.site }} found damaged or lost shares and is repairing them. Check its disk."
           runbook: "deploy/runbooks/damaged-store.md"
 
-      # What was seen for less than a day was not so for a day, as far as anybody knows.
+      # The offset keeps this from firing with less than a day of data.
       - alert: WarifuRefreshOverdue
         expr: min_over_time(max(warifu_node_refreshes_due)[1d:10m]) > 0 and max(warifu_node_refreshes_due offset 1d) > 0
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $value }} keys are due for a refresh and have been for a day."
+          summary: "At least {{ $value }} keys have been due for a refresh for a day."
           runbook: "deploy/runbooks/refresh-due.md"
 
-      # Attempts in between may name other sites, or none.
+      # The window bridges attempts that name other nodes, or none.
       - alert: WarifuRsaRefreshStalled
         expr: max by (peer) (max_over_time(warifu_node_rsa_refresh_waits_for[3m])) == 1
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "The refresh of RSA keys waits for site {{ $labels.peer }}; old shares stay valid, and new sites have none."
+          summary: "The refresh of RSA keys is waiting for node {{ $labels.peer }}. Old shares remain valid, and new nodes have none."
           runbook: "deploy/runbooks/rsa-refresh-stalled.md"
 
       # The counter appears with its first entry, which increase() does not see.
@@ -216,7 +219,7 @@ groups:
           unless warifu_node_entries_applied_total{kind="rsa-refresh-foreign-key",outcome="applied"} offset 1h))
         labels: { severity: page }
         annotations:
-          summary: "A site found a one-time key in its name that it did not make; its keys may be stolen."
+          summary: "A node found a one-time key in its name that it did not generate. Its keys may have been stolen."
           runbook: "deploy/runbooks/rsa-refresh-stalled.md"
 
       - alert: WarifuBackupMissing
@@ -224,7 +227,7 @@ groups:
         for: 1h
         labels: { severity: ticket }
         annotations:
-          summary: "Site {{ $labels.site }} has no backup under its current key-encryption key."
+          summary: "The node at site {{ $labels.site }} has no backup under its current key-encryption key (KEK)."
           runbook: "deploy/runbooks/restore.md"
 
       - alert: WarifuMembersChanging
@@ -232,7 +235,7 @@ groups:
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: "A change of the members is not ended, or a member does not vote: the cluster can lose fewer nodes than it seems."
+          summary: "A membership change has not finished, or a member is not voting. The cluster tolerates fewer failures than its size suggests."
           runbook: "deploy/runbooks/change-roster.md"
 
       - alert: WarifuSnapshotForged
@@ -241,7 +244,7 @@ groups:
           or (warifu_node_snapshots_refused_total{reason="forged"} unless warifu_node_snapshots_refused_total{reason="forged"} offset 10m and on (job, instance) (up offset 10m == 1)) > 0
         labels: { severity: page }
         annotations:
-          summary: "The node of site {{ $labels.site }} was sent a forged state by another site. It refused and goes on."
+          summary: "The node at site {{ $labels.site }} rejected a forged snapshot from another node, and keeps signing."
           runbook: "deploy/runbooks/node-alarm.md"
 
       - alert: WarifuNodeUnconfirmed
@@ -249,14 +252,14 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "The node of site {{ $labels.site }} runs but is not confirmed; it signs nothing."
+          summary: "The node at site {{ $labels.site }} is running but not confirmed, so it is not signing."
           runbook: "deploy/runbooks/node-unconfirmed.md"
 
       - alert: WarifuStoreFailed
         expr: warifu_node_stores_failed > 0
         labels: { severity: page }
         annotations:
-          summary: "The disk of site {{ $labels.site }} was full or failed; its node writes nothing more until it is restarted."
+          summary: "The disk at site {{ $labels.site }} was full or failed. The node will not write again until it is restarted."
           runbook: "deploy/runbooks/audit-unwritable.md"
 
       - alert: WarifuAuditUnwritable
@@ -265,7 +268,7 @@ groups:
           or (warifu_node_items_refused_total{code="audit-unavailable"} unless warifu_node_items_refused_total{code="audit-unavailable"} offset 5m and on (job, instance) (up offset 5m == 1)) > 0
         labels: { severity: page }
         annotations:
-          summary: "The node of site {{ $labels.site }} cannot write its audit log and refuses to sign."
+          summary: "The node at site {{ $labels.site }} cannot write its audit log and refuses to sign."
           runbook: "deploy/runbooks/audit-unwritable.md"
 
       - alert: WarifuAuditSlow
@@ -273,7 +276,7 @@ groups:
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "One in a hundred audit commits of site {{ $labels.site }} takes longer than 100 ms."
+          summary: "The 99th percentile of audit commit latency at site {{ $labels.site }} is above 100 ms."
           runbook: "deploy/runbooks/audit-unwritable.md"
 
       - alert: WarifuClockBehind
@@ -282,7 +285,7 @@ groups:
           or (warifu_node_items_refused_total{code="clock-behind"} unless warifu_node_items_refused_total{code="clock-behind"} offset 5m and on (job, instance) (up offset 5m == 1)) > 0
         labels: { severity: page }
         annotations:
-          summary: "The clock of site {{ $labels.site }} is behind the log; the node refuses to sign."
+          summary: "The clock at site {{ $labels.site }} is behind the Raft log, so the node refuses to sign."
           runbook: "deploy/runbooks/clock-behind.md"
 
       - alert: WarifuClockOffset
@@ -290,29 +293,29 @@ groups:
         for: 2m
         labels: { severity: ticket }
         annotations:
-          summary: "The clock of node {{ $labels.node }} differs from a coordinator's by more than 5 s; from 10 s on it may refuse RSA documents."
+          summary: "The clock of node {{ $labels.node }} differs from a coordinator's by more than 5 s. At 10 s, the node may refuse to sign with RSA keys."
           runbook: "deploy/runbooks/clock-behind.md"
 
       - alert: WarifuNoncesDropped
         expr: increase(warifu_node_nonces_dropped_total[10m]) > 0
         labels: { severity: ticket }
         annotations:
-          summary: "The node of site {{ $labels.site }} dropped all its nonces: a clock jumped, a snapshot was installed, or someone asked for it."
+          summary: "The node at site {{ $labels.site }} dropped all its nonces after a clock jump, a snapshot installation or an administrator's request."
           runbook: "deploy/runbooks/clock-behind.md"
 
   - name: warifu-log
     rules:
-      # Nodes that hear no leader while others do. What they say of the log is old.
+      # Nodes that have no leader while others do. Their metrics about the replicated state are outdated.
       - record: warifu:node_cut_off
         expr: warifu_node_raft_leader_known == 0 and on () max(warifu_node_raft_leader_known) == 1
 
-      # A leader whose page cannot be read is known to the others; a node of an older version shows only whether it leads.
+      # Followers still report a leader that cannot be scraped. Older versions report only whether they are the leader.
       - alert: WarifuNoLeader
         expr: max(warifu_node_raft_leader_known or warifu_node_raft_leader) == 0
         for: 30s
         labels: { severity: page }
         annotations:
-          summary: "No node leads: nothing can be ordered and no session opened. Open sessions go on signing."
+          summary: "The cluster has no Raft leader, so orders and logins fail. Open sessions keep signing."
           runbook: "deploy/runbooks/no-leader.md"
 
       - alert: WarifuNodeCutOff
@@ -320,15 +323,15 @@ groups:
         for: 2m
         labels: { severity: ticket }
         annotations:
-          summary: "The node of site {{ $labels.site }} hears no leader while others do: lines between sites have failed."
+          summary: "The node at site {{ $labels.site }} has no leader while other nodes do. A network link between sites has failed."
           runbook: "deploy/runbooks/no-leader.md"
 
-      # As most nodes see it: one that is new, or comes back, takes over all terms at once.
+      # The median ignores a new or returning node, whose term jumps when it catches up.
       - alert: WarifuLeaderUnstable
         expr: quantile(0.5, max_over_time(warifu_node_raft_term[10m]) - min_over_time(warifu_node_raft_term[10m])) > 3
         labels: { severity: ticket }
         annotations:
-          summary: "More than three elections in ten minutes."
+          summary: "The cluster has held more than three leader elections in ten minutes."
           runbook: "deploy/runbooks/no-leader.md"
 
       - alert: WarifuNodeBehind
@@ -336,7 +339,7 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "The node of site {{ $labels.site }} does not keep up with the log; it answers `not yet` for new sessions."
+          summary: "The node at site {{ $labels.site }} is more than 1,000 entries behind the Raft log, and defers requests of new sessions."
           runbook: "deploy/runbooks/no-leader.md"
 
       - alert: WarifuNodeLagging
@@ -344,23 +347,24 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "Node {{ $labels.node }} lags behind the log: it counts neither for logins nor for new sessions."
+          summary: "Node {{ $labels.node }} lags behind the Raft log, and does not count towards logins or new sessions."
           runbook: "deploy/runbooks/no-leader.md"
 
       - alert: WarifuBindingPending
         expr: max(warifu_node_bindings_pending) > 0
         labels: { severity: ticket }
         annotations:
-          summary: "A card is going to be bound without the word of a card of its holder. Ask the holder; an operator can end it until then."
+          summary: "A card will be bound without a signature from one of the holder's existing cards. Ask the holder; an operator can still cancel the binding."
           runbook: "deploy/runbooks/binding-pending.md"
 
-      # The gauge counts to the end of the first list's use: its nextUpdate, or its age by the policy (72 h by default) if that is earlier.
+      # The gauge is the time until the issuer's first CRL goes stale: at its nextUpdate, or at the policy's maximum age
+      # (72 h by default) if that is earlier.
       - alert: WarifuCrlOld
         expr: min by (issuer) (warifu_node_crl_fresh_seconds unless on (job, instance) warifu:node_cut_off) < 12 * 3600
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "A CRL of {{ $labels.issuer }} has not been renewed; in less than twelve hours logins and signatures that it covers are refused."
+          summary: "A CRL of {{ $labels.issuer }} goes stale in less than twelve hours. Logins and signatures that it covers will then be refused."
           runbook: "deploy/runbooks/crl-stale.md"
 
       - alert: WarifuCrlStale
@@ -368,7 +372,7 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "A CRL of {{ $labels.issuer }} is stale: logins and signatures that it covers are refused."
+          summary: "A CRL of {{ $labels.issuer }} is stale. Logins and signatures that it covers are refused."
           runbook: "deploy/runbooks/crl-stale.md"
 
       - alert: WarifuCrlMissing
@@ -376,7 +380,7 @@ groups:
         for: 15m
         labels: { severity: page }
         annotations:
-          summary: "There is no CRL of {{ $labels.issuer }}, which is pinned: what rests on its certificates is refused."
+          summary: "The pinned CA {{ $labels.issuer }} has no CRL in the cluster, so its certificates are refused."
           runbook: "deploy/runbooks/crl-stale.md"
 
       - alert: WarifuHoldOpen
@@ -384,12 +388,12 @@ groups:
         for: 1m
         labels: { severity: ticket }
         annotations:
-          summary: "The node of site {{ $labels.site }} obeys {{ $value }} stops that the log does not have; nodes that have not heard of them may not."
+          summary: "The node at site {{ $labels.site }} is obeying {{ $value }} stop orders that are not in the Raft log. Nodes that have not received them may still sign."
           runbook: "deploy/runbooks/end-a-key.md"
 
       - alert: WarifuLeaderReplaced
         expr: increase(warifu_node_leaders_replaced_total[10m]) > 0
         labels: { severity: ticket }
         annotations:
-          summary: "The node of site {{ $labels.site }} had the leader replaced because it did not log a stop."
+          summary: "The node at site {{ $labels.site }} forced a leader change because the leader did not log a stop order."
           runbook: "deploy/runbooks/end-a-key.md"

@@ -1,9 +1,9 @@
-# As alerts_test.yml, for what takes hours and days: looked at less often, or it takes a minute.
+# Cases that span hours or days. They use a longer evaluation interval, because they would otherwise take a minute.
 rule_files: [alerts.yml]
 evaluation_interval: 5m
 
 tests:
-  - name: a list that runs out under the policy, seen at the site where it runs out first
+  - name: a CRL that reaches the policy's maximum age, reported for the node where it goes stale first
     interval: 1m
     input_series:
       - series: 'warifu_node_crl_fresh_seconds{site="1",issuer="CN=CA"}'
@@ -20,14 +20,14 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, issuer: "CN=CA" }
             exp_annotations:
-              summary: "A CRL of CN=CA has not been renewed; in less than twelve hours logins and signatures that it covers are refused."
+              summary: "A CRL of CN=CA goes stale in less than twelve hours. Logins and signatures that it covers will then be refused."
               runbook: "deploy/runbooks/crl-stale.md"
       - eval_time: 12h10m
         alertname: WarifuCrlStale
         exp_alerts:
           - exp_labels: { severity: page, issuer: "CN=CA" }
             exp_annotations:
-              summary: "A CRL of CN=CA is stale: logins and signatures that it covers are refused."
+              summary: "A CRL of CN=CA is stale. Logins and signatures that it covers are refused."
               runbook: "deploy/runbooks/crl-stale.md"
 
   - name: keys that are due since the rules were loaded, and for a day
@@ -43,7 +43,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket }
             exp_annotations:
-              summary: "3 keys are due for a refresh and have been for a day."
+              summary: "At least 3 keys have been due for a refresh for a day."
               runbook: "deploy/runbooks/refresh-due.md"
 
   - name: keys that were due before a gap of more than a day

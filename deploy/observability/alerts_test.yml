@@ -1,4 +1,4 @@
-# When alerts fire, and when they do not: `promtool test rules alerts_test.yml alerts_days_test.yml`.
+# Tests of the alert rules. Run: `promtool test rules alerts_test.yml alerts_days_test.yml`.
 rule_files: [alerts.yml]
 evaluation_interval: 15s
 
@@ -18,7 +18,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, instance: "c1:9400" }
             exp_annotations:
-              summary: "No holder could log in through c1:9400 now; its /readyz says why."
+              summary: "No holder can log in through coordinator c1:9400. Its /readyz gives the reason."
               runbook: "deploy/runbooks/README.md"
 
   - name: two sites whose disks are full
@@ -39,22 +39,22 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, site: "4" }
             exp_annotations:
-              summary: "The disk of site 4 was full or failed; its node writes nothing more until it is restarted."
+              summary: "The disk at site 4 was full or failed. The node will not write again until it is restarted."
               runbook: "deploy/runbooks/audit-unwritable.md"
           - exp_labels: { severity: page, site: "5" }
             exp_annotations:
-              summary: "The disk of site 5 was full or failed; its node writes nothing more until it is restarted."
+              summary: "The disk at site 5 was full or failed. The node will not write again until it is restarted."
               runbook: "deploy/runbooks/audit-unwritable.md"
       - eval_time: 4m
         alertname: WarifuSignersNoReserve
         exp_alerts:
           - exp_labels: { severity: page }
             exp_annotations:
-              summary: "Signing goes on, but the next node that is lost stops it."
+              summary: "Signing works, but it will stop if one more node fails."
               runbook: "deploy/runbooks/node-unconfirmed.md"
       - { eval_time: 4m, alertname: WarifuSignersTooFew }
 
-  - name: a stop that the log does not have for a minute, and one that it has sooner
+  - name: a stop order that stays out of the log for a minute, and one that is logged sooner
     interval: 15s
     input_series:
       - series: 'warifu_node_holds_open{site="1"}'
@@ -68,10 +68,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, site: "1" }
             exp_annotations:
-              summary: "The node of site 1 obeys 2 stops that the log does not have; nodes that have not heard of them may not."
+              summary: "The node at site 1 is obeying 2 stop orders that are not in the Raft log. Nodes that have not received them may still sign."
               runbook: "deploy/runbooks/end-a-key.md"
 
-  - name: a leader that had to be replaced, and counters that stand still
+  - name: a leader that had to be replaced, and constant counters
     interval: 15s
     input_series:
       - series: 'warifu_node_leaders_replaced_total{site="1"}'
@@ -85,11 +85,11 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, site: "1" }
             exp_annotations:
-              summary: "The node of site 1 had the leader replaced because it did not log a stop."
+              summary: "The node at site 1 forced a leader change because the leader did not log a stop order."
               runbook: "deploy/runbooks/end-a-key.md"
       - { eval_time: 20m, alertname: WarifuLeaderReplaced }
 
-  - name: a CA without a list, which is said once for all sites
+  - name: a CA without a CRL, reported once for all nodes
     interval: 1m
     input_series:
       - series: 'warifu_node_crl_missing{site="1",issuer="CN=New"}'
@@ -103,10 +103,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, issuer: "CN=New" }
             exp_annotations:
-              summary: "There is no CRL of CN=New, which is pinned: what rests on its certificates is refused."
+              summary: "The pinned CA CN=New has no CRL in the cluster, so its certificates are refused."
               runbook: "deploy/runbooks/crl-stale.md"
 
-  - name: the only coordinator is away for half an hour, with everything that it says of itself
+  - name: the only coordinator is down for half an hour, and all its metrics disappear
     interval: 15s
     input_series:
       - series: 'up{job="warifu-coordinator",instance="c1:9400",coordinator="coordinator-1"}'
@@ -122,14 +122,14 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: "warifu-coordinator", instance: "c1:9400", coordinator: "coordinator-1" }
             exp_annotations:
-              summary: "coordinator-1 does not answer: who uses only this coordinator can neither log in nor sign."
+              summary: "Coordinator coordinator-1 is not responding. Clients that use no other coordinator cannot log in or sign."
               runbook: "deploy/runbooks/coordinator-down.md"
       - eval_time: 32m
         alertname: WarifuCoordinatorDown
         exp_alerts:
           - exp_labels: { severity: page, job: "warifu-coordinator", instance: "c1:9400", coordinator: "coordinator-1" }
             exp_annotations:
-              summary: "coordinator-1 does not answer: who uses only this coordinator can neither log in nor sign."
+              summary: "Coordinator coordinator-1 is not responding. Clients that use no other coordinator cannot log in or sign."
               runbook: "deploy/runbooks/coordinator-down.md"
       - { eval_time: 33m, alertname: WarifuCoordinatorDown }
       - { eval_time: 20m, alertname: WarifuNotWatched }
@@ -147,21 +147,21 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: "warifu-coordinator", instance: "c1:9400", coordinator: "coordinator-1" }
             exp_annotations:
-              summary: "coordinator-1 does not answer: who uses only this coordinator can neither log in nor sign."
+              summary: "Coordinator coordinator-1 is not responding. Clients that use no other coordinator cannot log in or sign."
               runbook: "deploy/runbooks/coordinator-down.md"
       - eval_time: 6m
         alertname: WarifuNotWatched
         exp_alerts:
           - exp_labels: { severity: page, job: "warifu-node" }
             exp_annotations:
-              summary: "Prometheus has no target in the job warifu-node: no alert on it can fire."
+              summary: "Prometheus has no targets in the job warifu-node, so no alert can fire for it."
               runbook: "deploy/runbooks/coordinator-down.md"
       - eval_time: 6m
         alertname: WarifuNodeUnreachable
         exp_alerts:
           - exp_labels: { severity: ticket, job: "warifu-coordinator", instance: "c2:9400", coordinator: "coordinator-2", node: "4" }
             exp_annotations:
-              summary: "coordinator-2 does not reach node 4, whether or not that node runs."
+              summary: "Coordinator coordinator-2 cannot reach node 4."
               runbook: "deploy/runbooks/coordinator-down.md"
 
   - name: a site that never came up
@@ -175,10 +175,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: "warifu-node", instance: "s4:7500", site: "4" }
             exp_annotations:
-              summary: "The node of site 4 does not answer."
+              summary: "The node at site 4 is not responding."
               runbook: "deploy/runbooks/node-unconfirmed.md"
 
-  - name: WarifuAuditUnwritable is for what happens, not for what is seen again after a gap
+  - name: WarifuAuditUnwritable fires on a new event, not on a counter that reappears after a gap
     interval: 15s
     input_series:
       - series: 'up{job="warifu-node",instance="s1:7500",site="1"}'
@@ -208,15 +208,15 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: "warifu-node", instance: "s3:7500", site: "3", code: "audit-unavailable" }
             exp_annotations:
-              summary: "The node of site 3 cannot write its audit log and refuses to sign."
+              summary: "The node at site 3 cannot write its audit log and refuses to sign."
               runbook: "deploy/runbooks/audit-unwritable.md"
           - exp_labels: { severity: page, job: "warifu-node", instance: "s4:7500", site: "4", code: "audit-unavailable" }
             exp_annotations:
-              summary: "The node of site 4 cannot write its audit log and refuses to sign."
+              summary: "The node at site 4 cannot write its audit log and refuses to sign."
               runbook: "deploy/runbooks/audit-unwritable.md"
       - { eval_time: 38m, alertname: WarifuAuditUnwritable }
 
-  - name: WarifuSnapshotForged is for what happens, not for what is seen again after a gap
+  - name: WarifuSnapshotForged fires on a new event, not on a counter that reappears after a gap
     interval: 15s
     input_series:
       - series: 'up{job="warifu-node",instance="s1:7500",site="1"}'
@@ -246,11 +246,11 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: "warifu-node", instance: "s3:7500", site: "3", reason: "forged" }
             exp_annotations:
-              summary: "The node of site 3 was sent a forged state by another site. It refused and goes on."
+              summary: "The node at site 3 rejected a forged snapshot from another node, and keeps signing."
               runbook: "deploy/runbooks/node-alarm.md"
           - exp_labels: { severity: page, job: "warifu-node", instance: "s4:7500", site: "4", reason: "forged" }
             exp_annotations:
-              summary: "The node of site 4 was sent a forged state by another site. It refused and goes on."
+              summary: "The node at site 4 rejected a forged snapshot from another node, and keeps signing."
               runbook: "deploy/runbooks/node-alarm.md"
       - { eval_time: 38m, alertname: WarifuSnapshotForged }
 
@@ -275,7 +275,7 @@ tests:
               summary: "Documents were not signed within their deadline."
               runbook: "deploy/runbooks/README.md"
 
-  - name: counters without labels that stand still over a gap and a restart
+  - name: unlabelled counters that stay constant over a gap and a restart
     interval: 15s
     input_series:
       - series: 'warifu_node_nonces_dropped_total{job="warifu-node",instance="s1:7500",site="1"}'
@@ -292,7 +292,7 @@ tests:
       - { eval_time: 20m, alertname: WarifuSharesLost }
       - { eval_time: 26m, alertname: WarifuSharesLost }
 
-  - name: a new site takes over all terms at once, and then elections do not end
+  - name: a new node's term jumps, and then elections keep recurring
     interval: 15s
     input_series:
       - series: 'warifu_node_raft_term{job="warifu-node",instance="s1:7500",site="1"}'
@@ -310,10 +310,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket }
             exp_annotations:
-              summary: "More than three elections in ten minutes."
+              summary: "The cluster has held more than three leader elections in ten minutes."
               runbook: "deploy/runbooks/no-leader.md"
 
-  - name: the page of the site that leads cannot be read, then a site is cut off, then nobody leads
+  - name: the leader cannot be scraped, then a node is cut off, then there is no leader
     interval: 15s
     input_series:
       - series: 'warifu_node_raft_leader{job="warifu-node",instance="s2:7500",site="2"}'
@@ -338,7 +338,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, job: "warifu-node", instance: "s3:7500", site: "3" }
             exp_annotations:
-              summary: "The node of site 3 hears no leader while others do: lines between sites have failed."
+              summary: "The node at site 3 has no leader while other nodes do. A network link between sites has failed."
               runbook: "deploy/runbooks/no-leader.md"
       - { eval_time: 9m, alertname: WarifuCrlStale }
       - eval_time: 17m
@@ -346,7 +346,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page }
             exp_annotations:
-              summary: "No node leads: nothing can be ordered and no session opened. Open sessions go on signing."
+              summary: "The cluster has no Raft leader, so orders and logins fail. Open sessions keep signing."
               runbook: "deploy/runbooks/no-leader.md"
       - { eval_time: 17m, alertname: WarifuNodeCutOff }
 
@@ -364,10 +364,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page }
             exp_annotations:
-              summary: "No node leads: nothing can be ordered and no session opened. Open sessions go on signing."
+              summary: "The cluster has no Raft leader, so orders and logins fail. Open sessions keep signing."
               runbook: "deploy/runbooks/no-leader.md"
 
-  - name: a refresh of RSA keys that waits for one site, and named another once
+  - name: a refresh of RSA keys that waits for one node, and named another once
     interval: 1m
     input_series:
       - series: 'warifu_node_rsa_refresh_waits_for{job="warifu-node",instance="s1:7500",site="1",peer="5",cause="overdue"}'
@@ -383,7 +383,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, peer: "5" }
             exp_annotations:
-              summary: "The refresh of RSA keys waits for site 5; old shares stay valid, and new sites have none."
+              summary: "The refresh of RSA keys is waiting for node 5. Old shares remain valid, and new nodes have none."
               runbook: "deploy/runbooks/rsa-refresh-stalled.md"
       - { eval_time: 9m, alertname: WarifuRsaRefreshForeignKey }
       - eval_time: 11m
@@ -391,7 +391,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page }
             exp_annotations:
-              summary: "A site found a one-time key in its name that it did not make; its keys may be stolen."
+              summary: "A node found a one-time key in its name that it did not generate. Its keys may have been stolen."
               runbook: "deploy/runbooks/rsa-refresh-stalled.md"
       - { eval_time: 80m, alertname: WarifuRsaRefreshForeignKey }
 
@@ -409,7 +409,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, job: "warifu-node", instance: "s1:7500", site: "1" }
             exp_annotations:
-              summary: "Site 1 has no backup under its current key-encryption key."
+              summary: "The node at site 1 has no backup under its current key-encryption key (KEK)."
               runbook: "deploy/runbooks/restore.md"
 
   - name: a key-encryption key that cannot be written to
@@ -426,7 +426,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, job: "warifu-node", instance: "s1:7500", site: "1" }
             exp_annotations:
-              summary: "The node of site 1 cannot write to its key-encryption key: no rotation ends, and no destroyed key is put out of reach."
+              summary: "The node at site 1 cannot write to its key-encryption key (KEK). Rotations cannot finish, and destroyed shares remain recoverable."
               runbook: "deploy/runbooks/kek.md"
 
   - name: RSA keys that lose their reserve and then cannot sign, beside a suite without keys
@@ -451,7 +451,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, suite: "rsa" }
             exp_annotations:
-              summary: "Keys of the suite rsa sign, but the loss of one more site can stop them."
+              summary: "The rsa keys can sign, but some may stop if one more node fails."
               runbook: "deploy/runbooks/keys-cannot-sign.md"
       - { eval_time: 5m, alertname: WarifuKeysCannotSign }
       - eval_time: 7m
@@ -459,7 +459,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, suite: "rsa" }
             exp_annotations:
-              summary: "7 keys of the suite rsa cannot sign now; `warifu status` says why."
+              summary: "7 rsa keys cannot sign. `warifu status` gives the reason."
               runbook: "deploy/runbooks/keys-cannot-sign.md"
       - { eval_time: 7m, alertname: WarifuKeysNoReserve }
 
@@ -480,19 +480,19 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: "warifu-coordinator", instance: "c1", node: "5" }
             exp_annotations:
-              summary: "An RSA signature was wrong, and node 5 gave no proof of its part."
+              summary: "An RSA signature was invalid, and node 5 did not prove its partial signature correct."
               runbook: "deploy/runbooks/culprit-named.md"
       - eval_time: 13m
         alertname: WarifuKeyFaulty
         exp_alerts:
           - exp_labels: { severity: page, instance: "c1" }
             exp_annotations:
-              summary: "The shares of an RSA key do not make up a signature; the log of c1 names the credential."
+              summary: "The shares of an RSA key do not combine to a valid signature. The log of c1 names the credential."
               runbook: "deploy/runbooks/culprit-named.md"
       - { eval_time: 25m, alertname: WarifuProofMissing }
       - { eval_time: 25m, alertname: WarifuKeyFaulty }
 
-  - name: an HTTPS certificate that ends after ten minutes, and a CA that ends after 22 days
+  - name: an HTTPS certificate that expires after ten minutes, and a CA that expires after 22 days
     interval: 1m
     input_series:
       - series: 'warifu_coordinator_certificate_expiry_timestamp_seconds{instance="c1",kind="https",subject="CN=c1"}'
@@ -505,7 +505,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, kind: "https", subject: "CN=c1" }
             exp_annotations:
-              summary: "The certificate CN=c1 (https) ends in less than three weeks, or has ended."
+              summary: "The certificate CN=c1 (https) expires in less than three weeks, or has expired."
               runbook: "deploy/runbooks/certificate-expiry.md"
       - { eval_time: 9m, alertname: WarifuHttpsCertificateExpired }
       - eval_time: 11m
@@ -513,7 +513,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, instance: "c1" }
             exp_annotations:
-              summary: "The HTTPS certificate of c1 has expired: no client can connect."
+              summary: "The HTTPS certificate of c1 has expired, so no client can connect."
               runbook: "deploy/runbooks/certificate-expiry.md"
 
   - name: a clock that is behind and a node that lags, beside ones that are a little off
@@ -533,7 +533,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, node: "1" }
             exp_annotations:
-              summary: "The clock of node 1 differs from a coordinator's by more than 5 s; from 10 s on it may refuse RSA documents."
+              summary: "The clock of node 1 differs from a coordinator's by more than 5 s. At 10 s, the node may refuse to sign with RSA keys."
               runbook: "deploy/runbooks/clock-behind.md"
       - { eval_time: 4m, alertname: WarifuNodeLagging }
       - eval_time: 6m
@@ -541,5 +541,5 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, node: "1" }
             exp_annotations:
-              summary: "Node 1 lags behind the log: it counts neither for logins nor for new sessions."
+              summary: "Node 1 lags behind the Raft log, and does not count towards logins or new sessions."
               runbook: "deploy/runbooks/no-leader.md"

@@ -1,7 +1,8 @@
-# Scrapes the nodes and coordinators and loads the alert rules beside this file. Addresses are examples. The pages are plain HTTP without
-# authentication, so Prometheus stands in the operator's network of each site or reaches them through a tunnel.
+# Scrapes the nodes and coordinators, and loads the alert rules next to this file. The addresses are examples. The
+# endpoints are plain HTTP without authentication, so run Prometheus inside each site's network or reach them through a
+# tunnel.
 global:
-  # Alerts below look at one to ten minutes; four samples a minute are enough.
+  # The alerts use windows of one to ten minutes, so four samples a minute are enough.
   scrape_interval: 15s
   evaluation_interval: 15s
 
