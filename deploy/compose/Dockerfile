@@ -1,5 +1,6 @@
-# The daemons and the libraries that they are linked to, and nothing else: no shell, no package manager. `stage.sh` fills ./image from a
-# build on this machine, so that no base image is fetched. The libraries are the build machine's: build again when it gets security updates.
+# The image contains only the daemons and their shared libraries, with no shell or package manager. `stage.sh` fills
+# ./image from a local build, so no base image is fetched. The libraries come from the build machine: rebuild the image
+# after its security updates.
 FROM scratch
 COPY image/ /
 USER 10001:10001

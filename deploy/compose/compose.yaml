@@ -1,7 +1,7 @@
-# Five nodes and one coordinator on one machine, each in a container of its own: to try the daemons as they are deployed, not to protect keys.
-# Sites that share a machine share its fate and its administrator, so in production each site runs its node on its own machine.
+# A trial cluster of five nodes and one coordinator, each in its own container. It does not protect keys, because all
+# nodes share one machine and one administrator. In production, each site runs its node on its own machine.
 #
-# Before: ./stage.sh (puts the built binaries and their libraries into ./image) and one directory per member under ./members, see ../README.md.
+# First run ./stage.sh and create a directory for each member under ./members: see ../README.md.
 version: "3.8"
 
 x-node: &node
@@ -15,7 +15,7 @@ x-node: &node
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  # The nodes say that their memory is not locked. Where Docker may raise the limit, `memlock: -1` below lets them lock it.
+  # The nodes warn that their memory is not locked. If Docker may raise the limit, add `memlock: -1` below.
   ulimits:
     core: 0
   networks: [warifu]

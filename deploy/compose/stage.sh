@@ -9,7 +9,7 @@ rm -rf "$image"
 mkdir -p "$image/usr/bin" "$image/tmp"
 for name in warifu-node warifu-coordinator; do
     cp "$built/$name" "$image/usr/bin/"
-    # The words of ldd's lines that are paths.
+    # Extract the library paths from ldd's output.
     ldd "$built/$name" | grep -o '/[^ ]*' | while read -r library; do
         mkdir -p "$image$(dirname "$library")"
         cp -L "$library" "$image$library"
