@@ -1,5 +1,5 @@
-//! Machines for the sites, the coordinator and the people of a cluster: namespaces of this one, each with its own
-//! network address, files, users and processes. All of it is gone with the process that made it.
+//! Simulated machines for the nodes, coordinators and users of a cluster. Each is a set of namespaces with its own
+//! network address, files, users and processes, and disappears when the process that created it exits.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -12,9 +12,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail, ensure};
 
-use super::walk::DOCUMENTS;
+use super::walk::REPOSITORY;
 
-/// What stands in for programs that need a whole machine, and the script that makes one.
+/// Stand-ins for programs that need a real machine, and the script that sets up a simulated one.
 const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/runbooks/machine");
 /// The three programs, as an operator installs them.
 const PROGRAMS: [&str; 3] = ["warifu", "warifu-node", "warifu-coordinator"];
@@ -23,7 +23,7 @@ const NETWORK: &str = "10.73.0";
 const BRIDGE: &str = "people";
 /// Time for one machine to be there.
 const START_DEADLINE: Duration = Duration::from_secs(30);
-/// Directory of what people carry from one machine to another, at each of them.
+/// The directory, shared by all machines, for files that users carry between them.
 pub(super) const PEOPLE: &str = "/home/people";
 
 #[derive(Debug)]
@@ -66,11 +66,11 @@ impl Machines {
             let entry = entry?;
             fs::copy(entry.path(), bin.join(entry.file_name()))?;
         }
-        // A checkout, as far as people copy from it.
+        // The parts of a checkout that the documents copy from.
         let deploy = people.join("deploy");
         fs::create_dir_all(&deploy)?;
         for name in ["config", "debian", "systemd"] {
-            run(&["cp", "-r", &format!("{DOCUMENTS}/{name}"), &deploy.to_string_lossy()])?;
+            run(&["cp", "-r", &format!("{REPOSITORY}/deploy/{name}"), &deploy.to_string_lossy()])?;
         }
         run(&["ip", "link", "add", BRIDGE, "type", "bridge"])?;
         run(&["ip", "address", "add", &format!("{NETWORK}.254/24"), "dev", BRIDGE])?;

@@ -1,4 +1,4 @@
-//! `runbooks`: lives through the documents for operators, command by command, at machines of a cluster of its own.
+//! `runbooks`: runs every command of the deployment guide, the desk guide and the runbooks on a simulated cluster.
 
 mod documents;
 mod machines;
@@ -20,28 +20,27 @@ use machines::Machines;
 use walk::{Step, Walk};
 use warifu_document::sample;
 
-/// Runs each command of deploy/README.md and of the runbooks, as it stands there, at the machines of a cluster: six
-/// sites, two coordinators, the desk of the officers and a clinic, each with files, users and a network address of its
-/// own.
+/// Runs each command of deploy/README.md, coordinator/desk/README.md and the runbooks, as written, on a simulated
+/// cluster. Six sites, two coordinators, the CA's desk and a clinic each have their own files, users and network
+/// address.
 ///
-/// Needs root, `unshare`, `ip`, `openssl`, `curl` and `python3`. chaos-tests/runbooks says of each command where it is
-/// run and what people do around it, or why it is not run. Exit code 1 if a command fails, or if it is neither run nor
-/// listed there.
+/// Needs root, `unshare`, `ip`, `openssl`, `curl` and `python3`. The files in chaos-tests/runbooks say where and how
+/// each command runs, or why it is skipped. Exits with 1 if a command fails or has no step there.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "runbooks", version)]
-#[command(after_help = "Examples:\n  runbooks\n  runbooks --list\n  runbooks --until runbooks/kek.md --wait")]
+#[command(after_help = "Examples:\n  runbooks\n  runbooks --list\n  runbooks --until deploy/runbooks/kek.md --wait")]
 pub struct Options {
     /// Directory with the programs `warifu`, `warifu-node` and `warifu-coordinator`. Default: that of this program.
     #[arg(long, value_name = "DIR")]
     pub programs: Option<PathBuf>,
-    /// Prints every command and what is done with it, and runs nothing.
+    /// Lists the documents and their skipped commands without running anything.
     #[arg(long)]
     pub list: bool,
-    /// The document after which it ends.
+    /// Stops after this document, given by its path from the repository root.
     #[arg(long, value_name = "DOCUMENT")]
     pub until: Option<String>,
-    /// When a command has failed, says how to reach the machines, and waits for Enter: then documents and steps are read
-    /// again, and it goes on with that command.
+    /// After a failure, prints how to enter the machines and waits for Enter. It then reloads the documents and steps,
+    /// and retries the command.
     #[arg(long)]
     pub wait: bool,
     /// Directory and output.
@@ -49,7 +48,7 @@ pub struct Options {
     pub common: CommonOptions,
 }
 
-/// Each machine with the names under which others know it.
+/// Each machine with its host names.
 const MACHINES: [(&str, &[&str]); 11] = [
     ("site-1", &["site-1.example"]),
     ("site-2", &["site-2.example"]),
@@ -63,7 +62,7 @@ const MACHINES: [(&str, &[&str]); 11] = [
     ("clinic", &[]),
     ("ca", &["crl.example.jp"]),
 ];
-/// Where scripts find what the last command said.
+/// The file in which scripts find the last command's output.
 const SAID: &str = ".said";
 /// Set in the process that has a network of its own.
 const INSIDE: &str = "WARIFU_RUNBOOKS_INSIDE";
@@ -80,7 +79,7 @@ pub struct Chapter {
 #[derive(Debug, Clone, Serialize)]
 pub struct Report {
     pub chapters: Vec<Chapter>,
-    /// The command that failed, and what it said.
+    /// The command that failed, with its output.
     pub failure: Option<String>,
     pub seconds: f64,
 }
@@ -95,7 +94,7 @@ impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (mut run, mut listed) = (0, 0);
         for chapter in &self.chapters {
-            writeln!(f, "  {:>6.1} s  {:>3} run  deploy/{}", chapter.seconds, chapter.run, chapter.document)?;
+            writeln!(f, "  {:>6.1} s  {:>3} run  {}", chapter.seconds, chapter.run, chapter.document)?;
             for (command, reason) in &chapter.listed {
                 writeln!(f, "                     not run: `{command}`: {reason}")?;
             }
@@ -109,10 +108,10 @@ impl fmt::Display for Report {
     }
 }
 
-/// Lives through the documents.
+/// Runs the commands of all documents.
 ///
 /// # Errors
-/// A command that is neither run nor listed, or machines that cannot be made.
+/// Fails if a command has no step, or if the machines cannot be created.
 pub async fn run(options: &Options) -> anyhow::Result<Report> {
     let progress = Progress("runbooks");
     let mut walks = walk::read()?;
@@ -135,7 +134,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     std::fs::write(machines.people.join("prescription.xml"), document)?;
     machines.install(documents::ADMIN, &format!("#!/bin/sh\nexec {} \"$@\"\n", admin(&walks)?))?;
     let serve = "mkdir published; (trap '' HUP; cd published && setsid python3 -m http.server 80 >/dev/null 2>&1 &)";
-    must(&machines, "ca", Some(serve.to_owned())).await.context("a server for revocation lists")?;
+    must(&machines, "ca", Some(serve.to_owned())).await.context("starting the CRL server")?;
     let mut at = "desk".to_owned();
     for number in 0..walks.len() {
         let (begun, mut place) = (Instant::now(), 0);
@@ -145,10 +144,10 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
                 continue;
             }
             at = step.at.clone().unwrap_or(at);
-            let what = written.as_ref().map_or_else(|| " what it asks in words".to_owned(), Written::to_string);
-            let what = format!("deploy/{}:{what} at {at}", walks[number].document);
+            let what = written.as_ref().map_or_else(|| " an instruction in prose".to_owned(), Written::to_string);
+            let what = format!("{}:{what} at {at}", walks[number].document);
             progress.tell(&what)?;
-            let Err(error) = live(&machines, &at, written.as_ref(), step).await else { continue };
+            let Err(error) = run_step(&machines, &at, written.as_ref(), step).await else { continue };
             place -= 1;
             let failure = format!("{what}: {error:#}");
             if !options.wait {
@@ -170,7 +169,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     Ok(report)
 }
 
-/// Waits for Enter, and reads the documents and what is known of their commands again.
+/// Waits for Enter, and reloads the documents and their steps.
 async fn read_again(machines: &Machines, progress: Progress) -> anyhow::Result<Vec<Walk>> {
     for (name, _) in MACHINES {
         let words = machines.at(name)?;
@@ -178,11 +177,11 @@ async fn read_again(machines: &Machines, progress: Progress) -> anyhow::Result<V
         progress.tell(&format!("{name}: nsenter {} bash", words.join(" ")))?;
     }
     loop {
-        progress.tell("press Enter to go on with this command")?;
+        progress.tell("press Enter to retry this command")?;
         // A thread of its own: the runtime would wait for one of its own at Ctrl-C.
         let (told, typed) = tokio::sync::oneshot::channel();
         std::thread::spawn(move || told.send(std::io::stdin().read_line(&mut String::new())));
-        ensure!(typed.await?? > 0, "nobody is there to press Enter");
+        ensure!(typed.await?? > 0, "standard input is closed");
         match walk::read() {
             Ok(walks) => return Ok(walks),
             Err(error) => progress.tell(&format!("{error:#}"))?,
@@ -190,7 +189,7 @@ async fn read_again(machines: &Machines, progress: Progress) -> anyhow::Result<V
     }
 }
 
-/// What is known of a document before it is lived through.
+/// Summarises a document before its commands run.
 fn chapter(walk: &Walk) -> Chapter {
     let listed =
         |(written, step): &(Option<Written>, Step)| Some((written.as_ref()?.text.clone(), step.listed.clone()?));
@@ -202,22 +201,22 @@ fn commands_run(steps: &[(Option<Written>, Step)]) -> usize {
     steps.iter().filter(|(written, step)| written.is_some() && step.listed.is_none()).count()
 }
 
-/// Goes on as a process in a network where nothing else is. Comes back only if that cannot be.
+/// Re-executes this program in an empty network namespace. Returns only on failure.
 fn enter_network() -> anyhow::Error {
     let own = match std::env::current_exe() {
         Ok(own) => own,
         Err(error) => return error.into(),
     };
     if !rustix::process::geteuid().is_root() {
-        return anyhow::anyhow!("this needs root: it makes machines of its own, with users and networks");
+        return anyhow::anyhow!("this needs root: it creates simulated machines with their own users and networks");
     }
     let mut inside = std::process::Command::new("unshare");
     inside.args(["--net", "--mount"]).arg(own).args(std::env::args_os().skip(1)).env(INSIDE, "1");
     anyhow::Error::from(inside.exec()).context("unshare of util-linux")
 }
 
-/// One command at one or several machines, with what people do around it.
-async fn live(machines: &Machines, at: &str, written: Option<&Written>, step: &Step) -> anyhow::Result<()> {
+/// Runs one command, with its `before` and `after` scripts, on one or more machines.
+async fn run_step(machines: &Machines, at: &str, written: Option<&Written>, step: &Step) -> anyhow::Result<()> {
     for machine in at.split(' ') {
         let number = machine.rsplit('-').next().unwrap_or_default();
         let here = |text: &str| text.replace("{n}", number);
@@ -225,10 +224,10 @@ async fn live(machines: &Machines, at: &str, written: Option<&Written>, step: &S
         let Some(written) = written else { continue };
         let mut text = written.text.clone();
         for [written, meant] in &step.with {
-            ensure!(text.contains(written), "`{written}` does not stand in it any more");
+            ensure!(text.contains(written), "the command no longer contains `{written}`");
             text = text.replace(written, &here(meant));
         }
-        // The text leaves the program's name away where it names several of its commands.
+        // Prose may omit the leading `warifu`.
         let first = text.split(' ').next().unwrap_or_default();
         if warifu::command().find_subcommand(first).is_some() {
             text = format!("warifu {text}");
@@ -238,7 +237,7 @@ async fn live(machines: &Machines, at: &str, written: Option<&Written>, step: &S
             bail!("exit code {:?} at {machine}\n{}", done.code, done.said);
         }
         if let Some(words) = step.says.as_ref().filter(|words| !done.said.contains(*words)) {
-            bail!("it does not say `{words}` at {machine}:\n{}", done.said);
+            bail!("the output at {machine} does not contain `{words}`:\n{}", done.said);
         }
         std::fs::write(machines.people.join(SAID), done.said)?;
         must(machines, machine, step.after.as_deref().map(here)).await.context("after it")?;
@@ -246,7 +245,7 @@ async fn live(machines: &Machines, at: &str, written: Option<&Written>, step: &S
     Ok(())
 }
 
-/// A script that must do what it is for.
+/// Runs a script that must succeed.
 async fn must(machines: &Machines, at: &str, script: Option<String>) -> anyhow::Result<()> {
     let Some(script) = script else { return Ok(()) };
     let done = person::types(machines, at, &format!("set -e\n{script}\nset +e"), None).await?;
@@ -254,7 +253,7 @@ async fn must(machines: &Machines, at: &str, script: Option<String>) -> anyhow::
     Ok(())
 }
 
-/// What `ADMIN` stands for, as the runbooks say.
+/// Returns the command that the runbooks abbreviate as `ADMIN`.
 fn admin(walks: &[Walk]) -> anyhow::Result<String> {
     let mut commands =
         walks.iter().flat_map(|walk| &walk.steps).filter_map(|(written, _)| Some(&written.as_ref()?.text));

@@ -1,4 +1,4 @@
-//! What is known of the commands of a document: how each is run here, or why it is not.
+//! Pairs each command in a document with its step, which says how to run the command or why it is skipped.
 
 use std::path::{Path, PathBuf};
 
@@ -8,29 +8,31 @@ use serde::Deserialize;
 
 use super::documents::{Written, commands, is_whole};
 
-pub(super) const DOCUMENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy");
-/// What is known of their commands, a file for each document; the files' names give the order.
+pub(super) const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+/// Every Markdown file in these directories must have a file of steps.
+const DOCUMENT_DIRECTORIES: [&str; 3] = ["deploy", "deploy/runbooks", "coordinator/desk"];
+/// The steps, in one file per document. The files run in the order of their names.
 const WALKS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/runbooks");
 
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(super) struct Step {
-    /// How the command begins in the document. Without it people do what `before` says, as a document asks in words.
+    /// The start of the command in the document. A step without one only runs `before`, for an instruction in prose.
     pub(super) command: Option<String>,
-    /// Why it is not run.
+    /// The reason why the command is skipped.
     pub(super) listed: Option<String>,
-    /// The machines at which it is run, with blanks between them. Default: those of the step before.
+    /// The machines that run it, separated by spaces. Default: those of the previous step.
     pub(super) at: Option<String>,
-    /// Texts that are something else here, and what. `{n}` is the machine's number, in scripts too.
+    /// Placeholders and their replacements. `{n}` is the machine's number, here and in scripts.
     #[serde(default)]
     pub(super) with: Vec<[String; 2]>,
-    /// What people do before it, as a shell script at the same machine.
+    /// A shell script that runs on the same machine before the command.
     pub(super) before: Option<String>,
-    /// What is looked at afterwards, in the same way.
+    /// A shell script that runs after the command.
     pub(super) after: Option<String>,
-    /// What it must say.
+    /// Text that the output must contain.
     pub(super) says: Option<String>,
-    /// The word at which a person presses Ctrl-C.
+    /// Output after which the user presses Ctrl-C.
     pub(super) until: Option<String>,
     /// The exit code, if it is not 0.
     #[serde(default)]
@@ -47,17 +49,17 @@ struct File {
 
 #[derive(Debug)]
 pub(super) struct Walk {
-    /// Its file below `deploy`.
+    /// The document's path from the repository root.
     pub(super) document: String,
-    /// Each command with how it is run.
+    /// Each command with its step.
     pub(super) steps: Vec<(Option<Written>, Step)>,
 }
 
-/// Reads the documents and what is known of their commands.
+/// Reads the documents and their steps.
 ///
 /// # Errors
-/// A document of which nothing is known, a command that is neither run nor listed, a step whose command is not there, or
-/// a command or option that the programs do not have.
+/// Fails if a document or command has no step, a step has no command, or a document names a subcommand or option that
+/// does not exist.
 pub(super) fn read() -> anyhow::Result<Vec<Walk>> {
     let mut programs = [warifu::command(), warifu_node::command(), warifu_coordinator::Args::command()];
     programs.iter_mut().for_each(Command::build);
@@ -65,26 +67,26 @@ pub(super) fn read() -> anyhow::Result<Vec<Walk>> {
     for path in files(Path::new(WALKS), "toml")? {
         let text = std::fs::read_to_string(&path)?;
         let file: File = toml::from_str(&text).with_context(|| path.display().to_string())?;
-        let text = std::fs::read_to_string(Path::new(DOCUMENTS).join(&file.document))
+        let text = std::fs::read_to_string(Path::new(REPOSITORY).join(&file.document))
             .with_context(|| format!("{} is about {}", path.display(), file.document))?;
         let mut written = Vec::new();
         for one in commands(&text, &programs[0]) {
             match is_whole(&one, &programs) {
                 Ok(true) => written.push(one),
                 Ok(false) => {}
-                Err(wrong) => bail!("deploy/{}:{one}: {wrong}", file.document),
+                Err(wrong) => bail!("{}:{one}: {wrong}", file.document),
             }
         }
         let steps = together(written, file.step).with_context(|| {
-            format!("deploy/{} does not fit {}", file.document, path.file_name().unwrap_or_default().display())
+            format!("{} does not match {}", file.document, path.file_name().unwrap_or_default().display())
         })?;
         walks.push(Walk { document: file.document, steps });
     }
-    for directory in ["", "runbooks"] {
-        for path in files(&Path::new(DOCUMENTS).join(directory), "md")? {
+    for directory in DOCUMENT_DIRECTORIES {
+        for path in files(&Path::new(REPOSITORY).join(directory), "md")? {
             let name = Path::new(directory).join(path.file_name().unwrap_or_default());
             let is_known = walks.iter().any(|walk| Path::new(&walk.document) == name);
-            ensure!(is_known, "nothing in chaos-tests/runbooks is about deploy/{}", name.display());
+            ensure!(is_known, "chaos-tests/runbooks has no steps for {}", name.display());
         }
     }
     Ok(walks)
@@ -101,7 +103,7 @@ fn together(written: Vec<Written>, steps: Vec<Step>) -> anyhow::Result<Vec<(Opti
         match written.next() {
             Some(one) if one.text.starts_with(command) => both.push((Some(one), step)),
             Some(one) => bail!("line {one} is neither run nor listed; the next step is for `{command}`"),
-            None => bail!("`{command}` does not stand in it any more, or not there"),
+            None => bail!("`{command}` does not appear at this point in the document"),
         }
     }
     match written.next() {
@@ -110,7 +112,7 @@ fn together(written: Vec<Written>, steps: Vec<Step>) -> anyhow::Result<Vec<(Opti
     }
 }
 
-/// The files of a directory with this ending, by name.
+/// The files of a directory with this extension, sorted by name.
 fn files(directory: &Path, ending: &str) -> anyhow::Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     for entry in std::fs::read_dir(directory).with_context(|| directory.display().to_string())? {
@@ -128,7 +130,7 @@ mod tests {
     /// A command that somebody adds to a document must be run, too, or listed with the reason why not.
     #[test]
     fn every_command_of_the_documents_exists_and_is_run_or_listed() {
-        let walks = read().expect("the documents and what is known of them");
+        let walks = read().expect("the documents match their steps");
         assert!(walks.iter().map(|walk| walk.steps.len()).sum::<usize>() > 100);
     }
 
