@@ -24,7 +24,7 @@ use crate::local::{BackupSummary, LocalStore};
 use crate::replicated::NodeRaft;
 use crate::service::{OrderService, SignService};
 
-/// What the administrator may ask.
+/// A request from the administrator.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum AdminRequest {
@@ -70,7 +70,7 @@ pub enum AdminRequest {
     SendBackup,
 }
 
-/// What the administrator is told.
+/// A response to the administrator.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum AdminReply {
@@ -108,7 +108,7 @@ const CONNECTIONS_MAX: usize = 8;
 const IDLE_MAX: Duration = Duration::from_secs(60);
 /// Pieces of a backup, of some kilobytes each, that wait for a slow connection.
 const BACKUP_CHUNKS_MAX: usize = 64;
-/// How the answer to a request begins that this program does not know.
+/// The prefix of the response to a request that this binary does not know.
 pub(crate) const UNREADABLE: &str = "the request cannot be read";
 /// Time for a whole exchange of a client.
 const CLIENT_DEADLINE: Duration = Duration::from_secs(15);

@@ -48,8 +48,7 @@ impl Drop for End {
     }
 }
 
-/// Where stores were read by async code so far, as far as it was noted. Always empty in a build without debug
-/// assertions.
+/// Returns the recorded places at which async code has read a store. Always empty in a build without debug assertions.
 #[must_use]
 pub fn reads_by_async_code() -> Vec<String> {
     #[cfg(debug_assertions)]

@@ -23,20 +23,20 @@ use crate::state::StateDatabase;
 /// Refused entries that a peer may have logged in a row: an honest node's commands may all be overtaken by one change
 /// of the cluster.
 pub const REFUSED_BURST: u64 = 200;
-/// How soon one of these is forgiven: 10 a minute, which is 5 MiB of the largest entries.
+/// The time after which one of these is forgiven: 10 a minute, which is 5 MiB of the largest entries.
 pub const REFUSED_FORGIVEN_AFTER: Duration = Duration::from_secs(6);
 /// Bytes that a peer may bring at once: a CRL of the largest size, twice.
 pub const BYTES_BURST: u64 = 64 * 1024 * 1024;
 /// Bytes that it may bring in a second after that: the day's logins of a hundred thousand holders in a minute.
 pub const BYTES_PER_SECOND: u64 = 4 * 1024 * 1024;
-/// What the smallest entry counts as: its place in the log, the audit entry, and the work of applying it.
+/// The minimum cost of an entry, which covers its place in the log, the audit entry, and the work of applying it.
 pub const ENTRY_BYTES_MIN: u64 = 2 * 1024;
 /// When a peer that was told to wait may come again.
 pub const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// Peers that are remembered; more than a roster has, at all times.
 const PEERS_MAX: usize = 1024;
 
-/// What a peer has left.
+/// A peer's remaining budget.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Admission {
     /// Enough bytes; they are taken.
@@ -59,7 +59,7 @@ impl Admission {
     }
 }
 
-/// What a command came to when it was tried on applied state.
+/// The result of trying a command on applied state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DryRun {
     /// It is refused, or no command at all.

@@ -19,8 +19,8 @@ pub fn boot_millis() -> MonotonicMillis {
     MonotonicMillis(millis(ClockId::Boottime))
 }
 
-/// How far two clocks may drift apart between two looks before it counts as a jump: more than any slewing does in a
-/// second, less than a machine that was paused, restored or cloned would show.
+/// The drift between two clocks, from one reading to the next, that counts as a jump. It is more than any slewing
+/// causes in a second, and less than a paused, restored or cloned machine shows.
 pub const JUMP: Duration = Duration::from_secs(2);
 
 /// Compares how far the wall, boot and monotonic clocks went between two looks.

@@ -41,7 +41,7 @@ pub struct NodeConfig {
     pub log: LogSection,
 }
 
-/// Who this node is.
+/// The identity of this node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeSection {
@@ -65,7 +65,7 @@ pub struct NodeSection {
     pub data: PathBuf,
 }
 
-/// Where the node listens.
+/// The addresses that the node listens on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ListenSection {
@@ -97,7 +97,7 @@ impl Default for StoreSection {
     }
 }
 
-/// Where the key-encryption key comes from.
+/// The source of the key-encryption key.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct KekSection {
@@ -117,7 +117,7 @@ pub struct KekSection {
     pub rotate_every_days: u32,
 }
 
-/// Which kind of KEK.
+/// The kind of KEK provider.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum KekProviderName {
@@ -167,7 +167,7 @@ impl Default for RaftSection {
     }
 }
 
-/// How much repair and refresh of shares may take of a node that signs.
+/// The limits on repair and refresh work while the node signs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct BackgroundSection {
@@ -278,19 +278,19 @@ impl NodeConfig {
         Ok(config)
     }
 
-    /// Where the admin socket is.
+    /// Returns the path of the admin socket.
     #[must_use]
     pub fn admin_socket(&self) -> PathBuf {
         self.listen.admin.clone().unwrap_or_else(|| self.node.data.join("admin.sock"))
     }
 
-    /// Where the file KEK is, if it is one.
+    /// Returns the directory of the KEK, if it is a file KEK.
     #[must_use]
     pub fn kek_directory(&self) -> PathBuf {
         self.kek.directory.clone().unwrap_or_else(|| self.node.keys.join("kek"))
     }
 
-    /// Where the KEK is.
+    /// Returns the source of the KEK.
     ///
     /// # Errors
     /// [`ConfigError::Field`] if a field of the provider is missing, or one of another provider is given.

@@ -40,9 +40,9 @@ use crate::state::StateDatabase;
 use crate::store::{Database, DatabaseOptions};
 use crate::vm_clone::VmCloneWatch;
 
-/// How often clocks are compared and expired nonces dropped.
+/// The interval at which clocks are compared and expired nonces dropped.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
-/// How often the audit checkpoint is offered to the others, if the log has grown.
+/// The interval at which the audit checkpoint is offered to the others, if the log has grown.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(60);
 /// Time that everything together may take to stop.
 pub const STOP_DEADLINE: Duration = Duration::from_secs(10);

@@ -17,10 +17,10 @@ use crate::replicated::NodeRaft;
 use crate::service::{CrlsOfCa, Freshness, OrderService};
 use crate::state::StateDatabase;
 
-/// What comes due next and is looked at for the gauges of what is pending: more shows as this many.
+/// The maximum number of scheduled events that the pending gauges count; more are shown as this number.
 const PENDING_COUNTED_MAX: usize = 10_000;
 
-/// What the pages show.
+/// The data that the pages show.
 pub struct Pages {
     /// Metrics to render.
     pub metrics: NodeMetrics,

@@ -27,7 +27,7 @@ pub enum KeysError {
     /// A file cannot be made or read.
     #[error("cannot {action} {path}")]
     File {
-        /// What was tried.
+        /// The operation that failed.
         action: &'static str,
         path: PathBuf,
         #[source]

@@ -155,7 +155,7 @@ impl NodeMetrics {
         *last = progress;
     }
 
-    /// Where the refreshes stand, for the node's health.
+    /// Returns the progress of refreshes, for the node's health.
     #[must_use]
     pub fn refresh_progress(&self) -> RefreshProgress {
         let rsa = self.rsa_refresh.lock();

@@ -12,7 +12,7 @@ use crate::kek::manager::connect;
 use crate::local::{BackupSummary, LocalDamage, LocalStore, RestoredShares};
 use crate::store::{self, Database, DatabaseOptions};
 
-/// What a restore did.
+/// The result of a restore.
 #[derive(Debug, Serialize)]
 pub struct Restored {
     /// The store that the shares are in now, which an order must admit.
@@ -41,7 +41,7 @@ pub fn restore(config: &NodeConfig, from: &Path) -> anyhow::Result<Restored> {
     Ok(Restored { store: store.meta().store, backup, destroyed })
 }
 
-/// What was looked at and what was found.
+/// The stores that were checked and the damage found.
 #[derive(Debug, Default, Serialize)]
 pub struct CheckReport {
     /// Files that were read to their end.

@@ -50,7 +50,7 @@ const NODE_STARTED: &str = "node-started";
 const CHANGES_CLUSTER: [&str; 5] =
     ["policy-updated", "anchors-updated", "roster-updated", "store-replaced", NODE_STARTED];
 
-/// What other parts of the node hear of applying.
+/// The progress of applying, for other parts of the node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Progress {
     /// Last applied index.
@@ -117,7 +117,7 @@ impl NodeState {
         self.progress.subscribe()
     }
 
-    /// What this node's own log says of its latest start, once that is applied here.
+    /// Returns the log's verdict on this node's latest start, once that is applied here.
     #[must_use]
     pub fn own_start(&self) -> Option<OwnStart> {
         self.own_start.lock().clone()
@@ -365,7 +365,7 @@ impl Inspector {
         Self { state: Some(state), ..self }
     }
 
-    /// What it refuses as too old.
+    /// Returns the tracker of entries that it refuses as too old.
     #[must_use]
     pub fn stale(&self) -> Arc<StaleEntries> {
         Arc::clone(&self.stale)

@@ -14,7 +14,7 @@ use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, socket_with};
 use tokio::net::UnixDatagram;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
-/// How often the file is looked at: a small part of a nonce's life.
+/// The interval at which the file is polled: a small part of a nonce's life.
 pub const FILE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// As much of the file as is compared: an id is 16 bytes, however it is written.
@@ -26,7 +26,7 @@ const UEVENT_BYTES_MAX: usize = 8 * 1024;
 /// The kernel's own uevents, before any daemon has handled them.
 const KERNEL_GROUP: u32 = 1;
 
-/// What tells that the generation is another.
+/// The source that signalled a new generation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Sign {
     /// The kernel said so.

@@ -18,7 +18,7 @@ pub struct RootTally {
     other: BTreeSet<NodeId>,
 }
 
-/// What the answers come to.
+/// The verdict on the responses.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum RootVerdict {
     /// More others than may lie have the same root: the state is fresh.
@@ -67,12 +67,12 @@ impl RootTally {
 
 /// Time for enough others to have applied a snapshot's last entry. The sender tries again after it.
 pub const VOUCH_MILLIS: u64 = 5_000;
-/// How long nothing is taken of a node that sent a forged snapshot, so that each costs it more than its victims. It may
-/// lead in the meantime: only those that need a snapshot of it wait.
+/// The time for which snapshots are refused from a node that sent a forged one, so that a forgery costs it more than
+/// its victims. It may lead in the meantime: only nodes that need a snapshot from it wait.
 pub const FORGER_PAUSE_MILLIS: u64 = 600_000;
 
-/// What others signed of the state at the position of a snapshot. A node counts once, and only under its key in the
-/// snapshot's cluster, which the caller has found to follow from the one that it knows.
+/// Other nodes' signed attestations of the state at the position of a snapshot. A node counts once, and only under its
+/// key in the snapshot's cluster, which the caller has found to follow from the one that it knows.
 #[derive(Clone, Debug)]
 pub struct MarkTally {
     cluster: ClusterRecord,
@@ -83,7 +83,7 @@ pub struct MarkTally {
     other: BTreeSet<NodeId>,
 }
 
-/// What the answers come to.
+/// The verdict on the responses.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum MarkVerdict {
     /// More others than may lie had this state there, and no more than may lie another: it may be installed.
@@ -125,8 +125,8 @@ impl MarkTally {
         }
     }
 
-    /// What the answers so far come to, while so many nodes may still answer this round of questions. `None` while that
-    /// could change it.
+    /// Returns the verdict on the responses so far, given the number of nodes that may still respond in this round;
+    /// `None` while they could change it.
     #[must_use]
     pub fn verdict(&self, waiting: usize) -> Option<MarkVerdict> {
         let liars = usize::from(self.cluster.liars);

@@ -39,8 +39,8 @@ pub fn order(body: &OrderBody) -> Vec<String> {
     lines
 }
 
-/// What the order changes in the cluster as it stands and, if sites come or go, what that means for the keys of each
-/// suite.
+/// Describes the order's changes to the current cluster and, if nodes are added or removed, the consequences for the
+/// keys of each suite.
 #[must_use]
 pub fn change(cluster: &ClusterRecord, body: &OrderBody) -> Vec<String> {
     let mut lines = cluster.describe_change(&body.command);

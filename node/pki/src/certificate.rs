@@ -167,7 +167,7 @@ impl Certificate {
         &self.serial
     }
 
-    /// Who issued it, as it claims.
+    /// Returns the claimed issuer.
     #[must_use]
     pub const fn issuer(&self) -> &DistinguishedName {
         &self.issuer
@@ -215,7 +215,7 @@ impl Certificate {
         self.extensions.is_ca
     }
 
-    /// How many CA certificates may follow it in a path, when it limits that.
+    /// Returns the number of CA certificates that may follow it in a path, if it limits that.
     #[must_use]
     pub const fn path_len(&self) -> Option<u8> {
         self.extensions.path_len

@@ -117,7 +117,7 @@ pub enum CrlError {
     /// A delta list, an indirect one, or one for some reasons only.
     #[error("the CRL is {kind}; only complete, direct CRLs are accepted")]
     NotComplete {
-        /// What it is.
+        /// The kind of CRL.
         kind: &'static str,
     },
     /// Names no issuer's certificate that was given.
@@ -140,7 +140,7 @@ pub enum CrlError {
     /// A list for other certificates of the same issuer.
     #[error("the CRL does not cover this certificate: {why}")]
     OutOfScope {
-        /// What it covers.
+        /// The CRL's scope.
         why: &'static str,
     },
     /// Issued after now.
@@ -251,7 +251,7 @@ impl Crl {
         self.next_update
     }
 
-    /// Which certificates of its issuer it covers.
+    /// Returns the scope: the certificates of its issuer that it covers.
     #[must_use]
     pub const fn scope(&self) -> &CrlScope {
         &self.scope

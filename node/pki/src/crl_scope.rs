@@ -12,7 +12,7 @@ use super::crl::CrlError;
 use super::extensions;
 use super::name::DistinguishedName;
 
-/// Which certificates of its issuer a list covers (issuingDistributionPoint, RFC 5280 section 5.2.5).
+/// The certificates of its issuer that a CRL covers (issuingDistributionPoint, RFC 5280 section 5.2.5).
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct CrlScope {
     /// Certificates of end entities only.
@@ -102,7 +102,7 @@ impl CrlScope {
     }
 }
 
-/// Where a certificate is listed when it is revoked: all that decides which lists speak of it.
+/// The CRL location of a certificate: everything that decides which CRLs cover it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ListedAt {
     is_ca: bool,
@@ -129,7 +129,7 @@ impl ListedAt {
         Self { is_ca: false, points: Vec::new() }
     }
 
-    /// Where lists that speak of the certificate can be found.
+    /// Returns the keys under which CRLs that cover the certificate are found.
     pub fn places(&self) -> impl Iterator<Item = Sha256> {
         std::iter::once(Self::EVERYWHERE).chain(self.points.iter().copied())
     }

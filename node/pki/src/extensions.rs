@@ -76,7 +76,7 @@ pub enum ExtensionError {
     },
 }
 
-/// What the extensions of a certificate say.
+/// The parsed extensions of a certificate.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub(super) struct Extensions {
     pub(super) key_usage: Option<KeyUsage>,

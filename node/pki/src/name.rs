@@ -107,8 +107,8 @@ impl DistinguishedName {
         self.text(SERIAL_NUMBER)
     }
 
-    /// Who a holder is by this name: C, CN and serialNumber, and O where there is one, in any order and string type.
-    /// What else stands there, as a manager's OU does, tells nobody from another and is passed over.
+    /// Returns the fields that identify a holder: C, CN and serialNumber, and O if present, in any order and string
+    /// type. Other attributes, such as a manager's OU, do not distinguish holders and are ignored.
     ///
     /// # Errors
     ///

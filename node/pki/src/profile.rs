@@ -1,6 +1,6 @@
 //! The profile that decides which certificates and CRLs are accepted.
 
-/// What is accepted of what RFC 5280 allows.
+/// The subset of RFC 5280 that is accepted.
 ///
 /// A site judges an old log entry as the programs of its time did, or it would come to another state than they.
 /// Everybody else reads by the current profile.

@@ -94,7 +94,7 @@ impl RenderedSignature {
     }
 }
 
-/// How a part is written: the two differ in namespace declarations and empty elements only.
+/// The form in which a part is written. The two differ in namespace declarations and empty elements only.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Form {
     /// As Exclusive Canonical XML gives the part when it is taken out of the document.

@@ -87,7 +87,7 @@ where
     }
 }
 
-/// What came of each address, in one line.
+/// Describes the result for each address, in one line.
 pub fn describe<E: std::fmt::Display>(failed: &[(SocketAddr, E)]) -> String {
     failed.iter().map(|(address, error)| format!("{address}: {error}")).collect::<Vec<_>>().join("; ")
 }

@@ -24,7 +24,7 @@ pub struct AuditEntry {
     pub event: AuditEvent,
 }
 
-/// What a node records.
+/// An event that a node records.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum AuditEvent {
     /// The node started.
@@ -237,7 +237,7 @@ pub enum AuditEvent {
     },
 }
 
-/// What something that was refused was about, as it says itself.
+/// The subject of a refused command or request, as claimed by its sender.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 pub struct AuditSubject {
     /// The order that it is or belongs to.
@@ -321,7 +321,7 @@ impl Command {
         Sha256::new(sha256(&postcard::to_stdvec(self).expect("commands serialize to postcard")))
     }
 
-    /// What the command is about, as it says itself.
+    /// Returns the subject that the command claims.
     #[must_use]
     pub fn subject(&self) -> AuditSubject {
         match self {

@@ -36,7 +36,7 @@ pub const TAG_NODE_STARTED: &str = "warifu-node-started-v1";
 pub const TAG_STATE_ROOT: &str = "warifu-state-root-v1";
 /// A node's signature over the mark of its state at an index.
 pub const TAG_STATE_MARK: &str = "warifu-state-mark-v1";
-/// What the mark of a state at an index is the hash of.
+/// Domain tag of the mark of a state at an index.
 pub const TAG_STATE_AT: &str = "warifu-state-at-v1";
 /// A node's DKG round-1 packages.
 pub const TAG_ROUND1: &str = "warifu-round1-v1";
@@ -82,9 +82,9 @@ pub const TAG_REFRESH_START: &str = "warifu-refresh-start-v1";
 pub const TAG_SHARES_LOST: &str = "warifu-shares-lost-v1";
 /// A node's word that it has shares again.
 pub const TAG_SHARES_FOUND: &str = "warifu-shares-found-v1";
-/// What the shares of an imported key are sealed for.
+/// Domain tag for sealing the shares of an imported key.
 pub const TAG_IMPORT_PACKET: &str = "warifu-import-packet-v1";
-/// What the participants of an import confirm the hash of.
+/// Domain tag of the transcript that the participants of an import confirm.
 pub const TAG_IMPORT_TRANSCRIPT: &str = "warifu-import-transcript-v1";
 /// A participant's confirmation that it has its share of an imported key.
 pub const TAG_IMPORT_CONFIRM: &str = "warifu-import-confirm-v1";
@@ -92,17 +92,17 @@ pub const TAG_IMPORT_CONFIRM: &str = "warifu-import-confirm-v1";
 pub const TAG_IMPORT_ABORT: &str = "warifu-import-abort-v1";
 /// A site's key for the packets of one dealing.
 pub const TAG_ONE_TIME_KEY: &str = "warifu-one-time-key-v1";
-/// What a site's part of a dealt key is sealed for.
+/// Domain tag for sealing a node's packet of a dealt key.
 pub const TAG_KEY_PACKET: &str = "warifu-key-packet-v1";
 /// A site's word that it has its shares of dealt keys.
 pub const TAG_KEYS_READY: &str = "warifu-keys-ready-v1";
 /// A site's statement that the time of a dealing has passed.
 pub const TAG_DEALING_OVERDUE: &str = "warifu-dealing-overdue-v1";
-/// What a site's shares are sealed for on their way to another that lost its own.
+/// Domain tag for sealing shares that are sent to a node that lost its own.
 pub const TAG_SHARES_PACKET: &str = "warifu-shares-packet-v1";
 /// A site's message in a refresh of RSA keys.
 pub const TAG_RSA_REFRESH: &str = "warifu-rsa-refresh-v1";
-/// What a dealer's seeds are sealed for in such a refresh.
+/// Domain tag for sealing a dealer's seeds in such a refresh.
 pub const TAG_SEEDS_PACKET: &str = "warifu-seeds-packet-v1";
 /// One bucket or inner node of the state root's hash tree.
 pub const TAG_STATE_TREE: &str = "warifu-state-tree-v1";

@@ -104,7 +104,8 @@ impl ClusterRecord {
         self.nodes.len() + 1 + usize::from(self.liars) - usize::from(self.threshold.0)
     }
 
-    /// How often a node of this identifier was removed or replaced: shares that it got under a lower number are lost.
+    /// Returns the number of times that a node with this id was removed or replaced. Shares that it received under a
+    /// lower number are lost.
     #[must_use]
     pub fn store_number(&self, id: NodeId) -> u32 {
         u32::try_from(self.retired.iter().filter(|retired| retired.id == id).count()).unwrap_or(u32::MAX)

@@ -221,7 +221,7 @@ impl<T: NodeStatement> NodeSigned<T> {
     }
 }
 
-/// Where a node stood when it started.
+/// A node's report of its state at a start.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct NodeStarted {
     /// Its store.
@@ -261,8 +261,8 @@ impl NodeStatement for StateRoot {
     const TAG: &'static str = TAG_STATE_ROOT;
 }
 
-/// What a node's state was right after an entry, for a node that was sent a snapshot of that position and does not take
-/// its sender's word. Not a log command.
+/// A node's attestation of its state right after an entry, for a node that received a snapshot at that position and
+/// must verify it. It is not a log command.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct StateMark {
     /// Log index.
@@ -302,7 +302,7 @@ impl NodeStatement for Round2Hashes {
     const TAG: &'static str = TAG_ROUND2_HASH;
 }
 
-/// What a participant ended with, its share being sealed and durable.
+/// A participant's result, sent once its share is sealed and durable.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct CeremonyConfirm {
     pub ceremony: CeremonyId,
@@ -332,8 +332,8 @@ impl NodeStatement for CeremonyAbort {
     const TAG: &'static str = TAG_CEREMONY_ABORT;
 }
 
-/// What proves that a participant sent a wrong package: every node judges it when it applies the entry, and either the
-/// culprit or, if the package is right, the accuser is left out of the next attempt.
+/// Evidence that a participant sent an invalid package. Every node checks it when it applies the entry. The next
+/// attempt excludes the culprit or, if the package is valid, the accuser.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct CeremonyAccusation {
     pub ceremony: CeremonyId,

@@ -151,7 +151,8 @@ pub struct KeyPacket {
 }
 
 impl KeyPacket {
-    /// What a packet is sealed for: one for another cluster, order, credential or site does not open.
+    /// Returns the context that a packet is sealed with. A packet for another cluster, order, credential or node cannot
+    /// be decrypted.
     #[must_use]
     pub fn context(cluster: ClusterId, order: OrderId, credential: CredentialId, node: NodeId) -> Vec<u8> {
         postcard_message(TAG_KEY_PACKET, &(cluster, order, credential, node))

@@ -115,7 +115,7 @@ pub enum GenesisError {
     /// No coordinator or no anchor of a needed kind.
     #[error("no {what} is named")]
     Missing {
-        /// What is missing.
+        /// The missing item.
         what: &'static str,
     },
     /// The policy is out of bounds.
@@ -170,7 +170,7 @@ impl GenesisBody {
     }
 }
 
-/// What the genesis and every later change of it must agree with.
+/// The rules that the genesis and every later change of it must satisfy.
 pub(crate) struct Agreement<'a> {
     pub(crate) threshold: Threshold,
     pub(crate) liars: u8,

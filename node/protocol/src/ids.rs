@@ -310,7 +310,7 @@ impl fmt::Display for Epoch {
     }
 }
 
-/// How many sites must take part in a signature.
+/// The number of nodes that must take part in a signature.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Threshold(pub u8);

@@ -38,8 +38,8 @@ impl KeyImport {
         self.packets.iter().find(|(recipient, _)| *recipient == node).map(|(_, hash)| *hash)
     }
 
-    /// What the packet for a node is sealed for: a packet for another cluster, order, credential, node or polynomial
-    /// does not open.
+    /// Returns the context that a node's packet is sealed with. A packet for another cluster, order, credential, node
+    /// or polynomial cannot be decrypted.
     #[must_use]
     pub fn packet_context(&self, cluster: ClusterId, order: OrderId, node: NodeId) -> Vec<u8> {
         postcard_message(TAG_IMPORT_PACKET, &(cluster, order, self.enrolment.credential, node, &self.commitment))

@@ -104,7 +104,7 @@ impl PublicKey {
         }
     }
 
-    /// How long its signatures are.
+    /// Returns the length of its signatures.
     #[must_use]
     pub const fn signature_bytes(&self) -> usize {
         match self {

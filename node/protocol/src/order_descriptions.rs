@@ -92,7 +92,7 @@ pub(crate) fn deal_keys(keys: &[KeyToDeal]) -> Vec<String> {
 }
 
 impl ClusterRecord {
-    /// What would change against the cluster as it stands, in words; nothing for an order of another kind.
+    /// Describes the changes to the current cluster; empty for an order of another kind.
     #[must_use]
     pub fn describe_change(&self, command: &OrderCommand) -> Vec<String> {
         match command {
@@ -170,7 +170,7 @@ fn policy_lines(policy: &Policy) -> Vec<String> {
     lines
 }
 
-/// Whoever may revoke may then destroy: that must not hide behind a number.
+/// Spells out that this setting lets anyone who may revoke also destroy, which a bare number would hide.
 fn destruction_line(after_millis: Option<u64>) -> String {
     let what = match after_millis {
         None => "none: a revoked key is destroyed only by a separate order".to_owned(),

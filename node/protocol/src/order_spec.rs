@@ -12,7 +12,7 @@ use crate::{
     StopKind, StopObject, order_descriptions,
 };
 
-/// What an order is.
+/// The specification of an order.
 pub struct OrderSpec<'a> {
     /// Name of its kind, as audit entries and metrics show it.
     pub kind: &'static str,
@@ -30,7 +30,7 @@ pub struct OrderSpec<'a> {
     pub words: Box<dyn FnOnce() -> Vec<String> + 'a>,
 }
 
-/// What an order is about, and whose version it must name.
+/// The object of an order, whose version it must name.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum OrderObject {
     /// Something that is there: the order names its version, and is refused once that has moved on.
@@ -64,7 +64,7 @@ pub enum OrderCertificates<'a> {
 }
 
 impl OrderCommand {
-    /// What this order is.
+    /// Returns the specification of this order.
     #[must_use]
     pub fn spec(&self) -> OrderSpec<'_> {
         let first = LOG_ENTRY_VERSION_FIRST;
@@ -304,7 +304,7 @@ impl OrderCommand {
         self.spec().class
     }
 
-    /// What the order stops and how; `None` for all others.
+    /// Returns the object and kind of a stop order; `None` for all other orders.
     #[must_use]
     pub fn stops(&self) -> Option<(StopObject, StopKind)> {
         self.spec().stops

@@ -24,7 +24,8 @@ const KEM_PUBLIC_BYTES: usize = 1184;
 const KEM_CIPHERTEXT_BYTES: usize = 1088;
 /// Length of the public half of a sealing key.
 pub const PUBLIC_KEY_BYTES: usize = X25519_BYTES + KEM_PUBLIC_BYTES;
-/// Where an expanded decapsulation key holds the encapsulation key: after the key of K-PKE (FIPS 203, algorithm 16).
+/// The offset of the encapsulation key in an expanded decapsulation key: after the key of K-PKE (FIPS 203, algorithm
+/// 16).
 const KEM_PUBLIC_OFFSET: usize = 1152;
 const HEADER_BYTES: usize = 1 + X25519_BYTES + KEM_CIPHERTEXT_BYTES;
 /// The salt of the key derivation.
@@ -48,7 +49,7 @@ pub enum PacketError {
     /// The cryptographic library failed on sound input.
     #[error("the cryptographic library failed while {doing}")]
     Library {
-        /// What was tried.
+        /// The operation that failed.
         doing: &'static str,
     },
 }

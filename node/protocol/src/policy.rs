@@ -77,7 +77,7 @@ impl CommandClass {
         Self::BindWithNotice,
     ];
 
-    /// What the class needs unless the genesis says more.
+    /// Returns the approvals that the class needs unless the genesis requires more.
     #[must_use]
     pub const fn default_approvals(self) -> ApprovalRule {
         let (role, count) = match self {

@@ -522,7 +522,7 @@ impl Refusal {
         }
     }
 
-    /// Whose move it is.
+    /// Returns the party that must act.
     #[must_use]
     pub const fn fault(&self) -> Fault {
         match self {

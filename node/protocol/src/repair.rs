@@ -71,7 +71,7 @@ impl NodeStatement for RepairCommitments {
     const TAG: &'static str = TAG_REPAIR_COMMITMENTS;
 }
 
-/// Which part of a repair a message carries.
+/// The kind of values that a repair message carries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum RepairPartKind {
     /// From helper to helper.
@@ -80,8 +80,8 @@ pub enum RepairPartKind {
     Sigma,
 }
 
-/// What a helper signs of a message with deltas or sigmas: their hashes, so that one that is wrong can be shown without
-/// the others.
+/// The signed part of a helper's message with deltas or sigmas: their hashes, so that an invalid one can be revealed
+/// without the others.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct RepairPart {
     pub ceremony: CeremonyId,

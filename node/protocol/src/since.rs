@@ -179,7 +179,7 @@ impl SignItem {
 }
 
 impl SignReply {
-    /// What a caller that speaks this version of frames can read of it.
+    /// Converts it to the form that a client of this protocol version can read.
     #[must_use]
     pub fn in_version(mut self, version: u8) -> Self {
         if version < 2 {
@@ -250,7 +250,7 @@ impl CredentialChange {
 }
 
 impl OrderReply {
-    /// What a caller that speaks this version of frames can read of it; the rest is left out.
+    /// Converts it to the form that a client of this protocol version can read, omitting the rest.
     #[must_use]
     pub fn in_version(mut self, version: u8) -> Self {
         match &mut self {

@@ -12,7 +12,8 @@ use crate::{
     card_closing_message, closing_message,
 };
 
-/// What goes to every node directly as well as to the log: it is obeyed by a node as soon as that node has checked it.
+/// A command that is sent directly to every node as well as to the log. A node enforces it as soon as it has checked
+/// it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum StopCommand {
@@ -104,7 +105,7 @@ impl StopCommand {
         StopId::new(sha256(&message))
     }
 
-    /// What it stops and how; `None` for an order that stops nothing.
+    /// Returns the object and kind of the stop; `None` for an order that is not a stop.
     #[must_use]
     pub fn target(&self) -> Option<(StopObject, StopKind)> {
         match self {
@@ -201,7 +202,7 @@ pub fn check_gone(
     }
 }
 
-/// How many receipts it takes.
+/// The number of receipts that are required.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ReceiptQuorum {
     pub nodes: usize,

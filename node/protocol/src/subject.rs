@@ -51,7 +51,7 @@ pub enum SubjectFieldsError {
     #[error("the subject's {field} may only contain {allowed}")]
     Characters {
         field: SubjectField,
-        /// What it may have.
+        /// The allowed characters.
         allowed: &'static str,
     },
 }

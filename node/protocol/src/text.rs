@@ -23,7 +23,7 @@ pub fn read_file(path: &std::path::Path) -> std::io::Result<String> {
     Ok(decode(&bytes).ok_or_else(no_text)?.into_owned())
 }
 
-/// What is wrong with bytes that [`decode`] does not read, and what to do.
+/// The error message, with advice, for bytes that [`decode`] cannot read.
 pub const NO_TEXT: &str = "its text is neither UTF-8 nor UTF-16: save it as UTF-8";
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use crate::{
     Refusal, RepairPart, SessionId, Sha256, SignedRequest, StateMark, StateRoot, StopCommand, StopId, UnixMillis,
 };
 
-/// What a coordinator asks on `warifu-sign/1`.
+/// A coordinator's request on `warifu-sign/1`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum SignCall {
     /// Fresh commitments for the coordinator's pool.
@@ -38,7 +38,7 @@ pub struct SignItem {
     pub signers: Vec<SignerCommitments>,
 }
 
-/// What a cluster can sign. There is no variant with bytes to sign.
+/// The things that a cluster can sign. No variant carries raw bytes to sign.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum SignWork {
     /// A holder's document.
@@ -145,7 +145,7 @@ pub enum NotYet {
     ClockBehind,
 }
 
-/// What a coordinator (or another node) asks on `warifu-order/1`.
+/// A request from a coordinator (or another node) on `warifu-order/1`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum OrderCall {
     /// Brings a command into the log and waits for its verdict.
@@ -220,7 +220,7 @@ pub enum CredentialSelector {
     Card(Sha256),
 }
 
-/// Where a CRL stands among all: the key of its CA and its series.
+/// The position of a CRL among all CRLs: the key of its CA and its series.
 pub type CrlPlace = (crate::SpkiHash, Sha256);
 
 /// An object with a version.
@@ -262,7 +262,7 @@ pub enum OrderReply {
     Health(Box<crate::health::NodeHealth>),
 }
 
-/// What a node makes of a packet.
+/// A node's response to a packet.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum PacketAnswer {
     /// It holds its share. That it is on its disk, its confirmation in the log says; until then the packet may have to
@@ -274,7 +274,7 @@ pub enum PacketAnswer {
     Refused(Refusal),
 }
 
-/// What a node makes of a stop.
+/// A node's response to a stop.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum StopAnswer {
     /// It obeys, durably.
@@ -287,7 +287,7 @@ pub enum StopAnswer {
     Failed { reason: String },
 }
 
-/// What a node keeps of a stop that it has obeyed.
+/// A node's receipts for a stop that it has enforced.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct StopReceipts {
     /// The stop itself, so that whoever knows its id can bring it to nodes that have not heard of it.
@@ -300,7 +300,7 @@ pub struct StopReceipts {
     pub gone: Option<NodeSigned<DestructionReceipt>>,
 }
 
-/// How an entry was applied.
+/// The result of applying an entry.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Verdict {
     /// Its place in the log.
@@ -309,7 +309,7 @@ pub struct Verdict {
     pub outcome: Result<Applied, Refusal>,
 }
 
-/// What an applied command made.
+/// The result of an applied command.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Applied {
     /// Nothing that the caller must know.
@@ -331,7 +331,7 @@ pub enum Applied {
     CrlsTaken(CrlsTaken),
 }
 
-/// What became of the CRLs that a piece of a set completes.
+/// The results for the CRLs that a piece of a set completes.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct CrlsTaken {
     /// The next piece; none after the last.
@@ -459,7 +459,7 @@ impl std::fmt::Display for CredentialState {
     }
 }
 
-/// What a credential shows; no certificate of a card, no serial.
+/// The public view of a credential. It contains no card certificate and no serial.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct CredentialView {
     pub credential: CredentialId,
@@ -561,7 +561,7 @@ pub struct CrlView {
     pub revoked: u64,
 }
 
-/// What an active CRL shows, with what tells it from others of the same CA.
+/// The view of an active CRL, with the details that distinguish it from others of the same CA.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct CrlDetails {
     pub place: CrlPlace,
@@ -602,7 +602,7 @@ pub struct NodeStatus {
     pub version: String,
 }
 
-/// What a node asks another on `warifu-ceremony/1`.
+/// A request between nodes on `warifu-ceremony/1`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum CeremonyCall {
     /// Round-2 packages. Secret: each lets its reader learn part of the recipient's share.
@@ -646,7 +646,7 @@ pub enum CeremonyCall {
     },
 }
 
-/// What a node's state remembers of another's latest start.
+/// A node's record of another node's latest start.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Remembered {
     /// Its store.

@@ -19,7 +19,7 @@ use crate::local::LocalStoreError;
 use crate::service::NodeContext;
 use crate::store::StoreError;
 
-/// How often is looked for destroyed credentials.
+/// The interval between scans for destroyed credentials.
 const TICK: Duration = Duration::from_millis(500);
 /// Credentials that one step deals with; the rest waits for the next.
 const STEP: usize = 256;
@@ -111,7 +111,7 @@ impl DestroyService {
     }
 }
 
-/// What there is to do.
+/// The work that a scan found.
 struct Found {
     /// Destroyed credentials whose shares are not deleted, with the log index that destroyed them.
     destroyed: Vec<(u64, CredentialId)>,

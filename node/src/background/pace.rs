@@ -24,7 +24,7 @@ const IDLE_AFTER_MILLIS: u64 = 1_000;
 /// Every node rests at the beginning of each such period, by its wall clock: together, so that what is timed then is
 /// signing alone.
 const PERIOD_MILLIS: u64 = 30_000;
-/// How long nothing is begun: what is under way ends in the first half of it, and some dozens of signatures come in the
+/// The pause in which nothing is started. Running work ends in its first half, and a few dozen signatures arrive in the
 /// rest.
 const REST_MILLIS: u64 = 2_000;
 /// A signature that began earlier after bulk work than this still waited behind it.
@@ -45,7 +45,7 @@ const WATCHED: u32 = 100;
 const SLOW_FEW: u32 = 1;
 /// ... and as soon as so many are it is cut down, and watching begins anew.
 const SLOW_MANY: u32 = 3;
-/// What a cut leaves of the part of the time, and what growing makes of it.
+/// The factors by which the share of time is cut and grown.
 const CUT: f64 = 0.5;
 const GROWTH: f64 = 1.25;
 /// The part with which bulk work begins while signing goes on.
@@ -115,7 +115,7 @@ impl Pace {
         }
     }
 
-    /// How long nothing may be begun; zero if something may be now.
+    /// Returns the time until work may be started; zero if it may start now.
     #[must_use]
     pub fn held(&self, now: UnixMillis) -> Duration {
         let seen = self.seen.lock();
@@ -164,7 +164,7 @@ impl Seen {
         self.calm_next = (self.calm_next + 1) % CALM_KEPT;
     }
 
-    /// What a signature share may take beside bulk work, once that is known.
+    /// Returns the time that a signature share may take during bulk work, once that is known.
     fn limit(&self) -> Option<Duration> {
         if self.calm.len() < CALM_NEEDED {
             return None;

@@ -13,8 +13,8 @@ use crate::service::NodeContext;
 use crate::state::StateView;
 use crate::store::StoreError;
 
-/// How long after its session's end a used request number is still kept: long enough to be of use to whoever looks into
-/// a dispute on the day.
+/// The time for which a used request number is kept after its session expires: long enough to investigate a dispute on
+/// the same day.
 pub const SPENT_KEPT_MILLIS: u64 = 24 * 3600 * 1000;
 
 /// Rest between two pages, so that a long backlog never holds up the store's writer.

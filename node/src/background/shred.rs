@@ -16,7 +16,7 @@ use crate::local::{LocalStoreError, Mark, SweepCursor};
 use crate::service::{NodeContext, share_standing};
 use crate::store::StoreError;
 
-/// How often the refreshes are looked at.
+/// The interval between checks of the refreshes.
 const TICK: Duration = Duration::from_secs(1);
 /// Pause after a failure.
 const RETRY: Duration = Duration::from_secs(60);

@@ -2,7 +2,7 @@
 
 use warifu_protocol::NodeId;
 
-/// What was said of the leader last.
+/// The leader that was last logged.
 #[derive(Debug, Default)]
 pub struct LeaderChanges {
     told: Option<Option<NodeId>>,

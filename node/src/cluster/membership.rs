@@ -17,7 +17,7 @@ use crate::cluster::current::CurrentCluster;
 use crate::raft::{MembershipView, RosterNode};
 use crate::replicated::NodeRaft;
 
-/// How often the leader compares consensus with the plan. A step that fails is tried again then.
+/// The interval at which the leader compares the Raft membership with the plan, and retries a failed step.
 const LOOK: Duration = Duration::from_millis(200);
 /// Time for one step to be committed: several elections.
 const STEP_DEADLINE: Duration = Duration::from_secs(5);

@@ -10,7 +10,7 @@ use crate::keys::NodeKeys;
 use crate::local::LocalStore;
 use crate::store::{Database, DatabaseOptions};
 
-/// What an order that replaces a lost store names.
+/// The data for an order that replaces a lost store.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Replacement {

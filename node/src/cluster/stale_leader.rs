@@ -16,8 +16,8 @@ use warifu_protocol::NodeId;
 
 use crate::replicated::NodeRaft;
 
-/// How long the same entry must be kept waiting. Where others form a majority without this node it is committed long
-/// before, and taken as such.
+/// The time for which the same entry must be held back. Where others form a majority without this node it is committed
+/// long before, and taken as such.
 const PERSISTS: Duration = Duration::from_secs(3);
 /// Rest after a new term was begun: several elections.
 const REST: Duration = Duration::from_secs(5);

@@ -20,7 +20,7 @@ use crate::local::{KEK_DEADLINE, KekStatus, LocalStore, LocalStoreError, Shredde
 const RETRY_MIN: Duration = Duration::from_secs(1);
 /// Longest such pause: a token that was attached again is found within it.
 const RETRY_MAX: Duration = Duration::from_secs(30);
-/// How often is looked whether the generation is old enough; its age is counted in days.
+/// The interval between checks of the generation's age, which is counted in days.
 const SCHEDULE_INTERVAL: Duration = Duration::from_secs(60);
 /// Pause after a rotation that failed, before what is left of it is tried again.
 const UNFINISHED_RETRY: Duration = Duration::from_secs(30);
@@ -57,7 +57,7 @@ impl Report {
     }
 }
 
-/// What the administrator is told of the KEK.
+/// The KEK's status for the administrator.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustodyStatus {
     /// `file` or `pkcs11`.
@@ -72,7 +72,7 @@ pub struct CustodyStatus {
     pub damaged_shares: u64,
 }
 
-/// How a rotation ended.
+/// The outcome of a rotation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RotationOutcome {
@@ -200,7 +200,7 @@ impl KekManager {
         self.note(outcome)
     }
 
-    /// How things stand. Reads the store.
+    /// Returns the status. Reads the store.
     ///
     /// # Errors
     /// When the store fails.

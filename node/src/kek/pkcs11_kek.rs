@@ -34,7 +34,7 @@ const TURN_MAX: Duration = Duration::from_secs(20);
 /// The login belongs to the process, not to a session: one call at a time in the whole process.
 static TURN: Mutex<()> = Mutex::new(());
 
-/// Where the token is.
+/// The location of the token.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pkcs11Settings {
     /// The PKCS#11 module, a shared library.
@@ -159,7 +159,7 @@ impl Pkcs11Kek {
         }
     }
 
-    /// What marks a key as this node's: the cluster and the node.
+    /// Returns the id that marks a key as this node's: the cluster and the node.
     fn key_id(&self) -> Vec<u8> {
         [self.cluster.as_ref(), &[self.node.get()]].concat()
     }

@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 /// Length of a record key in bytes: AES-256.
 pub const RECORD_KEY_LEN: usize = 32;
 
-/// Which KEK sealed a record. The first is 1; a rotation makes the next.
+/// The generation of the KEK that sealed a record. The first is 1; a rotation makes the next.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct KekGeneration(pub u32);
@@ -156,7 +156,7 @@ pub enum KekError {
     /// The token or its module failed.
     #[error("{doing} failed")]
     Token {
-        /// What was tried.
+        /// The operation that failed.
         doing: &'static str,
         /// What the module said.
         source: Box<cryptoki::error::Error>,

@@ -168,7 +168,7 @@ impl FreshKey {
         self.generation
     }
 
-    /// What to store before anything is sealed under the key.
+    /// Returns the wrapped key, which must be stored before anything is sealed under the key.
     #[must_use]
     pub const fn wrapped(&self) -> &WrappedKey {
         &self.wrapped

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{Access, access};
 
-/// Where SoftHSM looks for its configuration without `SOFTHSM2_CONF`: as Debian builds it, and as its authors do.
+/// The paths of SoftHSM's configuration without `SOFTHSM2_CONF`: in Debian's build, and upstream.
 const CONFIGURATIONS: [&str; 2] = ["/etc/softhsm/softhsm2.conf", "/etc/softhsm2.conf"];
 
 /// The first file or directory of SoftHSM that this process cannot use, and why; `None` too if this module is another.

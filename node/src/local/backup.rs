@@ -33,7 +33,7 @@ const MAGIC: &[u8] = b"warifu-backup-v1\n";
 const HEADER_BYTES_MAX: u32 = 64 * 1024;
 const KEY_BYTES: usize = CredentialId::LEN + 4;
 
-/// What a backup says of itself.
+/// The header of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupHeader {
     /// Whose node.
@@ -50,7 +50,7 @@ pub struct BackupHeader {
     pub shares: u64,
 }
 
-/// What was backed up or restored.
+/// A summary of a backup or restore.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupSummary {
     /// Store that the backup was made from.
@@ -77,7 +77,7 @@ impl BackupSummary {
     }
 }
 
-/// What came back from a backup.
+/// The shares that a backup restored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct RestoredShares {
     /// The backup.

@@ -18,7 +18,7 @@ use crate::store::{Database, StoreError};
 /// Damages that are named one by one; more are only counted.
 const NAMED_MAX: usize = 1000;
 
-/// What is damaged in a local store.
+/// The damage found in a local store.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct LocalDamage {
     /// In words, at most 1000 and one that counts the rest.

@@ -14,7 +14,7 @@ const TOMBSTONES: TableDefinition<'static, &[u8], ()> = TableDefinition::new("de
 const THROUGH: TableDefinition<'static, (), u64> = TableDefinition::new("destroyed_through");
 /// Credentials whose shares are deleted, but may still be readable in old pages and backups.
 const UNSHREDDED: TableDefinition<'static, &[u8], ()> = TableDefinition::new("destroyed_unshredded");
-/// What this node says of those that are gone.
+/// This node's destruction receipts.
 const GONE: TableDefinition<'static, &[u8], &[u8]> = TableDefinition::new("destroyed_gone");
 
 impl LocalStore {
@@ -89,7 +89,7 @@ impl LocalStore {
         Ok(self.database.write(record).await?)
     }
 
-    /// What this node says of a credential that is gone.
+    /// Returns this node's receipt for a destroyed credential.
     ///
     /// # Errors
     /// When the store fails or the record is damaged.

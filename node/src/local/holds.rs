@@ -43,7 +43,7 @@ impl LocalStore {
         })?)
     }
 
-    /// What is kept of a stop.
+    /// Returns the record of a stop.
     ///
     /// # Errors
     /// When the store fails or the record is damaged.

@@ -15,7 +15,7 @@ const START: &str = "start";
 const RECORDED: TableDefinition<'static, &str, u64> = TableDefinition::new("recorded");
 const THROUGH: &str = "through";
 
-/// What the disk keeps.
+/// The on-disk record of starts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StartRecord {
     /// Node.
@@ -40,7 +40,7 @@ pub struct StartRecord {
 /// Boot ids that are kept: enough that a peer that is far behind still remembers one of them.
 pub const BOOTS_KEPT_MAX: usize = 4096;
 
-/// What is known of this store and this start.
+/// The identity of this store and this start.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoreMeta {
     /// Drawn when the store was founded.

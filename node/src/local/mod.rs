@@ -97,7 +97,7 @@ impl LocalStore {
         })
     }
 
-    /// What is known of this store and this start.
+    /// Returns the identity of this store and this start.
     #[must_use]
     pub const fn meta(&self) -> &StoreMeta {
         &self.meta
@@ -132,7 +132,7 @@ impl LocalStore {
         Ok(())
     }
 
-    /// What the disk knows of its starts.
+    /// Returns the on-disk record of starts.
     ///
     /// # Errors
     /// When the store fails.

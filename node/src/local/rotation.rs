@@ -32,7 +32,7 @@ const RESEAL_BATCH: usize = 256;
 /// Records looked at in one read, so that none holds old pages for long.
 const SCAN_BATCH: usize = 8192;
 
-/// What a rotation did.
+/// The result of a rotation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shredded {
     /// Generations destroyed by it: whatever was sealed under them, wherever copies of it are, is noise.

@@ -19,8 +19,8 @@ pub(super) const SHARES: TableDefinition<'static, &[u8], &[u8]> = TableDefinitio
 /// Keys of shares that did not open, until a whole one is stored in their place.
 pub(super) const DAMAGED: TableDefinition<'static, &[u8], ()> = TableDefinition::new("damaged_shares");
 
-/// How often a share is read again because a rotation ended between reading and opening it. Two rotations do not end
-/// within one read.
+/// The maximum number of reads of a share, which is read again if a rotation finished between reading and decrypting
+/// it. Two rotations cannot finish within one read.
 const READS_MAX: u32 = 3;
 
 pub(super) fn create_tables(database: &Database) -> Result<(), LocalStoreError> {

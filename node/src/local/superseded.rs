@@ -9,7 +9,7 @@ use super::shares::{SHARES, parse_share_key, share_key};
 use super::sweep::SweepCursor;
 use super::{LocalStore, LocalStoreError};
 
-/// What the registry says of a share.
+/// The status of a share according to the registry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ShareStatus {
     /// It signs, may sign again, or is of an epoch that is still to come.
@@ -20,7 +20,7 @@ pub enum ShareStatus {
     Destroyed,
 }
 
-/// What a look at a page of shares came to.
+/// The result of scanning a page of shares.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Swept {
     /// Shares that were over and deleted.

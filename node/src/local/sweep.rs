@@ -8,7 +8,7 @@ use crate::store::StoreError;
 /// Keys that one look considers: some milliseconds of work, for which no other write waits unless something is deleted.
 const PAGE: usize = 512;
 
-/// Where a sweep is.
+/// The position of a sweep.
 #[derive(Debug, Default)]
 pub struct SweepCursor(Option<Vec<u8>>);
 

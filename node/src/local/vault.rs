@@ -28,7 +28,7 @@ const MADE_AT: TableDefinition<'static, u32, u64> = TableDefinition::new("genera
 /// found at the next look.
 pub const KEK_DEADLINE: Duration = Duration::from_secs(30);
 
-/// How the store stands with its KEK.
+/// The status of the store's KEK.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct KekStatus {
     /// Whether shares can be opened.
@@ -85,7 +85,7 @@ pub(super) async fn ask<T: Send + 'static>(
     }
 }
 
-/// What record keys are wrapped with: another node's or cluster's do not unwrap.
+/// Returns the context that record keys are wrapped with, so that another node's or cluster's keys do not unwrap.
 pub(super) fn context(cluster: ClusterId, node: NodeId) -> Vec<u8> {
     [b"warifu-record-key-v1".as_slice(), cluster.as_ref(), &[node.get()]].concat()
 }
@@ -177,7 +177,7 @@ impl LocalStore {
         Ok(())
     }
 
-    /// How the store stands with its KEK.
+    /// Returns the status of the store's KEK.
     ///
     /// # Errors
     /// When the store fails.

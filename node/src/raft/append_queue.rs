@@ -9,11 +9,11 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::timeout;
 
-/// How long commands wait for those before them. An entry that is slow to commit or to apply keeps no stop out of the
-/// log for longer.
+/// The maximum time that commands wait for earlier ones. An entry that is slow to commit or to apply keeps no stop out
+/// of the log for longer.
 const WAIT_MAX: Duration = Duration::from_millis(100);
 
-/// What waits to be appended: at most one item for each call that the transport lets in.
+/// The commands that wait to be appended: at most one item for each request that the transport admits.
 pub(super) struct AppendQueue<T> {
     waiting: Mutex<Vec<T>>,
     /// Held while a batch is being logged.

@@ -33,8 +33,9 @@ pub(super) const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(600);
 /// lying member can make a node store.
 pub(super) const SNAPSHOT_BYTES_MAX: u64 = 4 * 1024 * 1024 * 1024;
 
-/// How far ahead of its own term a node follows, or believes an answer. Elections raise terms one by one, about one a
-/// second at worst, so honest nodes are never this far apart; a liar would otherwise use the terms up at once.
+/// The maximum lead over its own term that a node accepts in a request or response. Elections raise terms one by one,
+/// about once a second at worst, so honest nodes are never this far apart; without the limit a Byzantine node could
+/// exhaust the terms at once.
 pub(super) const TERM_LEAD_MAX: u64 = 1 << 20;
 
 /// Settings of a node's raft.
@@ -79,9 +80,9 @@ impl RaftConfig {
         }
     }
 
-    /// How long a leader that has lost the majority is silent, and then shows itself, by turns: followers that still
-    /// hear it stand for election and vote only while it is silent. Votes may split more than once in that time, on
-    /// machines that are busy.
+    /// Returns the length of the alternating silent and active periods of a leader that has lost its majority.
+    /// Followers that still hear it stand for election and vote only while it is silent. On busy machines, votes may
+    /// split more than once in that time.
     pub(super) const fn probe(&self) -> Duration {
         self.election_max.saturating_mul(4)
     }

@@ -66,7 +66,7 @@ pub enum RaftStartError {
     Raft { detail: String },
 }
 
-/// What raft knows at this moment, for readiness and metrics.
+/// The current state of Raft, for readiness and metrics.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RaftStatus {
     /// The leader, if it has a majority as far as this node can tell: without one it orders nothing.
@@ -174,7 +174,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
         }
     }
 
-    /// What answers the other nodes.
+    /// Returns the service that responds to the other nodes.
     #[must_use]
     pub fn service(&self) -> RaftService<S, I> {
         RaftService {
@@ -270,7 +270,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
         let _ = self.inner.raft.trigger().purge_log(index).await;
     }
 
-    /// What raft knows at this moment.
+    /// Returns the current state of Raft.
     #[must_use]
     pub fn status(&self) -> RaftStatus {
         let metrics = self.inner.raft.metrics().borrow_watched().clone();

@@ -78,7 +78,7 @@ pub struct InspectedEntry<'a> {
     pub inherited: bool,
 }
 
-/// What such an entry says.
+/// The payload of such an entry.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum InspectedPayload<'a> {
     /// Nothing.

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 
 use super::types::LeaderId;
 
-/// What a follower heard of the leader of the newest term.
+/// A follower's observations of the leader of the newest term.
 #[derive(Debug)]
 pub(super) struct LeaderLiveness {
     /// Silence after which nobody leads.

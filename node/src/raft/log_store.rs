@@ -31,7 +31,7 @@ const VOTE: &str = "vote";
 const COMMITTED: &str = "committed";
 const PURGED: &str = "purged";
 
-/// What [`FORMAT`] holds: the layout of the tables and of what is in them.
+/// The value of [`FORMAT`]: the version of the tables' layout and contents.
 const FORMAT_VERSION: u8 = 1;
 
 /// Recent entries that are held in memory, by number and by bytes, so that replication rarely reads the file. Entries

@@ -33,7 +33,7 @@ pub(super) type VoteReply = VoteResponse<TypeConfig>;
 pub(super) type TransferLeaderReply = TransferLeaderResponse<TypeConfig>;
 pub(super) type SnapshotReply = SnapshotResponse<TypeConfig>;
 
-/// What became of a proposal.
+/// The outcome of a proposal.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) enum ProposeReply {
     /// Committed and applied.

@@ -29,7 +29,7 @@ impl LogPosition {
     }
 }
 
-/// How far a state has come. Stored with the state, in the same transaction.
+/// The position that a state has reached. It is stored with the state, in the same transaction.
 #[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 pub struct AppliedState {
     /// Last applied entry, if there was any.
@@ -47,7 +47,7 @@ pub struct AppliedEntry {
     pub payload: AppliedPayload,
 }
 
-/// What an entry says.
+/// The payload of an entry.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum AppliedPayload {
     /// Nothing; a new leader's first entry.
@@ -71,7 +71,7 @@ pub struct MembershipView {
 #[derive(Debug, thiserror::Error)]
 #[error("the replicated state failed while {action}")]
 pub struct StateError {
-    /// What was being done.
+    /// The operation that failed.
     pub action: &'static str,
     /// What happened.
     #[source]
@@ -90,7 +90,7 @@ pub trait ReplicatedState: Send + Sync + 'static {
     /// A frozen view for a snapshot.
     type Snapshot: StateSnapshot;
 
-    /// How far this state has come, as it stands on disk.
+    /// Returns the position of this state on disk.
     ///
     /// # Errors
     /// [`StateError`].
@@ -130,7 +130,7 @@ pub trait ReplicatedState: Send + Sync + 'static {
 
 /// A frozen view of a state.
 pub trait StateSnapshot: Send + Sync + 'static {
-    /// How far the state had come.
+    /// Returns the position that the state had reached.
     fn applied(&self) -> AppliedState;
 
     /// Writes the content for [`ReplicatedState::install`] of another node. Runs on a thread that may block.

@@ -56,7 +56,7 @@ impl OwnShares for LocalStore {
     }
 }
 
-/// What the registry says of one of this node's shares.
+/// Returns the status of one of this node's shares according to the registry.
 pub(crate) fn share_standing(
     view: &StateView,
     credential: CredentialId,

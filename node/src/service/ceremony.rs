@@ -27,7 +27,7 @@ use crate::clock;
 use crate::replicated::Progress;
 use crate::state::StateView;
 
-/// How often ceremonies are looked at when nothing is applied: their deadlines and retries are in seconds.
+/// The interval at which ceremonies are polled when nothing is applied. Their deadlines and retries are in seconds.
 const TICK: Duration = Duration::from_millis(250);
 /// Commands on their way into the log before a step waits for one of them: more than all open ceremonies ask for at
 /// once.
@@ -55,7 +55,7 @@ pub struct CeremonyService {
     shares_request: Mutex<Option<AbortHandle>>,
 }
 
-/// What one step says.
+/// The output of one step.
 #[derive(Default)]
 struct Step {
     effects: Vec<CeremonyEffect>,
@@ -208,7 +208,7 @@ impl CeremonyService {
         }
     }
 
-    /// What is to be done now. Beginnings wait while signing leaves no room for them, and then one is made at a time.
+    /// Runs one step. New ceremonies wait while signing leaves no room for them, and then start one at a time.
     fn step(&self) -> Step {
         let Ok(view) = self.context.state.view() else { return Step::default() };
         let (NodeContext { gate, metrics, local, .. }, pace) = (&self.context, &self.bulk.pace);

@@ -167,7 +167,7 @@ impl ConfirmService {
     }
 }
 
-/// What a node says of its latest start, which it was given this boot id for.
+/// Returns a node's announcement of its latest start, which has this boot id.
 #[must_use]
 pub fn announcement(starts: &StartRecord, boot: BootId) -> NodeStarted {
     let StartRecord { store, incarnation, audit_size, raft_index, .. } = *starts;

@@ -14,7 +14,7 @@ use crate::state::StateView;
 #[derive(Default)]
 pub struct KnownCrls(Mutex<Option<(CrlTally, Arc<Vec<CrlsOfCa>>)>>);
 
-/// How the CRLs of a CA are, without those that it has given up.
+/// The freshness of a CA's CRLs, excluding those that it has discontinued.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Freshness {
     /// How many there are.
@@ -63,7 +63,7 @@ impl CrlsOfCa {
         by_issuer.into_iter().map(|(issuer, times)| Self { issuer, times }).collect()
     }
 
-    /// How these are at an instant.
+    /// Returns the freshness of these CRLs at an instant.
     #[must_use]
     pub fn look(&self, policy: &Policy, now: UnixMillis) -> Freshness {
         let ends = policy.crls_fresh_until(self.times.iter().copied(), now);
@@ -71,7 +71,7 @@ impl CrlsOfCa {
         Freshness { count: ends.len(), stale, until: ends.into_iter().min().unwrap_or_default() }
     }
 
-    /// What is refused because of stale ones, if there are any.
+    /// Describes the refusals that stale CRLs cause, if there are any.
     #[must_use]
     pub fn trouble(&self, policy: &Policy, now: UnixMillis) -> Option<String> {
         let (issuer, Freshness { count, stale, .. }) = (&self.issuer, self.look(policy, now));

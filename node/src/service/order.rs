@@ -23,7 +23,7 @@ use crate::raft::Proposed;
 use crate::replicated::NodeRaft;
 use crate::state::StateView;
 
-/// How long a command may wait for a leader and its commit: several elections.
+/// The time that a command may wait for a leader and its commit: several elections.
 pub(super) const PROPOSE_DEADLINE: Duration = Duration::from_secs(8);
 /// Credentials in one page of a listing.
 const PAGE_MAX: u16 = 1000;
@@ -151,7 +151,7 @@ impl OrderService {
         self.raft.status().is_leader
     }
 
-    /// What is under way in the background, as this node sees it.
+    /// Returns this node's view of the background work.
     #[must_use]
     pub fn work(&self) -> Work {
         let (plans, members) = (self.context.current.plans(), self.raft.status().members);
@@ -169,8 +169,8 @@ impl OrderService {
         }
     }
 
-    /// What need not be logged: a refusal that holds now, if this node has applied all of its log, and a closing that
-    /// changes nothing.
+    /// Returns the result of a command that need not be logged: a refusal that holds now, if this node has applied all
+    /// of its log, and a closing that changes nothing.
     fn try_out(&self, command: &Command, bytes: &[u8]) -> Option<Trial> {
         // By a wrong clock every login would be refused, and the clinic told to set its own.
         if !self.context.gate.is_open() || self.peer_watch.is_clock_wrong() {
@@ -220,13 +220,13 @@ async fn run_blocking(trial: BoxedTrial) -> Option<Option<Trial>> {
     crate::blocking::run(trial).await.ok()
 }
 
-/// What a command comes to that is not logged.
+/// The result of a command that is not logged.
 enum Trial {
     Refused(Refusal),
     Done(Verdict),
 }
 
-/// What whoever asked is told of a command that was applied.
+/// Returns the response to the client for a command that was applied.
 fn said(done: &Proposed) -> OrderReply {
     match postcard::from_bytes::<Verdict>(&done.response) {
         Ok(Verdict { outcome: Err(refusal), .. }) if done.after_unknown => OrderReply::Unknown {

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use warifu_protocol::{Command, RsaRefreshMessage};
 
-/// What to ask for next is told from applied state, which does not show what is on its way: nothing more is asked for
-/// until that is answered.
+/// Tracks the request in flight. The next request is derived from applied state, which does not show requests in
+/// flight, so nothing more is requested until this one has a response.
 #[derive(Clone, Debug, Default)]
 pub(super) struct OutstandingRequest(Arc<()>);
 

@@ -101,7 +101,7 @@ fn digest(request: &[u8]) -> Sha256 {
     Sha256::new(canonical::sha256(request))
 }
 
-/// What a call that may be refused is, before it is handed over.
+/// A description of a request that may be refused, taken before the request is handed over.
 pub(super) struct Call {
     pub(super) what: &'static str,
     subject: AuditSubject,

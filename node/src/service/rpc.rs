@@ -130,7 +130,7 @@ impl RpcHandler for NodeRpc {
     }
 }
 
-/// What came later is no call of this version, as a program of that version would find.
+/// Refuses a request that is newer than its protocol version, as a binary of that version would.
 fn check_version(since: u8, version: u8) -> Result<(), RpcRefusal> {
     if since > version {
         Err(RpcRefusal::malformed(format!("protocol version {version} does not have this request")))

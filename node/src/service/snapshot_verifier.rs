@@ -87,7 +87,7 @@ impl SnapshotRefused {
     }
 }
 
-/// What the sender of a snapshot says of it.
+/// The sender's claims about a snapshot.
 #[derive(Debug)]
 pub struct Announced {
     /// Index of its last entry.

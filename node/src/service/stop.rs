@@ -16,7 +16,7 @@ use crate::local::{HoldEnd, HoldRecord};
 use crate::replicated::NodeRaft;
 use crate::state::StateView;
 
-/// How often holds are looked at: a fraction of what [`crate::holds::Holds::due`] waits.
+/// The interval at which holds are polled: a fraction of what [`crate::holds::Holds::due`] waits.
 const TICK: Duration = Duration::from_millis(250);
 
 /// Obeys stops.
@@ -79,7 +79,7 @@ impl StopService {
         kept.into_answer()
     }
 
-    /// What this node keeps of a stop.
+    /// Returns this node's receipts for a stop.
     pub async fn receipts(self: &Arc<Self>, stop: StopId) -> Option<Box<StopReceipts>> {
         let service = Arc::clone(self);
         let look = move || {

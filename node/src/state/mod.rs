@@ -24,7 +24,7 @@ use self::census::{Census, Counts};
 use crate::service::AllCores;
 use crate::store::{Database, DatabaseOptions, StoreError, StoreHealth};
 
-/// What consensus remembers beside the registry: where it stands, as bytes that only consensus understands.
+/// The position that Raft stores beside the registry, as bytes that only Raft interprets.
 const POSITION: TableDefinition<'static, &str, &[u8]> = TableDefinition::new("position");
 const APPLIED: &str = "applied";
 
@@ -32,8 +32,8 @@ const APPLIED: &str = "applied";
 /// these positions asks for it.
 const MARKS: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("marks");
 
-/// What the entries of the last transaction came to, by index, as the audit log is to have it: it is another store's,
-/// and a crash may come between the two commits.
+/// The outcomes of the last transaction's entries, by index, as audit events. The audit log is in another store, and a
+/// crash may come between the two commits.
 const OUTCOMES: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("outcomes");
 
 /// Marks that are kept. A leader's snapshot is at most the configured number of entries behind, which may be half of
@@ -53,7 +53,7 @@ pub struct EntryBytes {
     pub position: Vec<u8>,
 }
 
-/// What identifies a state and its place in the log: equal for all honest nodes.
+/// Returns the hash that identifies a state and its position in the log. It is equal on all honest nodes.
 #[must_use]
 pub fn mark(position: &[u8], root: Sha256) -> Sha256 {
     Sha256::new(canonical::sha256(&canonical::postcard_message(canonical::TAG_STATE_AT, &(position, root))))
@@ -145,7 +145,7 @@ impl StateDatabase {
         state_root::root(&self.view()?).map_err(corrupt)
     }
 
-    /// What consensus stored with the last entries; empty before the first.
+    /// Returns the position that Raft stored with the last entries; empty before the first.
     ///
     /// # Errors
     /// When the store fails.
@@ -168,7 +168,7 @@ impl StateDatabase {
         })
     }
 
-    /// What the entries that were applied last came to, by index, for an audit log that may lack them.
+    /// Returns the outcomes of the last applied entries, by index, for an audit log that may lack them.
     ///
     /// # Errors
     /// When the store fails or a record is damaged.
@@ -255,7 +255,7 @@ impl store::WriteView<'_> {
     }
 }
 
-/// What the audit log is to say of an entry that was applied.
+/// Returns the audit event for an applied entry.
 #[must_use]
 pub fn applied_event(index: u64, payload: &[u8], outcome: &EntryOutcome) -> AuditEvent {
     AuditEvent::EntryApplied {

@@ -52,7 +52,7 @@ pub enum SnapshotError {
     /// It is not a snapshot of this version, or was changed on its way.
     #[error("the snapshot is malformed: {reason}")]
     Malformed {
-        /// What is wrong.
+        /// The defect.
         reason: &'static str,
     },
     /// This node's store failed.
@@ -60,7 +60,7 @@ pub enum SnapshotError {
     Store(#[from] StoreError),
 }
 
-/// What a snapshot says, of which its sender is the only witness until others are asked.
+/// The contents of a snapshot, which only its sender vouches for until other nodes are asked.
 #[derive(Debug)]
 pub struct SnapshotSummary {
     /// The state root that its content has.
@@ -114,9 +114,9 @@ impl StateDatabase {
         Ok(FrozenState { view: StateView::of(&transaction)?, position })
     }
 
-    /// What a snapshot's content comes to, computed in `scratch`, a file of its own that is made anew and removed; the
-    /// registry is not touched. Blocks. Orders are read from the revision `after` on. The cluster must be this one,
-    /// with its threshold and number of liars, which nothing changes.
+    /// Summarizes a snapshot's content, using the temporary file `scratch`, which is created and removed; the registry
+    /// is not touched. Blocks. Orders are read from the revision `after` on. The cluster must be this one, with the
+    /// same t and f, which never change.
     ///
     /// # Errors
     /// When the snapshot is malformed or of another cluster, or a store fails.

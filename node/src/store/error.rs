@@ -41,7 +41,7 @@ pub enum StoreError {
     /// What is stored cannot be understood: it was written by a newer version, or damaged.
     #[error("{what} in the store cannot be read: {detail}")]
     Corrupt {
-        /// Which record.
+        /// The record.
         what: &'static str,
         /// What is wrong with it.
         detail: String,

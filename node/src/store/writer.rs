@@ -15,7 +15,7 @@ pub const JOBS_WAITING_MAX: usize = 1024;
 /// Jobs in one commit. More would lengthen the wait of the first without saving a noticeable part of an fsync each.
 pub const JOBS_PER_COMMIT_MAX: usize = 512;
 
-/// What a caller is promised.
+/// The durability that a caller is promised.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum WriteDurability {
     /// On disk before the answer.
@@ -74,7 +74,7 @@ impl Latch {
     }
 }
 
-/// What the commits are counted with.
+/// The commit counter.
 #[derive(Debug)]
 pub(super) struct Commits {
     /// The number of the last one that was awaited.

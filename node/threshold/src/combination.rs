@@ -34,11 +34,11 @@ struct Trial {
     refused: SiteSet,
 }
 
-/// What was computed before all had given their parts. It serves every set of signers of the same message.
+/// The precomputation before all partial signatures have arrived. It serves every signer set for the same message.
 #[derive(Debug)]
 pub struct Begun(Gathering);
 
-/// What the parts of all signers come to.
+/// The result of combining the contributions of all signers.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Combined {
     /// A signature that verifies.
@@ -49,7 +49,7 @@ pub enum Combined {
     Unproved,
 }
 
-/// Who is at fault by the proofs that came.
+/// The signers that are at fault according to the received proofs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Verdict {
     /// Signers whose proof is wrong.
@@ -93,7 +93,7 @@ impl Combination {
         self.given.len() == self.sites.len()
     }
 
-    /// What combining takes beside the signers' parts: for RSA an exponentiation.
+    /// Precomputes the part of combining that needs no contributions: for RSA, one exponentiation.
     #[must_use]
     pub fn begin(&self, key: &GroupKey, message: &[u8]) -> Option<Begun> {
         match &key.0 {

@@ -9,8 +9,7 @@ use crate::ed25519::{self, Commitments, Factors, Nonces, StoredShare};
 use crate::rsa::{KeyState, Shares, SiteSet};
 use crate::{KeyShare, Suite};
 
-/// What one site is asked to contribute to, before its nonces are taken: the signers with what their suite needs of
-/// them.
+/// One node's signing task before its nonces are taken: the signers, with the data that their suite needs from them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Contribution {
     site: u8,
@@ -37,7 +36,7 @@ enum Signers {
     },
 }
 
-/// What a site gives.
+/// A node's contribution.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Given {
     /// A signature share of RFC 9591, and the group's commitment that it was made under.
@@ -58,7 +57,7 @@ pub enum SignersError {
     #[error("the commitments of node {site} {reason}")]
     Commitments {
         site: u8,
-        /// What is wrong with them.
+        /// Their defect.
         reason: &'static str,
     },
 }
@@ -122,7 +121,7 @@ impl Contribution {
         }
     }
 
-    /// Who signs.
+    /// Returns the signers.
     #[must_use]
     pub fn sites(&self) -> SiteSet {
         match &self.signers {

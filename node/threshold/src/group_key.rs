@@ -6,7 +6,7 @@ use crate::ed25519::{self, PublicPackage};
 use crate::rsa::{DecodeError, KeyState, SiteSet};
 use crate::{PublicKeyBytes, Suite};
 
-/// What is public of a key and of its shares.
+/// The public data of a key and of its shares.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupKey(pub(crate) Public);
 
@@ -69,7 +69,7 @@ impl GroupKey {
         }
     }
 
-    /// What it signs with.
+    /// Returns the key's suite.
     #[must_use]
     pub fn suite(&self) -> Suite {
         match &self.0 {
@@ -78,7 +78,7 @@ impl GroupKey {
         }
     }
 
-    /// How many sites sign together; `None` if the key does not say so.
+    /// Returns the threshold; `None` if the key does not state it.
     #[must_use]
     pub fn threshold(&self) -> Option<u16> {
         match &self.0 {

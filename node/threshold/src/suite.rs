@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use crate::rsa::KeySize;
 
-/// What a credential signs with.
+/// The signature suite of a credential.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Suite {
     /// FROST(Ed25519, SHA-512) of RFC 9591. Its keys are generated across the sites and never whole.
@@ -66,7 +66,7 @@ impl PublicKeyBytes {
     }
 }
 
-/// Where an encoded state has its modulus: after version, threshold, the sites in two bytes each, epoch and length.
+/// Finds the modulus in an encoded state, after version, threshold, the sites in two bytes each, epoch and length.
 fn modulus(material: &[u8]) -> Option<(KeySize, &[u8])> {
     let place = 2 + 1 + 2 * usize::from(*material.get(2)?) + 4;
     let size = u16::from_be_bytes(material.get(place..place + 2)?.try_into().ok()?);

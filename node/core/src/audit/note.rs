@@ -15,7 +15,8 @@ pub const NOTE_BYTES_MAX: usize = 16 * 1024;
 /// Signature type of Ed25519 in the C2SP `signed-note` specification.
 const ALGORITHM_ED25519: u8 = 0x01;
 
-/// Which log a checkpoint is of: `warifu/` with the first 16 digits of the cluster id, `/node-` and the node's number.
+/// The name of a checkpoint's log: `warifu/` with the first 16 digits of the cluster id, `/node-` and the node's
+/// number.
 ///
 /// It is also the name of the key that the note is signed with.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -21,7 +21,7 @@ use crate::registry::{
 };
 use crate::signer::ShareRecord;
 
-/// What an attempt needs to know of its surroundings in one step.
+/// The context of one step of an attempt.
 pub(super) struct StepContext<'a, S> {
     pub(super) state: &'a S,
     pub(super) identity: &'a NodeIdentity,
@@ -69,7 +69,7 @@ enum Stage {
     },
 }
 
-/// What became of a message of another participant.
+/// The outcome of receiving another participant's message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Held {
     Taken,
@@ -78,7 +78,7 @@ pub(super) enum Held {
     GivenUp,
 }
 
-/// Whose package is wrong, where that can be told, and for which credential.
+/// The sender of an invalid package, if it can be identified, and the affected credential.
 #[derive(Clone, Copy)]
 struct Blame {
     culprit: Option<NodeId>,
@@ -414,7 +414,7 @@ impl Attempt {
 }
 
 impl<S: StateStore> StepContext<'_, S> {
-    /// What this node has of the keys that are refreshed; `None` when it lacks a share.
+    /// Returns this node's shares of the keys that are refreshed; `None` when it lacks a share.
     fn refreshed(&self, shares: &impl OpenShare) -> Result<Option<Vec<(KeyPackage, PublicPackage)>>, CeremonyError> {
         let mut old = Vec::with_capacity(self.record.credentials.len());
         for credential in &self.record.credentials {

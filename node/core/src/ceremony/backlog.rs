@@ -6,7 +6,7 @@ use warifu_protocol::{CredentialId, FeatureGate, NodeId, UnixMillis};
 use super::walk::{Walk, Wanted};
 use crate::registry::{CredentialRecord, Registry, StateStore, StateStoreError, log_version};
 
-/// Where this node is in its search for credentials of which it lacks its share. Losing it loses no more than the
+/// The position of this node's search for credentials of which it lacks its share. Losing it loses no more than the
 /// current pass.
 #[derive(Debug)]
 pub struct Backlog {

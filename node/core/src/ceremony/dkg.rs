@@ -23,9 +23,9 @@ pub const CEREMONIES_BEGUN_MAX: usize = 8;
 /// [`CEREMONIES_BEGUN_MAX`] because what is under way goes on when ceremonies with smaller ids are opened; it bounds
 /// the secrets in memory and the work of one step.
 pub const ATTEMPTS_MAX: usize = 2 * CEREMONIES_BEGUN_MAX;
-/// How long after a deadline, in milliseconds of its own clock, a node says that it has passed. The registry goes by
-/// the log's time and refuses to hear of it earlier, which does no harm; this keeps clocks that differ a little from
-/// filling the log with such refusals.
+/// The grace period after a deadline, in milliseconds of the node's own clock, before the node reports a timeout. The
+/// registry uses the log's time and refuses an earlier report, which is harmless; the grace period keeps small clock
+/// differences from filling the log with such refusals.
 pub const DEADLINE_GRACE_MILLIS: u64 = 1_000;
 
 /// This node's part in all key generations and refreshes. Nothing of it survives a restart.

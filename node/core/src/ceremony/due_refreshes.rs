@@ -7,8 +7,8 @@ use super::walk::{Walk, Wanted};
 use crate::identity::NodeIdentity;
 use crate::registry::{RefreshRules, Registry, StateStore, StateStoreError, due_refreshes_open};
 
-/// Where this node is in its search for keys that are due. Every node counts them; one, the leader, opens refreshes.
-/// Losing it loses no more than the current pass: what is due stands in the state, so that whoever leads next goes on.
+/// The position of this node's search for keys that are due. Every node counts them; only the leader opens refreshes.
+/// Losing it loses only the current pass: the state records what is due, so the next leader continues.
 pub struct DueRefreshes {
     identity: NodeIdentity,
     walk: Walk,

@@ -99,7 +99,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
         &self.counted
     }
 
-    /// How many keys were put aside, and still lack shares here.
+    /// Returns the number of keys that were deferred and still lack shares on this node.
     #[must_use]
     pub fn put_aside(&self) -> u64 {
         self.put_aside.len() as u64
@@ -321,7 +321,8 @@ fn common_sets(public: &KeyState, one: NodeId, other: NodeId) -> Vec<SiteSet> {
     public.members().share_sets_of(one.get()).into_iter().filter(|set| set.contains(other.get())).collect()
 }
 
-/// What a share is sealed for on its way: another one, or one for another site, does not open in its place.
+/// Returns the context that a share is sealed with in transit, so that another share, or one for another node, cannot
+/// be substituted.
 fn context(cluster: ClusterId, key: Key, set: SiteSet, (from, to): (NodeId, NodeId)) -> Vec<u8> {
     postcard_message(TAG_SHARES_PACKET, &(cluster, key, set.iter().collect::<Vec<u8>>(), from, to))
 }

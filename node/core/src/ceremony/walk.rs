@@ -16,7 +16,7 @@ pub(crate) fn rests(now: UnixMillis, until: UnixMillis, millis: u64) -> bool {
     now < until && now.plus(millis) >= until
 }
 
-/// Where a walk is. Losing it loses no more than the current pass.
+/// The position of a scan. Losing it loses only the current pass.
 #[derive(Debug)]
 pub(super) struct Walk {
     after: Option<CredentialId>,
@@ -29,7 +29,7 @@ pub(super) struct Walk {
     rest_until: UnixMillis,
 }
 
-/// What a look gives credentials for.
+/// The criteria by which a scan selects credentials.
 pub(super) struct Wanted<F> {
     /// What is looked for.
     pub(super) is: F,
@@ -44,8 +44,8 @@ impl Walk {
         Self { after: None, counts: true, seen: 0, found: 0, is_known: false, rest_until: UnixMillis(0) }
     }
 
-    /// How many there were when they were last counted, less those that were done since. At least 1 while that is not
-    /// known: who waits for 0 goes on waiting.
+    /// Returns the last count, less the credentials that were handled since. It is at least 1 while the count is
+    /// unknown, so that a caller that waits for 0 keeps waiting.
     pub(super) const fn found(&self) -> u64 {
         if self.found == 0 && !self.is_known { 1 } else { self.found }
     }

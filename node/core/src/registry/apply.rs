@@ -14,7 +14,7 @@ use super::verified_card::VerifiedCard;
 use super::versions::{self, ByVersion, ProgramOutdated};
 use super::{due, history, nodes, orders, plan, sessions};
 
-/// What applying one entry came to.
+/// The result of applying one entry.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct EntryOutcome {
     /// Answer to whoever proposed it.

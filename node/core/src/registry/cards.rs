@@ -114,7 +114,7 @@ pub(super) fn is_revoked<S: StateStore>(
     Ok(answer.map_err(refusal)?)
 }
 
-/// Whose list is meant, and which of several.
+/// Names a CRL by its issuer and, if the certificate names one, by its distribution point.
 fn issuer_of_list(certificate: &Certificate, issuer: &Certificate) -> String {
     let points = certificate.published_at();
     let subject = issuer.subject();

@@ -8,7 +8,7 @@ use super::records::ClusterRecord;
 use super::store::{StateStore, StateStoreError};
 use super::verified_card::VerifiedCard;
 
-/// What every command is checked against beside the records that it names.
+/// The context that every command is checked against, besides the records that it names.
 #[derive(Clone, Copy)]
 pub(super) struct Context<'a> {
     /// Index of the entry.

@@ -148,7 +148,7 @@ fn compare(old: Option<&CredentialRecord>, new: &CredentialRecord) -> Vec<Creden
     changes
 }
 
-/// What happened to cards and certificate while they stayed bound and installed.
+/// Returns the changes to cards and certificate while they stayed bound and installed.
 fn cards_changed(old: &CredentialRecord, new: &CredentialRecord) -> Vec<CredentialChange> {
     let mut changes = Vec::new();
     let was_pending = |card| old.pending.iter().any(|pending| pending.authenticator.card == card);

@@ -54,13 +54,13 @@ pub mod table {
     pub const CRL_SERIALS: u8 = 0x61;
     /// Numbers of active CRLs that their records have no room for.
     pub const CRL_NUMBER: u8 = 0x62;
-    /// How many active CRLs there are.
+    /// The number of active CRLs.
     pub const CRL_TALLY: u8 = 0x63;
     /// Sets of CRLs on their way.
     pub const CRL_SET: u8 = 0x64;
-    /// What the orders of these sets name.
+    /// The contents that the orders of these sets announce.
     pub const CRL_SET_NAMED: u8 = 0x67;
-    /// Where the card that opened a session is listed when it is revoked.
+    /// The CRL location of the card that opened a session.
     pub const SESSION_CARD_LISTED: u8 = 0x65;
     /// The same of intermediate CAs, by key.
     pub const AUTHORITY_LISTED: u8 = 0x66;
@@ -70,7 +70,7 @@ pub mod table {
     pub const CEREMONY_OPEN: u8 = 0x23;
     /// Orders that changed the cluster record, by its revision.
     pub const ROSTER_ORDER: u8 = 0x24;
-    /// Which nodes consensus should have.
+    /// The planned Raft membership.
     pub const MEMBERSHIP_PLAN: u8 = 0x25;
     /// The version of log entries that is in use, and, by node, the newest that its program knows.
     pub const LOG_VERSION: u8 = 0x3a;
@@ -78,7 +78,7 @@ pub mod table {
     pub const DESTROYED: u8 = 0x28;
     /// Intermediate CAs that a pinned CA has revoked, by key.
     pub const AUTHORITY_REVOKED: u8 = 0x31;
-    /// What happens by itself, by time.
+    /// Scheduled events, by time.
     pub const DUE: u8 = 0x30;
     /// Repairs under way.
     pub const REPAIR: u8 = 0x2c;

@@ -45,7 +45,7 @@ pub(super) fn apply<S: StateStore>(
     Ok(applied)
 }
 
-/// Who approved and consented.
+/// Checks the approvals and consents.
 pub(super) fn check_authority(context: &Context<'_>, order: &Order) -> Result<(), Refusal> {
     let class = order.body.command.class();
     context.cluster.check_approvals(order, class)?;

@@ -36,7 +36,7 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, StateStoreError> {
         .map_err(|error| StateStoreError { reason: format!("a record cannot be decoded: {error}") })
 }
 
-/// Which message of a ceremony.
+/// A kind of ceremony message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum CeremonyMessage {
     /// Round-1 packages.
@@ -67,7 +67,7 @@ pub trait Registry: StateStore {
         self.scan(&from, &[table::ROSTER_ORDER + 1], limit)?.iter().map(|(_, value)| decode(value)).collect()
     }
 
-    /// Which nodes consensus should have.
+    /// Returns the planned Raft membership.
     ///
     /// # Errors
     /// When the store fails or holds no genesis.
@@ -115,7 +115,7 @@ pub trait Registry: StateStore {
         Ok(found)
     }
 
-    /// What happened to a credential, in order; empty if there is none.
+    /// Returns a credential's history in order; empty if there is none.
     ///
     /// # Errors
     /// When the store fails.
@@ -131,7 +131,7 @@ pub trait Registry: StateStore {
         read(self, &key(table::HOLDER, &[holder.as_str().as_bytes()]))
     }
 
-    /// Where a credential's holder has logged in, the latest first.
+    /// Returns the facilities at which a credential's holder has logged in, the latest first.
     ///
     /// # Errors
     /// When the store fails.
@@ -225,7 +225,7 @@ pub trait Registry: StateStore {
         }
     }
 
-    /// Whose certificate has this issuer and serial.
+    /// Returns the owner of the certificate with this issuer and serial.
     ///
     /// # Errors
     /// When the store fails.
@@ -255,7 +255,7 @@ pub trait Registry: StateStore {
         Ok(found)
     }
 
-    /// Which store each node of the roster is on.
+    /// Returns the current store number of each node in the roster.
     ///
     /// # Errors
     /// When the store fails or holds no genesis.
@@ -423,7 +423,7 @@ pub trait Registry: StateStore {
         read(self, &ceremony_message_key(id, attempt, message, from))
     }
 
-    /// How many bindings are pending, among the `limit` things that come due next.
+    /// Counts the pending bindings among the next `limit` scheduled events.
     ///
     /// # Errors
     /// When the store fails.
@@ -431,7 +431,7 @@ pub trait Registry: StateStore {
         count_due(self, limit, |due| matches!(due, Due::Binding { .. }))
     }
 
-    /// How many revoked credentials are destroyed by themselves, among the `limit` things that come due next.
+    /// Counts the automatic destructions among the next `limit` scheduled events.
     ///
     /// # Errors
     /// When the store fails.
@@ -461,7 +461,7 @@ pub trait Registry: StateStore {
         read(self, &key(table::REPAIR, &[id.as_ref()]))
     }
 
-    /// What a repair under way is checked against.
+    /// Returns the data that an open repair is checked against.
     ///
     /// # Errors
     /// When the store fails or has no such repair.
@@ -584,7 +584,7 @@ pub(super) fn open_sessions<S: StateStore + ?Sized>(
     Ok(found)
 }
 
-/// How many of the `limit` things that come due next are of a kind.
+/// Counts the events of one kind among the next `limit` scheduled events.
 fn count_due<S: StateStore + ?Sized>(
     state: &S,
     limit: usize,

@@ -82,7 +82,7 @@ fn leave<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>, gone:
     repairs::leave(state, context, gone)
 }
 
-/// What is remembered of a site before its first start on a new store.
+/// Returns the record of a node before its first start on a new store.
 const fn admitted(store: StoreId, store_number: u32, index: u64) -> NodeRecord {
     NodeRecord {
         store,

@@ -17,7 +17,7 @@ use super::versions::log_version;
 use crate::printable::error_chain;
 use warifu_pki::{Certificate, verify_card_signature};
 
-/// How a valid stop stands against applied state.
+/// The status of a valid stop relative to applied state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum StopStanding {
     /// The state does not say so yet: the object must be held until the log does.

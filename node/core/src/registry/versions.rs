@@ -45,7 +45,7 @@ impl ProgramOutdated {
     }
 }
 
-/// What becomes of an entry by its version alone.
+/// The handling of an entry, as decided by its version alone.
 pub(super) enum ByVersion {
     /// It can be decoded.
     Readable,

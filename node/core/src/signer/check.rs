@@ -29,7 +29,8 @@ pub const RETRY_NONCE_MILLIS: u32 = 0;
 /// After how many milliseconds a coordinator asks again when this node cannot read its state: that passes slowly.
 pub(super) const RETRY_STORE_MILLIS: u32 = 1_000;
 
-/// What is the same for all items of a batch: read once, from the view of the state that the items are checked against.
+/// The context that all items of a batch share. It is read once, from the view of the state that the items are checked
+/// against.
 #[derive(Debug)]
 pub struct CheckContext {
     node: NodeId,
@@ -42,7 +43,7 @@ pub struct CheckContext {
     sessions: SessionCache,
 }
 
-/// What a share uses up: this number of this session, for this request and no other.
+/// The request number that a share consumes: one number of one session, for one request only.
 pub type SpendKey = (SessionId, u32, RequestHash);
 
 /// Why an item gives no signature share.
@@ -179,8 +180,8 @@ impl CheckedWork {
         self.own_nonce
     }
 
-    /// What a share of it uses up; a CSR uses up nothing. Another request under the same session and number must be
-    /// refused ([`Refusal::SeqUsed`]), the same request again is allowed.
+    /// Returns the request number that a share of this work consumes; a CSR consumes none. Another request under the
+    /// same session and number must be refused ([`Refusal::SeqUsed`]), the same request again is allowed.
     #[must_use]
     pub const fn spend_key(&self) -> Option<SpendKey> {
         match &self.kind {
@@ -202,13 +203,13 @@ impl CheckedWork {
         objects
     }
 
-    /// Whose key signs.
+    /// Returns the credential whose key signs.
     #[must_use]
     pub const fn credential(&self) -> CredentialId {
         self.credential
     }
 
-    /// Which generation of its shares signs.
+    /// Returns the epoch of the shares that sign.
     #[must_use]
     pub const fn epoch(&self) -> Epoch {
         self.epoch
@@ -339,8 +340,8 @@ fn check_request(context: &CheckContext, session: &SessionRecord, signed: &Signe
     Ok(())
 }
 
-/// What was begun before a stop must not be finished long after it. Nonces see to that; where there are none, the
-/// document's date does.
+/// Checks that work begun before a stop is not finished long after it. The nonces' lifetime ensures that; for suites
+/// without nonces, the document's date does.
 fn check_drain(context: &CheckContext, suite: Suite, signing_time: UnixMillis) -> Result<(), Refusal> {
     if suite.has_nonces() {
         return Ok(());

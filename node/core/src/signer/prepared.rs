@@ -10,7 +10,7 @@ use warifu_threshold::{GiveError, Given, KeyShare};
 use super::check::{CheckError, CheckedKind, CheckedWork, RETRY_STORE_MILLIS, SpendKey};
 use super::nonces::{MonotonicMillis, UnusedNonces};
 
-/// What the audit log has in the place of a nonce pair where the suite uses none.
+/// The placeholder for a nonce pair in the audit log, for suites that use none.
 const NO_NONCE: NonceId = NonceId::new([0; NonceId::LEN]);
 
 /// Checked work with the nonce pair that will be used for it and for nothing else.
@@ -78,7 +78,7 @@ impl CheckedWork {
 }
 
 impl Prepared {
-    /// What was checked.
+    /// Returns the checked work.
     #[must_use]
     pub const fn work(&self) -> &CheckedWork {
         &self.work
@@ -90,7 +90,7 @@ impl Prepared {
         self.work.spend_key()
     }
 
-    /// What must be in the audit log, durably, before [`Self::sign`] is called.
+    /// Returns the event that must be in the audit log, durably, before [`Self::sign`] is called.
     #[must_use]
     pub fn audit_event(&self, coordinator: &Name) -> AuditEvent {
         let work = &self.work;

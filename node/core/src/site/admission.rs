@@ -9,7 +9,7 @@ use warifu_protocol::{BootId, ClusterRecord, NodeId, Refusal, StoreId};
 
 use super::pending_starts::PENDING_START_MILLIS;
 
-/// What is remembered as the latest start of a store that an order admitted and that has not started yet.
+/// The placeholder for the latest start of a store that an order admitted and that has not started yet.
 const NEVER_STARTED: BootId = BootId::new([0; BootId::LEN]);
 
 /// Why a store may not join.
@@ -42,7 +42,7 @@ pub enum AdmissionError {
     },
 }
 
-/// What the others say of a store. f+1 of them must agree before it is turned away, since f may lie.
+/// The other nodes' responses about a store. f+1 of them must agree before it is refused, since f may be Byzantine.
 #[derive(Debug)]
 pub struct Admission {
     needed: usize,
@@ -63,14 +63,14 @@ impl Admission {
         Self { needed: usize::from(cluster.liars) + 1, silent, other_store, outdated, started_twice, shut_out_by }
     }
 
-    /// What the others are asked by a store that starts as `boot` after the starts `earlier`, and whose state uses this
-    /// version of log entries.
+    /// Returns the request to the other nodes from a store that starts as `boot` after the starts `earlier`, and whose
+    /// state uses this version of log entries.
     #[must_use]
     pub fn call(log_version: u16, boot: BootId, earlier: Vec<BootId>) -> CeremonyCall {
         if log_version >= STARTING_SINCE { CeremonyCall::Starting { boot, earlier } } else { CeremonyCall::Remembered }
     }
 
-    /// Who is to be asked, or has not answered yet.
+    /// Returns the nodes that have not been asked, or have not responded yet.
     #[must_use]
     pub const fn silent(&self) -> &BTreeSet<NodeId> {
         &self.silent

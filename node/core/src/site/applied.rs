@@ -8,7 +8,7 @@ use super::holds::Holds;
 use crate::registry::EntryOutcome;
 use crate::signer::MonotonicMillis;
 
-/// How the log took this node's start.
+/// The log's verdict on this node's start.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OwnStart {
     /// Which start.
@@ -33,7 +33,7 @@ impl OwnStart {
     }
 }
 
-/// What of the node applied entries have to do with.
+/// The parts of the node that applied entries affect.
 #[derive(Clone, Copy)]
 pub struct Watcher<'a> {
     /// This node.

@@ -65,7 +65,7 @@ pub struct StepBudget {
     pub batch: usize,
 }
 
-/// What one step says.
+/// The output of one step.
 #[derive(Default)]
 pub struct CeremoniesStep {
     /// What is to be done, in this order.
@@ -74,7 +74,7 @@ pub struct CeremoniesStep {
     pub starts_wait: bool,
     /// Whether the next step may follow at once, to go on counting what this node lacks.
     pub is_counting: bool,
-    /// What cannot go on here, in words, and why. The other parts do.
+    /// The activities that cannot continue on this node, each with its cause. The others continue.
     pub failures: Vec<(&'static str, Cause)>,
 }
 
@@ -87,7 +87,7 @@ pub enum Parcel {
 }
 
 impl Parcel {
-    /// What a call to another node delivers, if it delivers something.
+    /// Returns the parcel that a request to another node delivers, if any.
     #[must_use]
     pub fn of(call: &CeremonyCall) -> Option<Self> {
         match call {
@@ -310,7 +310,7 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         self.rsa_repairs.lock().keys_by_sites().clone()
     }
 
-    /// Where the refresh of RSA keys stands.
+    /// Returns the progress of the refresh of RSA keys.
     ///
     /// # Errors
     /// When the store fails.

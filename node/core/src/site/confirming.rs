@@ -62,7 +62,7 @@ struct Gathering {
     again_at: MonotonicMillis,
 }
 
-/// What is to be done next.
+/// The next action of a confirmation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ConfirmStep {
     /// Bring the start into the log, and call [`Confirming::announced`] whatever came of it.
@@ -85,7 +85,7 @@ impl Confirming {
         Self { node, boot, stage: Stage::Announce }
     }
 
-    /// What is due: to be asked after each input, each applied entry, and after [`RETRY_MILLIS`].
+    /// Returns the next action. Call it after each input, each applied entry, and after [`RETRY_MILLIS`].
     ///
     /// What the leader said of the start does not count: `own_start`, from this node's own applied entries, does.
     pub fn step(

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use warifu_protocol::wire::StopAnswer;
 use warifu_protocol::{AuditEvent, NodeSigned, Receipt, StopCommand, UnixMillis};
 
-/// What this node keeps of one stop.
+/// This node's record of one stop.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct HoldRecord {
     /// The stop.
@@ -19,7 +19,7 @@ pub struct HoldRecord {
     pub ended: Option<HoldEnd>,
 }
 
-/// How a hold ends.
+/// The reason why a hold ends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum HoldEnd {
     /// The entry at this index stops the object.
@@ -31,8 +31,8 @@ pub enum HoldEnd {
 }
 
 impl HoldRecord {
-    /// What is kept of a stop of which `found` was kept before, and what the audit log says of it. A receipt that was
-    /// given before stays.
+    /// Returns the new record of a stop, given its previous record `found`, and the audit events for it. An earlier
+    /// receipt is kept.
     #[must_use]
     pub fn keep(found: Option<Self>, fresh: &Self) -> (Self, Vec<AuditEvent>) {
         let was_open = found.as_ref().is_some_and(|record| record.ended.is_none());
@@ -53,7 +53,7 @@ impl HoldRecord {
         (kept, held.into_iter().chain(given).collect())
     }
 
-    /// What is said of the stop once this is on the disk.
+    /// Returns the response to the stop, to be sent once this record is on disk.
     #[must_use]
     pub fn into_answer(self) -> StopAnswer {
         self.receipt.map_or(StopAnswer::Unconfirmed, StopAnswer::Obeyed)

@@ -17,7 +17,7 @@ const ELECTION_MILLIS: u64 = 2_000;
 /// Pauses double up to this: a cluster that cannot log anything is not helped by more elections.
 const PAUSE_MILLIS_MAX: u64 = 60_000;
 
-/// What is due for one stop.
+/// The action that is due for one stop.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) struct HoldStep {
     /// Propose it.
@@ -48,7 +48,8 @@ impl HoldSchedule {
         }
     }
 
-    /// What is due; each thing is said once, and then again after a pause that doubles up to [`PAUSE_MILLIS_MAX`].
+    /// Returns the action that is due. Each action is returned once, and then again after a pause that doubles up to
+    /// [`PAUSE_MILLIS_MAX`].
     pub(super) fn step(&mut self, now: MonotonicMillis) -> HoldStep {
         let step = HoldStep { propose: now >= self.next_proposal, replace_leader: now >= self.next_replacement };
         if step.propose {

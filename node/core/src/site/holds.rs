@@ -60,7 +60,7 @@ struct OpenHold {
     schedule: HoldSchedule,
 }
 
-/// What is to be done for the stops that the log does not have yet.
+/// The actions that are due for the stops that are not in the log yet.
 #[derive(Debug, Default)]
 pub struct HoldsDue {
     /// Stops to propose.
@@ -146,8 +146,9 @@ impl Holds {
         self.index.read().open.iter().map(|(id, hold)| (*id, hold.stop.clone())).collect()
     }
 
-    /// What is due now. `follows` says whether another node leads and this one has applied all that is committed, as
-    /// far as it knows: otherwise it is no fault of the leader's that this node does not see its stops in the log.
+    /// Returns the actions that are due now. `follows` says whether another node leads and this one has applied all
+    /// that is committed, as far as it knows: otherwise it is no fault of the leader's that this node does not see its
+    /// stops in the log.
     pub fn due(&self, now: MonotonicMillis, follows: bool) -> HoldsDue {
         let mut due = HoldsDue::default();
         for hold in self.index.write().open.values_mut() {

@@ -35,7 +35,7 @@ pub trait OwnShares: OpenShare {
     fn find(&self, credential: CredentialId, epoch: Epoch) -> Result<Option<KeyShare>, Self::Error>;
 }
 
-/// Where the look is, and what it has found. Losing it loses no more than the current pass.
+/// The position and findings of the scan. Losing it loses only the current pass.
 #[derive(Debug)]
 pub(super) struct ShareCheck {
     rest_millis: u64,
@@ -113,8 +113,8 @@ impl ShareCheck {
         Ok(())
     }
 
-    /// What is lost or found and was not said a moment ago. Shares that did not open when they were to be used count as
-    /// lost too.
+    /// Reports the lost and found shares that were not reported recently. Shares that could not be decrypted for use
+    /// count as lost too.
     pub(super) fn say<S: StateStore>(
         &mut self,
         now: UnixMillis,

@@ -10,8 +10,8 @@ use warifu_protocol::{BootId, NodeId};
 
 use crate::signer::MonotonicMillis;
 
-/// How long a start that is not logged keeps others out: many elections, and short enough that a copy which was
-/// switched off does not keep out the site itself.
+/// The time for which an unlogged start blocks other starts. It covers many elections, and is short enough that a copy
+/// which was switched off does not lock out the real node.
 pub(super) const PENDING_START_MILLIS: u64 = 30_000;
 
 /// At most one of each node, in memory only.

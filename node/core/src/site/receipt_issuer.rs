@@ -14,7 +14,7 @@ use crate::registry::{
 };
 use crate::signer::MonotonicMillis;
 
-/// What of the node every stop is judged by.
+/// The parts of the node that every stop is checked against.
 #[derive(Clone, Copy)]
 pub struct ReceiptIssuer<'a> {
     /// Who signs receipts.

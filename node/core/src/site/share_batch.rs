@@ -25,12 +25,12 @@ const RETRY_UNCONFIRMED_MILLIS: u32 = 1000;
 /// with them.
 pub const REFUSALS_AUDITED_PER_SECOND: u32 = 200;
 
-/// How a shell goes through the items of a batch: one after the other, or on all its cores. Their order stays.
+/// A shell's way to process the items of a batch: sequentially, or on all its cores. The order is preserved.
 pub trait MapItems: Sync {
     fn map_items<T: Send, U: Send>(&self, items: Vec<T>, map: impl Fn(T) -> U + Sync) -> Vec<U>;
 }
 
-/// What of the node every item is judged by.
+/// The parts of the node that every item is checked against.
 #[derive(Clone, Copy)]
 pub struct ShareIssuer<'a, M> {
     /// This node.
@@ -165,8 +165,9 @@ impl<M: MapItems> ShareIssuer<'_, M> {
         }
     }
 
-    /// What the audit log says of an item that gets no share. A nonce that is asked for twice, or a session that nobody
-    /// opened, may be a lie; a node that is not confirmed, busy or waits for its clock says nothing of the item.
+    /// Returns the audit event for an item that gets no share. A nonce that is requested twice, or a session that
+    /// nobody opened, may indicate an attack; a node that is unconfirmed, busy or waiting for its clock records nothing
+    /// about the item.
     fn answered_event(&self, item: &SignItem, answer: &SignAnswer, coordinator: &Name) -> Option<AuditEvent> {
         match answer {
             SignAnswer::Refused(refusal) => Some(signer::refused_event(item, refusal.clone(), coordinator)),
@@ -232,7 +233,7 @@ fn is_free(outcome: Option<&SpendOutcome>) -> bool {
     outcome == Some(&SpendOutcome::Recorded)
 }
 
-/// What a node says that is not confirmed, or cannot open its shares.
+/// Returns the response of a node that is not confirmed, or cannot decrypt its shares.
 #[must_use]
 pub const fn unconfirmed() -> SignAnswer {
     SignAnswer::NotYet { reason: NotYet::Unconfirmed, retry_after_millis: RETRY_UNCONFIRMED_MILLIS }

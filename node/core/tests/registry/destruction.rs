@@ -153,7 +153,10 @@ fn an_officer_who_may_only_revoke_is_told_what_the_policy_makes_of_it() {
         let policy = Policy { destroy_after_revocation_millis: delay, ..Policy::default() };
         describe::order(&world.order_body(OrderCommand::UpdatePolicy { policy })).join("\n")
     };
-    assert!(words(None).contains("destroy_after_revocation_millis none: a revoked key is destroyed only by a separate order"));
+    assert!(
+        words(None)
+            .contains("destroy_after_revocation_millis none: a revoked key is destroyed only by a separate order")
+    );
     for delay in [0, HOUR] {
         let text = words(Some(delay));
         assert!(

@@ -20,7 +20,7 @@ use crate::{Blob, PublicKey, Sha256, SignatureInvalid};
 const NUMBER_BYTES: usize = 2;
 const HASH_BYTES: usize = 32;
 
-/// What the session's key signs.
+/// The tree head that the session key signs.
 #[derive(Serialize)]
 struct TreeHead {
     /// How many there are.

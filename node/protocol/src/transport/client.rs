@@ -446,7 +446,7 @@ impl Slot {
         }
     }
 
-    /// What the node is spoken to in.
+    /// Returns the protocol version in use with the node.
     fn version(&self, connection: &Connection) -> u8 {
         let live = self.live.lock().unwrap_or_else(PoisonError::into_inner);
         let live = live.as_ref().filter(|live| live.connection.stable_id() == connection.stable_id());

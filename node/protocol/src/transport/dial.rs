@@ -20,7 +20,7 @@ use crate::{NodeId, SpkiHash};
 /// Gives the addresses of a `host:port`.
 pub type Resolver = dyn Fn(String) -> Pin<Box<dyn Future<Output = io::Result<Vec<SocketAddr>>> + Send>> + Send + Sync;
 
-/// What connections are made with.
+/// The endpoint and configuration for outgoing connections.
 pub(super) struct Dialer {
     pub(super) endpoint: Endpoint,
     pub(super) identity: TlsIdentity,
@@ -74,7 +74,7 @@ impl Dialer {
     }
 }
 
-/// What came of one address.
+/// The failure at one address.
 #[derive(Debug, thiserror::Error)]
 enum NoHandshake {
     #[error("it belongs to another cluster")]

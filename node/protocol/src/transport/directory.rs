@@ -9,8 +9,8 @@ use crate::{ClusterId, SpkiHash};
 /// Looks up peers by key and keys by peer. Asked at every handshake and at every request, so a change takes effect on
 /// open connections too.
 pub trait PeerDirectory: Send + Sync + 'static {
-    /// Whose peers these are: named in every handshake, and nothing is said to a member of another cluster, whatever
-    /// its key.
+    /// Returns the cluster of these peers. Every handshake names it, and a member of another cluster is refused
+    /// whatever its key.
     fn cluster(&self) -> ClusterId;
 
     /// The peer whose TLS identity has this SPKI hash.
@@ -20,7 +20,7 @@ pub trait PeerDirectory: Send + Sync + 'static {
     fn entry(&self, peer: &PeerId) -> Option<PeerEntry>;
 }
 
-/// What is known of one peer.
+/// The directory entry of one peer.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PeerEntry {
     /// SHA-256 of the SubjectPublicKeyInfo of its TLS identity: the only thing that identifies it.

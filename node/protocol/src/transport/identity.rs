@@ -110,7 +110,7 @@ impl TlsIdentity {
         pem_text("CERTIFICATE", &self.certificate)
     }
 
-    /// What peers pin: SHA-256 of the DER SubjectPublicKeyInfo.
+    /// Returns the hash that peers pin: SHA-256 of the DER SubjectPublicKeyInfo.
     #[must_use]
     pub const fn spki_hash(&self) -> SpkiHash {
         self.spki

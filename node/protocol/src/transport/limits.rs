@@ -5,7 +5,7 @@ use std::time::Duration;
 /// Largest certificate accepted from a peer, in bytes. Ours are below 500; a larger one is refused before it is parsed.
 pub const CERTIFICATE_BYTES_MAX: usize = 4096;
 
-/// How often an idle connection shows that it lives. A quarter of [`IDLE_MAX`], so that three losses in a row do no
+/// The keep-alive interval of an idle connection. It is a quarter of [`IDLE_MAX`], so three consecutive losses do no
 /// harm.
 pub const KEEP_ALIVE: Duration = Duration::from_secs(5);
 

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use super::client::CallError;
 use crate::NodeId;
 
-/// What the attempts to connect have shown of each peer, whatever their role.
+/// The reachability of each peer, from connection attempts in any role.
 #[derive(Default)]
 pub(super) struct Reachability(Mutex<HashMap<NodeId, State>>);
 

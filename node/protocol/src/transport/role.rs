@@ -4,7 +4,8 @@ use std::fmt;
 
 pub(super) use crate::PeerId;
 
-/// What a connection is for: one ALPN each, so that a peer that may not do a thing cannot even open a stream for it.
+/// The purpose of a connection. Each role has its own ALPN, so a peer cannot even open a stream for a role that it may
+/// not use.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Role {
     /// Consensus between nodes.

@@ -245,7 +245,7 @@ async fn serve_connection<H: RpcHandler>(
     requests.detach_all();
 }
 
-/// Who connected, and what for.
+/// Returns the connected peer and its role.
 fn identify(connection: &Connection, directory: &dyn PeerDirectory) -> Option<(PeerId, SpkiHash, Role)> {
     let certificates = connection.peer_identity()?.downcast::<Vec<CertificateDer<'static>>>().ok()?;
     let spki = verify::spki_hash(certificates.first()?).ok()?;

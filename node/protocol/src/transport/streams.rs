@@ -58,8 +58,8 @@ impl BodyStream {
     }
 }
 
-/// How many more bytes of a request are to be read before its body begins, `read` being all of it so far; 0 when the
-/// body is next.
+/// Returns the number of bytes to read before a request's body begins, given the bytes `read` so far; 0 when the body
+/// is next.
 ///
 /// Before the body stand the header and, in a streamed request, the length of the head and the head. Never asks for a
 /// byte of the body, nor for more than [`STREAM_HEAD_MAX`] at once. `version` becomes the request's as soon as that is
@@ -156,7 +156,8 @@ pub(super) async fn read_rest(
     }
 }
 
-/// What the caller sent may have been right: it took it back, or the line went.
+/// Returns the refusal for an interrupted request, which may have been valid: the client cancelled it, or the link
+/// failed.
 fn broken_off() -> RpcRefusal {
     RpcRefusal::failed("the stream was interrupted")
 }

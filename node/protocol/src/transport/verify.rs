@@ -14,13 +14,13 @@ use super::limits::CERTIFICATE_BYTES_MAX;
 use crate::SpkiHash;
 use crate::canonical::sha256;
 
-/// Which keys a server lets in.
+/// The keys that a server accepts.
 pub trait KnownKeys: Send + Sync {
     /// Whether a client with this key may complete the handshake.
     fn knows(&self, spki: &SpkiHash) -> bool;
 }
 
-/// What a server makes of certificates that a client sends beside its own.
+/// A server's handling of certificates that a client sends besides its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Chain {
     /// Identities are single self-signed certificates; a chain is a mistake or an attempt to make us parse more, and is

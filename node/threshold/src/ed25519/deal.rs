@@ -17,7 +17,7 @@ use super::seed::ImportSeed;
 use super::weak::is_published_key;
 use super::{PublicPackage, identifier};
 
-/// What the trial signatures are over: nothing that anything else could take for a signature of its own.
+/// The message of the test signatures, which cannot be mistaken for any other signed message.
 const TRIAL: &[u8] = b"warifu-import-trial-v1\n";
 
 /// A key in shares.
@@ -143,7 +143,7 @@ fn encoded(bytes: &[u8]) -> Result<[u8; 32], DealError> {
     bytes.try_into().map_err(|_| DealError::KeyMismatch)
 }
 
-/// What is wrong with the commitment to a polynomial.
+/// A defect of the commitment to a polynomial.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum CommitmentError {
     /// A point that is none, that generates no group of prime order, or whose private half is public. The first is the
@@ -151,7 +151,7 @@ pub enum CommitmentError {
     #[error("{} {flaw}", describe(*.place))]
     Point {
         place: usize,
-        /// What is wrong with it.
+        /// Its defect.
         flaw: &'static str,
     },
     /// By which a site has no share.
@@ -202,7 +202,7 @@ fn describe(place: usize) -> String {
     if place == 0 { "the public key".to_owned() } else { format!("commitment {place}") }
 }
 
-/// What is wrong with a point, if anything.
+/// Returns the defect of a point, if any.
 fn flaw(point: &[u8; 32]) -> Option<&'static str> {
     let Some(found) = CompressedEdwardsY(*point).decompress() else { return Some("is not a point on the curve") };
     if found.compress().as_bytes() != point {

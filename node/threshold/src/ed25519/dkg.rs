@@ -18,12 +18,12 @@ pub const ROUND2_PACKAGE_BYTES_MAX: usize = 64;
 
 /// The round-1 packages of the other participants for one key.
 type Round1Packages = BTreeMap<Identifier, round1::Package>;
-/// What others sent, each for every key in the same order.
+/// The packages that other nodes sent, each with one for every key in the same order.
 type Sent<'a, P> = [(u8, &'a [P])];
 /// Packages for each of the others, in the order of the keys.
 type Outgoing = BTreeMap<u8, Vec<Zeroizing<Vec<u8>>>>;
 
-/// What the keys are made from.
+/// The material that the keys are generated from.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum KeySource {
     /// New keys.
@@ -41,11 +41,11 @@ pub struct Blame {
     pub place: usize,
 }
 
-/// What a site keeps to itself after its round-1 packages, one for each key.
+/// A node's secrets after its round-1 packages, one for each key.
 #[derive(Default)]
 pub struct Round1Secrets(Vec<round1::SecretPackage>);
 
-/// What a site keeps to itself after its round-2 packages, with the others' of round 1.
+/// A node's secrets after its round-2 packages, with the other nodes' round-1 packages.
 pub struct Round2Secrets(Vec<(round2::SecretPackage, Round1Packages)>);
 
 /// Part 1 for `count` keys: this site's packages for all others.

@@ -33,13 +33,13 @@ impl PublicPackage {
         self.0.verifying_key().serialize().ok()?.try_into().ok()
     }
 
-    /// How many sites sign together, if the package says so.
+    /// Returns the threshold, if the package states it.
     #[must_use]
     pub fn threshold(&self) -> Option<u16> {
         self.0.min_signers()
     }
 
-    /// How many verifying shares there are, whoever they are of.
+    /// Returns the number of verifying shares, whichever nodes they belong to.
     #[must_use]
     pub fn len(&self) -> usize {
         self.0.verifying_shares().len()
@@ -77,7 +77,7 @@ impl PublicPackage {
     }
 }
 
-/// Whose share it is.
+/// Returns the node that the share belongs to.
 #[must_use]
 pub fn site_of_share(share: &KeyPackage) -> Option<u8> {
     site_of(share.identifier())

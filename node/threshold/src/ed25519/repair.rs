@@ -36,7 +36,7 @@ pub fn draw_deltas(
     deltas.ok_or(Error::UnknownIdentifier)
 }
 
-/// What a helper sends to the receiver: the sum of the deltas that all helpers gave it.
+/// Returns the value that a helper sends to the receiver: the sum of the deltas that all helpers gave it.
 #[must_use]
 pub fn sigma<'a>(deltas: impl Iterator<Item = &'a [u8; 32]>) -> Option<Scalar> {
     let mut deltas: Vec<Delta> = deltas.map(|delta| Delta::deserialize(delta).ok()).collect::<Option<_>>()?;

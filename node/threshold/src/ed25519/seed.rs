@@ -51,7 +51,7 @@ pub enum SeedError {
     /// Never drawn by chance.
     #[error("the seed is weak: {reason}; anyone who guesses it has the key")]
     Weak {
-        /// What shows it.
+        /// The weakness.
         reason: &'static str,
     },
 }

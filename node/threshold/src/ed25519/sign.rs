@@ -21,7 +21,7 @@ use super::nonces::{Commitments, Nonces};
 use super::{SigningShare, identifier};
 use crate::rsa::SITE_MAX;
 
-/// What frost-core puts before everything that it serializes for this suite.
+/// The header that frost-core puts before everything that it serializes for this suite.
 pub(super) static HEADER: LazyLock<[u8; HEADER_BYTES]> = LazyLock::new(|| {
     let point = NonceCommitment::new(ED25519_BASEPOINT_POINT);
     let bytes = SigningCommitments::new(point, point).serialize().expect("commitments serialize");
@@ -44,7 +44,7 @@ pub(super) fn scalar_of(theirs: Zeroizing<curve25519_dalek::Scalar>) -> Zeroizin
 /// Signers of one message, each with its commitments.
 pub(crate) type Signers = BTreeMap<u8, Commitments>;
 
-/// What every signer of a message computes alike, and so does the coordinator.
+/// The values that every signer of a message, and the coordinator, compute identically.
 struct Common {
     /// The group's commitment (section 4.5), encoded.
     commitment: [u8; POINT_BYTES],
@@ -92,7 +92,7 @@ fn coefficient(signers: &Signers, own: u8) -> Scalar {
 /// A signature share, and the group's commitment that it was made under.
 pub(crate) type Committed = ([u8; POINT_BYTES], [u8; POINT_BYTES]);
 
-/// What is public in one site's signature share of one message (section 5.2), and nearly all of its cost.
+/// The public factors of one node's signature share of one message (section 5.2), which are nearly all of its cost.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Factors {
     /// Those of the only nonces that may be used with them.

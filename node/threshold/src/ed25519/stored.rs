@@ -42,13 +42,13 @@ impl StoredShare {
         })
     }
 
-    /// Whose it is.
+    /// Returns the node that the share belongs to.
     #[must_use]
     pub const fn site(&self) -> u8 {
         self.site
     }
 
-    /// How many sites sign together.
+    /// Returns the threshold.
     #[must_use]
     pub const fn threshold(&self) -> u8 {
         self.threshold

@@ -9,7 +9,7 @@ pub enum DecodeError {
     /// Too short, too long, or of a length that no valid encoding has.
     #[error("{what}: {length} bytes is not a valid length")]
     Length {
-        /// What was read.
+        /// The value that was being decoded.
         what: &'static str,
         /// How long it was.
         length: usize,
@@ -17,7 +17,7 @@ pub enum DecodeError {
     /// Written by another version of this program.
     #[error("{what}: version {version} is not supported; a newer binary may have written it")]
     Version {
-        /// What was read.
+        /// The value that was being decoded.
         what: &'static str,
         /// What it calls itself.
         version: u8,
@@ -25,9 +25,9 @@ pub enum DecodeError {
     /// A number outside its range, or a list that does not fit the rest.
     #[error("{what}: {field} is out of range")]
     Range {
-        /// What was read.
+        /// The value that was being decoded.
         what: &'static str,
-        /// Which part of it.
+        /// The field that is out of range.
         field: &'static str,
     },
     /// A list that is no set of sites.
@@ -62,7 +62,7 @@ impl<'a> Reader<'a> {
         DecodeError::Length { what: self.what, length: self.length }
     }
 
-    /// How many bytes are left.
+    /// Returns the number of bytes left.
     pub(super) const fn left(&self) -> usize {
         self.rest.len()
     }

@@ -43,8 +43,8 @@ pub enum CombineError {
     WrongPart,
 }
 
-/// Whose fault a wrong signature is, as far as this coordinator can tell. Parts are not signed, so it proves nothing
-/// to others.
+/// The signers at fault for an invalid signature, as far as this coordinator can tell. Partial signatures are not
+/// authenticated by a signature, so this proves nothing to others.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Blame {
     /// The parts of these sites are wrong, or they gave no proof. Go on without them.
@@ -79,13 +79,13 @@ impl Gathering {
         Ok(Self { state: self.state.clone(), signers, x, public, parts: BTreeMap::new() })
     }
 
-    /// Who was asked.
+    /// Returns the signers.
     #[must_use]
     pub const fn signers(&self) -> SiteSet {
         self.signers
     }
 
-    /// Whose part is not here yet.
+    /// Returns the signers whose partial signatures have not arrived yet.
     #[must_use]
     pub fn missing(&self) -> SiteSet {
         self.parts.keys().fold(self.signers, |missing, site| missing.without(SiteSet::EMPTY.with(*site)))

@@ -117,7 +117,7 @@ impl Group {
     }
 }
 
-/// How many bits of an exponent a [`Comb`] looks up at once.
+/// The number of exponent bits that a [`Comb`] looks up at once.
 const TEETH: u32 = 5;
 
 /// A table for secret powers of one base, after Lim and Lee. It is faster than [`Group::power`] from about five powers

@@ -44,7 +44,7 @@ impl KeyOrder {
         &self.key
     }
 
-    /// Who is to hold it.
+    /// Returns the members that will hold the key.
     #[must_use]
     pub const fn members(&self) -> Members {
         self.members

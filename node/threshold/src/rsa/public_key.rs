@@ -13,7 +13,7 @@ use super::size::KeySize;
 const DIGEST_INFO: [u8; 19] =
     [0x30, 0x31, 0x30, 0x0d, 0x06, 0x09, 0x60, 0x86, 0x48, 0x01, 0x65, 0x03, 0x04, 0x02, 0x01, 0x05, 0, 0x04, 0x20];
 
-/// What names a key in messages, records and logs: a hash of its modulus.
+/// The identifier of a key in messages, records and logs: a hash of its modulus.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct KeyId(pub [u8; 32]);
 

@@ -38,8 +38,8 @@ use super::state::KeyState;
 /// It bounds the time of a step and the size of a log entry.
 pub const WEIGHT_MAX: u32 = 384;
 
-/// What the refresh of one key costs a member: its number of shares, times the cube of the key's length over 2048 bits,
-/// rounded up.
+/// Returns a member's cost of refreshing one key: its number of shares, times the cube of the key's length over 2048
+/// bits, rounded up.
 #[must_use]
 pub fn weight(size: KeySize, members: Members) -> u32 {
     let held = members.sites().first().map_or(0, |site| members.share_sets_of(site).len());
@@ -110,19 +110,19 @@ impl Attempt {
         self.epoch
     }
 
-    /// Who gets new shares.
+    /// Returns the members that receive new shares.
     #[must_use]
     pub const fn members(self) -> Members {
         self.members
     }
 
-    /// Who deals.
+    /// Returns the dealers.
     #[must_use]
     pub const fn dealers(self) -> SiteSet {
         self.dealers
     }
 
-    /// What every member confirms: a hash of the new states of all keys, in the order of the attempt.
+    /// Returns the value that every member confirms: a hash of the new states of all keys, in the order of the attempt.
     #[must_use]
     pub fn outcome<'a>(self, states: impl IntoIterator<Item = &'a KeyState>) -> [u8; 32] {
         let mut keys = Vec::new();
@@ -175,7 +175,7 @@ impl SeedHashes {
     }
 }
 
-/// What one dealer knows until it logs its pieces: a seed for each new share, also for those that it will not hold.
+/// One dealer's secrets until it logs its pieces: a seed for each new share, also for those that it will not hold.
 ///
 /// # Security
 /// With the log, these seeds give the dealer's old exponent. They are wiped when this is dropped or turned into pieces,
@@ -240,7 +240,7 @@ impl Dealing {
         Ok(Self { attempt, dealer, keys: keys.collect(), seeds })
     }
 
-    /// What the dealer logs before it sends any seed.
+    /// Returns the hashes that the dealer logs before it sends any seed.
     #[must_use]
     pub fn hashes(&self) -> SeedHashes {
         let seeds = self.attempt.members.share_sets().into_iter().zip(&self.seeds.seeds);
@@ -288,8 +288,8 @@ fn offset(size: KeySize) -> BoxedUint {
     BoxedUint::one().resize_unchecked(size.bits()).wrapping_shl_vartime(size.share_bits())
 }
 
-/// What one dealer logs for one key: what is left of its exponent after the shares that it dealt, and the images of the
-/// new shares that it would sign with. It is public.
+/// One dealer's public log entry for one key: the remainder of its exponent after the shares that it dealt, and the
+/// images of the new shares that it would sign with.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Piece {
     attempt: Attempt,
@@ -373,7 +373,7 @@ impl Candidate {
         Ok(Self { attempt, order, state })
     }
 
-    /// What the replicated state keeps of the key if the attempt succeeds.
+    /// Returns the key's public state if the attempt succeeds.
     #[must_use]
     pub const fn state(&self) -> &KeyState {
         &self.state

@@ -171,7 +171,7 @@ impl SecretKey {
     }
 }
 
-/// What two primes must not be like. They have the same length.
+/// Refuses weak pairs of primes. Both primes have the same length.
 fn check_form(primes: &[Secret; 2], product: &BoxedUint) -> Result<(), SecretKeyError> {
     if primes.iter().any(|prime| residue(prime, Word::from(EXPONENT)) == 1) {
         return Err(SecretKeyError::NoInverse);

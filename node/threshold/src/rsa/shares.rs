@@ -89,7 +89,7 @@ impl Ready {
         self.epoch
     }
 
-    /// Which site.
+    /// Returns the node.
     #[must_use]
     pub const fn site(&self) -> u8 {
         self.site
@@ -202,8 +202,8 @@ impl Shares {
         Ok((read, ready))
     }
 
-    /// What a site seals and stores: version, id of the key, epoch, site, bytes of N (2), number of shares (2), and
-    /// for each share the set of its holders and the share.
+    /// Encodes the shares for sealing and storage: version, id of the key, epoch, site, bytes of N (2), number of
+    /// shares (2), and for each share the set of its holders and the share.
     #[must_use]
     pub fn encode(&self) -> Zeroizing<Vec<u8>> {
         let sets: Vec<_> = self.shares.keys().map(|set| set.encode()).collect();

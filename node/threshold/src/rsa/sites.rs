@@ -79,7 +79,7 @@ impl SiteSet {
         self.without(other).is_empty()
     }
 
-    /// How many sites the set has.
+    /// Returns the number of nodes in the set.
     #[must_use]
     pub const fn len(self) -> usize {
         self.0.count_ones() as usize

@@ -13,11 +13,11 @@ use super::sites::{Members, SiteSet};
 const WHAT: &str = "the state of an RSA key";
 const VERSION: u8 = 1;
 
-/// How the line begins that a new epoch signs to show that it can.
+/// The prefix of the test message that a new epoch signs to show that it works.
 pub(super) const TEST_LINE: &str = "warifu-rsa-test-v1 ";
 
-/// What the replicated state keeps for a key and an epoch: the modulus, the members, the public part of d and a mark
-/// for each share.
+/// The replicated state of a key in one epoch: the modulus, the members, the public part of d and a commitment (`mark`)
+/// to each share.
 ///
 /// Nothing of it is secret. Who still lacks shares is for the caller to keep, since it changes within an epoch.
 #[derive(Clone, PartialEq, Eq)]
@@ -47,7 +47,7 @@ impl KeyState {
         &self.key
     }
 
-    /// Who holds shares, and how many sign.
+    /// Returns the members and the threshold.
     #[must_use]
     pub const fn members(&self) -> Members {
         self.members
@@ -143,7 +143,7 @@ pub(super) fn read_key(reader: &mut Reader<'_>, size: usize) -> Result<PublicKey
     if key.size().bytes() == size { Ok(key) } else { Err(reader.length()) }
 }
 
-/// What the state keeps of the image of a share.
+/// Returns the share commitment that the state keeps of the image of a share.
 pub(super) fn mark(set: SiteSet, image: &Element) -> [u8; 32] {
     hash("mark", &[&set.encode(), &image.encode()])
 }

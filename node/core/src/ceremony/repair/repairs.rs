@@ -21,14 +21,14 @@ use crate::ceremony::{CeremonyEffect, CeremonyError, OpenShare};
 use crate::identity::NodeIdentity;
 use crate::registry::{Registry, RepairRecord, StateStore, due_commitments};
 
-/// How long after a deadline, in milliseconds of its own clock, a helper says whom it waits for. The receiver says it
-/// after twice that, for it waits for helpers that wait for others.
+/// The grace period after a deadline, in milliseconds of its own clock, before a helper reports the nodes that it waits
+/// for. The receiver waits twice as long, because its helpers may be waiting for others.
 pub const REPAIR_GRACE_MILLIS: u64 = 1_000;
 /// Repairs that a node helps in at once, those with the smallest ids; it bounds the secrets in memory and the work of
 /// one step.
 const HELPED_MAX: usize = 2 * REPAIRS_OPEN_MAX;
 
-/// What an attempt needs to know of its surroundings in one step.
+/// The context of one step of an attempt.
 pub(super) struct StepContext<'a, S> {
     pub(super) state: &'a S,
     pub(super) identity: &'a NodeIdentity,
@@ -98,7 +98,7 @@ impl Repairs {
         Command::RepairStarted(self.identity.sign(RepairStart { boot: self.boot, credentials }))
     }
 
-    /// How many shares of its own this node has put together in a repair.
+    /// Returns the number of its own shares that this node has recovered by repair.
     #[must_use]
     pub fn repaired(&self, ceremony: CeremonyId) -> u64 {
         self.receiving.get(&ceremony).map_or(0, Receiving::repaired)

@@ -25,7 +25,7 @@ pub struct DueRsaRefreshes {
     found: VecDeque<CredentialId>,
 }
 
-/// Where the refresh of RSA keys stands.
+/// The progress of the refresh of RSA keys.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct RsaRefreshProgress {
     /// Keys that are due or in the open attempt. It is 0 only when that is known.
@@ -115,7 +115,7 @@ impl DueRsaRefreshes {
         Ok(batch.credentials())
     }
 
-    /// Where the refresh stands by the last count and this state.
+    /// Returns the progress of the refresh, from the last count and this state.
     ///
     /// # Errors
     /// When the store fails.

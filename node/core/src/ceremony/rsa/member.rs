@@ -25,7 +25,7 @@ use crate::signer::{KeyShare, ShareRecord};
 /// before the overdue step would name the dealers that wait for the same seeds.
 const SEEDS_WAIT_DIVISOR: u64 = 4;
 
-/// What one step goes by.
+/// The context of one step.
 pub(super) struct StepContext<'a, S, O> {
     pub(super) state: &'a S,
     pub(super) shares: &'a O,

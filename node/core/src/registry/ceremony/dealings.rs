@@ -247,7 +247,7 @@ pub(in crate::registry) fn overdue<S: StateStore>(
     Ok(Applied::Done)
 }
 
-/// What every site of the cluster makes of the roster: RSA keys fit into clusters of some sizes only.
+/// Derives the members of an RSA key from the roster. RSA keys support only some cluster sizes.
 fn members(context: &Context<'_>) -> Result<Members, Refusal> {
     let refused = |reason: String| Refusal::ImportRefused { reason };
     Members::new(context.cluster.threshold.0, sites(&context.cluster.node_ids())?)

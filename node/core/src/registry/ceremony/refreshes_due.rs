@@ -42,7 +42,7 @@ pub enum RefreshCause {
     Named,
 }
 
-/// What says of a credential whether it is due, as the state stands: read once, for many credentials.
+/// The rules that decide whether a credential is due in the current state. They are read once for many credentials.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RefreshRules {
     stores: StoreNumbers,
@@ -247,7 +247,7 @@ fn indices_by_node<S: StateStore + ?Sized>(
     found.into_iter().map(|(key, value)| Ok((key.get(1).copied().and_then(NodeId::new), decode(&value)?))).collect()
 }
 
-/// How many refreshes are open that no order named.
+/// Counts the open refreshes that no order named.
 ///
 /// # Errors
 /// When the store fails.

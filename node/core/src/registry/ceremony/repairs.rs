@@ -275,8 +275,8 @@ pub(in crate::registry) fn find<S: StateStore>(
     Ok(Applied::Done)
 }
 
-/// What is to be remembered of a node once this word of it about its shares takes effect. Whoever brings an old one
-/// into the log again moves nothing.
+/// Returns the node's record after this share report takes effect. Replaying an old report into the log changes
+/// nothing.
 fn next_word<S: StateStore>(state: &Overlay<'_, S>, node: NodeId, number: u64) -> Result<NodeRecord, ApplyAbort> {
     let record = Registry::node(state, node)?.ok_or(Refusal::NodeUnknown { node })?;
     let expected = record.next_share_report_seq();

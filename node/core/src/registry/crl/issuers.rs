@@ -26,7 +26,7 @@ pub(in crate::registry) struct Issuer {
     pub(in crate::registry) voucher: Option<Voucher>,
 }
 
-/// What vouches for a CA that is not pinned.
+/// The evidence for a CA that is not pinned.
 pub(in crate::registry) struct Voucher {
     /// Key of the pinned CA that issued its certificate.
     pub(in crate::registry) anchor: SpkiHash,
@@ -74,7 +74,7 @@ impl Issuers {
         self
     }
 
-    /// Who signed this list.
+    /// Returns the issuer that signed this CRL.
     pub(in crate::registry) fn of(&self, crl: &Crl) -> Result<&Issuer, Refusal> {
         let mut reason = format!("no pinned CA has the name of its issuer, {}", crl.issuer());
         for issuer in &self.0 {

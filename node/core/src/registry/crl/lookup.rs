@@ -17,8 +17,7 @@ use crate::registry::reader::{Registry, decode, encode, key, prefix_end, read, t
 use crate::registry::records::CrlRecord;
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
-/// How many active CRLs there are, and how often they have changed: whoever keeps something of them sees by it whether
-/// that still holds.
+/// The number of active CRLs and of changes to them, by which a cache can tell whether it is still valid.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct CrlTally {
     /// Active CRLs of all CAs.
@@ -111,8 +110,8 @@ pub fn crl_to_rely_on<S: StateStore + ?Sized>(
         .map(|above| if above.fresh_until(policy) < list.fresh_until(policy) { above } else { list }))
 }
 
-/// Where the card that opened a session is listed when it is revoked; `None` for a session that was opened before this
-/// was kept.
+/// Returns the CRL location of the card that opened a session; `None` for a session that was opened before this was
+/// kept.
 ///
 /// # Errors
 /// When the store fails.

@@ -24,7 +24,7 @@ use crate::registry::reader::{decode, encode, key, read, table};
 use crate::registry::records::{CrlRecord, CrlSetNamed, CrlSetUpload};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
-/// What an order says of a set.
+/// A set of CRLs as its order announces it.
 pub(in crate::registry) struct AnnouncedSet<'a> {
     pub(in crate::registry) lists: u32,
     pub(in crate::registry) size: u64,

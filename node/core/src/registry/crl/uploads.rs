@@ -25,7 +25,7 @@ use crate::registry::reader::{Registry, decode, encode, key, prefix_end, table};
 use crate::registry::records::CrlUpload;
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
-/// What an order says of a list.
+/// A CRL as its order announces it.
 pub(in crate::registry) struct Announced<'a> {
     pub(in crate::registry) hash: Sha256,
     pub(in crate::registry) number: u64,

@@ -35,7 +35,7 @@ pub struct TerminalRecord {
     pub retired: bool,
 }
 
-/// What the cluster remembers of a node.
+/// The cluster's record of a node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct NodeRecord {
     /// Its store.
@@ -75,7 +75,7 @@ impl NodeRecord {
 }
 
 impl SessionRecord {
-    /// What others may see of it.
+    /// Returns the public view of the record.
     #[must_use]
     pub fn view(&self) -> SessionView {
         SessionView { session: self.statement.session(), statement: self.statement.clone(), closed: self.closed }

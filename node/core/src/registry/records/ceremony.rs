@@ -6,7 +6,7 @@ use warifu_threshold::ed25519::dkg::KeySource;
 
 use super::credential::Holding;
 
-/// What a ceremony makes.
+/// The kind of a ceremony.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum CeremonyKind {
     /// New keys.
@@ -148,7 +148,7 @@ pub struct ImportRecord {
     pub terms: Option<ImportTerms>,
 }
 
-/// What is imported.
+/// The terms of an import.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ImportTerms {
     /// As it was ordered.

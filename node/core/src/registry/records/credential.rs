@@ -58,7 +58,7 @@ pub struct CredentialRecord {
     pub destroy_at: Option<UnixMillis>,
 }
 
-/// How an epoch of shares came to be.
+/// The origin of an epoch of shares.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct EpochMade {
     /// Log index of the entry with which it came into use, or with which its refresh of an RSA key started; 0 before
@@ -95,8 +95,8 @@ pub struct Holding {
     pub store_number: u32,
 }
 
-/// Which store each node of the roster is on. A share that went into an earlier store is lost with that, so that a
-/// replaced store makes all of its node's shares missing without a change to any credential.
+/// The current store number of each node in the roster. A share in an earlier store is lost with that store, so
+/// replacing a store marks all of its node's shares as missing without a change to any credential.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct StoreNumbers(BTreeMap<NodeId, u32>);
 
@@ -107,7 +107,7 @@ impl StoreNumbers {
         Self(cluster.nodes.iter().map(|node| (node.id, cluster.store_number(node.id))).collect())
     }
 
-    /// What a node that is given a share now holds; `None` for a node that is not in the roster.
+    /// Returns the holding of a node that receives a share now; `None` for a node that is not in the roster.
     #[must_use]
     pub fn holding(&self, node: NodeId) -> Option<Holding> {
         self.0.get(&node).map(|store_number| Holding { node, store_number: *store_number })
@@ -152,8 +152,8 @@ pub struct CredentialKey {
 }
 
 impl CredentialKey {
-    /// What it signs with. Every key in the state is of a suite that this program knows: an entry that made it was read
-    /// by this program.
+    /// Returns the key's suite. Every key in the state has a supported suite, because this binary applied the entry
+    /// that created it.
     #[must_use]
     pub fn suite(&self) -> Suite {
         Suite::of(self.public_key_package.as_slice()).unwrap_or(Suite::Ed25519)
@@ -166,7 +166,7 @@ impl CredentialKey {
         CertificateKey::of_threshold(&rsa.unwrap_or(PublicKeyBytes::Ed25519(self.group_key)))
     }
 
-    /// What the state keeps of an RSA key; `None` for another suite.
+    /// Returns the public state of an RSA key; `None` for another suite.
     #[must_use]
     pub fn rsa(&self) -> Option<KeyState> {
         KeyState::decode(self.public_key_package.as_slice()).ok()
@@ -230,7 +230,7 @@ pub struct PendingBinding {
     pub order: OrderId,
 }
 
-/// Who a certificate's issuer and serial belong to.
+/// The owner of a certificate's issuer and serial.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum SerialOwner {
     /// A card bound to the credential.
@@ -287,7 +287,8 @@ impl CredentialRecord {
         };
     }
 
-    /// Who was given a share of an epoch that signs now: the current one, or the one before while it lives.
+    /// Returns the nodes that received a share of an epoch that signs now: the current one, or the one before while it
+    /// lives.
     #[must_use]
     pub fn share_nodes_of(&self, epoch: Epoch) -> Option<&[Holding]> {
         if epoch == self.epoch {
@@ -377,7 +378,7 @@ impl CredentialRecord {
         }
     }
 
-    /// What others may see of it, as the nodes' stores are now.
+    /// Returns the public view of the record, given the nodes' current stores.
     #[must_use]
     pub fn view(&self, credential: CredentialId, stores: &StoreNumbers) -> CredentialView {
         CredentialView {

@@ -54,7 +54,7 @@ pub struct CrlUpload {
     pub expires: UnixMillis,
 }
 
-/// What the order of a set of CRLs names.
+/// The contents that the order of a set of CRLs announces.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct CrlSetNamed {
     /// SHA-256 of each piece.
@@ -63,7 +63,7 @@ pub struct CrlSetNamed {
     pub issuers: Vec<Blob>,
 }
 
-/// How far a set of CRLs is on its way into the log. Written with each piece.
+/// The progress of the upload of a set of CRLs. It is written with each piece.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct CrlSetUpload {
     /// CRLs that are still to come.

@@ -64,7 +64,7 @@ impl DealingRecord {
         self.share_nodes.iter().map(|holding| holding.node).collect()
     }
 
-    /// What the officers' tool may see of it.
+    /// Returns the view of the record for the officers' tool.
     #[must_use]
     pub fn view(&self, order: OrderId, keys: &[(CredentialId, DealingKey)]) -> DealingView {
         let key = |(credential, key): &(CredentialId, DealingKey)| DealingKeyView {

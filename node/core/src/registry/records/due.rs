@@ -37,7 +37,7 @@ impl Due {
         }
     }
 
-    /// What a key of either table says.
+    /// Decodes a key of either table.
     pub(in crate::registry) fn read(key: &[u8]) -> Option<Self> {
         let (&table, rest) = key.split_first()?;
         let rest = rest.get(size_of::<u64>()..)?;

@@ -25,7 +25,7 @@ pub struct RsaRefreshRecord {
     pub deadline: UnixMillis,
 }
 
-/// What an attempt waits for.
+/// The step that an attempt waits in.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum RsaRefreshStep {
     /// The one-time keys of all members.
@@ -38,7 +38,7 @@ pub enum RsaRefreshStep {
     Switch,
 }
 
-/// What a member logged in the first step.
+/// The keys that a member logged in the first step.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct MemberKeys {
     pub one_time_key: Blob,

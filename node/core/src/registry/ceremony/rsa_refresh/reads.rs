@@ -9,7 +9,7 @@ use crate::registry::reader::{Registry as _, key, read, table};
 use crate::registry::records::{CredentialKey, CredentialRecord, MemberKeys, RsaRefreshFailures, RsaRefreshRecord};
 use crate::registry::store::{StateStore, StateStoreError};
 
-/// What the open attempt keeps beside its record.
+/// The data that the open attempt keeps beside its record.
 #[derive(Clone, Copy)]
 pub(super) enum Item {
     Keys(NodeId),
@@ -46,7 +46,7 @@ pub trait RsaRefreshReads: StateStore {
         read(self, &key(table::RSA_REFRESH_FAILURES, &[]))
     }
 
-    /// What a member has logged in the first step of the open attempt.
+    /// Returns the keys that a member logged in the first step of the open attempt.
     ///
     /// # Errors
     /// When the store fails, or the member has logged nothing.
