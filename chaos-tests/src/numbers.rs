@@ -1,4 +1,4 @@
-//! The session sequence numbers that a load signs under.
+//! The session request numbers that a load signs under.
 
 use std::ops::Range;
 use std::sync::Arc;

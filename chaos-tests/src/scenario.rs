@@ -30,7 +30,7 @@ const QUIET: Duration = Duration::from_secs(5);
 /// Time that one point of the plot stands for.
 const SLICE: Duration = Duration::from_secs(2);
 /// What is said of a run that was too long for its rate.
-pub(crate) const NUMBERS_SPENT: &str = "the sessions ran out of sequence numbers before the end; use a lower --rate";
+pub(crate) const NUMBERS_SPENT: &str = "the sessions ran out of request numbers before the end; use a lower --rate";
 
 /// Documents a second, by the suite of the key that signs them.
 #[derive(Clone, Copy)]

@@ -227,7 +227,7 @@ impl Scenario {
         let disk = site::start_old_disk(&self.fixture.cluster, &self.commands, &self.program, node, time).await?;
         ensure!(!disk.confirmed, "the node on its old disk was confirmed");
         ensure!(disk.shares_given == 0, "the node on its old disk gave {} signature shares", disk.shares_given);
-        let is_told = disk.ended || disk.words.contains("do not let this node in");
+        let is_told = disk.ended || disk.words.contains("do not admit this node");
         ensure!(is_told, "the node on its old disk does not report why it is refused: {}", disk.words);
         let end = if disk.ended { "it exited" } else { "it stayed up, unconfirmed" };
         Ok(format!("no signature share; {end}: {}", disk.words))

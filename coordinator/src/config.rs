@@ -332,7 +332,7 @@ mod tests {
             (format!("{MINIMAL}\nunknown = 1"), "unknown field"),
             (MINIMAL.replace("metrics", "metric"), "unknown field"),
             (MINIMAL.replace("8443", "port"), "invalid socket address"),
-            (MINIMAL.replace("coordinator-1", "Coordinator 1"), "a name is"),
+            (MINIMAL.replace("coordinator-1", "Coordinator 1"), "a name must be"),
             (format!("{MINIMAL}\n[limits]\ndocuments_in_flight = 1"), "documents_in_flight"),
             (format!("{MINIMAL}\n[limits]\nrequests_per_second = 0"), "requests_per_second"),
             (format!("{MINIMAL}\n[limits]\nrequests_burst = 0"), "requests_burst"),

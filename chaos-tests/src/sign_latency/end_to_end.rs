@@ -147,7 +147,7 @@ pub(super) async fn saturate(
                     took += ended - began;
                 }
             }
-            ensure!(documents > 0, "the sessions ran out of sequence numbers before the measurement began");
+            ensure!(documents > 0, "the sessions ran out of request numbers before the measurement began");
             anyhow::Ok((latencies, retried, paid_for, documents as f64 / took.as_secs_f64()))
         });
     }

@@ -113,8 +113,13 @@ async fn story() -> anyhow::Result<()> {
         until("the node is ready", async || Ok(page(&cluster, node, "/readyz").await?.ends_with("\r\n\r\nready\n")))
             .await?;
         let log = std::fs::read_to_string(cluster.node_directory(node).join("log"))?;
-        let complaints =
-            ["uevents cannot be heard", "could not be hardened", "memory could not be locked", "cannot be written to"];
+        let complaints = [
+            "cannot listen for uevents",
+            "cannot receive uevents",
+            "could not be hardened",
+            "memory could not be locked",
+            "is not writable",
+        ];
         let complaint = log.lines().find(|line| complaints.iter().any(|words| line.contains(words)));
         ensure!(complaint.is_none(), "node {node}: {complaint:?}");
     }
@@ -130,8 +135,7 @@ async fn story() -> anyhow::Result<()> {
             .collect();
         std::fs::write(&settings, without)?;
         cluster.start_node(node)?;
-        let says_so =
-            |text: String| text.lines().any(|line| line.contains(place) && line.contains("cannot be written to"));
+        let says_so = |text: String| text.lines().any(|line| line.contains(place) && line.contains("is not writable"));
         until("what cannot be written to is named", async || {
             Ok(page(&cluster, node, "/readyz").await.is_ok_and(says_so))
         })

@@ -62,7 +62,7 @@ pub struct SignBody {
 pub struct SignDocument {
     /// The complete document with an empty signature element.
     pub xml: String,
-    /// The request, signed by the session key. Its session and sequence number are the idempotency key: an identical
+    /// The request, signed by the session key. Its session and request number are the idempotency key: an identical
     /// request is signed again.
     pub request: SignedRequest,
 }
@@ -84,7 +84,7 @@ pub struct DocumentsToSign {
 pub struct DocumentToSign {
     /// The complete, unsigned document. The element that receives the signature may be empty or missing.
     pub xml: String,
-    /// The request, signed by the session key. Its session and sequence number are the idempotency key: an identical
+    /// The request, signed by the session key. Its session and request number are the idempotency key: an identical
     /// request is signed again.
     pub request: SignedRequest,
     /// Sign a dispensing even if the doctor's signature in it is missing, invalid or cannot be checked.
@@ -114,7 +114,7 @@ pub enum SignResult {
     Signed {
         /// Session of the request.
         session: SessionId,
-        /// Sequence number of the request.
+        /// The request number within the session.
         seq: u32,
         /// The document with its signature.
         xml: String,
@@ -129,7 +129,7 @@ pub enum SignResult {
     Failed {
         /// Session of the request.
         session: SessionId,
-        /// Sequence number of the request.
+        /// The request number within the session.
         seq: u32,
         /// The reason.
         problem: Problem,

@@ -36,9 +36,9 @@ const fn advice(refusal: &Refusal) -> Option<&'static str> {
         Refusal::StatementUsed => "log in again",
         Refusal::OcspUnsupported => "omit the field `ocsp`",
         Refusal::SeqOutOfRange { .. } => "log in again to sign more documents",
-        Refusal::SeqUsed => "send this document with the next sequence number",
+        Refusal::SeqUsed => "send this document with the next request number",
         Refusal::SigningTimeSkew { .. } => {
-            "set the terminal's clock, and send the document again with a new signing time and sequence number"
+            "set the terminal's clock, and send the document again with a new signing time and request number"
         }
         Refusal::SigningTimeFraction => "the software that created the request must round the signing time",
         Refusal::RequestSignatureInvalid => "sign the request with the session key of the login, or log in again",
@@ -101,7 +101,7 @@ mod tests {
         let table = [
             (
                 Refusal::SeqUsed,
-                "this number of the session was used for another request: send this document with the next sequence number",
+                "this request number was already used for another request in the session: send this document with the next request number",
             ),
             (Refusal::SessionClosed, "the session is closed; log in again"),
             (

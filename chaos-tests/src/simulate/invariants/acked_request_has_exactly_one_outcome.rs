@@ -1,4 +1,4 @@
-//! The clients' oracle: the request under each sequence number of each session, its response, and the outcomes that are
+//! The clients' oracle: the request under each request number of each session, its response, and the outcomes that are
 //! unknown.
 //!
 //! No signature is given out that no client asked for. A request that is repeated gets the signature of the same bytes,

@@ -90,7 +90,7 @@ impl Invariant for Promise {
             return wrong("it is outside its validity period");
         }
         if body.seq == 0 || body.seq > statement.max_signatures {
-            return wrong("the sequence number is out of range");
+            return wrong("the request number is out of range");
         }
         if body.signing_time.distance(checked.clock) > SKEW_MILLIS_MAX {
             return wrong("the signing time is not current");
