@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::group::Element;
 use super::proof::Proof;
-use super::sign::Part;
+use super::sign::PartialSignature;
 use super::sites::{SignersError, SiteSet};
 use super::state::KeyState;
 
