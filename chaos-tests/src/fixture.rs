@@ -6,11 +6,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use warifu::card::{CardAlgorithm, Pin, SoftwareCard};
-use warifu::clock::now;
-use warifu::keys::{KeyKind, LocalKey, TerminalKey};
 use warifu::local_cluster::{Holder, LocalCluster, LocalClusterOptions, NewHolder, OpenSession};
-use warifu::terminal::{LoginTerms, prepare};
+use warifu_client::card::{CardAlgorithm, Pin, SoftwareCard};
+use warifu_client::clock::now;
+use warifu_client::keys::{KeyKind, LocalKey, TerminalKey};
+use warifu_client::terminal::{LoginTerms, prepare};
 use warifu_protocol::limits::SESSION_SIGNATURES_MAX;
 use warifu_protocol::{CredentialId, NodeId, OrderCommand, Policy, SessionOpening, SubjectFields};
 use warifu_threshold::rsa::{KeySize, SecretKey};

@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, MissedTickBehavior};
-use warifu::clock::now;
 use warifu::local_cluster::OpenSession;
-use warifu::terminal::{Prepared, TerminalError};
 use warifu_api::ApiError;
+use warifu_client::clock::now;
+use warifu_client::terminal::{Prepared, TerminalError};
 use warifu_document::sample;
 use warifu_protocol::{DocumentKind, SessionId};
 

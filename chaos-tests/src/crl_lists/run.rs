@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
-use warifu::card::CardAlgorithm;
 use warifu::card_command::new_trial_card_at;
-use warifu::clock::now;
 use warifu::local_cluster::{Holder, LocalCluster, OpenSession};
 use warifu::trial_pki::TrialJpki;
+use warifu_client::card::CardAlgorithm;
+use warifu_client::clock::now;
 use warifu_document::sample;
 use warifu_pki::CertificateSerial;
 use warifu_protocol::{CrlSet, DocumentKind, NodeId};

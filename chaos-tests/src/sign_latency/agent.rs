@@ -49,7 +49,7 @@ impl ByAgent {
 pub(super) async fn by_agent(fixture: &mut Fixture, directory: &Path, count: u32) -> anyhow::Result<ByAgent> {
     std::fs::create_dir_all(directory)?;
     let mut session = fixture.log_in().await?;
-    let first = session.file.take_seqs(WARM_UP + count, warifu::clock::now())?;
+    let first = session.file.take_seqs(WARM_UP + count, warifu_client::clock::now())?;
     let holder = fixture.physician("agent-doctor").await?;
     let config = fixture.cluster.agent_config(directory, &holder.terminal_file, vec![holder.at_agent("dr-1", None)]);
     let serving = start(config.clone()).await?;

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use warifu::keys::{OfficerKey, OfficerKeyFile, Passphrase};
 use warifu::trial_pki::{TrialHpki, TrialJpki};
+use warifu_client::keys::{OfficerKey, OfficerKeyFile, Passphrase};
 use warifu_core::identity::NodeIdentity;
 use warifu_node::keys::NodeKeys;
 use warifu_protocol::{Genesis, Order, OrderBody};

@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use warifu::clock::now;
-use warifu::error::chain;
 use warifu::local_cluster::{LocalCluster, OpenSession};
-use warifu::terminal::{Prepared, TerminalError, check_answer};
 use warifu_api::{ApiClient, ApiError, SignBody, SignDocument, SignResult};
+use warifu_client::clock::now;
+use warifu_client::error::chain;
+use warifu_client::terminal::{Prepared, TerminalError, check_answer};
 use warifu_document::sample;
 use warifu_pki::TrustAnchor;
 use warifu_protocol::DocumentKind;

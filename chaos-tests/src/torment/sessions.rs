@@ -7,11 +7,11 @@ use anyhow::Context as _;
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep};
-use warifu::clock::now;
-use warifu::keys::{KeyKind, LocalKey};
 use warifu::local_cluster::{Holder, LocalCluster, OpenSession};
-use warifu::terminal::{LoginTerms, SessionFile, SessionSecret, close, prepare, trust_anchors};
 use warifu_api::{ApiClient, ApiError, StopReport, StopReportState};
+use warifu_client::clock::now;
+use warifu_client::keys::{KeyKind, LocalKey};
+use warifu_client::terminal::{LoginTerms, SessionFile, SessionSecret, close, prepare, trust_anchors};
 use warifu_protocol::{ClusterRecord, Genesis, SessionClosing, SessionOpening};
 
 use super::oracle::Oracle;

@@ -4,13 +4,13 @@ use std::fmt::Debug;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use warifu::card::CardPublicKey;
-use warifu::verify::{VerifyOptions, verify};
 use warifu_api::{
     CeremonyAnswer, CredentialAnswer, CredentialsAnswer, CrlsAnswer, CsrAnswer, HistoryAnswer, OrderAnswer,
     PacketsAnswer, Problem, RosterAnswer, SessionAnswer, SessionOpened, SignAnswerBody, StatusAnswer, StopAnswerBody,
     VersionAnswer,
 };
+use warifu_client::card::CardPublicKey;
+use warifu_client::verify::{VerifyOptions, verify};
 use warifu_coordinator_core::Commitments;
 use warifu_core::audit::{CheckpointOrigin, verify_checkpoint};
 use warifu_core::describe;

@@ -3,14 +3,15 @@
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
+use warifu_client::card::{CardAlgorithm, CardError, Pin, SoftwareCard};
+use warifu_client::clock::now;
+use warifu_client::files::{self, FileError, MODE_SECRET};
 use warifu_pki::{Certificate, CertificateError, CertificateSerial};
 use warifu_protocol::{AuthenticatorKind, CertificateHash, SubjectFields, SubjectFieldsError, UnixMillis};
 
-use crate::card::{CardAlgorithm, CardArgs, CardError, Pin, SoftwareCard};
-use crate::clock::now;
+use crate::args::{CardArgs, prompt_pin};
 use crate::console::{Console, table};
 use crate::credential::CardKind;
-use crate::files::{self, FileError, MODE_SECRET};
 use crate::trial_pki::{TrialHpkiAuthentication, TrialJpki, TrialPkiError, Validity};
 
 /// Cards
@@ -120,7 +121,7 @@ pub fn run(command: CardCommand, console: Console) -> Result<(), CardCommandErro
         CardCommand::NewTrial(args) => {
             let pin = match &args.pin_file {
                 Some(path) => Pin::from_file(path).map_err(CardError::from)?,
-                None => Pin::prompt_new().map_err(CardError::from)?,
+                None => Pin::typed_twice(prompt_pin).map_err(CardError::from)?,
             };
             let algorithm = if args.p384 { CardAlgorithm::EcdsaP384Sha384 } else { CardAlgorithm::RsaSha256 };
             let certificate = new_trial(&args, algorithm, &pin)?;

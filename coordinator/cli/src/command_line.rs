@@ -5,22 +5,23 @@ use std::io::Write as _;
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser};
+use warifu_client::error::chain;
 use warifu_core::printable;
 
+use crate::args::ConnectionArgs;
 use crate::card_command::{self, CardCommand};
+use crate::commands::terminal::{self, TerminalCommand};
+use crate::commands::verify::{self, VerifyArgs};
 use crate::completions::{self, CompletionsArgs};
-use crate::connection::ConnectionArgs;
 use crate::console::{Console, unwritten};
 use crate::credential::{self, CredentialCommand, CrlCommand, FacilityCommand, SessionCommand};
-use crate::error::{CommandError, Exit, chain};
+use crate::error::{CommandError, Exit};
 use crate::genesis::{self, GenesisCommand};
 use crate::officer::{self, OfficerCommand};
 use crate::orders::{self, ReceiptsCommand};
 use crate::roster::{self, AnchorsCommand, PolicyCommand, RosterCommand};
 use crate::status;
-use crate::terminal::{self, TerminalCommand};
 use crate::trial_command::{self, TrialCaCommand};
-use crate::verify::{self, VerifyArgs};
 
 /// Threshold remote signing of e-prescriptions for the Japanese health-care PKI.
 ///
@@ -142,7 +143,7 @@ pub fn run_main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
             Err(error) => fail(&chain(&error), error.exit()),
         },
     };
-    crate::card::unload_modules();
+    warifu_client::card::unload_modules();
     exit
 }
 

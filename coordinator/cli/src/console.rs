@@ -9,6 +9,7 @@ use comfy_table::presets::UTF8_FULL_CONDENSED;
 use comfy_table::{ContentArrangement, Table};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde::Serialize;
+use warifu_client::text::half_width;
 use warifu_core::printable;
 
 /// Why nothing was done: the person did not agree.
@@ -123,16 +124,6 @@ pub(crate) fn unwritten() -> Option<&'static io::Error> {
 }
 
 static UNWRITTEN: OnceLock<io::Error> = OnceLock::new();
-
-/// The letter, digit or sign of ASCII that a keyboard which is set to Japanese types in full width.
-#[must_use]
-pub fn half_width(character: char) -> char {
-    match character {
-        // They stand in the order of ASCII.
-        '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(character) - 0xfee0).unwrap_or(character),
-        _ => character,
-    }
-}
 
 /// A table in the form that all commands have.
 #[must_use]

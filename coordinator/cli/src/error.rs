@@ -3,15 +3,19 @@
 use std::process::ExitCode;
 
 use warifu_api::ApiError;
+use warifu_client::card::CardError;
+use warifu_client::cluster::ClusterFileError;
+use warifu_client::connection::ConnectionError;
+use warifu_client::files::FileError;
+use warifu_client::keys::LocalKeyError;
+use warifu_client::terminal::TerminalError;
 use warifu_protocol::Fault;
 
-use crate::agent::{CallerError, Retry};
+use crate::agent::{AgentError, CallerError, Retry};
 use crate::card_command::CardCommandError;
-use crate::connection::ConnectionError;
 use crate::credential::CredentialError;
 use crate::genesis::GenesisCommandError;
 use crate::orders::OrderError;
-use crate::terminal::TerminalError;
 use crate::trial_command::TrialCaError;
 
 /// Why a command failed.
@@ -28,10 +32,24 @@ pub enum CommandError {
     Credential(#[from] CredentialError),
     /// A card.
     #[error(transparent)]
-    Card(#[from] CardCommandError),
+    CardCommand(#[from] CardCommandError),
     /// A terminal.
     #[error(transparent)]
     Terminal(#[from] TerminalError),
+    #[error(transparent)]
+    Agent(#[from] AgentError),
+    #[error(transparent)]
+    Caller(#[from] CallerError),
+    #[error(transparent)]
+    Api(#[from] ApiError),
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[error(transparent)]
+    Cluster(#[from] ClusterFileError),
+    #[error(transparent)]
+    Key(#[from] LocalKeyError),
+    #[error(transparent)]
+    Card(#[from] CardError),
     /// A trial CA.
     #[error(transparent)]
     TrialCa(#[from] TrialCaError),
@@ -77,10 +95,9 @@ impl CommandError {
             Some(error) => api_exit(error),
             None => match self {
                 Self::Terminal(TerminalError::Refused { problem }) => fault_exit(problem.fault),
-                Self::Terminal(
-                    TerminalError::SessionNotClosed { .. } | TerminalError::Caller(CallerError::Unreachable { .. }),
-                ) => Exit::Unknown,
-                Self::Terminal(TerminalError::Caller(CallerError::Trouble { trouble })) => match trouble.retry {
+                Self::Terminal(TerminalError::SessionNotClosed { .. })
+                | Self::Caller(CallerError::Unreachable { .. }) => Exit::Unknown,
+                Self::Caller(CallerError::Trouble { trouble }) => match trouble.retry {
                     Retry::Same => Exit::Unknown,
                     Retry::No | Retry::Login | Retry::Paper => Exit::Refused,
                 },
@@ -97,7 +114,8 @@ impl CommandError {
             Self::Credential(
                 CredentialError::Api(error) | CredentialError::Connection(ConnectionError::Api(error)),
             )
-            | Self::Terminal(TerminalError::Api(error) | TerminalError::Connection(ConnectionError::Api(error)))
+            | Self::Terminal(TerminalError::Api(error))
+            | Self::Api(error)
             | Self::Connection(ConnectionError::Api(error)) => Some(error),
             _ => match self.order() {
                 Some(OrderError::Api(error) | OrderError::Connection(ConnectionError::Api(error))) => Some(error),
@@ -109,9 +127,7 @@ impl CommandError {
     /// What went wrong with an order, whichever command gave it.
     const fn order(&self) -> Option<&OrderError> {
         match self {
-            Self::Order(error)
-            | Self::Credential(CredentialError::Order(error))
-            | Self::Terminal(TerminalError::Order(error)) => Some(error),
+            Self::Order(error) | Self::Credential(CredentialError::Order(error)) => Some(error),
             _ => None,
         }
     }
@@ -128,12 +144,6 @@ impl CommandError {
                 | Self::Credential(
                     CredentialError::Connection(ConnectionError::Missing { .. })
                         | CredentialError::Order(
-                            OrderError::Connection(ConnectionError::Missing { .. }) | OrderError::Unfit { .. }
-                        )
-                )
-                | Self::Terminal(
-                    TerminalError::Connection(ConnectionError::Missing { .. })
-                        | TerminalError::Order(
                             OrderError::Connection(ConnectionError::Missing { .. }) | OrderError::Unfit { .. }
                         )
                 )
@@ -157,22 +167,6 @@ const fn fault_exit(fault: Fault) -> Exit {
         Fault::Request | Fault::Card | Fault::Order => Exit::Refused,
         Fault::Coordinator | Fault::Node | Fault::Cluster => Exit::Unknown,
     }
-}
-
-/// An error with its causes, in one line.
-#[must_use]
-pub fn chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        let more = error.to_string();
-        if !text.ends_with(&more) {
-            text.push_str(": ");
-            text.push_str(&more);
-        }
-        cause = error.source();
-    }
-    text
 }
 
 #[cfg(test)]

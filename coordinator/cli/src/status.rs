@@ -4,9 +4,10 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use warifu_api::{NodeReport, RsaKeysAtSites, StatusAnswer};
+use warifu_client::connection::ConnectionError;
 use warifu_protocol::health::{LAG_MILLIS_MAX, RefreshProgress};
 
-use crate::connection::{ConnectionArgs, ConnectionError};
+use crate::args::ConnectionArgs;
 use crate::console::{Console, table};
 
 /// Remarks of the sites that are shown: with the sites themselves they fill a screen.
@@ -274,7 +275,11 @@ mod tests {
             report.clock_wrong = Some(true);
             report.status.iter_mut().for_each(|status| status.now = now.plus(120_000));
         });
-        assert_eq!(crate::terminal::clock_ahead(&status, now), Some(1_000), "a terminal goes by the other sites");
+        assert_eq!(
+            warifu_client::terminal::clock_ahead(&status, now),
+            Some(1_000),
+            "a terminal goes by the other sites"
+        );
     }
 
     #[test]

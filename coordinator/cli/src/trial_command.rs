@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use serde::Serialize;
+use warifu_client::clock::now;
+use warifu_client::files::{self, FileError, MODE_PUBLIC};
 use warifu_protocol::UnixMillis;
 
-use crate::clock::now;
 use crate::console::Console;
-use crate::files::{self, FileError, MODE_PUBLIC};
 use crate::trial_pki::{TrialHpki, TrialHpkiAuthentication, TrialJpki, TrialPkiError, Validity, create_https};
 
 /// CAs for TRIALS only: whatever they certify counts for nothing

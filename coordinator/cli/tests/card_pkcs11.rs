@@ -8,7 +8,7 @@
 use aws_lc_rs::signature::{ECDSA_P384_SHA384_FIXED, RSA_PKCS1_2048_8192_SHA256, UnparsedPublicKey};
 use cryptoki::session::Session;
 use rcgen::KeyUsagePurpose;
-use warifu::card::{
+use warifu_client::card::{
     Card, CardAlgorithm, CardError, ObjectSelector, PinEntry, PinState, Pkcs11Card, Pkcs11Options, TokenSelector,
     TriesLeft, readers,
 };

@@ -1,7 +1,7 @@
 //! Every document that a client has verifies, by other code than that which checked it when it came (RFC 8032 and
 //! XML-DSig; see `warifu verify`).
 
-use warifu::verify::{VerifyOptions, verify};
+use warifu_client::verify::{VerifyOptions, verify};
 
 use super::{Checked, Evidence};
 

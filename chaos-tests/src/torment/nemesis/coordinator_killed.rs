@@ -10,10 +10,10 @@ use anyhow::{Context as _, ensure};
 use rustix::process::Signal;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
-use warifu::clock::now;
 use warifu::local_cluster::LocalCluster;
-use warifu::terminal::Prepared;
 use warifu_api::ApiError;
+use warifu_client::clock::now;
+use warifu_client::terminal::Prepared;
 use warifu_document::sample;
 use warifu_protocol::{DocumentKind, NodeId};
 

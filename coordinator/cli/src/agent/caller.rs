@@ -67,7 +67,8 @@ impl AgentCaller {
             .body(Full::new(Bytes::from(serde_json::to_vec(call).expect("a call serializes to JSON"))))
             .map_err(|error| lost(error.to_string()))?;
         let exchange = async {
-            let answer = self.client.request(request).await.map_err(|error| lost(crate::error::chain(&error)))?;
+            let answer =
+                self.client.request(request).await.map_err(|error| lost(warifu_client::error::chain(&error)))?;
             let is_signed = answer.status().is_success();
             let body = Limited::new(answer.into_body(), warifu_api::limits::ANSWER_BYTES_MAX).collect().await;
             Ok::<_, CallerError>((is_signed, body.map_err(|error| lost(error.to_string()))?.to_bytes()))

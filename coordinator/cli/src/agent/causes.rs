@@ -1,6 +1,6 @@
 //! Sentences for causes that share a code with others, and call for another remedy than the code's own sentence names.
 
-use crate::card::CardError;
+use warifu_client::card::CardError;
 
 /// In Japanese and in English.
 pub(super) type Sentences = (&'static str, &'static str);

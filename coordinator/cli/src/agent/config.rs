@@ -5,10 +5,10 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use warifu_client::files;
 use warifu_protocol::{CredentialId, DocumentKind, Name};
 
 use super::error::AgentError;
-use crate::files;
 
 /// `agent.toml`. Paths are taken from the file's own directory.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -327,7 +327,7 @@ card = "mnc"
             (GOOD.replace("\"agent\"", "\"C:\\temp\""), "line 2 has a path with single backslashes"),
         ];
         for (text, expected) in rows {
-            let said = crate::error::chain(&load(&text).expect_err(expected));
+            let said = warifu_client::error::chain(&load(&text).expect_err(expected));
             assert!(said.contains(expected), "{said}");
         }
         assert!(load(&format!("{}trial_pin_file = \"pin\"", GOOD.replace("\"mnc\"", "\"trial.json\""))).is_ok());

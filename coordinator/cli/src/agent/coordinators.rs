@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use warifu_api::{ApiClient, ApiClientConfig, ApiError, Proxy};
+use warifu_client::files;
 
 use super::config::CoordinatorsConfig;
 use super::error::AgentError;
-use crate::files;
 
 /// All of them; the last one that answered is asked first.
 #[derive(Debug)]

@@ -6,6 +6,12 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::task::block_in_place;
+use warifu_client::card::{CardDescription, CardError, open_card, readers_for};
+use warifu_client::clock::now;
+use warifu_client::cluster::{load_cluster, load_genesis};
+use warifu_client::files;
+use warifu_client::keys::TerminalKey;
+use warifu_client::terminal::{clock_ahead, trust_anchors};
 use warifu_protocol::{ClusterRecord, Name};
 
 use super::activity::{FolderState, Refusals};
@@ -18,12 +24,6 @@ use super::messages::{CardReport, ClusterReport, FolderReport, SessionAnswer, St
 use super::seat::Seat;
 use super::trouble::{Code, Trouble};
 use super::turns::Turns;
-use crate::card::{CardDescription, CardError, open_card, readers_for};
-use crate::clock::now;
-use crate::files;
-use crate::keys::TerminalKey;
-use crate::orders::{load_cluster, load_genesis};
-use crate::terminal::{clock_ahead, trust_anchors};
 
 /// All that the agent has and does. The process needs a runtime with several threads: cards and files are waited for in
 /// place.
@@ -57,7 +57,10 @@ impl Agent {
         let coordinators = Coordinators::new(&config.coordinators)?;
         files::make_directory(&config.state)?;
         if let Err(error) = files::restrict_directory(&config.state) {
-            tracing::warn!(error = crate::error::chain(&error), "other users of this machine may reach the state");
+            tracing::warn!(
+                error = warifu_client::error::chain(&error),
+                "other users of this machine may reach the state"
+            );
         }
         let lock = files::try_lock_beside(&config.state.join("agent"))?.ok_or(AgentError::Running)?;
         let kept = Kept::open(config.state.join("documents"), now())?;
@@ -140,20 +143,20 @@ impl Agent {
     pub(super) fn card(&self, seat: &Seat) -> CardReport {
         let (detail, trouble) = match self.describe_card(seat) {
             Ok(card) => (card.to_string(), None),
-            Err(error) => (crate::error::chain(&error), Some(Trouble::from(&error))),
+            Err(error) => (warifu_client::error::chain(&error), Some(Trouble::from(&error))),
         };
         CardReport { holder: seat.settings.name.clone(), present: trouble.is_none(), detail, trouble }
     }
 
     pub(super) fn describe_card(&self, seat: &Seat) -> Result<CardDescription, CardError> {
-        block_in_place(|| open_card(&seat.settings.card, false).map(|card| card.describe()))
+        block_in_place(|| open_card(&seat.settings.card, None).map(|card| card.describe()))
     }
 
     /// How everything is.
     pub(super) async fn status(&self) -> StatusAnswer {
         let status = self.coordinators.ask(|client| async move { client.status().await });
         let status = match tokio::time::timeout(STATUS_WAIT, status).await {
-            Ok(answer) => answer.map_err(|error| crate::error::chain(&error)),
+            Ok(answer) => answer.map_err(|error| warifu_client::error::chain(&error)),
             Err(_) => Err(format!("no coordinator answered within {STATUS_WAIT:?}")),
         };
         let ahead_millis = status.as_ref().ok().and_then(|status| clock_ahead(status, now()));

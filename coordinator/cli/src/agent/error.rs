@@ -4,10 +4,9 @@ use std::io;
 use std::net::SocketAddr;
 
 use warifu_api::ApiError;
+use warifu_client::cluster::ClusterFileError;
+use warifu_client::files::FileError;
 use warifu_pki::AnchorError;
-
-use crate::files::FileError;
-use crate::orders::OrderError;
 
 /// What is wrong with the agent's configuration, its files or its port.
 #[derive(Debug, thiserror::Error)]
@@ -17,7 +16,7 @@ pub enum AgentError {
     File(#[from] FileError),
     /// Genesis or roster.
     #[error(transparent)]
-    Order(#[from] OrderError),
+    Cluster(#[from] ClusterFileError),
     /// URL, certificates or key for the coordinators.
     #[error(transparent)]
     Api(#[from] ApiError),

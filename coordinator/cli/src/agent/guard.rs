@@ -14,12 +14,12 @@ use http::header::{
 };
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use parking_lot::Mutex;
+use warifu_client::files::{self, FileError, MODE_SECRET};
 use warifu_protocol::Name;
 use warifu_protocol::canonical::sha256;
 
 use super::config::AgentConfig;
 use super::trouble::{Code, Trouble};
-use crate::files::{self, FileError, MODE_SECRET};
 
 /// Whom the agent listens to.
 #[derive(Debug)]

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::extract::{Query, State};
 use http::HeaderMap;
 use maud::{Markup, html};
+use warifu_client::clock::now;
 use warifu_protocol::{DocumentId, DocumentKind, Name, UnixMillis};
 
 use super::activity::Wait;
@@ -14,7 +15,6 @@ use super::messages::StatusAnswer;
 use super::pages::{HOME, PageQuery, certificate, home_address, label, page, said};
 use super::trouble::Trouble;
 use super::words::Language;
-use crate::clock::now;
 
 /// Hours and minutes in Japan.
 fn clock_time(at: UnixMillis) -> String {

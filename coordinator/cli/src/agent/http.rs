@@ -13,6 +13,8 @@ use serde::Serialize;
 use tokio::sync::Semaphore;
 use tokio::task::block_in_place;
 use tower::limit::GlobalConcurrencyLimitLayer;
+use warifu_client::clock::now;
+use warifu_client::verify::{Report, VerifyOptions, verify};
 use warifu_pki::Certificate;
 use warifu_protocol::{AnchorKind, Name};
 
@@ -25,8 +27,6 @@ use super::messages::{
 };
 use super::pages::{self, Forms};
 use super::trouble::{Code, Trouble};
-use crate::clock::now;
-use crate::verify::{Report, VerifyOptions, verify};
 
 /// What handlers share.
 pub(super) struct App {

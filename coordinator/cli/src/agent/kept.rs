@@ -12,9 +12,8 @@ use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use warifu_client::files::{self, FileError, MODE_SECRET};
 use warifu_protocol::{DocumentId, DocumentKind, Name, SessionId, UnixMillis};
-
-use crate::files::{self, FileError, MODE_SECRET};
 
 /// What the clinic's software calls a document.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]

@@ -7,6 +7,12 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio::task::block_in_place;
 use warifu_api::{CardShown, HolderCredential};
+use warifu_client::card::{Card, CardError, Pin, PinEntry, open_card};
+use warifu_client::clock::now;
+use warifu_client::keys::{KeyKind, LocalKey};
+use warifu_client::terminal::{
+    LoginTerms, SessionSecret, TerminalError, check_clock, clock_ahead, open_session, prepare, show,
+};
 use warifu_protocol::{CredentialId, Name, SessionOpening};
 
 use super::config::HolderConfig;
@@ -15,12 +21,6 @@ use super::messages::{HOURS_DEFAULT, SessionAnswer};
 use super::seat::{Seat, Session};
 use super::signer::Signer;
 use super::trouble::Trouble;
-use crate::card::{Card, CardError, Pin, PinEntry, open_card};
-use crate::clock::now;
-use crate::keys::{KeyKind, LocalKey};
-use crate::terminal::{
-    LoginTerms, SessionSecret, TerminalError, check_clock, clock_ahead, open_session, prepare, show,
-};
 
 /// What programs have asked of a holder's next login on the PIN page.
 #[derive(Debug, Default)]
@@ -106,7 +106,7 @@ impl Agent {
         check_clock(&status, now(), policy.clock_skew_millis_max).map_err(|error| Trouble::from(&error))?;
         let ahead_millis = clock_ahead(&status, now()).unwrap_or(0);
         let (mut card, shown) = block_in_place(|| {
-            let mut card = open_card(&seat.settings.card, false)?;
+            let mut card = open_card(&seat.settings.card, None)?;
             let shown = show(card.as_mut(), Vec::new())?;
             Ok((card, shown))
         })
@@ -282,7 +282,7 @@ fn pin_for(settings: &HolderConfig, card: &dyn Card, typed: Option<Pin>) -> Resu
         (Some(pin), _) => Ok(pin),
         (None, Some(path)) if card.describe().trial => Ok(Pin::from_file(path)?),
         (None, _) if card.describe().pin_entry == PinEntry::Reader => Ok(Pin::on_reader()),
-        (None, _) => Err(crate::card::PinError::Malformed.into()),
+        (None, _) => Err(warifu_client::card::PinError::Malformed.into()),
     }
 }
 

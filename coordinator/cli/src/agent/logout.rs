@@ -7,15 +7,15 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::task::block_in_place;
+use warifu_client::clock::now;
+use warifu_client::error::chain;
+use warifu_client::files::{self, FileError, MODE_SECRET};
+use warifu_client::terminal::{check_ended, close};
 use warifu_protocol::{Name, SessionClosing, SessionId, UnixMillis};
 
 use super::desk::Agent;
 use super::seat::Session;
 use super::trouble::{Code, Trouble};
-use crate::clock::now;
-use crate::error::chain;
-use crate::files::{self, FileError, MODE_SECRET};
-use crate::terminal::{check_ended, close};
 
 /// Signed requests to close sessions, which the cluster has not confirmed. They survive a restart, and hold no key.
 #[derive(Debug)]

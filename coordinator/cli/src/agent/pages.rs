@@ -11,13 +11,13 @@ use maud::{DOCTYPE, Markup, html};
 use parking_lot::Mutex;
 use serde::Deserialize;
 use tokio::time::Instant;
+use warifu_client::card::{Pin, PinEntry, PinState};
 use warifu_protocol::{AuthenticatorKind, Name};
 use zeroize::Zeroizing;
 
 use super::http::{App, finish};
 use super::trouble::{Code, Trouble};
 use super::words::Language;
-use crate::card::{Pin, PinEntry, PinState};
 
 /// Forms that were given out and not sent back. Each is good once, so that a page which is loaded again, or a double
 /// click, tries no PIN again.

@@ -8,6 +8,9 @@ use std::sync::atomic::AtomicBool;
 
 use parking_lot::Mutex;
 use tokio::sync::{OnceCell, RwLock, watch};
+use warifu_client::clock::now;
+use warifu_client::files::{self, FileError};
+use warifu_client::terminal::{SessionFile, TerminalError, journal_path, trust_anchors};
 use warifu_pki::TrustAnchor;
 use warifu_protocol::{ClusterRecord, SessionId, Statement, UnixMillis};
 
@@ -18,9 +21,6 @@ use super::logout::Closings;
 use super::messages::SessionAnswer;
 use super::signer::{Signer, SignerFile};
 use super::signing::Unanswered;
-use crate::clock::now;
-use crate::files::{self, FileError};
-use crate::terminal::{SessionFile, TerminalError, journal_path, trust_anchors};
 
 /// A holder of this machine.
 #[derive(Debug)]
@@ -138,7 +138,7 @@ impl Seat {
     /// Stores new details of the signer.
     pub(super) fn remember(&self, signer: Signer) {
         if let Err(error) = self.signer.store(signer) {
-            let error = crate::error::chain(&error);
+            let error = warifu_client::error::chain(&error);
             tracing::warn!(holder = %self.settings.name, error, "the holder's credential cannot be stored");
         }
     }
@@ -196,7 +196,7 @@ fn read_sessions(directory: &Path, cluster: &ClusterRecord) -> Vec<Session> {
         match Session::open(path.clone(), cluster) {
             Ok(session) => sessions.push(session),
             Err(error) => {
-                tracing::warn!(path = %path.display(), error = crate::error::chain(&error), "a session is left out")
+                tracing::warn!(path = %path.display(), error = warifu_client::error::chain(&error), "a session is left out")
             }
         }
     }

@@ -100,7 +100,7 @@ pub async fn serve(args: &ServeArgs, console: Console) -> Result<(), AgentError>
     let log = log.fmt_fields(debug_fn(write_field).delimited(" "));
     // Whoever runs it as a part of another program has a log already.
     let _ = log.with_max_level(tracing::Level::INFO).try_init();
-    crate::hardening::harden_agent();
+    warifu_client::hardening::harden_agent();
     let config = AgentConfig::load(&args.config)?;
     let tokens = config.state.join(TOKENS_DIRECTORY);
     let mut serving = start(config).await?;
@@ -113,7 +113,7 @@ pub async fn serve(args: &ServeArgs, console: Console) -> Result<(), AgentError>
     ));
     tokio::select! {
         () = serving.wait() => {}
-        () = crate::interrupt::interrupted() => {}
+        () = warifu_client::interrupt::interrupted() => {}
     }
     Ok(())
 }

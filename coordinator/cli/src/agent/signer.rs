@@ -8,11 +8,10 @@ use std::path::PathBuf;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use warifu_api::HolderCredential;
+use warifu_client::files::{self, FileError, MODE_SECRET};
+use warifu_client::terminal::suite_refuses_clock;
 use warifu_pki::Certificate;
 use warifu_protocol::{CredentialId, Name};
-
-use crate::files::{self, FileError, MODE_SECRET};
-use crate::terminal::suite_refuses_clock;
 
 /// The credential that signs under a name. Its details are absent until a login or a signed document gives them.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -8,6 +8,8 @@ use tokio::sync::watch;
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep};
 use warifu_api::ApiError;
+use warifu_client::clock::now;
+use warifu_client::terminal::{Draft, Numbering, Prepared, SignedDocument, TerminalError, sign_all};
 use warifu_document::{check_not_cut_off, dispensing_of_data, prescription_of_data, to_utf8};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::SIGN_BATCH_MAX;
@@ -19,8 +21,6 @@ use super::login::has_happened;
 use super::messages::{DocumentCall, SignedAnswer, SigningOutcome};
 use super::seat::{Seat, Session};
 use super::trouble::{Code, Trouble};
-use crate::clock::now;
-use crate::terminal::{Draft, Numbering, Prepared, SignedDocument, TerminalError, sign_all};
 
 /// A document that is to be signed, and the place of its answer.
 struct Wanted {
@@ -345,7 +345,7 @@ impl Agent {
         tracing::info!(%holder, %kind, %id, seq = prepared.request.request.seq, "signed");
         let kept = self.kept.keep(head, &signed.xml);
         if let Err(error) = &kept {
-            tracing::warn!(error = crate::error::chain(error), "a signed document is not kept");
+            tracing::warn!(error = warifu_client::error::chain(error), "a signed document is not kept");
         }
         kept.is_ok()
     }
@@ -424,7 +424,7 @@ fn time_for(documents: &[&Prepared]) -> Duration {
 }
 
 fn unknown(error: &ApiError) -> Trouble {
-    Trouble::because(Code::OutcomeUnknown, crate::error::chain(error))
+    Trouble::because(Code::OutcomeUnknown, warifu_client::error::chain(error))
 }
 
 /// Cuts documents into calls that a coordinator takes.

@@ -2,15 +2,15 @@
 
 use serde::{Deserialize, Serialize};
 use warifu_api::{ApiError, Problem};
+use warifu_client::card::{CardError, PinShape, TriesLeft};
+use warifu_client::error::chain;
+use warifu_client::files::FileError;
+use warifu_client::terminal::TerminalError;
 use warifu_document::{DataError, DocumentError};
 use warifu_protocol::Fault;
 use warifu_protocol::limits::SIGN_BATCH_MAX;
 
 use super::causes::{self, Sentences};
-use crate::card::{CardError, PinShape, TriesLeft};
-use crate::error::chain;
-use crate::files::FileError;
-use crate::terminal::TerminalError;
 
 /// What to do with the document.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -481,8 +481,9 @@ impl From<FileError> for Trouble {
 mod tests {
     use std::collections::BTreeSet;
 
+    use warifu_client::card::Remedy;
+
     use super::*;
-    use crate::card::Remedy;
 
     #[test]
     fn every_code_has_its_own_name_and_a_sentence_in_both_languages() {

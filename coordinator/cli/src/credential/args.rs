@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use warifu_api::limits::CREDENTIALS_PAGE_MAX;
+use warifu_client::files;
 use warifu_core::describe;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::{AuthenticatorKind, Blob, CertificateHash, CredentialId, NodeId, Note, OrderCommand};
@@ -13,10 +14,9 @@ use super::error::CredentialError;
 use super::import::{ImportArgs, import};
 use super::renewal::{CsrArgs, RenameArgs, csr, rename};
 use super::view;
-use crate::card::CardArgs;
-use crate::connection::ConnectionArgs;
+use crate::args::CardArgs;
+use crate::args::ConnectionArgs;
 use crate::console::Console;
-use crate::files;
 use crate::orders::{OrderArgs, OrderFile};
 
 /// Holders' credentials

@@ -1,6 +1,7 @@
 //! Binding a card to a credential: what the card signs, and what a card bound already adds.
 
 use warifu_api::{AuthenticatorView, CredentialEvent};
+use warifu_client::card::{Card, Pin};
 use warifu_pki::Certificate;
 use warifu_protocol::{
     AuthenticatorKind, Binding, Blob, BoundCardApproval, CertificateHash, Challenge, ClusterId, CredentialChange,
@@ -8,8 +9,7 @@ use warifu_protocol::{
 };
 
 use super::error::CredentialError;
-use crate::card::{Card, Pin};
-use crate::connection::ConnectionArgs;
+use crate::args::ConnectionArgs;
 use crate::console::Console;
 use crate::orders::{OrderArgs, OrderError, OrderFile};
 
@@ -158,14 +158,14 @@ pub fn agree(order: &mut OrderFile, card: &mut dyn Card, pin: &Pin) -> Result<()
 
 #[cfg(test)]
 mod tests {
+    use warifu_client::card::{CardAlgorithm, SoftwareCard};
+    use warifu_client::clock::now;
+    use warifu_client::keys::{OfficerKeyFile, Passphrase};
     use warifu_pki::verify_card_signature;
     use warifu_protocol::{ObjectVersion, UnixMillis};
 
     use super::*;
-    use crate::card::{CardAlgorithm, SoftwareCard};
     use crate::card_command::new_trial_my_number_card;
-    use crate::clock::now;
-    use crate::keys::{OfficerKeyFile, Passphrase};
     use crate::trial_pki::TrialJpki;
 
     #[test]

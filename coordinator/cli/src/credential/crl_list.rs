@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use warifu_api::{ActiveCrl, ApiError};
+use warifu_client::clock::now;
 use warifu_protocol::limits::CRL_ABANDONED_MILLIS;
 use warifu_protocol::wire::CrlView;
 use warifu_protocol::{Sha256, UnixMillis};
 
 use super::error::CredentialError;
-use crate::clock::now;
-use crate::connection::ConnectionArgs;
+use crate::args::ConnectionArgs;
 use crate::console::{Console, table};
 
 /// Which CRLs to show

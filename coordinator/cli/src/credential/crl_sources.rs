@@ -6,6 +6,9 @@ use std::path::{Path, PathBuf};
 
 use futures::StreamExt as _;
 use warifu_api::{ApiClient, ApiError, Proxy};
+use warifu_client::clock::now;
+use warifu_client::error::chain;
+use warifu_client::files::{self, END_OF_FILE};
 use warifu_pki::{Certificate, Crl};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::CRL_ABANDONED_MILLIS;
@@ -15,10 +18,7 @@ use super::crls::{crl_command, set_command};
 use super::error::CredentialError;
 use super::fetch::{FetchedCrl, fetch_crls};
 use super::web::Web;
-use crate::clock::now;
 use crate::console::Console;
-use crate::error::chain;
-use crate::files::{self, END_OF_FILE};
 use crate::orders::{OrderArgs, OrderContext, crl_name};
 
 /// Where CRLs are, and where they are kept

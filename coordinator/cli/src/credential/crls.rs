@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use warifu_client::files;
 use warifu_pki::{Certificate, Crl};
 use warifu_protocol::{Blob, CrlSet, OrderCommand};
 
@@ -10,7 +11,6 @@ use super::crl_sources::{SourceArgs, fetch};
 use super::error::CredentialError;
 use super::watch::{WatchArgs, watch};
 use crate::console::Console;
-use crate::files;
 use crate::orders::{OrderArgs, OrderContext};
 
 /// Certificate revocation lists

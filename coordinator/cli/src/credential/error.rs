@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use warifu_api::ApiError;
+use warifu_client::card::CardError;
+use warifu_client::connection::ConnectionError;
+use warifu_client::files::FileError;
 use warifu_pki::{CertificateError, CrlError};
 use warifu_protocol::{CertificateHash, SubjectFieldsError};
 
@@ -12,9 +15,6 @@ use super::fetch::FetchError;
 use super::holders::{LineFault, ListError};
 use super::import::ImportError;
 use super::rsa_keys::RsaKeyError;
-use crate::card::CardError;
-use crate::connection::ConnectionError;
-use crate::files::FileError;
 use crate::orders::OrderError;
 
 /// Why a command of the CA's desk is not carried out.

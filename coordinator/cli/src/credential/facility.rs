@@ -3,10 +3,10 @@
 use warifu_protocol::{CredentialId, Name, OrderCommand, SessionId};
 
 use super::error::CredentialError;
-use crate::connection::ConnectionArgs;
+use crate::args::ConnectionArgs;
+use crate::commands::terminal::sessions_table;
 use crate::console::Console;
 use crate::orders::OrderArgs;
-use crate::terminal::sessions_table;
 
 /// Clinics and pharmacies
 #[derive(clap::Subcommand, Debug)]

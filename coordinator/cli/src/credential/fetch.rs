@@ -10,12 +10,12 @@ use http_body_util::{BodyExt as _, Empty};
 use tower::ServiceExt as _;
 use tower_http::follow_redirect::FollowRedirect;
 use tower_http::follow_redirect::policy::{Action, Attempt, Limited, PolicyExt as _, redirect_fn};
+use warifu_client::files::crls::crls_in;
+use warifu_client::files::{self, FileError};
 use warifu_pki::{Crl, CrlError};
 use warifu_protocol::limits::CRL_BYTES_MAX;
 
 use super::web::Web;
-use crate::files::crls::crls_in;
-use crate::files::{self, FileError};
 
 /// A list as it was fetched. Only its form was looked at: that its CA signed it, every node checks.
 pub struct FetchedCrl {
@@ -129,7 +129,7 @@ async fn get(address: &Uri, web: Web) -> Result<Vec<u8>, FetchError> {
     let client = tower::service_fn(move |request| web.clone().send(request));
     let client = FollowRedirect::with_policy(client, Limited::new(REDIRECTS_MAX).and::<_, Empty<Bytes>, _>(spoken));
     let request = Request::get(address.clone()).body(Empty::new()).map_err(|error| unreachable(error.to_string()))?;
-    let response = client.oneshot(request).await.map_err(|error| unreachable(crate::error::chain(&error)))?;
+    let response = client.oneshot(request).await.map_err(|error| unreachable(warifu_client::error::chain(&error)))?;
     if response.status().is_redirection()
         && let Some(to) = response.headers().get(LOCATION)
     {
@@ -172,10 +172,10 @@ const FILE_BYTES_MAX: usize = 2 * CRL_BYTES_MAX as usize;
 mod tests {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio::net::TcpListener;
+    use warifu_client::clock::now;
+    use warifu_client::files::crls::PEM_LABEL;
 
     use super::*;
-    use crate::clock::now;
-    use crate::files::crls::PEM_LABEL;
     use crate::trial_command::list_times;
     use crate::trial_pki::TrialJpki;
 

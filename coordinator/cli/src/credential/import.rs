@@ -5,6 +5,8 @@ use std::io::{self, IsTerminal as _, Read as _};
 use std::path::{Path, PathBuf};
 
 use rand_core::OsRng;
+use warifu_client::files::{self, FileError, MODE_SECRET};
+use warifu_client::hardening::harden_for_keys;
 use warifu_core::import::{ImportSeed, PrepareError, SeedError, prepare};
 use warifu_protocol::{CredentialId, Enrolment, Name, OrderId, SubjectFields, seal_packet, text};
 use zeroize::Zeroizing;
@@ -14,8 +16,6 @@ use super::holders::COUNTRY;
 use super::import_rsa::{BatchArgs, import_rsa};
 use super::rsa_keys::RsaKeyArgs;
 use crate::console::Console;
-use crate::files::{self, FileError, MODE_SECRET};
-use crate::hardening::harden_for_keys;
 use crate::orders::OrderArgs;
 
 /// Whose key, and where its seed is
@@ -77,7 +77,7 @@ pub enum ImportError {
 }
 
 pub(super) async fn import(args: &ImportArgs, console: Console) -> Result<(), CredentialError> {
-    harden_for_keys(console);
+    harden_for_keys(|warning| console.warn(warning));
     let subject = match (&args.common_name, &args.serial_number) {
         (Some(name), Some(number)) => {
             Some(SubjectFields::new(args.country.as_str(), args.organization.clone(), name.as_str(), number.as_str())?)

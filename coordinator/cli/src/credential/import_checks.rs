@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use warifu_api::{ApiClient, ApiError, CredentialView, RevocationsBody};
+use warifu_client::error::chain;
 use warifu_pki::{Certificate, PathError, SigningCertificateError, TrustAnchor, check_signing_certificate};
 use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
 use warifu_protocol::wire::{CredentialState, RevocationQuery, RevocationView};
@@ -11,7 +12,6 @@ use warifu_threshold::PublicKeyBytes;
 
 use super::enrol::each_credential;
 use super::rsa_keys::{KeyFault, KeyToImport};
-use crate::error::chain;
 
 /// The cluster's credentials, as far as an import depends on them.
 #[derive(Default)]

@@ -8,6 +8,8 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use warifu_api::ApiClient;
+use warifu_client::clock::now;
+use warifu_client::error::chain;
 use warifu_protocol::limits::DEALING_MILLIS_MAX;
 use warifu_protocol::{
     AnchorKind, CredentialId, Enrolment, KeyMaking, KeyToDeal, Name, Sha256, SubjectFields, verify_roster_chain,
@@ -17,9 +19,7 @@ use super::error::CredentialError;
 use super::import_checks::{Known, check_certificate, check_revocation};
 use super::import_report::{ImportedFile, report_import};
 use super::rsa_keys::{KeyBatch, KeyFault, KeyToImport, RsaKeyArgs, RsaKeyError};
-use crate::clock::now;
 use crate::console::Console;
-use crate::error::chain;
 use crate::orders::{OrderArgs, OrderContext, key_to_deal};
 
 /// What happens to a batch of key files

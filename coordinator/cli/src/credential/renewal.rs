@@ -4,13 +4,13 @@
 use std::path::{Path, PathBuf};
 
 use warifu_api::CsrAnswer;
+use warifu_client::error::chain;
+use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_protocol::{CredentialId, OrderCommand, SubjectFields};
 
 use super::error::CredentialError;
-use crate::connection::ConnectionArgs;
+use crate::args::ConnectionArgs;
 use crate::console::Console;
-use crate::error::chain;
-use crate::files::{self, MODE_PUBLIC};
 use crate::orders::{OrderArgs, OrderError};
 
 /// Whose CSR, and where it goes

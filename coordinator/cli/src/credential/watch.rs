@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use warifu_client::error::chain;
+use warifu_client::interrupt::interrupted;
+
 use super::crl_sources::{SourceArgs, fetch};
 use super::error::CredentialError;
 use crate::console::Console;
-use crate::error::chain;
-use crate::interrupt::interrupted;
 use crate::orders::{OrderArgs, OrderError};
 
 /// What to fetch, how often, and how it is approved

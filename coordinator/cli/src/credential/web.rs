@@ -16,9 +16,8 @@ use hyper_util::rt::TokioExecutor;
 use rustls::crypto::aws_lc_rs;
 use rustls::{ClientConfig, RootCertStore};
 use warifu_api::Proxy;
-
-use crate::error::chain;
-use crate::files::{self, FileError};
+use warifu_client::error::chain;
+use warifu_client::files::{self, FileError};
 
 /// How sources of CRLs are reached.
 #[derive(Clone, Debug)]

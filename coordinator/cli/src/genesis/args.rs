@@ -4,6 +4,9 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use warifu_client::clock::now;
+use warifu_client::files::{self, FileError, MODE_PUBLIC};
+use warifu_client::keys::OfficerKeyFile;
 use warifu_core::officer_reserve;
 use warifu_protocol::genesis::GENESIS_BYTES_MAX;
 use warifu_protocol::{ClusterId, Genesis, GenesisBody, GenesisDocument, Name, Policy, Threshold};
@@ -11,10 +14,8 @@ use warifu_protocol::{ClusterId, Genesis, GenesisBody, GenesisDocument, Name, Po
 use super::describe::describe;
 use super::draft::{AnchorArgument, Draft, liars_default};
 use super::error::GenesisCommandError;
-use crate::clock::now;
+use crate::args::PassphraseArgs;
 use crate::console::Console;
-use crate::files::{self, FileError, MODE_PUBLIC};
-use crate::keys::{OfficerKeyFile, PassphraseArgs};
 
 /// Founding a cluster
 #[derive(clap::Subcommand, Debug)]

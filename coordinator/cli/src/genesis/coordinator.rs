@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
+use warifu_client::files;
+use warifu_client::keys::{KeyKind, LocalKey};
 use warifu_protocol::transport::TlsIdentity;
 use warifu_protocol::{CoordinatorEntry, Name};
 
 use super::error::GenesisCommandError;
-use crate::files;
-use crate::keys::{KeyKind, LocalKey};
 
 /// Makes `identity.pem` and `identity.key` in a directory and returns what the genesis says of the coordinator.
 ///

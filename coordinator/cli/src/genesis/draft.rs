@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::str::FromStr;
 
+use warifu_client::files;
 use warifu_pki::TrustAnchor;
 use warifu_protocol::{
     AnchorEntry, AnchorKind, Blob, CoordinatorEntry, GenesisBody, GenesisDocument, Name, NodeEntry, OfficerEntry,
@@ -10,7 +11,6 @@ use warifu_protocol::{
 };
 
 use super::error::GenesisCommandError;
-use crate::files;
 
 /// All that founders decide.
 #[derive(Clone, Debug)]

@@ -2,13 +2,13 @@
 
 use std::path::PathBuf;
 
+use warifu_client::files::FileError;
+use warifu_client::keys::{LocalKeyError, OfficerKeyError, PassphraseError};
 #[cfg(feature = "embedded")]
 use warifu_protocol::transport::IdentityError;
 use warifu_protocol::{GenesisError, Name};
 
 use crate::console::ConfirmError;
-use crate::files::FileError;
-use crate::keys::{LocalKeyError, OfficerKeyError, PassphraseError};
 
 /// Why a genesis cannot be written or signed.
 #[derive(Debug, thiserror::Error)]

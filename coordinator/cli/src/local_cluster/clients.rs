@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use rcgen::{CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, KeyPair, PublicKeyData};
 use warifu_api::{ApiClient, ApiClientConfig};
+use warifu_client::files::{self, MODE_PUBLIC, MODE_SECRET};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{Name, SpkiHash};
 use zeroize::Zeroizing;
 
 use super::error::LocalClusterError;
-use crate::files::{self, MODE_PUBLIC, MODE_SECRET};
 
 /// Files of one client.
 #[derive(Clone, Debug)]

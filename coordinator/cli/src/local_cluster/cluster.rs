@@ -9,6 +9,8 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use warifu_api::{ApiClient, StatusAnswer};
+use warifu_client::clock::now;
+use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_node::config::{BackgroundSection, ListenSection, LogSection, NodeConfig, NodeSection};
 use warifu_node::keys::NodeKeys;
 use warifu_protocol::{CoordinatorEntry, Genesis, Name, NodeEntry, NodeId, Policy, SpkiHash, Threshold};
@@ -20,8 +22,6 @@ use super::officers::Officers;
 use super::ports::free_addresses;
 use super::process::Process;
 use super::{COORDINATOR_COMMAND, NODE_COMMAND};
-use crate::clock::now;
-use crate::files::{self, MODE_PUBLIC};
 use crate::genesis::{Draft, liars_default, new_coordinator};
 use crate::trial_pki::{TrialHpki, TrialJpki, create_https};
 

@@ -6,9 +6,10 @@ use std::process::{self, ExitCode};
 use std::thread;
 
 use clap::Parser as _;
+use warifu_client::error::chain;
 use warifu_coordinator::Args;
 
-use crate::error::{Exit, chain};
+use crate::error::Exit;
 
 /// Flag, taken off before the daemon sees its arguments: end with standard input.
 pub(super) const EXIT_WITH_STDIN: &str = "--exit-with-stdin";

@@ -4,6 +4,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use warifu_api::{ApiClient, OrderAnswer};
+use warifu_client::card::{Card, Pin};
+use warifu_client::clock::now;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
     AuthenticatorKind, Blob, ClusterRecord, CredentialId, Enrolment, KeyMaking, Name, ObjectVersion, OrderCommand,
@@ -13,8 +15,6 @@ use warifu_threshold::rsa::SecretKey;
 
 use super::cluster::LocalCluster;
 use super::error::LocalClusterError;
-use crate::card::{Card, Pin};
-use crate::clock::now;
 use crate::console::Console;
 use crate::credential::{bind_command, crl_command};
 use crate::orders::{KeysInHand, OrderError, OrderFile, submit, submit_dealing};
@@ -196,7 +196,7 @@ impl LocalCluster {
     /// [`LocalClusterError::File`].
     pub fn write_trust_anchor(&self, path: &Path) -> Result<(), LocalClusterError> {
         let text = pem::encode(&pem::Pem::new("CERTIFICATE", self.hpki.certificate_der()));
-        Ok(crate::files::write_new(path, text.as_bytes(), crate::files::MODE_PUBLIC)?)
+        Ok(warifu_client::files::write_new(path, text.as_bytes(), warifu_client::files::MODE_PUBLIC)?)
     }
 }
 

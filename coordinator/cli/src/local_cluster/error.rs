@@ -5,16 +5,16 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use warifu_api::ApiError;
+use warifu_client::card::CardError;
+use warifu_client::files::FileError;
+use warifu_client::keys::{LocalKeyError, OfficerKeyError, PassphraseError};
+use warifu_client::terminal::TerminalError;
 use warifu_protocol::{CredentialId, GenesisError, NodeId};
 
-use crate::card::CardError;
 use crate::card_command::CardCommandError;
 use crate::credential::CredentialError;
-use crate::files::FileError;
 use crate::genesis::GenesisCommandError;
-use crate::keys::{LocalKeyError, OfficerKeyError, PassphraseError};
 use crate::orders::OrderError;
-use crate::terminal::TerminalError;
 use crate::trial_pki::TrialPkiError;
 
 /// Why a local cluster cannot be founded, started or used.

@@ -4,19 +4,19 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use warifu_api::ApiClient;
+use warifu_client::card::{CardAlgorithm, Pin, SoftwareCard};
+use warifu_client::clock::now;
+use warifu_client::files::{self, MODE_SECRET};
+use warifu_client::keys::{KeyKind, LocalKey, TerminalKey};
+use warifu_client::terminal::{
+    LoginTerms, Prepared, SessionFile, SessionSecret, SignedDocument, close, prepare, trust_anchors,
+};
 use warifu_pki::TrustAnchor;
 use warifu_protocol::{ClusterRecord, CredentialId, DocumentKind, Name, SessionId};
 
 use super::cluster::LocalCluster;
 use super::error::LocalClusterError;
-use crate::card::{CardAlgorithm, Pin, SoftwareCard};
 use crate::card_command::new_trial_my_number_card;
-use crate::clock::now;
-use crate::files::{self, MODE_SECRET};
-use crate::keys::{KeyKind, LocalKey, TerminalKey};
-use crate::terminal::{
-    LoginTerms, Prepared, SessionFile, SessionSecret, SignedDocument, close, prepare, trust_anchors,
-};
 
 /// A holder with a trial card and PIN, at a terminal of a facility.
 #[derive(Debug)]
@@ -87,7 +87,7 @@ impl Holder {
     /// # Errors
     /// [`LocalClusterError::Card`].
     pub fn pin(&self) -> Result<Pin, LocalClusterError> {
-        Ok(Pin::from_file(&self.pin_file).map_err(crate::card::CardError::from)?)
+        Ok(Pin::from_file(&self.pin_file).map_err(warifu_client::card::CardError::from)?)
     }
 
     /// The card, in the reader.

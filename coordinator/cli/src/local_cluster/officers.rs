@@ -2,12 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
+use warifu_client::files::{self, MODE_SECRET};
+use warifu_client::keys::{OfficerKey, OfficerKeyFile, Passphrase};
 use warifu_protocol::{Name, OfficerEntry, OfficerRole};
 use zeroize::Zeroizing;
 
 use super::error::LocalClusterError;
-use crate::files::{self, MODE_SECRET};
-use crate::keys::{OfficerKey, OfficerKeyFile, Passphrase};
 
 /// Two operators and two security officers, their keys open.
 #[derive(Debug)]

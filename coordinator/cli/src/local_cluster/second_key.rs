@@ -3,13 +3,13 @@
 use std::path::Path;
 
 use rcgen::{KeyPair, PKCS_RSA_SHA256, PublicKeyData as _, RsaKeySize, SigningKey as _};
+use warifu_client::clock::now;
+use warifu_client::files::{self, MODE_PUBLIC, MODE_SECRET};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr};
 use warifu_protocol::SubjectFields;
 
 use super::cluster::LocalCluster;
 use super::error::LocalClusterError;
-use crate::clock::now;
-use crate::files::{self, MODE_PUBLIC, MODE_SECRET};
 use crate::trial_command::signing_validity;
 
 impl LocalCluster {

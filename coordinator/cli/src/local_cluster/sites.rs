@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use warifu_client::files;
 use warifu_node::admin::{self, AdminReply, AdminRequest};
 use warifu_protocol::NodeId;
 use warifu_protocol::wire::NodeStatus;
@@ -10,7 +11,6 @@ use warifu_protocol::wire::NodeStatus;
 use super::cluster::{LocalCluster, make_node, write_toml};
 use super::error::LocalClusterError;
 use super::ports::free_addresses;
-use crate::files;
 
 impl LocalCluster {
     /// Where `warifu roster export` is to write for sites that come later, and where their configurations look for it.

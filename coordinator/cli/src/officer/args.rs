@@ -4,19 +4,21 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 use warifu_api::Proxy;
+use warifu_client::clock::now;
+use warifu_client::cluster::{load_cluster, load_genesis};
+use warifu_client::files;
+use warifu_client::hardening::harden_for_keys;
+use warifu_client::keys::OfficerKeyFile;
 use warifu_core::{describe, officer_reserve};
 use warifu_protocol::{ClusterRecord, KeyToDeal, Name, OfficerEntry, OfficerRole, Sha256};
 
-use crate::clock::now;
-use crate::connection::ConnectionArgs;
+use crate::args::ConnectionArgs;
+use crate::args::PassphraseArgs;
 use crate::console::Console;
 use crate::credential::{ImportedFile, KeyStore, report_import};
-use crate::files;
-use crate::hardening::harden_for_keys;
-use crate::keys::{OfficerKeyFile, PassphraseArgs};
 use crate::orders::{
     Enclosed, LOOKUP_SECONDS, OrderError, OrderFile, Register, StopArgs, applied_text, approval_question,
-    approvals_text, check_officer, load_cluster, load_genesis, open_key, print_all, read_packets, submit_all,
+    approvals_text, check_officer, open_key, print_all, read_packets, submit_all,
 };
 
 /// Keys of officers, and what they do with orders
@@ -227,7 +229,7 @@ pub async fn run(command: OfficerCommand, console: Console) -> Result<(), OrderE
             let keys = match genesis.filter(|_| !rsa_key.is_empty()) {
                 Some(genesis) => {
                     let cluster = load_cluster(&load_genesis(&genesis)?, roster.as_deref())?;
-                    harden_for_keys(console);
+                    harden_for_keys(|warning| console.warn(warning));
                     let passphrases = (key_list.as_deref(), key_passphrase_file.as_deref());
                     Some((KeyStore::find(&rsa_key, passphrases, &wanted, console)?, cluster))
                 }

@@ -13,6 +13,8 @@ use std::time::Duration;
 use futures::stream::{self, StreamExt as _};
 use serde::Deserialize;
 use warifu_api::{ApiClient, ApiError, CredentialView, Open};
+use warifu_client::error::chain;
+use warifu_client::files::{self, FileError};
 use warifu_pki::Certificate;
 use warifu_protocol::wire::SessionView;
 use warifu_protocol::{
@@ -20,10 +22,8 @@ use warifu_protocol::{
     SessionId, TerminalId,
 };
 
-use crate::connection::ConnectionArgs;
+use crate::args::ConnectionArgs;
 use crate::console::Console;
-use crate::error::chain;
-use crate::files::{self, FileError};
 
 /// What can be asked whom an order is about.
 pub struct Register {

@@ -3,25 +3,26 @@
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
+use warifu_client::clock::now;
+use warifu_client::cluster::{load_cluster, load_genesis};
+use warifu_client::error::chain;
+use warifu_client::files;
+use warifu_client::keys::{OfficerKey, OfficerKeyFile};
 use warifu_core::describe;
-use warifu_protocol::cluster::ROSTER_FILE_BYTES_MAX;
-use warifu_protocol::genesis::GENESIS_BYTES_MAX;
 use warifu_protocol::{
     Approval, ClusterId, ClusterRecord, Genesis, ImportPacket, KeyImport, KeyToDeal, ObjectVersion, OfficerRole,
-    OrderCommand, OrderId, RosterFile, limits,
+    OrderCommand, OrderId, limits,
 };
 
 use super::about::Register;
 use super::file::{OrderError, OrderFile};
 use super::stop::StopArgs;
 use super::submit::{Enclosed, Submitted, submit_all};
-use crate::clock::now;
-use crate::connection::ConnectionArgs;
+use crate::args::ConnectionArgs;
+use crate::args::PassphraseArgs;
 use crate::console::Console;
 use crate::credential::KeyStore;
-use crate::error::{Exit, api_exit, chain};
-use crate::files;
-use crate::keys::{OfficerKey, OfficerKeyFile, PassphraseArgs};
+use crate::error::{Exit, api_exit};
 
 /// Where an order goes: to a file for the officers, or through their approvals straight to the cluster.
 #[derive(clap::Args, Clone, Debug)]
@@ -92,7 +93,7 @@ impl OrderArgs {
     /// Reads the genesis.
     ///
     /// # Errors
-    /// [`OrderError::File`] or [`OrderError::Genesis`].
+    /// [`OrderError::Cluster`].
     pub fn context(&self, console: Console) -> Result<OrderContext, OrderError> {
         let genesis = load_genesis(&self.genesis)?;
         let cluster = load_cluster(&genesis, self.roster.as_deref())?;
@@ -288,25 +289,6 @@ fn keep(orders: &[OrderFile], enclosed: Enclosed<'_>, console: Console) {
         "approved, and kept for sending again: warifu officer submit --order {}{option}",
         paths.join(" ")
     ));
-}
-
-/// Reads and checks a genesis.
-///
-/// # Errors
-/// [`OrderError::File`] or [`OrderError::Genesis`].
-pub fn load_genesis(path: &Path) -> Result<Genesis, OrderError> {
-    let text = files::read_text(path, "genesis", GENESIS_BYTES_MAX)?;
-    Genesis::from_toml(&text).map_err(|source| OrderError::Genesis { path: path.to_owned(), source })
-}
-
-/// Follows the orders of a roster file from the genesis; without a file the cluster is as it was founded.
-///
-/// # Errors
-/// [`OrderError::File`] or [`OrderError::Roster`].
-pub fn load_cluster(genesis: &Genesis, roster: Option<&Path>) -> Result<ClusterRecord, OrderError> {
-    let Some(path) = roster else { return Ok(ClusterRecord::founded(genesis)) };
-    let text = files::read_text(path, "roster", ROSTER_FILE_BYTES_MAX)?;
-    RosterFile::follow(&text, genesis).map_err(|source| OrderError::Roster { path: path.to_owned(), source })
 }
 
 /// Opens an officer's key with the passphrase that the arguments give.

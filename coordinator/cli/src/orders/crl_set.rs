@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use warifu_api::{ApiClient, ApiError, CrlPieceAnswer, OrderAnswer, RefusedCrl};
+use warifu_client::error::chain;
 use warifu_pki::Crl;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::Applied;
@@ -11,7 +12,6 @@ use warifu_protocol::{CrlSet, OrderCommand, OrderId, Sha256};
 
 use super::file::{OrderError, OrderFile};
 use super::submit::{other_crls, submit_again};
-use crate::error::chain;
 
 /// Submits an order that announces CRLs, and the CRLs, one after the other in `der`. May be repeated: it goes on where
 /// the log is.
@@ -123,10 +123,10 @@ const PIECE_PAUSE: Duration = Duration::from_millis(500);
 #[cfg(test)]
 mod tests {
     use warifu_api::Problem;
+    use warifu_client::clock::now;
     use warifu_protocol::Refusal;
 
     use super::*;
-    use crate::clock::now;
     use crate::trial_pki::{TrialHpki, TrialJpki};
 
     #[test]

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use futures::{StreamExt as _, stream};
 use rand_core::OsRng;
 use warifu_api::{ApiClient, ApiError, DealKeyBody};
+use warifu_client::error::chain;
 use warifu_protocol::limits::DEALING_MILLIS_MAX;
 use warifu_protocol::{
     Blob, ClusterRecord, CredentialId, DealingView, Enrolment, KeyMaking, KeyPacket, KeyToDeal, NodeId, OrderBody,
@@ -21,7 +22,6 @@ use super::args::check_cluster;
 use super::file::{OrderError, OrderFile};
 use super::submit::{Submitted, submit_again};
 use crate::console::Console;
-use crate::error::chain;
 
 /// RSA keys that this process has, by their identifiers.
 #[derive(Default)]

@@ -1,40 +1,28 @@
 //! An order in a file.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use warifu_api::ApiError;
-use warifu_protocol::cluster::RosterFileError;
+use warifu_client::card::CardError;
+use warifu_client::cluster::ClusterFileError;
+use warifu_client::connection::ConnectionError;
+use warifu_client::files::{self, FileError, MODE_PUBLIC};
+use warifu_client::keys::{LocalKeyError, OfficerKey, OfficerKeyError, PassphraseError};
 use warifu_protocol::{
-    CeremonyId, ClusterId, ClusterRecord, GenesisError, KeyToDeal, Name, ObjectVersion, OfficerRole, Order, OrderBody,
-    OrderCommand, OrderId, ReceiptError, UnixMillis, limits,
+    CeremonyId, ClusterId, ClusterRecord, KeyToDeal, Name, ObjectVersion, OfficerRole, Order, OrderBody, OrderCommand,
+    OrderId, ReceiptError, UnixMillis, limits,
 };
 
-use crate::card::CardError;
-use crate::connection::ConnectionError;
 use crate::console::ConfirmError;
 use crate::credential::RsaKeyError;
-use crate::files::{self, FileError, MODE_PUBLIC};
-use crate::keys::{LocalKeyError, OfficerKey, OfficerKeyError, PassphraseError};
 
 /// Why an order cannot be written, approved or submitted.
 #[derive(Debug, thiserror::Error)]
 pub enum OrderError {
     #[error(transparent)]
     File(#[from] FileError),
-    /// The genesis.
-    #[error("the genesis `{}` is refused", path.display())]
-    Genesis {
-        path: PathBuf,
-        #[source]
-        source: GenesisError,
-    },
-    /// The roster file.
-    #[error("the roster `{}` is refused", path.display())]
-    Roster {
-        path: PathBuf,
-        #[source]
-        source: RosterFileError,
-    },
+    #[error(transparent)]
+    Cluster(#[from] ClusterFileError),
     /// The order is for another cluster than the genesis.
     #[error("the order is for cluster {found}, the genesis names cluster {expected}")]
     WrongCluster {
@@ -262,8 +250,9 @@ const ORDER_FILE_BYTES_MAX: usize = 2 * limits::LOG_ENTRY_BYTES_MAX;
 
 #[cfg(test)]
 mod tests {
+    use warifu_client::keys::{OfficerKeyFile, Passphrase};
+
     use super::*;
-    use crate::keys::{OfficerKeyFile, Passphrase};
 
     #[test]
     fn an_order_comes_back_from_its_file_and_takes_each_officer_once_and_in_time() {

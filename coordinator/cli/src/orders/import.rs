@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use warifu_api::{ApiClient, PacketState};
+use warifu_client::files::{self, FileError};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::IMPORT_PACKET_BYTES_MAX;
 use warifu_protocol::wire::CeremonyView;
@@ -12,7 +13,6 @@ use warifu_protocol::{CeremonyId, ImportPacket, NodeId, OrderCommand, Sha256};
 use super::file::{OrderError, OrderFile};
 use super::submit::{Submitted, submit_again};
 use crate::console::Console;
-use crate::files::{self, FileError};
 
 /// Reads the packets of an import.
 ///

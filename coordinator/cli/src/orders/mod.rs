@@ -13,8 +13,8 @@ mod submit;
 
 pub use about::{LOOKUP_SECONDS, Register};
 pub use args::{
-    OrderArgs, OrderContext, applied_text, approval_question, approvals_text, check_cluster, check_officer,
-    load_cluster, load_genesis, open_key, print_all,
+    OrderArgs, OrderContext, applied_text, approval_question, approvals_text, check_cluster, check_officer, open_key,
+    print_all,
 };
 pub use crl_set::crl_name;
 pub use dealing::{KeysInHand, key_to_deal, submit_dealing};

@@ -1,6 +1,8 @@
 //! New RSA keys: made, dealt and wiped one order at a time, so that this process never holds more than one order's.
 
 use rand_core::OsRng;
+use warifu_client::clock::now;
+use warifu_client::hardening::harden_for_keys;
 use warifu_core::describe;
 use warifu_protocol::limits::DEALING_KEYS_MAX;
 use warifu_protocol::{Enrolment, KeyMaking};
@@ -9,8 +11,6 @@ use warifu_threshold::rsa::{KeySize, SecretKey};
 use super::args::{OrderArgs, OrderContext, approval_question, check_officer, open_key, print_submitted};
 use super::dealing::{KeysInHand, submit_dealing};
 use super::file::{OrderError, OrderFile};
-use crate::clock::now;
-use crate::hardening::harden_for_keys;
 
 impl OrderArgs {
     /// Gives each holder a new key. An order names its keys, so later orders do not exist yet when the officers are
@@ -25,7 +25,7 @@ impl OrderArgs {
         size: KeySize,
     ) -> Result<(), OrderError> {
         let (console, client) = (context.console, self.connection.client()?);
-        harden_for_keys(console);
+        harden_for_keys(|warning| console.warn(warning));
         let (mut officers, mut orders, mut answers) = (Vec::new(), Vec::new(), Vec::new());
         for part in enrolments.chunks(DEALING_KEYS_MAX) {
             let (mut keys, spinner) = (KeysInHand::default(), console.spinner("making keys"));

@@ -4,13 +4,13 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use warifu_api::{ApiClient, StopReport, StopReportState};
+use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_protocol::{StopCommand, StopKind};
 
 use super::file::OrderError;
 use super::receipts::ReceiptsFile;
 use super::submit::Submitted;
 use crate::console::Console;
-use crate::files::{self, MODE_PUBLIC};
 
 /// What is done after something was stopped.
 #[derive(clap::Args, Clone, Debug, Default)]

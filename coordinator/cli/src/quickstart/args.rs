@@ -5,6 +5,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use warifu_client::error::chain;
+use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_client::interrupt::interrupted;
 use warifu_document::sample;
 use warifu_protocol::{NodeId, Policy};
 
@@ -14,9 +17,7 @@ use super::keep;
 use super::report::Recorder;
 use super::story::{Plan, SIGNED_DIRECTORY, Told, read_prescription, tell};
 use crate::console::Console;
-use crate::error::{Exit, chain};
-use crate::files::{self, MODE_PUBLIC};
-use crate::interrupt::interrupted;
+use crate::error::Exit;
 use crate::local_cluster::LocalClusterOptions;
 
 /// Try the whole story on this machine: a cluster of real processes, a prescription, a dispensing, an outage under load

@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use warifu_api::ApiError;
+use warifu_client::files::FileError;
 use warifu_document::DocumentError;
 use warifu_protocol::{DocumentKind, NodeId};
 
 use crate::agent::{AgentError, Trouble};
-use crate::files::FileError;
 use crate::local_cluster::LocalClusterError;
 
 /// What went wrong, after the steps that are shown.

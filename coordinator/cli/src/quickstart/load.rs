@@ -7,14 +7,14 @@ use serde::Serialize;
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, MissedTickBehavior};
+use warifu_client::clock::now;
+use warifu_client::error::chain;
+use warifu_client::terminal::{Draft, Prepared};
 use warifu_document::sample;
 use warifu_protocol::{DocumentId, DocumentKind};
 
 use super::report::rounded;
-use crate::clock::now;
-use crate::error::chain;
 use crate::local_cluster::{LocalClusterError, OpenSession};
-use crate::terminal::{Draft, Prepared};
 
 /// An open loop: each document has its instant, and comes at it whether or not the one before it is signed.
 #[derive(Debug)]

@@ -3,6 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use warifu_client::card::CardAlgorithm;
+use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_client::keys::{KeyKind, TerminalKey};
+use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, Embedding, sample, to_utf8};
 use warifu_pki::Certificate;
 use warifu_protocol::{CredentialId, DocumentKind, NodeId, RequestHash, SubjectFields};
@@ -12,11 +16,7 @@ use super::error::QuickstartError;
 use super::load::{LoadSummary, RATE, SECONDS_MAX, document_id};
 use super::outage::{self, Back};
 use super::report::Recorder;
-use crate::card::CardAlgorithm;
-use crate::files::{self, MODE_PUBLIC};
-use crate::keys::{KeyKind, TerminalKey};
 use crate::local_cluster::{Holder, LocalCluster, LocalClusterError, LocalClusterOptions, NewHolder, OpenSession};
-use crate::verify::{VerifyOptions, verify};
 
 /// What is asked for.
 pub(super) struct Plan {

@@ -4,6 +4,9 @@ use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use warifu_client::clock::now;
+use warifu_client::cluster::{load_cluster, load_genesis};
+use warifu_client::files::{self, FileError, MODE_PUBLIC};
 use warifu_core::registry::rsa_misfit;
 use warifu_core::{describe, officer_reserve};
 use warifu_protocol::{
@@ -13,12 +16,10 @@ use warifu_protocol::{
 
 use super::change::{self, Change, unfit};
 use super::show;
-use crate::clock::now;
-use crate::connection::ConnectionArgs;
+use crate::args::ConnectionArgs;
 use crate::console::Console;
-use crate::files::{self, FileError, MODE_PUBLIC};
 use crate::genesis::AnchorArgument;
-use crate::orders::{OrderArgs, OrderContext, OrderError, OrderFile, load_cluster, load_genesis};
+use crate::orders::{OrderArgs, OrderContext, OrderError, OrderFile};
 
 /// Nodes, coordinators and officers. A change needs 2 security officers and the consent of t sites
 #[derive(clap::Subcommand, Debug)]
@@ -272,7 +273,7 @@ pub async fn run_anchors(command: AnchorsCommand, console: Console) -> Result<()
         .iter()
         .map(AnchorArgument::read)
         .collect::<Result<Vec<_>, _>>()
-        .map_err(|error| unfit(crate::error::chain(&error)))?;
+        .map_err(|error| unfit(warifu_client::error::chain(&error)))?;
     let context = order.context(console)?;
     let cluster = current(&context, &order).await?;
     let command = change::anchors(&cluster, add, &remove)?;

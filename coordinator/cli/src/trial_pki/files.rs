@@ -6,13 +6,13 @@ use std::path::Path;
 
 use pem::Pem;
 use rcgen::{KeyPair, PKCS_RSA_SHA256, PublicKeyData};
+use warifu_client::files::{self, FileError, MODE_PUBLIC, MODE_SECRET, owner_only};
 use warifu_pki::{Certificate, CertificateKey, Crl};
 use warifu_protocol::{AnchorKind, UnixMillis};
 use zeroize::Zeroizing;
 
 use super::authority::Authority;
 use super::error::TrialPkiError;
-use crate::files::{self, FileError, MODE_PUBLIC, MODE_SECRET, owner_only};
 
 /// PKCS#8 PEM of the CA's key, mode 0600.
 const KEY_FILE: &str = "ca.key";

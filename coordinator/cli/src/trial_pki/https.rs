@@ -6,11 +6,11 @@ use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose,
 };
+use warifu_client::files::{MODE_PUBLIC, MODE_SECRET};
 use zeroize::Zeroizing;
 
 use super::error::TrialPkiError;
 use super::files::write_new;
-use crate::files::{MODE_PUBLIC, MODE_SECRET};
 
 /// Writes the certificate of a CA (`ca`), and a certificate for these DNS names and addresses (`certificate`) with its
 /// key (`key`).

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
-use warifu::keys::KeyKind;
 use warifu::local_cluster::{Holder, LocalCluster, LocalClusterOptions};
-use warifu::terminal;
 use warifu_api::StopReportState;
+use warifu_client::keys::KeyKind;
+use warifu_client::terminal;
 use warifu_protocol::wire::{NotYet, SignAnswer};
 use warifu_protocol::{NodeId, OrderCommand, Policy};
 use warifu_testkit::{node, until};

@@ -15,7 +15,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::{Value, json};
 use warifu::agent::{FolderConfig, HolderConfig};
 use warifu::local_cluster::{Holder, LocalCluster};
-use warifu::verify::{VerifyOptions, verify};
+use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::sample;
 use warifu_pki::Certificate;
 
@@ -316,7 +316,7 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
     ensure!(!login("dr-1", "https://evil.example/")?.contains("evil"), "another page is no way back");
 
     // The same doctor at a second machine.
-    let terminal = warifu::keys::TerminalKey::generate(warifu::keys::KeyKind::Ed25519)?;
+    let terminal = warifu_client::keys::TerminalKey::generate(warifu_client::keys::KeyKind::Ed25519)?;
     let terminal_file = run.directory.path().join("second-terminal.key");
     terminal.save(&terminal_file)?;
     run.cluster.enrol_terminal(&LocalCluster::CLINIC.parse()?, terminal.terminal, terminal.public()).await?;

@@ -143,7 +143,7 @@ async fn an_officer_ends_a_key_and_anybody_verifies_it_offline() -> anyhow::Resu
     let run = crate::running().await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let session = doctor
-        .log_in(&run.cluster, &run.directory.path().join("session.json"), warifu::keys::KeyKind::Ed25519, 5)
+        .log_in(&run.cluster, &run.directory.path().join("session.json"), warifu_client::keys::KeyKind::Ed25519, 5)
         .await?;
     let desk = Desk { run: &run };
     let (credential, session) = (doctor.credential.to_string(), session.session().to_string());
@@ -234,7 +234,7 @@ async fn security_officers_and_sites_change_policy_anchors_and_roster_and_termin
     ensure!(shown["session_signatures_max"] == 77 && shown["destroy_after_revocation_millis"] == 0, "{shown}");
     ensure!(desk.json(&["policy", "show"])?["session_signatures_max"] == 2000, "the genesis alone says what it said");
 
-    let ca = warifu::trial_pki::TrialHpki::new(warifu::clock::now())?;
+    let ca = warifu::trial_pki::TrialHpki::new(warifu_client::clock::now())?;
     std::fs::write(desk.path("new-ca.pem"), pem::encode(&pem::Pem::new("CERTIFICATE", ca.certificate_der())))?;
     let policy_oid = ca.anchor().policies.first().cloned().context("a policy")?;
     desk.ends(0, &["trial-ca", "new", "--kind", "hpki-authentication", "--dir", "card-ca"])?;
@@ -248,7 +248,8 @@ async fn security_officers_and_sites_change_policy_anchors_and_roster_and_termin
     ensure!(cluster["anchors"].as_array().is_some_and(|anchors| anchors.len() == 4), "{cluster}");
     run.cluster.hpki = ca;
     run.cluster.publish_crls(2).await?;
-    let (from, until) = (warifu::clock::now().minus(60_000), warifu::clock::now().plus(24 * 60 * 60 * 1000));
+    let (from, until) =
+        (warifu_client::clock::now().minus(60_000), warifu_client::clock::now().plus(24 * 60 * 60 * 1000));
     let list = card_ca.crl(1, &[], from, until)?;
     run.cluster.order(warifu::credential::crl_command(&list, None)?, Some(&list)).await?;
     crate::terminal::follows_policy_and_anchors(&run).await?;

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use tokio::time::sleep;
-use warifu::keys::KeyKind;
 use warifu::local_cluster::{LocalCluster, LocalClusterOptions};
-use warifu::terminal::{self, Prepared, SignedDocument, TerminalError};
-use warifu::verify::{VerifyOptions, verify};
 use warifu_api::ApiClient;
+use warifu_client::keys::KeyKind;
+use warifu_client::terminal::{self, Prepared, SignedDocument, TerminalError};
+use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::sample;
 use warifu_pki::{Certificate, TrustAnchor};
 use warifu_protocol::DocumentKind;
@@ -79,17 +79,17 @@ async fn what_one_coordinator_answered_the_other_answers_too_and_goes_on_answeri
         anyhow::Ok(())
     };
 
-    let one_by_one = session.prepare(warifu::clock::now())?;
+    let one_by_one = session.prepare(warifu_client::clock::now())?;
     let at_first = one_by_one.sign(&first, &anchors).await?;
     same(&at_first, &one_by_one.sign(&second, &anchors).await?)?;
-    let at_once = session.prepare(warifu::clock::now())?;
+    let at_once = session.prepare(warifu_client::clock::now())?;
     let (left, right) = tokio::join!(at_once.sign(&first, &anchors), at_once.sign(&second, &anchors));
     same(&left?, &right?)?;
     // The number is spent at every coordinator.
     let key = &session.open().file.secret.key;
     let xml = sample::prescription("2439e0c5-7c1d-4512-861d-263de48417bf");
     let number = one_by_one.request.request.seq;
-    let other = Prepared::new(xml, DocumentKind::Prescription, session.id(), number, key, warifu::clock::now())?;
+    let other = Prepared::new(xml, DocumentKind::Prescription, session.id(), number, key, warifu_client::clock::now())?;
     for client in [&first, &second] {
         assert_eq!(code(&other, client, &anchors).await, "seq-used");
     }

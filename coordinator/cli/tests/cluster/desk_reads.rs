@@ -10,7 +10,7 @@ async fn whoever_ends_a_key_reads_whose_it_is() -> anyhow::Result<()> {
     let run = crate::running().await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let session = doctor
-        .log_in(&run.cluster, &run.directory.path().join("session.json"), warifu::keys::KeyKind::Ed25519, 5)
+        .log_in(&run.cluster, &run.directory.path().join("session.json"), warifu_client::keys::KeyKind::Ed25519, 5)
         .await?;
     let desk = Desk { run: &run };
     let (credential, session) = (doctor.credential.to_string(), session.session().to_string());

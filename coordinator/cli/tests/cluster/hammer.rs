@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 use warifu::local_cluster::OpenSession;
-use warifu::terminal::{Prepared, TerminalError};
 use warifu_api::ApiClient;
+use warifu_client::terminal::{Prepared, TerminalError};
 use warifu_document::sample;
 use warifu_pki::TrustAnchor;
 use warifu_protocol::{DocumentKind, SessionId, SignedRequest, UnixMillis};
@@ -64,7 +64,7 @@ impl SharedSession {
     /// A request under the next number, as a coordinator sees it, with a signing time that nodes take for as long as
     /// they can.
     pub(crate) fn lasting_request(&self) -> Result<SignedRequest, TerminalError> {
-        Ok(self.prepare(warifu::clock::now().plus(AHEAD_MILLIS))?.request)
+        Ok(self.prepare(warifu_client::clock::now().plus(AHEAD_MILLIS))?.request)
     }
 }
 
@@ -77,7 +77,7 @@ impl Hammer {
                 (Arc::clone(session), anchors.to_vec(), Arc::clone(&asked), Arc::clone(&stop));
             tokio::spawn(async move {
                 while !stop.load(Ordering::SeqCst) {
-                    let prepared = session.prepare(warifu::clock::now()).expect("a document");
+                    let prepared = session.prepare(warifu_client::clock::now()).expect("a document");
                     let sent = Instant::now();
                     let outcome = match prepared.sign(&client, &anchors).await {
                         Ok(_) => Ok(()),

@@ -3,8 +3,8 @@
 
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
-use warifu::keys::{KeyKind, TerminalKey};
 use warifu::local_cluster::{Holder, LocalCluster};
+use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_document::sample;
 use warifu_pki::verify_csr;
 use warifu_protocol::limits::SESSIONS_OPEN_MAX;

@@ -45,7 +45,7 @@ impl Drop for Watcher {
 async fn lists_are_fetched_once_and_kept_fresh_by_a_watcher_that_survives_an_outage_of_the_ca() -> anyhow::Result<()> {
     let run = crate::running().await?;
     let desk = Desk { run: &run };
-    let now = warifu::clock::now();
+    let now = warifu_client::clock::now();
     let list = |number| run.cluster.jpki.crl(number, &[], now.minus(60_000), now.plus(DAY_MILLIS));
     let published = Arc::new(Mutex::new(Some(list(2)?)));
     let source = publish(Arc::clone(&published)).await?;

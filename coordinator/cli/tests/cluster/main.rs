@@ -28,9 +28,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use tokio::sync::Mutex;
-use warifu::card::CardAlgorithm;
-use warifu::keys::{KeyKind, TerminalKey};
 use warifu::local_cluster::{Holder, LocalCluster, LocalClusterOptions, NewHolder};
+use warifu_client::card::CardAlgorithm;
+use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_protocol::{CredentialId, Policy, SubjectFields, Threshold};
 
 /// Time for every process to start and be confirmed on a busy machine.

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, ensure};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
-use warifu::keys::KeyKind;
-use warifu::terminal::{Prepared, TerminalError};
+use warifu_client::keys::KeyKind;
+use warifu_client::terminal::{Prepared, TerminalError};
 use warifu_document::sample;
 use warifu_protocol::{DocumentKind, NodeId};
 
@@ -83,7 +83,7 @@ async fn whoever_asks_is_told_what_a_document_meets_now() -> anyhow::Result<()> 
     let signs = async |seq: u32| -> anyhow::Result<String> {
         let document = sample::prescription(&format!("1439e0c5-7c1d-4512-861d-{seq:012}"));
         let (kind, key) = (DocumentKind::Prescription, &session.file.secret.key);
-        let request = Prepared::new(document, kind, session.session(), seq, key, warifu::clock::now())?;
+        let request = Prepared::new(document, kind, session.session(), seq, key, warifu_client::clock::now())?;
         match request.sign(&session.client, &session.anchors).await {
             Ok(_) => Ok("signed".to_owned()),
             Err(TerminalError::Refused { problem }) => Ok(problem.code().to_owned()),
@@ -94,7 +94,7 @@ async fn whoever_asks_is_told_what_a_document_meets_now() -> anyhow::Result<()> 
     ensure!(signs(1).await? == "signed");
 
     let bring = async |run: &Running, number: u64, millis: u64| -> anyhow::Result<()> {
-        let now = warifu::clock::now();
+        let now = warifu_client::clock::now();
         let list = run.cluster.hpki.crl(number, &[], now.minus(60_000), now.plus(millis))?;
         run.cluster.order(warifu::credential::crl_command(&list, None)?, Some(&list)).await?;
         Ok(())

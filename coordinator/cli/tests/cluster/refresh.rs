@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use tokio::time::Instant;
-use warifu::keys::KeyKind;
 use warifu::local_cluster::LocalCluster;
 use warifu::quickstart::Load;
+use warifu_client::keys::KeyKind;
 use warifu_protocol::{Epoch, OrderCommand, Policy};
 use warifu_testkit::until;
 

@@ -6,13 +6,13 @@ use std::process::Command;
 
 use anyhow::Context as _;
 use serde_json::Value;
-use warifu::card::CardAlgorithm;
 use warifu::credential::crl_command;
-use warifu::files::read_holders_certificate;
-use warifu::keys::{KeyKind, TerminalKey};
 use warifu::local_cluster::{Holder, LocalCluster};
-use warifu::terminal::Draft;
 use warifu::trial_command::list_times;
+use warifu_client::card::CardAlgorithm;
+use warifu_client::files::read_holders_certificate;
+use warifu_client::keys::{KeyKind, TerminalKey};
+use warifu_client::terminal::Draft;
 use warifu_protocol::limits::RSA_REQUEST_AGE_MILLIS_MAX;
 use warifu_protocol::{CredentialId, DocumentKind};
 
@@ -69,7 +69,7 @@ async fn signs(run: &Running, holder: &str) -> anyhow::Result<()> {
     // A request without an answer, too old for an RSA key and not for the policy, is replaced within one command.
     let (xml, document) = (warifu_document::sample::new_prescription(), directory.join("unanswered.xml"));
     std::fs::write(&document, &xml)?;
-    let sent = warifu::clock::now().minus(RSA_REQUEST_AGE_MILLIS_MAX + 1_000);
+    let sent = warifu_client::clock::now().minus(RSA_REQUEST_AGE_MILLIS_MAX + 1_000);
     session.file.prepare(Draft::new(xml, DocumentKind::Prescription), sent)?;
     drop(session.file);
     let mut sign = warifu(&run.cluster, platform);
@@ -148,7 +148,7 @@ async fn bad_files_are_named_at_once_and_can_be_skipped(run: &Running, keys: &Pa
     }
     let revoke = async |holder: &str, directory: &Path, number| {
         let certificate = read_holders_certificate(&directory.join(format!("{holder}.crt")))?;
-        let (from, until) = list_times(warifu::clock::now());
+        let (from, until) = list_times(warifu_client::clock::now());
         let list = run.cluster.hpki.crl(number, std::slice::from_ref(certificate.serial()), from, until)?;
         anyhow::Ok(run.cluster.order(crl_command(&list, None)?, Some(&list)).await?)
     };

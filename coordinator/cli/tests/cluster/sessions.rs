@@ -1,9 +1,9 @@
 //! What a platform or holder may not do, shown on real processes; each refusal by its code, and honest work goes on
 //! beside it.
 
-use warifu::keys::{KeyKind, LocalKey};
 use warifu::local_cluster::LocalCluster;
-use warifu::terminal::Prepared;
+use warifu_client::keys::{KeyKind, LocalKey};
+use warifu_client::terminal::Prepared;
 use warifu_document::sample;
 use warifu_protocol::{DocumentKind, UnixMillis};
 
@@ -26,7 +26,7 @@ async fn a_session_signs_what_it_may_and_nothing_else() -> anyhow::Result<()> {
     let path = |file: &str| run.directory.path().join(file);
     let mut session = doctor.log_in(&run.cluster, &path("doctor.json"), KeyKind::P256, 5).await?;
     let other = pharmacist.log_in(&run.cluster, &path("pharmacist.json"), KeyKind::Ed25519, 5).await?;
-    let (id, now) = (session.session(), warifu::clock::now());
+    let (id, now) = (session.session(), warifu_client::clock::now());
     let kind = DocumentKind::Prescription;
     let anchors = session.anchors.clone();
 
@@ -80,7 +80,7 @@ async fn closing_a_closed_session_again_is_answered_and_not_logged() -> anyhow::
     let run = running().await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let session = doctor.log_in(&run.cluster, &run.directory.path().join("doctor.json"), KeyKind::P256, 5).await?;
-    let closing = warifu::terminal::close(session.session(), &session.file.secret.key)?;
+    let closing = warifu_client::terminal::close(session.session(), &session.file.secret.key)?;
     session.client.close_session(&closing).await?;
     let client = run.cluster.client(LocalCluster::CLIENT_OPERATIONS, std::time::Duration::from_secs(15))?;
     let last = async || -> anyhow::Result<u64> {

@@ -3,9 +3,9 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
-use warifu::keys::KeyKind;
 use warifu::local_cluster::LocalCluster;
 use warifu_api::{ApiClient, SignBody, SignDocument, SignResult};
+use warifu_client::keys::KeyKind;
 use warifu_node::blocking;
 use warifu_node::local::LocalStore;
 use warifu_node::store::{Database, DatabaseOptions};
@@ -49,8 +49,9 @@ async fn last_audited(cluster: &LocalCluster, id: NodeId) -> anyhow::Result<Audi
 
 /// Many documents for one call.
 fn batch(session: &SharedSession) -> anyhow::Result<SignBody> {
-    let prepared = (0..BATCH).map(|_| session.prepare(warifu::clock::now()));
-    let document = |prepared: warifu::terminal::Prepared| SignDocument { xml: prepared.xml, request: prepared.request };
+    let prepared = (0..BATCH).map(|_| session.prepare(warifu_client::clock::now()));
+    let document =
+        |prepared: warifu_client::terminal::Prepared| SignDocument { xml: prepared.xml, request: prepared.request };
     Ok(SignBody { documents: prepared.map(|prepared| prepared.map(document)).collect::<Result<_, _>>()? })
 }
 

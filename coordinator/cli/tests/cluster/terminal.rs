@@ -5,9 +5,9 @@ use std::process::Command;
 
 use anyhow::ensure;
 use serde_json::{Value, json};
-use warifu::keys::TerminalKey;
 use warifu::local_cluster::{Holder, LocalCluster};
-use warifu::verify::{VerifyOptions, verify};
+use warifu_client::keys::TerminalKey;
+use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::sample;
 use warifu_pki::Certificate;
 
@@ -64,7 +64,7 @@ async fn with_hpki_card(run: &Running) -> anyhow::Result<Holder> {
     let desk = Desk { run };
     let credential = run.certified("doctor", "Medical Doctor").await?;
     let (card_file, pin_file) = (desk.path("hpki-card.json"), desk.path("hpki-pin"));
-    warifu::files::write_new(&pin_file, b"471147", warifu::files::MODE_SECRET)?;
+    warifu_client::files::write_new(&pin_file, b"471147", warifu_client::files::MODE_SECRET)?;
     let (card, pin) = (card_file.display().to_string(), pin_file.display().to_string());
     let subject = ["--common-name", "TRIAL doctor", "--serial-number", "doctor", "--role", "Medical Doctor"];
     let made =

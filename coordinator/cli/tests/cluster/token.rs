@@ -6,10 +6,10 @@ use anyhow::Context as _;
 use der::Encode as _;
 use rcgen::PublicKeyData as _;
 use spki::SubjectPublicKeyInfoOwned;
-use warifu::card::Card as _;
 use warifu::local_cluster::LocalCluster;
 use warifu::trial_pki::Validity;
-use warifu::verify::{VerifyOptions, verify};
+use warifu_client::card::Card as _;
+use warifu_client::verify::{VerifyOptions, verify};
 use warifu_pki::CertificateSerial;
 
 use crate::softhsm::{SoftHsm, USER_PIN, must_make_rsa, must_store, pin, with_softhsm};
@@ -94,7 +94,7 @@ fn make_card(hsm: &SoftHsm, run: &Running) -> anyhow::Result<()> {
     let key = must_make_rsa(&session, 1, 2048);
     let spki = key.subject_public_key_info();
     let spki: SubjectPublicKeyInfoOwned = der::Decode::from_der(&spki).context("the token's key")?;
-    let now = warifu::clock::now();
+    let now = warifu_client::clock::now();
     let validity = Validity { not_before: now.minus(60_000), not_after: now.plus(24 * 60 * 60 * 1000) };
     let serial = CertificateSerial::new(&[7, 7, 7])?;
     let certificate = run.cluster.jpki.issue_card_certificate(&spki.to_der()?, &serial, validity)?;

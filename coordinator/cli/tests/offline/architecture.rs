@@ -62,6 +62,7 @@ fn dependencies_point_downward_only() {
         "warifu-api",
         "warifu-document",
         "warifu-coordinator",
+        "warifu-client",
         "warifu",
         // After the product, so that none of it links keys that everybody knows.
         "warifu-testkit",

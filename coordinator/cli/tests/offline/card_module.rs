@@ -4,14 +4,13 @@
 use std::fs;
 use std::process::Command;
 
-use warifu::card::{CardError, Pkcs11Card, Pkcs11Options, readers, unload_modules};
+use warifu_client::card::{CardError, Pkcs11Card, Pkcs11Options, readers, unload_modules};
 
 #[test]
 fn a_module_is_loaded_once_restarted_when_it_fails_and_finalized_before_it_goes() -> anyhow::Result<()> {
     let directory = tempfile::tempdir()?;
     let [module, events, broken] = ["module.so", "events", "broken"].map(|name| directory.path().join(name));
-    let options =
-        Pkcs11Options { module: module.clone(), token: None, certificate: None, private_key: None, can_ask: false };
+    let options = Pkcs11Options { module: module.clone(), token: None, certificate: None, private_key: None };
     let look = || Pkcs11Card::open(&options).expect_err("there is no reader");
     assert!(look().to_string().contains("no PKCS#11 module is installed"), "{}", look());
     fs::write(&module, "made for another system")?;

@@ -10,7 +10,7 @@ use rcgen::{CertificateParams, Issuer, KeyPair};
 use spki::SubjectPublicKeyInfoRef;
 use spki::der::Decode;
 use tempfile::TempDir;
-use warifu::card::{
+use warifu_client::card::{
     CERTIFICATE_SIZE_MAX, Card, CardAlgorithm, CardError, MESSAGE_SIZE_MAX, PIN_TRIES, Pin, PinState, Remedy,
     SoftwareCard, TriesLeft,
 };

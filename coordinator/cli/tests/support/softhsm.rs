@@ -16,7 +16,7 @@ use der::{Decode, Encode};
 use rcgen::{
     BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair, KeyUsagePurpose, PublicKeyData, SignatureAlgorithm,
 };
-use warifu::card::{CardError, Pin, Pkcs11Card, Pkcs11Options, TokenSelector};
+use warifu_client::card::{CardError, Pin, Pkcs11Card, Pkcs11Options, TokenSelector};
 pub(crate) use warifu_testkit::{SoftHsm, USER_PIN, with_softhsm};
 
 /// Compiles a module that does as cards' own do before a real one; it writes a byte to `logins` in the directory for
@@ -49,7 +49,7 @@ pub(crate) fn must_make_card(hsm: &SoftHsm, label: &str) -> (Slot, Session) {
 
 pub(crate) fn options(hsm: &SoftHsm, label: &str) -> Pkcs11Options {
     let token = Some(TokenSelector::Label(label.into()));
-    Pkcs11Options { module: hsm.module.clone(), token, certificate: None, private_key: None, can_ask: false }
+    Pkcs11Options { module: hsm.module.clone(), token, certificate: None, private_key: None }
 }
 
 pub(crate) fn open(hsm: &SoftHsm, label: &str) -> Result<Pkcs11Card, CardError> {

@@ -5,12 +5,12 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use tempfile::NamedTempFile;
+use warifu_client::files;
 
 use super::requests::extension;
 use super::{FolderError, cannot};
 use crate::agent::messages::SignedAnswer;
 use crate::agent::trouble::Trouble;
-use crate::files;
 
 /// The directory of the answers.
 pub(super) struct Answers(PathBuf);

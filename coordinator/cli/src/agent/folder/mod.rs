@@ -10,6 +10,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio::task::block_in_place;
+use warifu_client::clock::now;
+use warifu_client::files::{self, FileError};
 use warifu_document::DOCUMENT_FILE_BYTES_MAX;
 use warifu_protocol::{Blob, DocumentId};
 
@@ -21,8 +23,6 @@ use super::config::FolderConfig;
 use super::desk::Agent;
 use super::messages::{DocumentCall, SignedAnswer};
 use super::trouble::{Code, Retry, Trouble};
-use crate::clock::now;
-use crate::files::{self, FileError};
 
 /// Why a folder cannot be used. It names no file, because a file's name may be a patient's.
 #[derive(Debug, thiserror::Error)]

@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use crate::console::half_width;
+use warifu_client::text::half_width;
 
 /// The value without what spreadsheets and keyboards add: full-width letters, digits and spaces become ASCII, spaces at
 /// the ends and invisible characters go, `="0123"` is `0123`. Line breaks stay, and are refused by whoever takes the

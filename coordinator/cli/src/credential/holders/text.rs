@@ -1,9 +1,9 @@
 //! Which text the bytes of a list are.
 
 use encoding_rs::{Encoding, SHIFT_JIS, UTF_8, UTF_16BE, UTF_16LE};
+use warifu_client::files::END_OF_FILE;
 
 use super::error::ListError;
-use crate::files::END_OF_FILE;
 
 /// Reads text as Excel saves it: UTF-8 or UTF-16 with or without its mark, else Shift_JIS. Line ends become `\n`.
 ///

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
+use warifu_client::files::{self, owner_only};
 use warifu_protocol::{KeyToDeal, Name, SubjectFields};
 use zeroize::Zeroizing;
 
@@ -15,7 +16,6 @@ use super::passphrase::Passphrases;
 use super::store::KeyStore;
 use crate::console::Console;
 use crate::credential::holders::{ListedHolder, read_holders, read_passphrases};
-use crate::files::{self, owner_only};
 
 /// RSA keys that exist already
 #[derive(clap::Args, Debug, Default)]

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::iter;
 use std::path::{Path, PathBuf};
 
+use warifu_client::clock::now;
+use warifu_client::error::chain;
 use warifu_pki::Certificate;
 use warifu_protocol::{Blob, Name, SubjectFields};
 
@@ -11,9 +13,7 @@ use super::KeyToImport;
 use super::certificates::{Authorities, Given, of_key};
 use super::error::KeyFault;
 use super::files::{CheckedKey, KeyFile, stem};
-use crate::clock::now;
 use crate::credential::holders::ListedHolder;
-use crate::error::chain;
 
 /// What is known of the holders, beside certificates.
 pub(super) enum Holders<'a> {

@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 
 use der::Decode as _;
 use pkcs1::RsaPublicKey;
+use warifu_client::error::chain;
 use warifu_pki::{Certificate, CertificateError, CertificateKey};
 use warifu_protocol::limits::INTERMEDIATES_MAX;
 use warifu_protocol::{CertificateHash, UnixMillis};
 use warifu_threshold::rsa::PublicKey;
-
-use crate::error::chain;
 
 /// CA certificates from all files. In a directory one file with them does for every key.
 #[derive(Default)]

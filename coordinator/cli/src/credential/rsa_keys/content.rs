@@ -9,6 +9,7 @@ use der::asn1::{AnyRef, OctetStringRef};
 use pkcs1::RsaPrivateKey;
 use pkcs8::PrivateKeyInfo;
 use sha2::{Digest as _, Sha256};
+use warifu_client::files::{certificates_in_der, pem};
 use warifu_threshold::rsa::SecretKey;
 use x509_cert::Certificate;
 
@@ -17,7 +18,6 @@ use super::passphrase::Passphrase;
 use super::pkcs12::Container;
 use super::sealed::{self, Sealed};
 use super::{ber, old_ciphers};
-use crate::files::{certificates_in_der, pem};
 
 /// How a keystore of Java begins that is no PKCS#12.
 const JAVA_KEYSTORE: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 
 use const_oid::ObjectIdentifier;
 use const_oid::db::DB;
+use warifu_client::files::FileError;
+use warifu_client::files::pem::PemFault;
 use warifu_core::printable;
 use warifu_threshold::rsa::SecretKeyError;
 
 use super::files::FILES_MAX;
 use crate::credential::holders::ListError;
-use crate::files::FileError;
-use crate::files::pem::PemFault;
 
 /// Why there are no keys to import.
 #[derive(Debug, thiserror::Error)]

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::thread;
 
+use warifu_client::files::{self, FileError};
 use warifu_pki::{Certificate, CertificateError};
 use warifu_threshold::rsa::{PublicKey, SecretKey};
 use zeroize::Zeroizing;
@@ -10,7 +11,6 @@ use zeroize::Zeroizing;
 use super::content::{Content, RsaKey};
 use super::error::{KeyFault, KeyFileError, RsaKeyError};
 use super::passphrase::Passphrases;
-use crate::files::{self, FileError};
 
 /// Most files that are read at once: a key and a certificate for each of some ten thousand holders.
 pub(super) const FILES_MAX: usize = 50_000;

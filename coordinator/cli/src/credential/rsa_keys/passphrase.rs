@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use indicatif::ProgressBar;
+use warifu_client::error::chain;
+use warifu_client::files::{self, FileError};
 use zeroize::Zeroizing;
 
 use super::error::KeyFileError;
-use crate::error::chain;
-use crate::files::{self, FileError};
 
 /// Longest passphrase, in bytes.
 const PASSPHRASE_BYTES_MAX: usize = 1024;

@@ -3,15 +3,16 @@
 use std::path::{Path, PathBuf};
 
 use warifu_api::StopReport;
+use warifu_client::cluster::{ClusterFileError, load_genesis};
+use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_protocol::cluster::ROSTER_FILE_BYTES_MAX;
 use warifu_protocol::{ClusterRecord, Genesis, RosterFile, verify_roster_chain};
 
 use super::proof::{ProofLevel, ReceiptsFile, prove};
-use crate::connection::ConnectionArgs;
+use crate::args::ConnectionArgs;
 use crate::console::Console;
-use crate::files::{self, MODE_PUBLIC};
+use crate::orders::OrderError;
 use crate::orders::stop::progress;
-use crate::orders::{OrderError, load_genesis};
 
 /// Receipts of what was stopped
 #[derive(clap::Subcommand, Debug)]
@@ -52,7 +53,7 @@ pub enum ReceiptsCommand {
 /// Runs a command; says whether what was asked for is proved or done.
 ///
 /// # Errors
-/// [`OrderError::File`], [`OrderError::Genesis`], [`OrderError::Roster`], [`OrderError::Receipt`],
+/// [`OrderError::File`], [`OrderError::Cluster`], [`OrderError::Receipt`],
 /// [`OrderError::Unfit`] or [`OrderError::Api`].
 pub async fn run(command: ReceiptsCommand, console: Console) -> Result<bool, OrderError> {
     match command {
@@ -89,7 +90,7 @@ fn load_revision(genesis: &Genesis, roster: Option<&Path>, revision: Option<u64>
         orders.truncate(count);
     }
     verify_roster_chain(genesis, &orders)
-        .map_err(|error| OrderError::Roster { path: path.to_owned(), source: error.into() })
+        .map_err(|error| ClusterFileError::Roster { path: path.to_owned(), source: error.into() }.into())
 }
 
 fn read(path: &Path) -> Result<ReceiptsFile, OrderError> {

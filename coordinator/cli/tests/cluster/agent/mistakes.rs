@@ -5,8 +5,8 @@ use std::net::{Shutdown, TcpListener};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use warifu::card::CardAlgorithm;
-use warifu::keys::TerminalKey;
+use warifu_client::card::CardAlgorithm;
+use warifu_client::keys::TerminalKey;
 use warifu_protocol::Policy;
 
 use super::*;
@@ -176,7 +176,7 @@ fn files_wait_for_the_login_and_for_their_writers(agent: &Agent, pin: &str) -> a
         ensure!(std::io::read_to_string(wait)?.starts_with("HTTP/1.1 200"));
     }
     let (_, session) = agent.call("GET", "/v1/sessions/dr-1", &Value::Null)?;
-    ensure!(session["not_after"].as_u64().context("an end")? <= warifu::clock::now().0 + 3_600_000, "{session}");
+    ensure!(session["not_after"].as_u64().context("an end")? <= warifu_client::clock::now().0 + 3_600_000, "{session}");
     let signer = &session["signer"];
     ensure!(signer["common_name"] == "TRIAL dr-1" && signer["suite"] == "rsa-2048", "{session}");
 

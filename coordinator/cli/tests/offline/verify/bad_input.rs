@@ -227,7 +227,8 @@ fn what_is_not_a_document_is_refused_with_the_reason() {
             "a date and time",
         ),
     ]);
-    let report = warifu::verify::verify(b"<Document>\xff</Document>", &warifu::verify::VerifyOptions::default());
+    let report =
+        warifu_client::verify::verify(b"<Document>\xff</Document>", &warifu_client::verify::VerifyOptions::default());
     assert!(problems(&report).contains("UTF-8"), "{report}");
 }
 

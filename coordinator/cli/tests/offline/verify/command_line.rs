@@ -4,8 +4,9 @@ use std::path::Path;
 use std::process::{Command, ExitCode};
 
 use clap::Parser as _;
-use warifu::files::CERTIFICATES_BYTES_MAX;
-use warifu::verify::{VerifyArgs, load_anchors, run};
+use warifu::commands::verify::{VerifyArgs, run};
+use warifu_client::files::CERTIFICATES_BYTES_MAX;
+use warifu_client::verify::load_anchors;
 
 use super::support::{Ca, check, signed_prescription};
 

@@ -1,7 +1,7 @@
 //! Before a pharmacist signs, the doctor's signature in the dispensing is looked at.
 
-use warifu::keys::{KeyKind, LocalKey};
-use warifu::terminal::{Draft, Prepared, TerminalError};
+use warifu_client::keys::{KeyKind, LocalKey};
+use warifu_client::terminal::{Draft, Prepared, TerminalError};
 use warifu_document::signature::check_prescription_inside;
 use warifu_document::{XmlDocument, sample};
 use warifu_protocol::{DocumentKind, SessionId};
@@ -15,7 +15,7 @@ const XSD: &str = "xmlns:xsd=\"http://www.w3.org/2001/XMLSchema\"";
 fn refusal(xml: &str, ca: &Ca) -> Option<String> {
     let found = check_prescription_inside(xml.as_bytes(), &[ca.certificate()])
         .err()
-        .map(|problem| warifu::error::chain(&problem));
+        .map(|problem| warifu_client::error::chain(&problem));
     let key = LocalKey::generate(KeyKind::Ed25519).unwrap();
     let prepare = |accept_unverified_prescription| {
         let draft = Draft { accept_unverified_prescription, ..Draft::new(xml.to_owned(), DocumentKind::Dispensing) };

@@ -5,7 +5,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use rcgen::KeyPair;
 use sha2::{Digest, Sha256, Sha384, Sha512};
-use warifu::verify::{Verdict, VerifyOptions, verify};
+use warifu_client::verify::{Verdict, VerifyOptions, verify};
 use warifu_document::{CanonicalForm, Canonicalization, XmlDocument, sample};
 use warifu_prescription::uri;
 use warifu_protocol::DocumentKind;

@@ -1,6 +1,6 @@
 //! Who may sign, when, and who vouches for it.
 
-use warifu::verify::{Report, TrustReport, VerifyOptions, verify};
+use warifu_client::verify::{Report, TrustReport, VerifyOptions, verify};
 use warifu_protocol::{DocumentKind, UnixMillis};
 
 use super::support::{Ca, SIGNING_TIME, check, ed25519, problems, signed_dispensing, signed_prescription};

@@ -1,6 +1,6 @@
 //! The service's own sample, which lies outside the project.
 
-use warifu::verify::{VerifyOptions, verify};
+use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::XmlDocument;
 use warifu_pki::Certificate;
 use warifu_prescription::uri;

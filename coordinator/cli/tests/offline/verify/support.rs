@@ -4,7 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use der::Decode as _;
 use rcgen::{CertificateParams, DnType, KeyPair, KeyUsagePurpose, PublicKeyData as _, SigningKey as _};
-use warifu::verify::{Report, VerifyOptions, verify};
+use warifu_client::verify::{Report, VerifyOptions, verify};
 use warifu_document::{canonical_digest, embed, sample};
 use warifu_pki::{Certificate, CertificateKey, encode_hc_roles};
 use warifu_prescription::{SignatureFields, render, uri};

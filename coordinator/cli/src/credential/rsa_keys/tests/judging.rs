@@ -1,9 +1,9 @@
 //! Which certificate is taken, and what is said of it before an order is written.
 
+use warifu_client::clock::now;
 use warifu_pki::{CertificateKey, TrustAnchor, assemble_csr, render_csr};
 
 use super::*;
-use crate::clock::now;
 use crate::credential::import_checks::check_certificate;
 use crate::trial_pki::TrialHpki;
 

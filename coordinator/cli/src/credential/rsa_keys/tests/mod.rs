@@ -16,12 +16,12 @@ use clap::Parser as _;
 use pem::Pem;
 use pkcs8::PrivateKeyInfo;
 use tempfile::TempDir;
+use warifu_client::files::{MODE_SECRET, replace};
 use warifu_pki::Certificate;
 use warifu_protocol::{SubjectFields, UnixMillis};
 
 use super::{KeyBatch, KeyToImport, RsaKeyArgs, RsaKeyError};
 use crate::console::Console;
-use crate::files::{MODE_SECRET, replace};
 use crate::trial_pki::{TrialHpkiAuthentication, Validity};
 
 const NOW: UnixMillis = UnixMillis(1_800_000_000_000);
@@ -120,7 +120,7 @@ impl Desk {
     /// What is said of arguments that are refused, with the names of files alone.
     fn refusal(&self, arguments: &str) -> String {
         let error = self.read(arguments).err().unwrap_or_else(|| panic!("{arguments} was taken"));
-        crate::error::chain(&error).replace(&format!("{}/", self.0.path().display()), "")
+        warifu_client::error::chain(&error).replace(&format!("{}/", self.0.path().display()), "")
     }
 
     /// Reads the one key of a file.

@@ -1,0 +1,227 @@
+//! How a command is told which card to use and where its PIN comes from.
+
+use std::env;
+use std::fmt;
+use std::io::{self, IsTerminal as _};
+use std::path::PathBuf;
+use std::str::FromStr;
+
+use warifu_client::card::{
+    Card, CardError, ObjectSelector, Pin, PinError, Pkcs11Card, Pkcs11Options, TokenSelector, open_card, pin_from,
+};
+use warifu_core::printable;
+
+/// Which card to use. The PIN is asked for at the terminal, or read from a file; it is never an argument.
+#[derive(clap::Args, Clone, Debug)]
+pub struct CardArgs {
+    /// `mnc` for a My Number Card or `hpki` for an HPKI card, by the software that its issuer installs; or a trial
+    /// card's file
+    #[arg(long, value_name = "mnc|hpki|FILE", required_unless_present = "pkcs11_module", conflicts_with_all = PKCS11_ARGUMENTS)]
+    card: Option<PathBuf>,
+
+    /// PKCS#11 module that reaches the card, for example OpenSC's opensc-pkcs11.so
+    #[arg(long, value_name = "PATH")]
+    pkcs11_module: Option<PathBuf>,
+
+    /// Label of the card's token [default: JPKI, or else the only card]
+    #[arg(long, value_name = "LABEL", requires = "pkcs11_module")]
+    token_label: Option<String>,
+
+    /// Serial number of the card's token, when labels do not tell cards apart
+    #[arg(long, value_name = "SERIAL", requires = "pkcs11_module", conflicts_with = "token_label")]
+    token_serial: Option<String>,
+
+    /// Number of the slot that holds the card
+    #[arg(long, value_name = "NUMBER", requires = "pkcs11_module", conflicts_with_all = ["token_label", "token_serial"])]
+    slot: Option<u64>,
+
+    /// Id of the certificate on the card, in hexadecimal [default: the certificate for authentication]
+    #[arg(long, value_name = "HEX", requires = "pkcs11_module")]
+    object_id: Option<HexBytes>,
+
+    /// Label of the certificate on the card, in place of its id
+    #[arg(long, value_name = "LABEL", requires = "pkcs11_module", conflicts_with = "object_id")]
+    object_label: Option<String>,
+
+    /// Id of the private key on the card, in hexadecimal [default: the certificate's key]
+    #[arg(long, value_name = "HEX", requires = "pkcs11_module")]
+    private_key_id: Option<HexBytes>,
+
+    /// Label of the private key on the card, in place of its id
+    #[arg(long, value_name = "LABEL", requires = "pkcs11_module", conflicts_with = "private_key_id")]
+    private_key_label: Option<String>,
+
+    /// File with the card's PIN, readable by its owner only; without it the PIN is asked for
+    #[arg(long, value_name = "FILE")]
+    pin_file: Option<PathBuf>,
+}
+
+impl CardArgs {
+    /// Names a trial card's file, as `--card FILE --pin-file FILE` would.
+    #[must_use]
+    pub fn for_trial_card(card: PathBuf, pin_file: Option<PathBuf>) -> Self {
+        Self {
+            card: Some(card),
+            pkcs11_module: None,
+            token_label: None,
+            token_serial: None,
+            slot: None,
+            object_id: None,
+            object_label: None,
+            private_key_id: None,
+            private_key_label: None,
+            pin_file,
+        }
+    }
+
+    /// Opens the card that the arguments name.
+    ///
+    /// # Errors
+    /// Whatever keeps the card from being opened, as a [`CardError`].
+    ///
+    /// # Panics
+    /// When neither a card file nor a module is named, which the argument parser excludes.
+    pub fn open(&self) -> Result<Box<dyn Card>, CardError> {
+        if let Some(card) = &self.card {
+            return open_card(card, Some(prompt_pin));
+        }
+        let options = self.pkcs11_options().expect("the parser asks for a card file or a module");
+        Ok(Box::new(Pkcs11Card::open(&options)?.with_prompt(Some(prompt_pin))))
+    }
+
+    /// Gets the PIN for `card`: from `--pin-file`, else from the environment, else from the person at the terminal, who
+    /// is told which card it is and how its PIN stands.
+    ///
+    /// # Errors
+    /// [`CardError::Locked`] before anybody types anything; [`CardError::Pin`].
+    pub fn pin(&self, card: &dyn Card) -> Result<Pin, CardError> {
+        let environment = env::var_os(PIN_ENVIRONMENT);
+        pin_from(self.pin_file.as_deref(), environment, card, prompt_pin)
+    }
+
+    fn pkcs11_options(&self) -> Option<Pkcs11Options> {
+        let (serial, label) =
+            (self.token_serial.clone().map(TokenSelector::Serial), self.token_label.clone().map(TokenSelector::Label));
+        let object = |id: &Option<HexBytes>, label: &Option<String>| {
+            let id = id.as_ref().map(|id| ObjectSelector::Id(id.0.clone()));
+            id.or_else(|| label.clone().map(ObjectSelector::Label))
+        };
+        Some(Pkcs11Options {
+            module: self.pkcs11_module.clone()?,
+            token: serial.or_else(|| self.slot.map(TokenSelector::Slot)).or(label),
+            certificate: object(&self.object_id, &self.object_label),
+            private_key: object(&self.private_key_id, &self.private_key_label),
+        })
+    }
+}
+
+/// Asks for a PIN at the terminal, without echo.
+pub fn prompt_pin(question: &str) -> Result<Pin, PinError> {
+    if !io::stdin().is_terminal() {
+        return Err(PinError::NoTerminal);
+    }
+    Pin::new(rpassword::prompt_password(printable::line(question)).map_err(PinError::Prompt)?)
+}
+
+/// What makes no sense for a trial card; named one by one, as `requires` alone is waived by the conflict with the
+/// module.
+const PKCS11_ARGUMENTS: [&str; 8] = [
+    "pkcs11_module",
+    "token_label",
+    "token_serial",
+    "slot",
+    "object_id",
+    "object_label",
+    "private_key_id",
+    "private_key_label",
+];
+
+/// Environment variable that may hold the PIN. For tests only: other processes of the same user can read it.
+const PIN_ENVIRONMENT: &str = "WARIFU_CARD_PIN";
+
+/// Bytes written as an even number of hexadecimal digits, at most [`HexBytes::LENGTH_MAX`] bytes.
+#[derive(Clone, PartialEq, Eq, Debug)]
+struct HexBytes(Vec<u8>);
+
+impl HexBytes {
+    /// Longest object id, in bytes; real ones have one to twenty (a SHA-1 key identifier).
+    const LENGTH_MAX: usize = 64;
+}
+
+impl FromStr for HexBytes {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match hex::decode(text) {
+            Ok(bytes) if (1..=Self::LENGTH_MAX).contains(&bytes.len()) => Ok(Self(bytes)),
+            _ => Err(format!("1 to {} bytes as hexadecimal digits are needed, such as 01", Self::LENGTH_MAX)),
+        }
+    }
+}
+
+impl fmt::Display for HexBytes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&hex::encode(&self.0))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Parser, Debug)]
+    struct Command {
+        #[command(flatten)]
+        card: CardArgs,
+    }
+
+    fn must_parse(arguments: &[&str]) -> CardArgs {
+        let all = std::iter::once("test").chain(arguments.iter().copied());
+        Command::try_parse_from(all).expect("valid arguments").card
+    }
+
+    #[test]
+    fn a_module_alone_leaves_the_choice_to_what_is_on_the_card() {
+        let options = must_parse(&["--pkcs11-module", "m.so"]).pkcs11_options().expect("a module");
+        assert_eq!(options, Pkcs11Options { module: "m.so".into(), token: None, certificate: None, private_key: None });
+    }
+
+    #[test]
+    fn tokens_and_objects_can_be_selected_in_every_way() {
+        let module = ["--pkcs11-module", "m.so"];
+        let options = |more: &[&str]| must_parse(&[&module, more].concat()).pkcs11_options().expect("a module");
+        assert_eq!(options(&["--token-label", "L"]).token, Some(TokenSelector::Label("L".into())));
+        assert_eq!(options(&["--token-serial", "S"]).token, Some(TokenSelector::Serial("S".into())));
+        assert_eq!(options(&["--slot", "7"]).token, Some(TokenSelector::Slot(7)));
+        assert_eq!(options(&["--object-id", "a0ff"]).certificate, Some(ObjectSelector::Id(vec![0xa0, 0xff])));
+        assert_eq!(options(&["--object-label", "O"]).certificate, Some(ObjectSelector::Label("O".into())));
+        assert_eq!(options(&["--private-key-id", "0b"]).private_key, Some(ObjectSelector::Id(vec![0x0b])));
+        assert_eq!(options(&["--private-key-label", "P"]).private_key, Some(ObjectSelector::Label("P".into())));
+    }
+
+    #[test]
+    fn contradictory_or_malformed_arguments_are_refused() {
+        let long = "00".repeat(HexBytes::LENGTH_MAX + 1);
+        let table: &[&[&str]] = &[
+            &[],
+            &["--card", "c", "--pkcs11-module", "m"],
+            &["--card", "c", "--token-label", "L"],
+            &["--card", "c", "--object-id", "01"],
+            &["--card", "c", "--private-key-label", "P"],
+            &["--pkcs11-module", "m", "--object-id", ""],
+            &["--pkcs11-module", "m", "--object-id", "1"],
+            &["--pkcs11-module", "m", "--object-id", "zz"],
+            &["--pkcs11-module", "m", "--object-id", &long],
+            &["--pkcs11-module", "m", "--object-id", "01", "--object-label", "O"],
+            &["--pkcs11-module", "m", "--token-label", "L", "--slot", "1"],
+            &["--pkcs11-module", "m", "--slot", "-1"],
+            &["--card", "c", "--pin", "4711"],
+        ];
+        for arguments in table {
+            let all = std::iter::once("test").chain(arguments.iter().copied());
+            assert!(Command::try_parse_from(all).is_err(), "{arguments:?}");
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! The passphrase of an officer's key: from a file or the terminal, never from an argument.
+
+use std::env;
+use std::io::{self, IsTerminal as _};
+use std::path::PathBuf;
+
+use warifu_client::keys::{Passphrase, PassphraseError};
+use warifu_core::printable;
+
+/// Environment variable that may hold the passphrase. For tests only: other processes of the same user can read it.
+const PASSPHRASE_ENVIRONMENT: &str = "WARIFU_PASSPHRASE";
+
+/// Where a passphrase comes from.
+#[derive(clap::Args, Clone, Debug, Default)]
+pub struct PassphraseArgs {
+    /// File with the passphrase of the officer's key, readable by its owner only; without it the passphrase is asked
+    /// for
+    #[arg(long, value_name = "FILE")]
+    pub passphrase_file: Option<PathBuf>,
+}
+
+impl PassphraseArgs {
+    /// Gets the passphrase of an existing key: from the file, else from the environment, else from the person.
+    ///
+    /// # Errors
+    /// See [`PassphraseError`].
+    pub fn existing(&self, whose: &str) -> Result<Passphrase, PassphraseError> {
+        match self.given()? {
+            Some(passphrase) => Ok(passphrase),
+            None => prompt(&format!("Passphrase of {whose}: ")),
+        }
+    }
+
+    /// Gets the passphrase of a key that is being made; a person types it twice.
+    ///
+    /// # Errors
+    /// See [`PassphraseError`].
+    pub fn new_one(&self, whose: &str) -> Result<Passphrase, PassphraseError> {
+        if let Some(passphrase) = self.given()? {
+            return Ok(passphrase);
+        }
+        let first = prompt(&format!("Passphrase for {whose}: "))?;
+        let second = prompt("the same passphrase again: ")?;
+        if first.is_same_as(&second) { Ok(first) } else { Err(PassphraseError::Different) }
+    }
+
+    fn given(&self) -> Result<Option<Passphrase>, PassphraseError> {
+        if let Some(path) = &self.passphrase_file {
+            return Passphrase::read(path).map(Some);
+        }
+        match env::var(PASSPHRASE_ENVIRONMENT) {
+            Ok(text) => Passphrase::new(text).map(Some),
+            Err(env::VarError::NotPresent) => Ok(None),
+            Err(env::VarError::NotUnicode(_)) => Err(PassphraseError::Malformed),
+        }
+    }
+}
+
+fn prompt(question: &str) -> Result<Passphrase, PassphraseError> {
+    if !io::stdin().is_terminal() {
+        return Err(PassphraseError::NoTerminal);
+    }
+    Passphrase::new(rpassword::prompt_password(printable::line(question)).map_err(PassphraseError::Prompt)?)
+}

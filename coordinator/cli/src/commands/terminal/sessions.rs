@@ -1,0 +1,111 @@
+//! A holder's open sessions, seen and ended with the holder's card: for a lost session file, or a terminal left logged
+//! in elsewhere.
+
+use std::path::PathBuf;
+
+use serde::Serialize;
+use warifu_client::clock::now;
+use warifu_client::cluster::load_genesis;
+use warifu_client::error::chain;
+use warifu_client::terminal::{TerminalError, check_ended, close_by_card, enquire};
+use warifu_protocol::{CredentialId, OpenSession, SessionId};
+
+use super::credential::named_or_found;
+use crate::args::CardArgs;
+use crate::args::ConnectionArgs;
+use crate::console::{Console, table};
+use crate::error::CommandError;
+
+/// Whose sessions, and which of them end
+#[derive(clap::Args, Debug)]
+pub struct SessionsArgs {
+    /// The holder's credential [default: the one that the card opens sessions for]
+    #[arg(long)]
+    credential: Option<CredentialId>,
+    /// End this session; may be given more than once
+    #[arg(long, value_name = "SESSION")]
+    end: Vec<SessionId>,
+    /// End all of them
+    #[arg(long, conflicts_with = "end")]
+    end_all: bool,
+    /// The cluster's signed genesis.toml
+    #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
+    genesis: PathBuf,
+    /// The card
+    #[command(flatten)]
+    card: CardArgs,
+    /// How to reach the coordinator
+    #[command(flatten)]
+    connection: ConnectionArgs,
+}
+
+/// A session and what became of it, in JSON.
+#[derive(Serialize)]
+struct Seen {
+    #[serde(flatten)]
+    open: OpenSession,
+    ended: bool,
+}
+
+/// Lists the sessions, and ends those that the holder names. One that does not end keeps no other back; the first
+/// failure is the command's.
+pub(super) async fn sessions(args: &SessionsArgs, console: Console) -> Result<(), CommandError> {
+    let cluster = load_genesis(&args.genesis)?.cluster();
+    let client = args.connection.client()?;
+    let mut card = args.card.open()?;
+    let credential = named_or_found(args.credential, &client, card.as_mut(), &[]).await?;
+    console.say(format!("The card asks for the open sessions of credential {credential}."));
+    let pin = args.card.pin(card.as_ref())?;
+    let enquiry = enquire(cluster, credential, now(), card.as_mut(), &pin)?;
+    let open = client.open_sessions_by_card(&enquiry).await?;
+    if let Some(unknown) = args.end.iter().find(|end| open.iter().all(|open| open.session != **end)) {
+        return Err(TerminalError::SessionNotOpen { session: *unknown }.into());
+    }
+    let (mut seen, mut failed) = (Vec::new(), None);
+    for open in open {
+        let mut ended = false;
+        if args.end_all || args.end.contains(&open.session) {
+            let end = async {
+                let closing = close_by_card(open.session, card.as_mut(), &pin)?;
+                check_ended(open.session, &client.close_session_by_card(&closing).await?)
+            };
+            match end.await {
+                Ok(()) => ended = true,
+                Err(error) => {
+                    console.complain(format!("session {} goes on: {}", open.session, chain(&error)));
+                    failed = failed.or(Some(error));
+                }
+            }
+        }
+        seen.push(Seen { open, ended });
+    }
+    console.data(&seen, || {
+        let left: Vec<&OpenSession> = seen.iter().filter(|seen| !seen.ended).map(|seen| &seen.open).collect();
+        let ended = seen.len() - left.len();
+        let ended = if ended > 0 { format!("{ended} ended\n") } else { String::new() };
+        format!("{ended}{}", sessions_table(left))
+    });
+    failed.map_or(Ok(()), |error| Err(error.into()))
+}
+
+/// Open sessions as people read them.
+#[must_use]
+pub fn sessions_table<'a>(sessions: impl IntoIterator<Item = &'a OpenSession>) -> String {
+    let rows: Vec<[String; 5]> = sessions
+        .into_iter()
+        .map(|OpenSession { session, statement, .. }| {
+            [
+                session.to_string(),
+                statement.facility.to_string(),
+                statement.terminal.to_string(),
+                statement.not_before.to_string(),
+                statement.not_after.to_string(),
+            ]
+        })
+        .collect();
+    if rows.is_empty() {
+        "no open session".to_owned()
+    } else {
+        table(["session", "facility", "terminal", "opened", "ends"], rows)
+    }
+}

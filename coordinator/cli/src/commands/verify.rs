@@ -1,0 +1,87 @@
+//! The command line of `warifu verify`.
+
+use std::fs::File;
+use std::io::{ErrorKind, Read as _, Write as _};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use anyhow::Context as _;
+use jiff::Timestamp;
+use warifu_client::verify::{VerifyOptions, load_anchors, verify};
+use warifu_core::printable;
+use warifu_document::DOCUMENT_FILE_BYTES_MAX;
+use warifu_protocol::UnixMillis;
+
+use crate::console::Console;
+
+/// Verify the signatures of an electronic prescription or dispensing.
+///
+/// The verdict is VALID; INVALID when something does not hold or is missing; or UNSUPPORTED when a signature is of a
+/// form that is not checked here, such as one with SHA-1, and nothing else speaks against it.
+///
+/// Exit code 0: the document is signed and every signature is valid; 1: it is not; 2: wrong usage, or a file cannot be
+/// read.
+#[derive(Debug, clap::Args)]
+pub struct VerifyArgs {
+    /// The XML document.
+    pub file: PathBuf,
+    /// CA certificate that is trusted, PEM or DER, or a directory of such files. Without it, chains are not checked.
+    #[arg(long, value_name = "FILE_OR_DIR")]
+    pub trust: Vec<PathBuf>,
+    /// Check certificates at this time (RFC 3339), in place of the signing time that each signature claims.
+    #[arg(long, value_name = "TIME", value_parser = parse_instant)]
+    pub at: Option<UnixMillis>,
+    /// Print the report as JSON.
+    #[arg(long)]
+    pub json: bool,
+}
+
+/// Runs `warifu verify` and prints the report.
+///
+/// # Errors
+///
+/// When the report cannot be written. A file that cannot be read is said on standard error and gives exit code 2.
+pub fn run(args: &VerifyArgs) -> anyhow::Result<ExitCode> {
+    let inputs = read_document(&args.file).and_then(|xml| Ok((xml, load_anchors(&args.trust)?)));
+    let (xml, anchors) = match inputs {
+        Ok(inputs) => inputs,
+        Err(error) => {
+            Console::new(false).complain(format!("{error:#}"));
+            return Ok(ExitCode::from(EXIT_UNREADABLE));
+        }
+    };
+    let report = verify(&xml, &VerifyOptions { anchors, at: args.at });
+    let text = if args.json {
+        printable::json(&serde_json::to_string_pretty(&report)?) + "\n"
+    } else {
+        printable::lines(&report.to_string())
+    };
+    match std::io::stdout().write_all(text.as_bytes()) {
+        // A reader that has read enough changes nothing of the verdict.
+        Err(error) if error.kind() != ErrorKind::BrokenPipe => return Err(error.into()),
+        Ok(()) | Err(_) => {}
+    }
+    Ok(ExitCode::from(if report.valid { 0 } else { EXIT_INVALID }))
+}
+
+/// Exit code for a document with an invalid signature or none.
+const EXIT_INVALID: u8 = 1;
+
+/// Exit code for files that cannot be read; the same as clap's for wrong usage.
+const EXIT_UNREADABLE: u8 = 2;
+
+/// Reads one byte more than a document may have, so that a larger one is refused as too large and never held whole.
+fn read_document(path: &Path) -> anyhow::Result<Vec<u8>> {
+    let mut xml = Vec::new();
+    File::open(path)
+        .and_then(|file| file.take(DOCUMENT_FILE_BYTES_MAX as u64 + 1).read_to_end(&mut xml))
+        .with_context(|| format!("cannot read {}", path.display()))?;
+    Ok(xml)
+}
+
+fn parse_instant(text: &str) -> Result<UnixMillis, String> {
+    let instant: Timestamp = text.parse().map_err(|error: jiff::Error| error.to_string())?;
+    u64::try_from(instant.as_millisecond())
+        .map(UnixMillis)
+        .map_err(|_| "times before 1970 are not supported".to_owned())
+}

@@ -1,0 +1,41 @@
+//! Opening a card by its name. A new kind of card gets its name here, beside an implementation of [`Card`].
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use warifu_protocol::AuthenticatorKind;
+
+use super::error::CardError;
+use super::interface::Card;
+use super::pin::PinPrompt;
+use super::pkcs11::{Pkcs11Card, Pkcs11Options, readers};
+use super::software::SoftwareCard;
+
+/// Opens `mnc`, `hpki` or a trial card's file. `prompt` asks for a PIN that the reader
+/// does not accept.
+///
+/// # Errors
+/// Whatever keeps the card from being opened, as a [`CardError`].
+pub fn open_card(card: &Path, prompt: Option<PinPrompt>) -> Result<Box<dyn Card>, CardError> {
+    match kind_of(card) {
+        Some(kind) => Ok(Box::new(Pkcs11Card::open(&Pkcs11Options::of_kind(kind))?.with_prompt(prompt))),
+        None => Ok(Box::new(SoftwareCard::open(card)?)),
+    }
+}
+
+/// Names of the readers that could hold this card; none for a trial card's file, or without the
+/// card's software.
+#[must_use]
+pub fn readers_for(card: &Path) -> BTreeSet<String> {
+    kind_of(card).and_then(|kind| readers(&Pkcs11Options::of_kind(kind).module).ok()).unwrap_or_default()
+}
+
+fn kind_of(card: &Path) -> Option<AuthenticatorKind> {
+    match card.to_str() {
+        // A file of that name is what the word has always meant.
+        _ if card.exists() => None,
+        Some("mnc") => Some(AuthenticatorKind::MyNumberCard),
+        Some("hpki") => Some(AuthenticatorKind::HpkiCard),
+        _ => None,
+    }
+}

@@ -1,0 +1,218 @@
+//! One token and one key on it.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use cryptoki::error::{Error, RvError};
+use cryptoki::mechanism::Mechanism;
+use cryptoki::object::{Attribute, AttributeType, ObjectHandle};
+use cryptoki::session::{Session, UserType};
+use cryptoki::slot::Slot;
+use cryptoki::types::AuthPin;
+
+use super::classify::{Circumstances, TokenFlags, classify};
+use super::module::Module;
+use super::objects::{CardCertificate, choose_key, ids_of_public_key, private_keys};
+use super::select::{ObjectSelector, Pkcs11Options, SLOTS_MAX, TokenName, find_certificate, find_token};
+use crate::card::algorithm::{CardAlgorithm, CardPublicKey};
+use crate::card::error::CardError;
+use crate::card::interface::{Card, CardDescription, PinEntry, PinState, check_message};
+use crate::card::pin::{Pin, PinPrompt, PinShape};
+
+/// A card reached over PKCS#11.
+///
+/// Hashing and padding happen here and the card gets a DigestInfo through the bare `CKM_RSA_PKCS`, or a digest through
+/// `CKM_ECDSA`: the My Number Card offers nothing more. Each signature is a login, one signing and a logout, and is
+/// verified under the certificate before it is returned.
+///
+/// # Security
+/// The module is native code inside this process and sees the PIN.
+pub struct Pkcs11Card {
+    module: Arc<Module>,
+    path: PathBuf,
+    slot: Slot,
+    token: TokenName,
+    certificate: CardCertificate,
+    key: CardPublicKey,
+    /// Which private key, where that is asked for.
+    private_key: Option<ObjectSelector>,
+    /// Whether somebody is at this program's terminal, who can type a PIN that a reader does not take.
+    prompt: Option<PinPrompt>,
+}
+
+impl Pkcs11Card {
+    /// Loads the module, finds the token and reads the certificate, without a PIN. Blocks as long as the reader does.
+    ///
+    /// # Errors
+    /// [`CardError::NoModule`], [`CardError::NoToken`], [`CardError::SeveralTokens`], [`CardError::NoObject`],
+    /// [`CardError::SeveralObjects`], [`CardError::UnsupportedKey`], or a failure of the module.
+    pub fn open(options: &Pkcs11Options) -> Result<Self, CardError> {
+        let module = Module::load(&options.module)?;
+        let (slot, token, certificate) = module.search(|pkcs11| {
+            let (slot, token) = find_token(pkcs11, options)?;
+            let certificate = find_certificate(pkcs11, slot, &token, options.certificate.as_ref())?;
+            Ok((slot, token, certificate))
+        })?;
+        let key = CardPublicKey::from_certificate(&certificate.der)?;
+        let (path, private_key) = (options.module.clone(), options.private_key.clone());
+        Ok(Self { module, path, slot, token, certificate, key, private_key, prompt: None })
+    }
+
+    /// Sets who is asked when the reader does not accept the PIN itself; by default that is an error.
+    #[must_use]
+    pub fn with_prompt(self, prompt: Option<PinPrompt>) -> Self {
+        Self { prompt, ..self }
+    }
+
+    fn flags(&self) -> Result<TokenFlags, Error> {
+        self.module.lock().get_token_info(self.slot).map(|info| TokenFlags::from(&info))
+    }
+
+    fn failed(&self, doing: &'static str, failure: Error) -> CardError {
+        let circumstances = Circumstances {
+            doing,
+            token: self.token.to_string(),
+            flags: self.flags().unwrap_or_default(),
+            mechanism: mechanism_name(self.key.algorithm()),
+        };
+        classify(failure, circumstances)
+    }
+
+    fn log_in(&self, session: &Session, pin: &Pin) -> Result<(), CardError> {
+        let login = || session.login(UserType::User, typed_here(pin).as_ref());
+        let outcome = match login() {
+            // A login left over from elsewhere in this process would let any PIN pass.
+            Err(Error::Pkcs11(RvError::UserAlreadyLoggedIn, _)) => session.logout().and_then(|()| login()),
+            other => other,
+        };
+        outcome.map_err(|e| match self.failed("logging in to the card", e) {
+            // No wrong PIN, and no card that has gone: some modules announce a reader's keys and do not read them.
+            CardError::Token { source, .. } if pin.is_on_reader() => {
+                CardError::ReaderEntry { token: self.token.to_string(), source }
+            }
+            error => error,
+        })
+    }
+
+    fn sign_logged_in(&self, session: &Session, pin: &Pin, message: &[u8]) -> Result<Vec<u8>, CardError> {
+        let doing = "signing with the card";
+        let failed = |e| self.failed(doing, e);
+        let private_key = self.find_private_key(session).map_err(failed)??;
+        let algorithm = self.key.algorithm();
+        if wants_pin_each_time(session, private_key) {
+            // The PIN is due between the beginning and the end of the operation, which the module then has to do whole.
+            let mechanism = match algorithm {
+                CardAlgorithm::RsaSha256 => Mechanism::Sha256RsaPkcs,
+                CardAlgorithm::EcdsaP384Sha384 => Mechanism::EcdsaSha384,
+            };
+            session.sign_init(&mechanism, private_key).map_err(failed)?;
+            session.login(UserType::ContextSpecific, typed_here(pin).as_ref()).map_err(failed)?;
+            session.sign_update(message).map_err(failed)?;
+            return session.sign_final().map_err(failed);
+        }
+        let mechanism = match algorithm {
+            CardAlgorithm::RsaSha256 => Mechanism::RsaPkcs,
+            CardAlgorithm::EcdsaP384Sha384 => Mechanism::Ecdsa,
+        };
+        session.sign(&mechanism, private_key, &algorithm.card_input(message)).map_err(failed)
+    }
+
+    /// Finds the certificate's private key; the session must be logged in, for before that a card may show none.
+    fn find_private_key(&self, session: &Session) -> Result<Result<ObjectHandle, CardError>, Error> {
+        let (keys, public_ids) = (private_keys(session)?, ids_of_public_key(session, &self.key)?);
+        Ok(choose_key(&keys, self.private_key.as_ref(), &self.certificate, &self.key, &public_ids, &self.token))
+    }
+}
+
+impl Card for Pkcs11Card {
+    fn describe(&self) -> CardDescription {
+        let flags = self.flags().ok();
+        CardDescription {
+            name: format!("card {}", self.token),
+            location: self.path.display().to_string(),
+            trial: false,
+            kind: None,
+            pin_state: flags.map_or(PinState::Unknown, TokenFlags::pin_state),
+            pin_entry: flags.map_or(PinEntry::Here, TokenFlags::pin_entry),
+        }
+    }
+
+    fn certificate(&mut self) -> Result<Vec<u8>, CardError> {
+        Ok(self.certificate.der.clone())
+    }
+
+    fn sign(&mut self, pin: &Pin, message: &[u8]) -> Result<Vec<u8>, CardError> {
+        check_message(message)?;
+        let typed;
+        let pkcs11 = self.module.lock();
+        let flags = self.flags().map_err(|e| self.failed("looking at the card", e))?;
+        let check =
+            |pin| flags.check_pin(pin).and_then(|()| PinShape::of_certificate(&self.certificate.der).check(pin));
+        check(pin)?;
+        let session =
+            pkcs11.open_ro_session(self.slot).map_err(|e| self.failed("opening a session with the card", e))?;
+        let pin = match self.log_in(&session, pin) {
+            Err(CardError::ReaderEntry { .. }) if let Some(prompt) = self.prompt => {
+                typed = prompt(&format!("The reader did not take the PIN. PIN for {}: ", self.describe()))?;
+                check(&typed)?;
+                self.log_in(&session, &typed)?;
+                &typed
+            }
+            outcome => {
+                outcome?;
+                pin
+            }
+        };
+        let signed = self.sign_logged_in(&session, pin, message);
+        // A card that went away meanwhile is logged out already, and the outcome of signing says so.
+        let _ = session.logout();
+        let signature = signed?;
+        if !self.key.verifies(message, &signature) {
+            return Err(CardError::KeyMismatch);
+        }
+        Ok(signature)
+    }
+}
+
+impl fmt::Debug for Pkcs11Card {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Pkcs11Card")
+            .field("module", &self.path)
+            .field("token", &self.token)
+            .field("certificate", &hex::encode(&self.certificate.id))
+            .finish_non_exhaustive()
+    }
+}
+
+/// Names of the readers that a module sees, with a card in them or without.
+///
+/// # Errors
+/// [`CardError::NoModule`], or a failure of the module.
+pub fn readers(module: &Path) -> Result<BTreeSet<String>, CardError> {
+    Module::load(module)?.search(|pkcs11| {
+        let slots =
+            pkcs11.get_all_slots().map_err(|source| CardError::Token { doing: "listing the readers", source })?;
+        let names = slots.into_iter().take(SLOTS_MAX).filter_map(|slot| pkcs11.get_slot_info(slot).ok());
+        Ok(names.map(|info| info.slot_description().trim().to_owned()).collect())
+    })
+}
+
+/// The PIN for the module, or nothing where the person types it on the reader.
+fn typed_here(pin: &Pin) -> Option<AuthPin> {
+    (!pin.is_on_reader()).then(|| AuthPin::from(pin.as_str()))
+}
+
+/// Whether the key has `CKA_ALWAYS_AUTHENTICATE`, as signing keys of HPKI cards do.
+fn wants_pin_each_time(session: &Session, key: ObjectHandle) -> bool {
+    let attributes = session.get_attributes(key, &[AttributeType::AlwaysAuthenticate]).unwrap_or_default();
+    attributes.contains(&Attribute::AlwaysAuthenticate(true))
+}
+
+const fn mechanism_name(algorithm: CardAlgorithm) -> &'static str {
+    match algorithm {
+        CardAlgorithm::RsaSha256 => "CKM_RSA_PKCS",
+        CardAlgorithm::EcdsaP384Sha384 => "CKM_ECDSA",
+    }
+}

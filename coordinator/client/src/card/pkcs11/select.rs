@@ -1,0 +1,267 @@
+//! Which token.
+
+use std::fmt;
+use std::path::PathBuf;
+
+use cryptoki::context::Pkcs11;
+use cryptoki::slot::Slot;
+use warifu_protocol::AuthenticatorKind;
+
+use super::classify::{Circumstances, TokenFlags, classify};
+use super::objects::{CardCertificate, certificates, choose_certificate, trimmed};
+use crate::card::error::CardError;
+
+/// Which card to open.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Pkcs11Options {
+    /// The shared library to load. It runs inside this process: name one that you trust.
+    pub module: PathBuf,
+    /// Which token; without it a My Number Card as OpenSC labels it, or else the only card.
+    pub token: Option<TokenSelector>,
+    /// Which certificate on it; without it the one for authentication.
+    pub certificate: Option<ObjectSelector>,
+    /// Which private key; without it the certificate's.
+    pub private_key: Option<ObjectSelector>,
+}
+
+impl Pkcs11Options {
+    /// The card's own software, where its issuer installs it on this system, or OpenSC.
+    #[must_use]
+    pub fn of_kind(kind: AuthenticatorKind) -> Self {
+        let known: &[&str] = match kind {
+            AuthenticatorKind::MyNumberCard => MNC_MODULES,
+            AuthenticatorKind::HpkiCard => HPKI_MODULES,
+        };
+        let there = known.iter().chain(OPENSC_MODULES).map(PathBuf::from).find(|path| path.exists());
+        let module =
+            there.unwrap_or_else(|| known.iter().chain(OPENSC_MODULES).next().map(PathBuf::from).unwrap_or_default());
+        Self { module, token: None, certificate: None, private_key: None }
+    }
+}
+
+/// Modules of the My Number Card: what J-LIS installs.
+const MNC_MODULES: &[&str] = if cfg!(windows) {
+    &[r"C:\Program Files\JPKI\JPKIPKCS11Auth64.dll"]
+} else if cfg!(target_os = "macos") {
+    &["/usr/local/lib/JPKIPKCS11Auth.dylib"]
+} else {
+    &[]
+};
+
+/// Modules of HPKI cards, for their authentication key.
+const HPKI_MODULES: &[&str] = if cfg!(windows) { &[r"C:\Windows\System32\HpkiAuthP11_MPKCS11H.dll"] } else { &[] };
+
+/// OpenSC, which reads both, as systems install it.
+const OPENSC_MODULES: &[&str] = if cfg!(windows) {
+    &[r"C:\Program Files\OpenSC Project\OpenSC\pkcs11\opensc-pkcs11.dll"]
+} else if cfg!(target_os = "macos") {
+    &["/Library/OpenSC/lib/opensc-pkcs11.so"]
+} else {
+    &[
+        "/usr/lib/x86_64-linux-gnu/opensc-pkcs11.so",
+        "/usr/lib/aarch64-linux-gnu/opensc-pkcs11.so",
+        "/usr/lib64/pkcs11/opensc-pkcs11.so",
+        "/usr/lib/opensc-pkcs11.so",
+    ]
+};
+
+/// How a token is chosen among those present.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum TokenSelector {
+    /// By label. OpenSC shows a card with two PINs as two tokens named `LABEL (NAME OF THE PIN)`; the plain label means
+    /// the one with the wanted certificate.
+    Label(String),
+    /// By serial number. OpenSC gives every My Number Card the same one, 00000000.
+    Serial(String),
+    /// By slot number, which depends on the machine and its readers.
+    Slot(u64),
+}
+
+impl TokenSelector {
+    fn matches(&self, token: &TokenName) -> bool {
+        match self {
+            Self::Label(wanted) => {
+                let rest = token.label.strip_prefix(wanted.as_str());
+                rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(" ("))
+            }
+            Self::Serial(wanted) => token.serial == *wanted,
+            Self::Slot(wanted) => token.slot == *wanted,
+        }
+    }
+}
+
+impl fmt::Display for TokenSelector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Label(label) => write!(f, "label `{label}`"),
+            Self::Serial(serial) => write!(f, "serial number `{serial}`"),
+            Self::Slot(slot) => write!(f, "slot {slot}"),
+        }
+    }
+}
+
+/// How an object is chosen on a token.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum ObjectSelector {
+    /// By `CKA_ID`.
+    Id(Vec<u8>),
+    /// By `CKA_LABEL`.
+    Label(String),
+}
+
+impl ObjectSelector {
+    pub(super) fn matches(&self, id: &[u8], label: &str) -> bool {
+        match self {
+            Self::Id(wanted) => wanted == id,
+            Self::Label(wanted) => trimmed(wanted) == label,
+        }
+    }
+}
+
+impl fmt::Display for ObjectSelector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Id(id) => write!(f, "with id {}", hex::encode(id)),
+            Self::Label(label) => write!(f, "labelled `{label}`"),
+        }
+    }
+}
+
+/// What a person calls a token.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct TokenName {
+    pub(super) label: String,
+    pub(super) serial: String,
+    pub(super) slot: u64,
+}
+
+impl TokenName {
+    fn is_same_card(&self, other: &Self) -> bool {
+        !self.serial.is_empty() && self.label == other.label && self.serial == other.serial
+    }
+}
+
+impl fmt::Display for TokenName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "`{}` (serial {}, slot {})", self.label, self.serial, self.slot)
+    }
+}
+
+/// Finds the one token that answers the selection.
+///
+/// Where several do, the one that shows the wanted certificate is taken: of the two tokens that OpenSC makes of a My
+/// Number Card only the one for user authentication shows its certificate without a PIN.
+pub(super) fn find_token(pkcs11: &Pkcs11, options: &Pkcs11Options) -> Result<(Slot, TokenName), CardError> {
+    let present = present(pkcs11)?;
+    let matching_label = |selector: &TokenSelector| {
+        present.iter().filter(|(_, name)| selector.matches(name)).cloned().collect::<Vec<_>>()
+    };
+    let mut matching = match &options.token {
+        Some(selector) => matching_label(selector),
+        None => match matching_label(&TokenSelector::Label(TOKEN_LABEL_DEFAULT.to_owned())) {
+            none if none.is_empty() => present.clone(),
+            some => some,
+        },
+    };
+    if matching.len() > 1 {
+        let certificate =
+            |(slot, name): &(Slot, TokenName)| find_certificate(pkcs11, *slot, name, options.certificate.as_ref()).ok();
+        let mut showing: Vec<_> =
+            matching.iter().filter_map(|token| Some((token.clone(), certificate(token)?.der))).collect();
+        // One card in two slots. Tokens of other names may want another PIN.
+        showing.dedup_by(|((_, later), shown), ((_, first), first_shown)| {
+            later.is_same_card(first) && shown == first_shown
+        });
+        if let [(token, _)] = &showing[..] {
+            matching = vec![token.clone()];
+        }
+    }
+    let wanted = options.token.as_ref().map_or_else(|| "the default choice".to_owned(), ToString::to_string);
+    match <[_; 1]>::try_from(matching) {
+        Ok([token]) => Ok(token),
+        Err(none) if none.is_empty() => Err(CardError::NoToken { wanted, present: in_words(&present) }),
+        Err(several) => Err(CardError::SeveralTokens { wanted, matching: in_words(&several) }),
+    }
+}
+
+/// The tokens that are there. One that does not say that it was initialized counts if it shows a certificate: some
+/// modules never say so.
+fn present(pkcs11: &Pkcs11) -> Result<Vec<(Slot, TokenName)>, CardError> {
+    let slots =
+        pkcs11.get_slots_with_token().map_err(|source| CardError::Token { doing: "listing the cards", source })?;
+    let mut present = Vec::new();
+    for slot in slots.into_iter().take(SLOTS_MAX) {
+        // A card pulled while the list is read is simply not there.
+        if let Ok(info) = pkcs11.get_token_info(slot) {
+            let name =
+                TokenName { label: trimmed(info.label()), serial: trimmed(info.serial_number()), slot: slot.id() };
+            let shows_certificate = || {
+                pkcs11
+                    .open_ro_session(slot)
+                    .and_then(|session| certificates(&session))
+                    .is_ok_and(|found| !found.is_empty())
+            };
+            if info.token_initialized() || shows_certificate() {
+                present.push((slot, name));
+            }
+        }
+    }
+    Ok(present)
+}
+
+/// Reads the selected certificate, without a PIN.
+pub(super) fn find_certificate(
+    pkcs11: &Pkcs11,
+    slot: Slot,
+    token: &TokenName,
+    selector: Option<&ObjectSelector>,
+) -> Result<CardCertificate, CardError> {
+    let failed = |failure| {
+        let circumstances = Circumstances {
+            doing: "reading the card's certificate",
+            token: token.to_string(),
+            flags: TokenFlags::default(),
+            mechanism: "reading of certificates",
+        };
+        classify(failure, circumstances)
+    };
+    let session = pkcs11.open_ro_session(slot).map_err(failed)?;
+    choose_certificate(&certificates(&session).map_err(failed)?, selector, token)
+}
+
+fn in_words(tokens: &[(Slot, TokenName)]) -> String {
+    if tokens.is_empty() {
+        return "none".to_owned();
+    }
+    tokens.iter().map(|(_, name)| name.to_string()).collect::<Vec<_>>().join(", ")
+}
+
+/// Token label of the My Number Card (OpenSC).
+pub const TOKEN_LABEL_DEFAULT: &str = "JPKI";
+
+/// Slots looked at; OpenSC offers four for each of at most 16 readers.
+pub(super) const SLOTS_MAX: usize = 64;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_label_also_means_the_tokens_that_opensc_makes_of_one_card() {
+        let named = |label: &str| TokenName { label: label.into(), serial: "00000000".into(), slot: 3 };
+        let jpki = TokenSelector::Label(TOKEN_LABEL_DEFAULT.into());
+        for label in ["JPKI", "JPKI (User Authentication PIN)", "JPKI (Digital Signature PIN)"] {
+            assert!(jpki.matches(&named(label)), "{label}");
+        }
+        for label in ["JPKI2", "JPKI-test", "jpki", "My JPKI", ""] {
+            assert!(!jpki.matches(&named(label)), "{label}");
+        }
+        let whole = TokenSelector::Label("JPKI (User Authentication PIN)".into());
+        assert!(whole.matches(&named("JPKI (User Authentication PIN)")));
+        assert!(!whole.matches(&named("JPKI (Digital Signature PIN)")));
+        assert!(TokenSelector::Serial("00000000".into()).matches(&named("any")));
+        assert!(!TokenSelector::Serial("0000000".into()).matches(&named("any")));
+        assert!(TokenSelector::Slot(3).matches(&named("any")));
+        assert!(!TokenSelector::Slot(2).matches(&named("any")));
+    }
+}

@@ -1,0 +1,247 @@
+//! Certificates as CAs, Windows and older tools give them: PEM with any text before it, DER, PKCS#7, one or several in
+//! a file.
+
+use std::path::Path;
+
+use cms::cert::CertificateChoices;
+use cms::content_info::ContentInfo;
+use cms::signed_data::SignedData;
+use der::{Decode as _, Encode as _, Header, SliceReader};
+use warifu_pki::Certificate;
+
+use super::pem::{PemFault, blocks};
+use super::{FileError, malformed, read};
+use crate::error::chain;
+
+/// Reads all certificates of a file, in their order; there is at least one.
+///
+/// # Errors
+/// As [`read`], and [`FileError::Malformed`] with the name of what it is instead.
+pub fn read_certificates(path: &Path) -> Result<Vec<Certificate>, FileError> {
+    let bytes = read(path, WHAT, CERTIFICATES_BYTES_MAX)?;
+    let found = certificates(&bytes).and_then(|found| {
+        let parse = |der: &Vec<u8>| {
+            Certificate::parse(der).map_err(|error| format!("a certificate in it is refused: {}", chain(&error)))
+        };
+        found.iter().map(parse).collect::<Result<Vec<_>, _>>()
+    });
+    found.map_err(|reason| malformed(path, WHAT, &reason))
+}
+
+/// As [`read_certificates`], without judging their content: for TLS, whose CAs use other algorithms than HPKI.
+///
+/// # Errors
+/// As [`read_certificates`].
+pub fn read_certificates_der(path: &Path) -> Result<Vec<Vec<u8>>, FileError> {
+    certificates(&read(path, WHAT, CERTIFICATES_BYTES_MAX)?).map_err(|reason| malformed(path, WHAT, &reason))
+}
+
+/// Reads a holder's certificate; certificates of CAs beside it are left out.
+///
+/// # Errors
+/// As [`read_certificates`], and [`FileError::Malformed`] when there is none or more than one.
+pub fn read_holders_certificate(path: &Path) -> Result<Certificate, FileError> {
+    only(path, |certificate| !certificate.is_ca(), "of a holder")
+}
+
+/// Reads a CA's certificate; holders' certificates beside it are left out.
+///
+/// # Errors
+/// As [`read_certificates`], and [`FileError::Malformed`] when there is none or more than one.
+pub fn read_authority(path: &Path) -> Result<Certificate, FileError> {
+    only(path, Certificate::is_ca, "of a CA")
+}
+
+/// Reads the certificates of a file and gives them as PEM, for TLS, which takes nothing else. What is none stays as it
+/// is, to be refused there.
+///
+/// # Errors
+/// As [`read`].
+pub fn read_as_pem(path: &Path, what: &'static str, limit: usize) -> Result<Vec<u8>, FileError> {
+    let bytes = read(path, what, limit)?;
+    let encode = |der: &Vec<u8>| ::pem::encode(&::pem::Pem::new("CERTIFICATE", der.as_slice()));
+    Ok(certificates(&bytes).map_or(bytes, |found| found.iter().map(encode).collect::<String>().into()))
+}
+
+fn only(path: &Path, is_wanted: impl Fn(&Certificate) -> bool, whose: &str) -> Result<Certificate, FileError> {
+    let all = read_certificates(path)?;
+    let mut wanted: Vec<&Certificate> = all.iter().filter(|certificate| is_wanted(certificate)).collect();
+    // The same one twice is one.
+    wanted.dedup_by_key(|certificate| certificate.hash());
+    match wanted[..] {
+        [one] => Ok(one.clone()),
+        [] => {
+            let other = all.first().map(|certificate| certificate.subject().to_string()).unwrap_or_default();
+            Err(malformed(path, WHAT, &format!("no certificate in it is one {whose}; there is one of {other}")))
+        }
+        _ => {
+            let names: Vec<String> = wanted.iter().map(|certificate| certificate.subject().to_string()).collect();
+            let reason = format!(
+                "it has {} certificates {whose}; name a file with one of them: {}",
+                wanted.len(),
+                names.join("; ")
+            );
+            Err(malformed(path, WHAT, &reason))
+        }
+    }
+}
+
+/// The DER of each certificate, or what the file is.
+fn certificates(bytes: &[u8]) -> Result<Vec<Vec<u8>>, String> {
+    if bytes.first() == Some(&super::DER_SEQUENCE) {
+        return from_der(bytes);
+    }
+    if bytes.starts_with(&JAVA_KEY_STORE) {
+        return Err("it is a Java key store; export the certificate from it with keytool -exportcert -rfc".to_owned());
+    }
+    let blocks = blocks(bytes).map_err(|fault| match fault {
+        PemFault::CutOff { label } => format!("its part `{label}` has no end"),
+        PemFault::Damaged { label } => format!("its part `{label}` is damaged"),
+    })?;
+    let mut found = Vec::new();
+    for block in &blocks {
+        match block.label.as_str() {
+            "PKCS7" | "PKCS #7 SIGNED DATA" | "CMS" => found.extend(from_der(&block.der)?),
+            // What OpenSSL says of its trust follows the certificate.
+            "TRUSTED CERTIFICATE" => found.push(first_value(&block.der).to_vec()),
+            label if label.ends_with("CERTIFICATE") => found.push(block.der.to_vec()),
+            _ => {}
+        }
+    }
+    match (found.is_empty(), blocks.first()) {
+        (false, _) => Ok(found),
+        (true, Some(other)) => Err(format!("it holds a PEM {}", other.label)),
+        (true, None) => match super::pem::bare(bytes) {
+            Some(der) => from_der(&der),
+            None if super::pem::is_web_page(bytes) => Err("it is a web page".to_owned()),
+            None => Err("neither DER nor PEM nor PKCS#7".to_owned()),
+        },
+    }
+}
+
+/// A certificate, or those of a PKCS#7 file.
+pub fn from_der(der: &[u8]) -> Result<Vec<Vec<u8>>, String> {
+    let Ok(content) = ContentInfo::from_der(der) else { return Ok(vec![der.to_vec()]) };
+    let damaged = |_| "its PKCS#7 is damaged".to_owned();
+    let signed = content.content.to_der().and_then(|content| SignedData::from_der(&content)).map_err(damaged)?;
+    let choices = signed.certificates.map(|set| set.0.into_vec()).unwrap_or_default();
+    let certificate = |choice: &CertificateChoices| match choice {
+        CertificateChoices::Certificate(certificate) => certificate.to_der().ok(),
+        CertificateChoices::Other(_) => None,
+    };
+    let found: Vec<Vec<u8>> = choices.iter().filter_map(certificate).collect();
+    if found.is_empty() { Err("its PKCS#7 has no certificate".to_owned()) } else { Ok(found) }
+}
+
+/// The first DER value, without what follows it.
+fn first_value(der: &[u8]) -> &[u8] {
+    let header = SliceReader::new(der).and_then(|mut reader| Header::decode(&mut reader)).ok();
+    let length = header.and_then(|header| usize::try_from((header.encoded_len().ok()? + header.length).ok()?).ok());
+    length.and_then(|length| der.get(..length)).unwrap_or(der)
+}
+
+const WHAT: &str = "certificate";
+/// Largest file of certificates; a bundle of all HPKI CAs has a few ten KiB.
+pub const CERTIFICATES_BYTES_MAX: usize = 1024 * 1024;
+const JAVA_KEY_STORE: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
+
+#[cfg(test)]
+mod tests {
+    use std::path::PathBuf;
+    use std::process::Command;
+
+    use base64::Engine as _;
+    use warifu_protocol::AnchorKind;
+    use warifu_testkit::Ca;
+
+    use super::*;
+
+    struct Place(tempfile::TempDir);
+
+    impl Place {
+        fn put(&self, name: &str, content: &[u8]) -> PathBuf {
+            let path = self.0.path().join(name);
+            std::fs::write(&path, content).expect("writes");
+            path
+        }
+    }
+
+    /// A CA, its root and a holder.
+    fn chain_of_three() -> (Vec<u8>, Vec<u8>, Vec<u8>) {
+        let root = Ca::new(AnchorKind::HpkiSigning, "Root");
+        let ca = root.under(2, "Signing CA", |_| {});
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ED25519).expect("a key");
+        let mut params = rcgen::CertificateParams::default();
+        params.distinguished_name.push(rcgen::DnType::CommonName, "Haruka Minami");
+        let holder = params.self_signed(&key).expect("a certificate");
+        (ca.anchor().certificate.0, root.anchor().certificate.0, holder.der().to_vec())
+    }
+
+    fn pem(label: &str, der: &[u8]) -> String {
+        ::pem::encode(&::pem::Pem::new(label, der))
+    }
+
+    #[test]
+    fn certificates_are_read_as_people_and_programs_save_them() {
+        let place = Place(tempfile::tempdir().expect("a temporary directory"));
+        let (ca, root, holder) = chain_of_three();
+        let (ca_pem, holder_pem) = (pem("CERTIFICATE", &ca), pem("CERTIFICATE", &holder));
+        let utf16: Vec<u8> = format!("\u{feff}{holder_pem}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let bare = base64::engine::general_purpose::STANDARD.encode(&holder);
+        let forms: [(&str, Vec<u8>); 8] = [
+            ("der", holder.clone()),
+            ("bare", format!("\u{feff}{}\r\n{}", &bare[..64], &bare[64..]).into()),
+            ("a CA's first", [ca_pem.as_str(), holder_pem.as_str()].concat().into()),
+            ("a CA's last", [holder_pem.as_str(), pem("CERTIFICATE", &root).as_str()].concat().into()),
+            (
+                "text before",
+                format!("Certificate:\r\n    Data:\r\n        Version: 3\r\n{}", holder_pem.replace('\n', "\r\n"))
+                    .into(),
+            ),
+            ("utf-16", utf16),
+            ("an old label", pem("X509 CERTIFICATE", &holder).into()),
+            ("trusted", pem("TRUSTED CERTIFICATE", &[holder.as_slice(), &[0x30, 0]].concat()).into()),
+        ];
+        for (name, content) in forms {
+            let path = place.put(name, &content);
+            assert_eq!(read_holders_certificate(&path).expect(name).der(), holder, "{name}");
+            let text = read_as_pem(&path, WHAT, CERTIFICATES_BYTES_MAX).expect("reads");
+            assert!(String::from_utf8_lossy(&text).replace('\r', "").contains(&holder_pem.replace('\r', "")), "{name}");
+        }
+        let bundle = place.put("bundle", [ca_pem.as_str(), holder_pem.as_str()].concat().as_bytes());
+        assert_eq!(read_authority(&bundle).expect("the CA's").der(), ca);
+    }
+
+    #[test]
+    #[ignore = "needs openssl"]
+    fn a_certificate_is_read_from_pkcs7() {
+        let place = Place(tempfile::tempdir().expect("a temporary directory"));
+        let (ca, _, holder) = chain_of_three();
+        let bundle = place.put("bundle", [pem("CERTIFICATE", &ca), pem("CERTIFICATE", &holder)].concat().as_bytes());
+        let openssl =
+            Command::new("openssl").args(["crl2pkcs7", "-nocrl", "-outform", "DER", "-certfile"]).arg(&bundle).output();
+        let bundle = place.put("p7b", &openssl.expect("openssl").stdout);
+        assert_eq!(read_holders_certificate(&bundle).expect("PKCS#7").der(), holder);
+    }
+
+    #[test]
+    fn what_holds_no_certificate_or_too_many_is_named() {
+        let place = Place(tempfile::tempdir().expect("a temporary directory"));
+        let (ca, root, holder) = chain_of_three();
+        let [ca, root] = [ca, root].map(|der| pem("CERTIFICATE", &der));
+        let rows: [(Vec<u8>, &str); 6] = [
+            (Vec::new(), "neither DER"),
+            (b"hello".to_vec(), "neither DER"),
+            (pem("PRIVATE KEY", &[0x30, 0]).into(), "PEM PRIVATE KEY"),
+            (pem("CERTIFICATE", &[0x30, 1, 0]).into(), "is refused"),
+            (vec![0xfe, 0xed, 0xfe, 0xed, 0, 0], "Java key store"),
+            (pem("CERTIFICATE", &holder).into(), "one of CN=Haruka Minami"),
+        ];
+        for (content, expected) in rows {
+            let said = read_authority(&place.put("file", &content)).expect_err(expected).to_string();
+            assert!(said.contains(expected), "{said}");
+        }
+        let said = read_authority(&place.put("two", [ca, root].concat().as_bytes())).expect_err("two").to_string();
+        assert!(said.contains("it has 2 certificates of a CA; name a file with one of them: CN="), "{said}");
+    }
+}

@@ -1,0 +1,413 @@
+//! Files of the command: read within bounds, secrets kept from others, replaced durably.
+
+use std::borrow::Cow;
+use std::fs::{self, File, OpenOptions, TryLockError};
+use std::io::{self, Read, Write};
+use std::path::{Path, PathBuf};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tempfile::NamedTempFile;
+use warifu_protocol::text;
+use zeroize::Zeroizing;
+
+mod certificates;
+pub mod crls;
+mod journal;
+pub mod owner_only;
+pub mod pem;
+
+pub use certificates::from_der as certificates_in_der;
+pub use certificates::{
+    CERTIFICATES_BYTES_MAX, read_as_pem, read_authority, read_certificates, read_certificates_der,
+    read_holders_certificate,
+};
+pub use crls::read_crls;
+pub use journal::Journal;
+
+/// Mode of files that hold a secret.
+pub const MODE_SECRET: u32 = 0o600;
+/// Mode of files that anybody may read.
+pub const MODE_PUBLIC: u32 = 0o644;
+
+/// Why a file cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum FileError {
+    /// The system refused.
+    #[error("cannot {action} `{}`", path.display())]
+    System {
+        /// What was tried.
+        action: &'static str,
+        /// On which file.
+        path: PathBuf,
+        /// What the system said.
+        #[source]
+        source: io::Error,
+    },
+    /// More bytes than such a file may have.
+    #[error("`{}` has more than the {limit} bytes allowed for a file of this kind ({what})", path.display())]
+    TooLarge {
+        path: PathBuf,
+        /// What it should hold.
+        what: &'static str,
+        limit: usize,
+    },
+    /// Others on this machine could have read the secret.
+    #[error("`{}` has mode {mode:04o}: others can read it; `chmod 600` it, or replace the {what} if somebody may have", path.display())]
+    Exposed {
+        path: PathBuf,
+        /// What it holds.
+        what: &'static str,
+        /// Its permission bits.
+        mode: u32,
+    },
+    /// Not what it should be.
+    #[error("`{}` does not hold the expected {what}: {reason}", path.display())]
+    Malformed {
+        path: PathBuf,
+        /// What it should hold.
+        what: &'static str,
+        /// What is wrong, with the place where it is.
+        reason: String,
+    },
+}
+
+/// Reads a file of at most `limit` bytes.
+///
+/// # Errors
+/// [`FileError::System`] or [`FileError::TooLarge`].
+pub fn read(path: &Path, what: &'static str, limit: usize) -> Result<Vec<u8>, FileError> {
+    let file = File::open(path).map_err(|source| system("read", path, source))?;
+    let mut bytes = Vec::new();
+    file.take(limit as u64 + 1).read_to_end(&mut bytes).map_err(|source| system("read", path, source))?;
+    if bytes.len() > limit {
+        return Err(FileError::TooLarge { path: path.to_owned(), what, limit });
+    }
+    Ok(bytes)
+}
+
+/// Reads text of at most `limit` bytes, as [`text::decode`] takes it.
+///
+/// # Errors
+/// As [`read`], and [`FileError::Malformed`] for other text.
+pub fn read_text(path: &Path, what: &'static str, limit: usize) -> Result<String, FileError> {
+    let bytes = read(path, what, limit)?;
+    Ok(text::decode(&bytes).ok_or_else(|| malformed(path, what, text::NO_TEXT))?.into_owned())
+}
+
+/// Reads a secret of at most `limit` bytes from a file that only its owner can read.
+///
+/// # Errors
+/// As [`read`], and [`FileError::Exposed`].
+pub fn read_secret(path: &Path, what: &'static str, limit: usize) -> Result<Zeroizing<Vec<u8>>, FileError> {
+    let file = File::open(path).map_err(|source| system("read", path, source))?;
+    if let Some(mode) = owner_only::exposed(&file).map_err(|source| system("read", path, source))? {
+        return Err(FileError::Exposed { path: path.to_owned(), what, mode });
+    }
+    // Full capacity from the start: growing would leave copies of the secret behind.
+    let mut bytes = Zeroizing::new(Vec::with_capacity(limit + 1));
+    file.take(limit as u64 + 1).read_to_end(&mut bytes).map_err(|source| system("read", path, source))?;
+    if bytes.len() > limit {
+        return Err(FileError::TooLarge { path: path.to_owned(), what, limit });
+    }
+    Ok(bytes)
+}
+
+/// Reads a JSON object of at most `limit` bytes.
+///
+/// # Errors
+/// As [`read`], and [`FileError::Malformed`] with line and reason.
+pub fn read_json<T: DeserializeOwned>(path: &Path, what: &'static str, limit: usize) -> Result<T, FileError> {
+    from_json(&read(path, what, limit)?).map_err(|reason| malformed(path, what, &reason))
+}
+
+/// Reads a JSON value from a file's bytes, which may be secret.
+///
+/// # Errors
+/// What is wrong with them, with the line.
+pub fn from_json<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
+    let text = text::decode(bytes).ok_or(text::NO_TEXT)?;
+    let value = serde_json::from_str(&text).map_err(|error| error.to_string());
+    if let Cow::Owned(copy) = text {
+        drop(Zeroizing::new(copy));
+    }
+    value
+}
+
+/// Reads a secret text as [`read_secret`] does, without the mark that Windows may put before it.
+///
+/// # Errors
+/// As [`read_secret`].
+pub fn read_secret_text(path: &Path, what: &'static str, limit: usize) -> Result<Zeroizing<Vec<u8>>, FileError> {
+    let bytes = read_secret(path, what, limit)?;
+    let text = text::decode(&bytes).map(|text| Zeroizing::new(text.into_owned().into_bytes()));
+    Ok(text.unwrap_or(bytes))
+}
+
+/// The only line of a file that holds a secret to be typed: nobody types the marks, line ends and empty lines that
+/// programs put around it. `None` for more lines, and for what is no text.
+pub fn only_line(bytes: &[u8]) -> Option<Zeroizing<String>> {
+    let text = Zeroizing::new(text::decode(bytes)?.into_owned());
+    let mut lines = text.split(['\r', '\n']).filter(|line| !line.trim().is_empty());
+    let line = lines.next().unwrap_or_default();
+    lines.next().is_none().then(|| Zeroizing::new(line.to_owned()))
+}
+
+/// Refuses a place where no file can be made, before anything is done for the file's sake.
+///
+/// # Errors
+/// [`FileError::System`].
+pub fn check_place(path: &Path) -> Result<(), FileError> {
+    NamedTempFile::new_in(directory(path)).map(drop).map_err(|source| system("create", path, source))
+}
+
+/// Writes a new file, durable when this returns. An existing file is never overwritten, and half a file does not stay.
+///
+/// # Errors
+/// [`FileError::System`].
+pub fn write_new(path: &Path, content: &[u8], mode: u32) -> Result<(), FileError> {
+    let write = || -> io::Result<()> {
+        let mut file = owner_only::create_new(path, mode)?;
+        let written = file.write_all(content).and_then(|()| file.sync_all());
+        if written.is_err() {
+            drop(file);
+            let _ = fs::remove_file(path);
+        }
+        written?;
+        sync_directory(path)
+    };
+    write().map_err(|source| system("create", path, source))
+}
+
+/// Puts a file in place of the one that may be there, whole or not at all and durable when this returns.
+///
+/// # Errors
+/// [`FileError::System`].
+pub fn replace(path: &Path, content: &[u8], mode: u32) -> Result<(), FileError> {
+    let write = || -> io::Result<()> {
+        let mut file = NamedTempFile::new_in(directory(path))?;
+        // Before the content: on Windows a new file has the access list of its directory.
+        owner_only::set_mode(file.as_file(), file.path(), mode)?;
+        file.write_all(content)?;
+        file.as_file().sync_all()?;
+        persist(file, path)?;
+        sync_directory(path)
+    };
+    write().map_err(|source| system("write", path, source))
+}
+
+/// Pretty JSON with a final line end.
+///
+/// # Panics
+/// Never for this program's types: they hold no map with keys that are no text.
+pub fn json_bytes<T: Serialize>(value: &T) -> Zeroizing<Vec<u8>> {
+    let mut bytes = Zeroizing::new(serde_json::to_vec_pretty(value).expect("the program's types serialize to JSON"));
+    bytes.push(b'\n');
+    bytes
+}
+
+/// Reads one DER object, bare or as PEM with this label.
+///
+/// # Errors
+/// As [`read`], and [`FileError::Malformed`] when it is neither.
+pub fn read_der(path: &Path, what: &'static str, label: &str, limit: usize) -> Result<Vec<u8>, FileError> {
+    let bytes = read(path, what, limit)?;
+    if bytes.first() == Some(&DER_SEQUENCE) {
+        return Ok(bytes);
+    }
+    let blocks = pem::blocks(&bytes).map_err(|_| malformed(path, what, "its PEM is damaged"))?;
+    match (blocks.iter().find(|block| block.label == label), blocks.first()) {
+        (Some(found), _) => Ok(found.der.to_vec()),
+        (None, Some(other)) => Err(malformed(path, what, &format!("it holds a PEM {}", other.label))),
+        (None, None) => Err(malformed(path, what, "neither DER nor PEM")),
+    }
+}
+
+/// Takes the lock that goes with a file, or returns `None` while another process or handle has it. Dropping the result
+/// unlocks.
+///
+/// The lock is on a file of its own, `.NAME.lock`, since the file itself is replaced as a whole.
+///
+/// # Errors
+/// [`FileError::System`].
+pub fn try_lock_beside(path: &Path) -> Result<Option<FileLock>, FileError> {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let lock_path = directory(path).join(format!(".{name}.lock"));
+    let failed = |source| system("lock", path, source);
+    let file = OpenOptions::new().create(true).truncate(false).write(true).open(&lock_path).map_err(failed)?;
+    match file.try_lock() {
+        Ok(()) => Ok(Some(FileLock(file))),
+        Err(TryLockError::WouldBlock) => Ok(None),
+        Err(TryLockError::Error(source)) => Err(failed(source)),
+    }
+}
+
+/// A lock that [`try_lock_beside`] took.
+#[derive(Debug)]
+pub struct FileLock(File);
+
+impl Drop for FileLock {
+    fn drop(&mut self) {
+        // Closing is not enough while a child process, such as the agent's browser, is starting with a copy of the
+        // descriptor. If this fails, the lock still ends with the last copy.
+        let _ = self.0.unlock();
+    }
+}
+
+/// The file exists already and is not overwritten.
+#[must_use]
+pub fn exists(path: &Path) -> FileError {
+    system("create", path, io::Error::from(io::ErrorKind::AlreadyExists))
+}
+
+/// Removes a file.
+///
+/// # Errors
+/// [`FileError::System`].
+pub fn remove(path: &Path) -> Result<(), FileError> {
+    fs::remove_file(path).map_err(|source| system("remove", path, source))
+}
+
+/// Moves a file to another place of the same volume; a file that is there is replaced.
+///
+/// # Errors
+/// [`FileError::System`].
+pub fn move_to(path: &Path, to: &Path) -> Result<(), FileError> {
+    fs::rename(path, to).map_err(|source| system("move", path, source))
+}
+
+/// The files of a directory whose names have one of these endings, in any case, in their order. Hidden ones are left
+/// out: Macs put a `._NAME` beside each file on other systems' disks.
+///
+/// # Errors
+/// [`FileError::System`].
+pub fn files_in(path: &Path, endings: &[&str]) -> Result<Vec<PathBuf>, FileError> {
+    let failed = |source| system("list the directory", path, source);
+    let mut found = Vec::new();
+    for entry in fs::read_dir(path).map_err(failed)? {
+        let entry = entry.map_err(failed)?;
+        let (name, file) = (entry.file_name(), entry.path());
+        let ending = file.extension().unwrap_or_default();
+        if !name.as_encoded_bytes().starts_with(b".") && endings.iter().any(|known| ending.eq_ignore_ascii_case(known))
+        {
+            found.push(file);
+        }
+    }
+    found.sort_unstable();
+    Ok(found)
+}
+
+/// Whether a directory holds nothing.
+///
+/// # Errors
+/// [`FileError::System`].
+pub fn is_empty_directory(path: &Path) -> Result<bool, FileError> {
+    fs::read_dir(path).map(|mut entries| entries.next().is_none()).map_err(|source| system("list", path, source))
+}
+
+/// The path from the root.
+///
+/// # Errors
+/// [`FileError::System`].
+pub fn absolute(path: &Path) -> Result<PathBuf, FileError> {
+    fs::canonicalize(path).map_err(|source| system("find", path, source))
+}
+
+/// Makes a directory for its owner alone, with those above it.
+///
+/// # Errors
+/// [`FileError::System`].
+pub fn make_directory(path: &Path) -> Result<(), FileError> {
+    owner_only::make_directory(path).map_err(|source| system("create the directory", path, source))
+}
+
+/// Keeps others out of a directory that exists, whoever made it and however.
+///
+/// # Errors
+/// [`FileError::System`].
+pub fn restrict_directory(path: &Path) -> Result<(), FileError> {
+    owner_only::restrict_directory(path).map_err(|source| system("keep others out of", path, source))
+}
+
+/// The file is not what it should be.
+#[must_use]
+pub fn malformed(path: &Path, what: &'static str, reason: &str) -> FileError {
+    FileError::Malformed { path: path.to_owned(), what, reason: reason.to_owned() }
+}
+
+/// The system refused.
+pub fn system(action: &'static str, path: &Path, source: io::Error) -> FileError {
+    FileError::System { action, path: path.to_owned(), source }
+}
+
+fn directory(path: &Path) -> &Path {
+    match path.parent() {
+        Some(parent) if parent != Path::new("") => parent,
+        _ => Path::new("."),
+    }
+}
+
+fn sync_directory(path: &Path) -> io::Result<()> {
+    owner_only::sync_directory(directory(path))
+}
+
+/// Gives a temporary file its name. Where somebody has the old file open, Windows refuses for as long as that takes.
+fn persist(mut file: NamedTempFile, path: &Path) -> io::Result<()> {
+    let end = Instant::now() + REPLACE_WAIT;
+    loop {
+        match file.persist(path) {
+            Err(error)
+                if cfg!(windows) && error.error.kind() == io::ErrorKind::PermissionDenied && Instant::now() < end =>
+            {
+                file = error.file;
+                thread::sleep(REPLACE_POLL);
+            }
+            outcome => return outcome.map(drop).map_err(|error| error.error),
+        }
+    }
+}
+
+/// A reader is done sooner.
+const REPLACE_WAIT: Duration = Duration::from_secs(2);
+const REPLACE_POLL: Duration = Duration::from_millis(20);
+
+/// What DOS wrote after the last line, and programs for medical fees still write.
+pub const END_OF_FILE: char = '\u{1a}';
+
+/// First byte of a DER SEQUENCE, which every certificate, list and request is.
+const DER_SEQUENCE: u8 = 0x30;
+
+#[cfg(all(test, unix))]
+mod tests {
+    use std::fs::Permissions;
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use super::*;
+
+    #[test]
+    fn files_are_bounded_and_secrets_must_be_the_owners_alone() {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let path = directory.path().join("file");
+        assert!(matches!(read(&path, "thing", 4), Err(FileError::System { .. })));
+        write_new(&path, b"12345", MODE_SECRET).expect("writes");
+        assert!(matches!(read(&path, "thing", 4), Err(FileError::TooLarge { .. })));
+        assert!(matches!(read_secret(&path, "thing", 4), Err(FileError::TooLarge { .. })));
+        assert_eq!(read_secret(&path, "thing", 5).expect("fits").as_slice(), b"12345");
+        fs::set_permissions(&path, Permissions::from_mode(0o640)).expect("changes the mode");
+        assert!(matches!(read_secret(&path, "thing", 5), Err(FileError::Exposed { mode: 0o640, .. })));
+        assert!(matches!(write_new(&path, b"", MODE_PUBLIC), Err(FileError::System { .. })), "nothing is overwritten");
+    }
+
+    #[test]
+    fn a_replaced_file_is_whole_and_secret() {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let path = directory.path().join("file");
+        for content in [&b"one"[..], b"two"] {
+            replace(&path, content, MODE_SECRET).expect("replaces");
+            assert_eq!(read_secret(&path, "thing", 5).expect("owner only").as_slice(), content);
+        }
+        assert_eq!(fs::read_dir(directory.path()).expect("lists").count(), 1, "no temporary file stays");
+    }
+}

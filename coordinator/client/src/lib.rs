@@ -1,0 +1,17 @@
+//! The client side of a cluster, shared by the desk, the agent and the command line: files, keys, cards, sessions and the
+//! verification of signed documents.
+//!
+//! This crate parses no arguments, prints nothing and prompts nobody.
+
+pub mod card;
+pub mod clock;
+pub mod cluster;
+pub mod connection;
+pub mod error;
+pub mod files;
+pub mod hardening;
+pub mod interrupt;
+pub mod keys;
+pub mod terminal;
+pub mod text;
+pub mod verify;

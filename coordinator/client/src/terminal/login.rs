@@ -1,0 +1,250 @@
+//! Opening and closing a session.
+
+use std::path::Path;
+
+use warifu_api::{ApiError, CardShown, Problem, SessionOpened, StatusAnswer};
+use warifu_protocol::limits::{RSA_REQUEST_AGE_MILLIS_MAX, RSA_REQUEST_AHEAD_MILLIS_MAX};
+use warifu_protocol::{
+    Blob, CardClosing, Challenge, ClusterId, CredentialId, Name, Purpose, SessionClosing, SessionEnquiry, SessionId,
+    SessionOpening, SignedEnquiry, Statement, UnixMillis, card_closing_message, closing_message,
+};
+use warifu_threshold::Suite;
+
+use super::error::{SERVER_ERROR_STATUS, TerminalError};
+use super::session_file::{SessionFile, SessionSecret};
+use crate::card::{Card, CardError, Pin};
+use crate::files;
+use crate::keys::{LocalKey, LocalKeyError, TerminalKey};
+
+/// What the holder delegates to the session's key.
+#[derive(Clone, Debug)]
+pub struct LoginTerms {
+    pub cluster: ClusterId,
+    /// The holder's credential.
+    pub credential: CredentialId,
+    /// Where the terminal stands.
+    pub facility: Name,
+    /// From when.
+    pub not_before: UnixMillis,
+    /// For how many milliseconds; policy allows at most 18 hours.
+    pub life_millis: u64,
+    /// For how many documents.
+    pub max_signatures: u32,
+}
+
+/// Renders the statement from the terms and the terminal's own keys, and has card, terminal and session key sign it.
+///
+/// # Errors
+/// [`TerminalError::Card`] or [`TerminalError::Key`].
+pub fn prepare(
+    terms: &LoginTerms,
+    terminal: &TerminalKey,
+    session_key: &LocalKey,
+    card: &mut dyn Card,
+    pin: &Pin,
+    intermediates: Vec<Blob>,
+) -> Result<SessionOpening, TerminalError> {
+    let statement = Statement {
+        cluster: terms.cluster,
+        credential: terms.credential,
+        session_key: session_key.public(),
+        facility: terms.facility.clone(),
+        terminal: terminal.terminal,
+        purpose: Purpose::EPrescription,
+        not_before: terms.not_before,
+        not_after: terms.not_before.plus(terms.life_millis),
+        max_signatures: terms.max_signatures,
+        nonce: Challenge::new(rand::random()),
+    };
+    let card_certificate = Blob(card.certificate()?);
+    let card_signature = Blob(card.sign(pin, &statement.message())?);
+    let terminal_signature = terminal.key.sign(&statement.terminal_message())?;
+    let possession = session_key.sign(&statement.possession_message())?;
+    Ok(SessionOpening {
+        statement,
+        card_certificate,
+        intermediates,
+        card_signature,
+        terminal_signature,
+        possession,
+        ocsp: None,
+    })
+}
+
+/// How many milliseconds this machine's clock is ahead of the sites' (negative: behind), by the median of what they
+/// say. Nothing if none says it.
+#[must_use]
+pub fn clock_ahead(status: &StatusAnswer, now: UnixMillis) -> Option<i64> {
+    let signed = |at: UnixMillis| i64::try_from(at.0).unwrap_or(i64::MAX);
+    let mut ahead: Vec<i64> = status
+        .nodes
+        .iter()
+        .filter(|node| node.clock_wrong != Some(true))
+        .filter_map(|node| Some(signed(now).saturating_sub(signed(node.status.as_ref()?.now))))
+        .collect();
+    ahead.sort_unstable();
+    ahead.get(ahead.len() / 2).copied()
+}
+
+/// Refuses a login that would open a session in which no document can be signed: the signing time comes from this
+/// machine's clock.
+///
+/// # Errors
+/// [`TerminalError::Clock`] when it is further from the sites' clocks than the cluster's policy lets a signing time be.
+pub fn check_clock(status: &StatusAnswer, now: UnixMillis, skew_millis_max: u64) -> Result<(), TerminalError> {
+    match clock_ahead(status, now) {
+        Some(ahead_millis) if ahead_millis.unsigned_abs() > skew_millis_max.saturating_add(STATUS_AGE_MILLIS_MAX) => {
+            Err(TerminalError::Clock { ahead_millis })
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Whether the sites refuse documents of this suite from a clock that is so far ahead (negative: behind), whatever the
+/// policy allows. An unknown suite refuses none.
+#[must_use]
+pub fn suite_refuses_clock(suite: Option<&str>, ahead_millis: i64) -> bool {
+    let limit =
+        if ahead_millis > 0 { RSA_REQUEST_AHEAD_MILLIS_MAX + STATUS_AGE_MILLIS } else { RSA_REQUEST_AGE_MILLIS_MAX };
+    let suite = suite.and_then(|suite| suite.parse::<Suite>().ok());
+    suite.is_some_and(|suite| !suite.has_nonces()) && ahead_millis.unsigned_abs() > limit
+}
+
+/// The sites' times in a coordinator's status are about a second old, which makes this machine's clock look ahead.
+const STATUS_AGE_MILLIS: u64 = 1_500;
+/// How old what a coordinator says of its sites may be.
+const STATUS_AGE_MILLIS_MAX: u64 = 5_000;
+
+/// Keeps the session in its file and then makes the `call` that opens it. After a refusal the file is as it was before.
+/// It stays if the outcome is unknown: then the session can still be used and closed.
+///
+/// # Errors
+/// As [`SessionFile::in_the_way`], [`TerminalError::Api`] or [`TerminalError::SessionMismatch`].
+pub async fn open_session(
+    secret: &SessionSecret,
+    path: &Path,
+    call: impl Future<Output = Result<SessionOpened, ApiError>>,
+) -> Result<SessionOpened, TerminalError> {
+    let Statement { terminal, credential, not_before, .. } = secret.statement;
+    let before = SessionFile::in_the_way(path, terminal, credential, not_before)?;
+    match &before {
+        Some(before) => before.give_way(secret)?,
+        None => SessionFile::create(path, secret)?,
+    }
+    let undo = || before.as_ref().map_or_else(|| files::remove(path), SessionFile::put_back);
+    let answer = match call.await {
+        Ok(answer) => answer,
+        Err(error) => {
+            if error.problem().is_some_and(is_refusal) {
+                undo()?;
+            }
+            return Err(error.into());
+        }
+    };
+    let expected = secret.session();
+    if answer.session != expected {
+        undo()?;
+        return Err(TerminalError::SessionMismatch { found: answer.session, expected });
+    }
+    Ok(answer)
+}
+
+/// Whether a login was refused, by the cluster or on the way there. A server's own failure leaves open whether the
+/// session was opened.
+fn is_refusal(problem: &Problem) -> bool {
+    problem.status < SERVER_ERROR_STATUS || !["outcome-unknown", "internal", "about:blank"].contains(&problem.code())
+}
+
+/// The session key's request to end its session.
+///
+/// # Errors
+/// [`LocalKeyError`].
+pub fn close(session: SessionId, key: &LocalKey) -> Result<SessionClosing, LocalKeyError> {
+    Ok(SessionClosing { session, signature: key.sign(&closing_message(session))? })
+}
+
+/// The card's request to end a session that it opened, for a holder who does not have the session's key.
+///
+/// # Errors
+/// [`CardError`].
+pub fn close_by_card(session: SessionId, card: &mut dyn Card, pin: &Pin) -> Result<CardClosing, CardError> {
+    let card_certificate = Blob(card.certificate()?);
+    let card_signature = Blob(card.sign(pin, &card_closing_message(session))?);
+    Ok(CardClosing { session, card_certificate, card_signature })
+}
+
+/// The card's question for the open sessions of a credential, asked at `at`.
+///
+/// # Errors
+/// [`CardError`].
+pub fn enquire(
+    cluster: ClusterId,
+    credential: CredentialId,
+    at: UnixMillis,
+    card: &mut dyn Card,
+    pin: &Pin,
+) -> Result<SignedEnquiry, CardError> {
+    let enquiry = SessionEnquiry { cluster, credential, at };
+    let card_certificate = Blob(card.certificate()?);
+    let card_signature = Blob(card.sign(pin, &enquiry.message())?);
+    Ok(SignedEnquiry { enquiry, card_certificate, card_signature })
+}
+
+/// A card as a coordinator is asked about it. Its certificate is read without a PIN.
+pub fn show(card: &mut dyn Card, intermediates: Vec<Blob>) -> Result<CardShown, CardError> {
+    Ok(CardShown { card_certificate: Blob(card.certificate()?), intermediates })
+}
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::{Fault, TerminalId};
+    use warifu_testkit::{cluster_record, statement};
+
+    use super::*;
+    use crate::keys::KeyKind;
+
+    /// A session of a terminal, from one millisecond to a thousand later.
+    fn secret(terminal: u8, from: u64) -> SessionSecret {
+        let key = LocalKey::generate(KeyKind::Ed25519).expect("a key");
+        let cluster = cluster_record(ClusterId::new([1; 32]));
+        let statement = Statement {
+            terminal: TerminalId::new([terminal; 16]),
+            not_after: UnixMillis(from + 1000),
+            ..statement(cluster.cluster, CredentialId::new([2; 16]), key.public(), UnixMillis(from))
+        };
+        SessionSecret::new(statement, key, &cluster)
+    }
+
+    #[tokio::test]
+    async fn a_login_may_be_tried_again_with_the_same_file_and_harms_no_other_session() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().join("session.json");
+        let kept = || SessionFile::open(&path).ok().map(|file| file.secret.session());
+        let log_in = async |secret: &SessionSecret, outcome: Result<(), ApiError>| {
+            let opened = SessionOpened { session: secret.session(), index: None };
+            open_session(secret, &path, async { outcome.map(|()| opened) }).await
+        };
+        let problem = || Box::new(Problem::new(409, "crl-stale", Fault::Cluster, "stale"));
+        let refused = || Err(ApiError::Problem(problem()));
+        let lost = || Err(ApiError::Unreachable { url: String::new(), reason: "lost".to_owned() });
+
+        let [first, second, third] = [1, 1, 1].map(|terminal| secret(terminal, 1000));
+        log_in(&first, refused()).await.expect_err("refused");
+        assert_eq!(kept(), None, "nothing is left of what was refused");
+        log_in(&first, lost()).await.expect_err("nobody knows");
+        assert_eq!(kept(), Some(first.session()), "it may be open");
+        log_in(&second, Ok(())).await.expect("it takes the place of the first");
+        log_in(&third, refused()).await.expect_err("refused");
+        assert_eq!(kept(), Some(second.session()), "it is open as before");
+
+        let elsewhere = secret(7, 1500);
+        let said = log_in(&elsewhere, Ok(())).await.expect_err("another terminal's").to_string();
+        assert!(said.contains("is open until") && kept() == Some(second.session()), "{said}");
+        let next_day = secret(7, 2001);
+        log_in(&next_day, Ok(())).await.expect("yesterday's session is over");
+        assert_eq!(kept(), Some(next_day.session()));
+        std::fs::write(&path, "notes").expect("written");
+        log_in(&secret(7, 9000), Ok(())).await.expect_err("no session's file");
+        assert_eq!(std::fs::read(&path).expect("read"), b"notes");
+    }
+}

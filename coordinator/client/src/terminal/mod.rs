@@ -1,0 +1,20 @@
+//! Sessions and signing at the terminal, the clinic's or pharmacy's machine.
+//!
+//! The terminal trusts nobody with what is signed: it renders the statement for the card itself, computes each
+//! document's digest itself, and rebuilds the signed document from its own parts before it takes an answer for one.
+
+mod answer;
+mod error;
+mod login;
+mod session_file;
+mod sign;
+
+pub use answer::{check_answer, trust_anchors};
+pub use error::TerminalError;
+pub use login::{
+    LoginTerms, check_clock, clock_ahead, close, close_by_card, enquire, open_session, prepare, show,
+    suite_refuses_clock,
+};
+pub use session_file::{Numbering, SessionFile, SessionSecret};
+pub use session_file::{check_ended, journal_path};
+pub use sign::{Draft, Prepared, SignedDocument, sign_all};
