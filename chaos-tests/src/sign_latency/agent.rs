@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use serde::Serialize;
-use warifu::agent::{AgentCaller, DocumentCall, start};
+use warifu_agent::{AgentCaller, DocumentCall, start};
 use warifu_document::sample;
 use warifu_protocol::{Blob, DocumentKind};
 
@@ -56,7 +56,7 @@ pub(super) async fn by_agent(fixture: &mut Fixture, directory: &Path, count: u32
     let name = "dr-1".parse()?;
     serving.agent.log_in(&name, 10, None).await?;
     let file = directory.join("agent.toml");
-    std::fs::write(&file, toml::to_string(&warifu::agent::AgentConfig { listen: serving.address, ..config })?)?;
+    std::fs::write(&file, toml::to_string(&warifu_agent::AgentConfig { listen: serving.address, ..config })?)?;
     let caller = AgentCaller::new(&file, None)?;
     let mut disk = File::create_new(directory.join("durable-writes"))?;
     let mut write = || {

@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use warifu_agent::{AgentError, CallerError, Retry};
 use warifu_api::ApiError;
 use warifu_client::card::CardError;
 use warifu_client::cluster::ClusterFileError;
@@ -11,7 +12,6 @@ use warifu_client::keys::LocalKeyError;
 use warifu_client::terminal::TerminalError;
 use warifu_protocol::Fault;
 
-use crate::agent::{AgentError, CallerError, Retry};
 use crate::card_command::CardCommandError;
 use crate::credential::CredentialError;
 use crate::genesis::GenesisCommandError;

@@ -1,6 +1,5 @@
 //! The one command for people: quickstart, genesis, officer, credential, card, terminal, verify, status.
 
-pub mod agent;
 pub mod args;
 pub mod card_command;
 mod command_line;

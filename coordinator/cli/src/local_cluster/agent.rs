@@ -2,9 +2,10 @@
 
 use std::path::Path;
 
+use warifu_agent::{AgentConfig, CoordinatorsConfig, HolderConfig};
+
 use super::cluster::LocalCluster;
 use super::holder::Holder;
-use crate::agent::{AgentConfig, CoordinatorsConfig, HolderConfig};
 
 impl LocalCluster {
     /// Settings for an agent with its state in `directory` and this terminal's key, on any free port. Nobody is asked

@@ -3,13 +3,13 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use warifu_agent::{AgentConfig, AgentError, Serving, start};
 use warifu_client::files::{self, MODE_PUBLIC, MODE_SECRET};
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_document::sample;
 
 use super::error::QuickstartError;
 use super::story::Told;
-use crate::agent::{AgentConfig, AgentError, Serving, start};
 use crate::local_cluster::LocalClusterError;
 
 /// A running agent, with the file that says how it runs.

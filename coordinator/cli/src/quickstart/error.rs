@@ -2,12 +2,12 @@
 
 use std::path::PathBuf;
 
+use warifu_agent::{AgentError, Trouble};
 use warifu_api::ApiError;
 use warifu_client::files::FileError;
 use warifu_document::DocumentError;
 use warifu_protocol::{DocumentKind, NodeId};
 
-use crate::agent::{AgentError, Trouble};
 use crate::local_cluster::LocalClusterError;
 
 /// What went wrong, after the steps that are shown.

@@ -63,6 +63,7 @@ fn dependencies_point_downward_only() {
         "warifu-document",
         "warifu-coordinator",
         "warifu-client",
+        "warifu-agent",
         "warifu",
         // After the product, so that none of it links keys that everybody knows.
         "warifu-testkit",

@@ -4,13 +4,13 @@ use std::fs;
 use std::path::Path;
 
 use serde::Serialize;
+use warifu_agent::{AgentCaller, CallerError, DocumentCall, Trouble};
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::terminal::TerminalError;
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, DocumentError};
 use warifu_protocol::{Blob, DocumentId, DocumentKind, Name, UnixMillis};
 
 use super::SignArgs;
-use crate::agent::{AgentCaller, CallerError, DocumentCall, Trouble};
 use crate::console::Console;
 use crate::error::CommandError;
 

@@ -2,6 +2,7 @@
 
 mod by_agent;
 mod credential;
+mod serve;
 mod sessions;
 
 use std::borrow::Cow;
@@ -31,8 +32,8 @@ use warifu_client::terminal::{
     clock_ahead, close, open_session, prepare, show, suite_refuses_clock, trust_anchors,
 };
 
+use self::serve::{ServeArgs, serve};
 use self::sessions::{SessionsArgs, sessions};
-use crate::agent::{self, ServeArgs};
 use crate::args::CardArgs;
 use crate::args::ConnectionArgs;
 use crate::console::Console;
@@ -285,7 +286,7 @@ pub async fn run(command: TerminalCommand, console: Console) -> Result<(), Comma
         }
         TerminalCommand::Login(args) => login(&args, console).await,
         TerminalCommand::Credential(args) => credential(&args, console).await,
-        TerminalCommand::Serve(args) => Ok(agent::serve(&args, console).await?),
+        TerminalCommand::Serve(args) => Ok(serve(&args, console).await?),
         TerminalCommand::Sign(args) => match &args.holder {
             Some(holder) => sign_by_agent(&args, holder, console).await,
             None => sign(&args, console).await,

@@ -116,7 +116,7 @@ async fn rsa_doctor(run: &Running) -> anyhow::Result<Holder> {
 }
 
 /// Changes the settings for the next start.
-fn reconfigure(path: &Path, change: impl FnOnce(&mut warifu::agent::AgentConfig)) -> anyhow::Result<()> {
+fn reconfigure(path: &Path, change: impl FnOnce(&mut warifu_agent::AgentConfig)) -> anyhow::Result<()> {
     let mut config = toml::from_str(&fs::read_to_string(path)?)?;
     change(&mut config);
     Ok(fs::write(path, toml::to_string(&config)?)?)

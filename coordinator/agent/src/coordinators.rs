@@ -7,18 +7,18 @@ use parking_lot::Mutex;
 use warifu_api::{ApiClient, ApiClientConfig, ApiError, Proxy};
 use warifu_client::files;
 
-use super::config::CoordinatorsConfig;
-use super::error::AgentError;
+use crate::config::CoordinatorsConfig;
+use crate::error::AgentError;
 
 /// All of them; the last one that answered is asked first.
 #[derive(Debug)]
-pub(super) struct Coordinators {
+pub(crate) struct Coordinators {
     clients: Vec<Coordinator>,
     first: AtomicUsize,
 }
 
 impl Coordinators {
-    pub(super) fn new(config: &CoordinatorsConfig) -> Result<Self, AgentError> {
+    pub(crate) fn new(config: &CoordinatorsConfig) -> Result<Self, AgentError> {
         let ca_pem = files::read_as_pem(&config.ca, "CA certificate", PEM_BYTES_MAX)?;
         let certificate_pem = files::read_as_pem(&config.certificate, "client certificate", PEM_BYTES_MAX)?;
         let key_pem = files::read_secret_text(&config.key, "client key", PEM_BYTES_MAX)?;
@@ -37,7 +37,7 @@ impl Coordinators {
 
     /// Makes a call that may be repeated, until a coordinator does it or refuses it for good. If none does, the error
     /// is one of those after which it may have been done all the same, where there is such a one.
-    pub(super) async fn ask<T, F>(&self, call: impl Fn(ApiClient) -> F) -> Result<T, ApiError>
+    pub(crate) async fn ask<T, F>(&self, call: impl Fn(ApiClient) -> F) -> Result<T, ApiError>
     where
         F: Future<Output = Result<T, ApiError>>,
     {
@@ -45,7 +45,7 @@ impl Coordinators {
     }
 
     /// As [`Self::ask`], for a call whose `work` takes time of its own.
-    pub(super) async fn ask_for<T, F>(&self, work: Duration, call: impl Fn(ApiClient) -> F) -> Result<T, ApiError>
+    pub(crate) async fn ask_for<T, F>(&self, work: Duration, call: impl Fn(ApiClient) -> F) -> Result<T, ApiError>
     where
         F: Future<Output = Result<T, ApiError>>,
     {

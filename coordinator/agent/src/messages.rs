@@ -8,8 +8,8 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use warifu_protocol::{Blob, DocumentId, DocumentKind, Name, UnixMillis};
 
-use super::signer::Signer;
-use super::trouble::Trouble;
+use crate::signer::Signer;
+use crate::trouble::Trouble;
 
 /// One document to sign.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -63,92 +63,92 @@ pub enum SigningOutcome {
 
 /// What became of several documents, in their order.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(super) struct BatchAnswer {
-    pub(super) results: Vec<SigningOutcome>,
+pub(crate) struct BatchAnswer {
+    pub(crate) results: Vec<SigningOutcome>,
 }
 
 /// Who logs in.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct LoginCall {
-    pub(super) holder: Name,
+pub(crate) struct LoginCall {
+    pub(crate) holder: Name,
     /// For how long; policy may allow less.
-    pub(super) hours: Option<u64>,
+    pub(crate) hours: Option<u64>,
     /// For how long the answer may wait for the person who types the PIN.
-    pub(super) wait_seconds: Option<u64>,
+    pub(crate) wait_seconds: Option<u64>,
 }
 
 /// An open session.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(super) struct SessionAnswer {
-    pub(super) holder: Name,
-    pub(super) not_after: UnixMillis,
-    pub(super) remaining: u32,
+pub(crate) struct SessionAnswer {
+    pub(crate) holder: Name,
+    pub(crate) not_after: UnixMillis,
+    pub(crate) remaining: u32,
     /// Whether the session ends soon or has few signatures left, and it is time for the card.
-    pub(super) renew: bool,
+    pub(crate) renew: bool,
     /// When the holder's certificate ends, if the agent knows: a login tells it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) certificate_ends: Option<UnixMillis>,
+    pub(crate) certificate_ends: Option<UnixMillis>,
     /// Whose certificate signs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) signer: Option<Signer>,
+    pub(crate) signer: Option<Signer>,
 }
 
 /// A document to look at.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct VerifyCall {
+pub(crate) struct VerifyCall {
     /// In base64.
     #[serde(deserialize_with = "base64")]
-    pub(super) xml: Blob,
+    pub(crate) xml: Blob,
 }
 
 /// How everything is.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
-pub(super) struct StatusAnswer {
-    pub(super) version: &'static str,
-    pub(super) cluster: ClusterReport,
+pub(crate) struct StatusAnswer {
+    pub(crate) version: &'static str,
+    pub(crate) cluster: ClusterReport,
     /// How many seconds this machine's clock is ahead of the sites'; negative when it is behind.
-    pub(super) clock_ahead_seconds: Option<i64>,
+    pub(crate) clock_ahead_seconds: Option<i64>,
     /// Whether the sites refuse the documents of a holder here for that.
-    pub(super) clock_wrong: bool,
+    pub(crate) clock_wrong: bool,
     /// Names of the card readers that the cards' software sees.
-    pub(super) readers: BTreeSet<String>,
-    pub(super) cards: Vec<CardReport>,
+    pub(crate) readers: BTreeSet<String>,
+    pub(crate) cards: Vec<CardReport>,
     /// Those that can sign.
-    pub(super) sessions: Vec<SessionAnswer>,
-    pub(super) folders: Vec<FolderReport>,
+    pub(crate) sessions: Vec<SessionAnswer>,
+    pub(crate) folders: Vec<FolderReport>,
 }
 
 /// How a watched folder is.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
-pub(super) struct FolderReport {
-    pub(super) path: String,
-    pub(super) holder: Name,
+pub(crate) struct FolderReport {
+    pub(crate) path: String,
+    pub(crate) holder: Name,
     /// Why its files are not signed.
-    pub(super) problem: Option<String>,
+    pub(crate) problem: Option<String>,
     /// Files that wait for a login, their writer, a marker or another try.
-    pub(super) waiting: usize,
+    pub(crate) waiting: usize,
 }
 
 /// How the cluster looks from here.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
-pub(super) struct ClusterReport {
-    pub(super) reachable: bool,
+pub(crate) struct ClusterReport {
+    pub(crate) reachable: bool,
     /// Why documents are not signed, or nobody can log in; empty if all is well.
-    pub(super) reasons: Vec<String>,
+    pub(crate) reasons: Vec<String>,
 }
 
 /// Whether a holder's card can be seen.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
-pub(super) struct CardReport {
-    pub(super) holder: Name,
-    pub(super) present: bool,
+pub(crate) struct CardReport {
+    pub(crate) holder: Name,
+    pub(crate) present: bool,
     /// The card, or why there is none.
-    pub(super) detail: String,
+    pub(crate) detail: String,
     /// Why there is none, for the page.
     #[serde(skip)]
-    pub(super) trouble: Option<Trouble>,
+    pub(crate) trouble: Option<Trouble>,
 }
 
 const fn prescription() -> DocumentKind {
@@ -180,4 +180,4 @@ fn decode(text: &str) -> Result<Blob, String> {
 }
 
 /// A day at a clinic.
-pub(super) const HOURS_DEFAULT: u64 = 10;
+pub(crate) const HOURS_DEFAULT: u64 = 10;

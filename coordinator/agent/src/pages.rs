@@ -15,17 +15,17 @@ use warifu_client::card::{Pin, PinEntry, PinState};
 use warifu_protocol::{AuthenticatorKind, Name};
 use zeroize::Zeroizing;
 
-use super::http::{App, finish};
-use super::trouble::{Code, Trouble};
-use super::words::Language;
+use crate::http::{App, finish};
+use crate::trouble::{Code, Trouble};
+use crate::words::Language;
 
 /// Forms that were given out and not sent back. Each is good once, so that a page which is loaded again, or a double
 /// click, tries no PIN again.
 #[derive(Debug, Default)]
-pub(super) struct Forms(Mutex<Vec<(String, Instant)>>);
+pub(crate) struct Forms(Mutex<Vec<(String, Instant)>>);
 
 impl Forms {
-    pub(super) fn give(&self) -> String {
+    pub(crate) fn give(&self) -> String {
         let form = hex::encode(rand::random::<[u8; 16]>());
         let mut forms = self.0.lock();
         forms.retain(|(_, since)| since.elapsed() < FORM_LIFE);
@@ -45,17 +45,17 @@ impl Forms {
 
 /// Query of the pages.
 #[derive(Deserialize)]
-pub(super) struct PageQuery {
+pub(crate) struct PageQuery {
     holder: Option<String>,
     /// Where to go after a login.
     #[serde(rename = "return")]
     back: Option<String>,
-    pub(super) lang: Option<String>,
+    pub(crate) lang: Option<String>,
 }
 
 /// A page around its content. With `refresh`, it loads an address after some seconds. `here` is where the page is in the
 /// other language: a path and its query, which the browser writes into an address.
-pub(super) fn page(
+pub(crate) fn page(
     language: Language,
     refresh: Option<(u32, &str)>,
     here: (&str, &[(&str, &str)]),
@@ -90,24 +90,24 @@ pub(super) fn page(
     }
 }
 
-pub(super) fn home_address(language: Language) -> String {
+pub(crate) fn home_address(language: Language) -> String {
     format!("/?lang={}", language.code())
 }
 
 /// What people call a holder.
-pub(super) fn label(app: &App, holder: &Name) -> String {
+pub(crate) fn label(app: &App, holder: &Name) -> String {
     let settings = app.agent.seat(holder).ok().map(|seat| &seat.settings);
     settings.and_then(|settings| settings.label.clone()).unwrap_or_else(|| holder.to_string())
 }
 
 /// Whose certificate signs under a holder's name, once that is known.
-pub(super) fn certificate(app: &App, holder: &Name, language: Language) -> Markup {
+pub(crate) fn certificate(app: &App, holder: &Name, language: Language) -> Markup {
     let signer = app.agent.seat(holder).ok().and_then(|seat| seat.signer.current());
     html! { @if let Some(signer) = signer { p.quiet { (language.words().certificate_of) (signer.display_name()) } } }
 }
 
 /// The page on which a PIN is typed.
-pub(super) async fn ask_for_pin(
+pub(crate) async fn ask_for_pin(
     State(app): State<Arc<App>>,
     Query(query): Query<PageQuery>,
     headers: HeaderMap,
@@ -176,7 +176,7 @@ fn pin_page(app: &App, holder: &Name, back: Option<&str>, language: Language, tr
 
 /// What a page sends back.
 #[derive(Deserialize)]
-pub(super) struct PageForm {
+pub(crate) struct PageForm {
     holder: Name,
     #[serde(default)]
     form: String,
@@ -188,7 +188,7 @@ pub(super) struct PageForm {
 }
 
 /// Tries the PIN once.
-pub(super) async fn log_in(State(app): State<Arc<App>>, headers: HeaderMap, Form(form): Form<PageForm>) -> Response {
+pub(crate) async fn log_in(State(app): State<Arc<App>>, headers: HeaderMap, Form(form): Form<PageForm>) -> Response {
     let language = Language::of(form.lang.as_deref(), &headers);
     let words = language.words();
     let back = form.back.as_deref().filter(|url| app.guard.may_return_to(url));
@@ -226,7 +226,7 @@ fn logged_in(app: &App, holder: &Name, language: Language, back: Option<&str>) -
 }
 
 /// Ends a holder's session.
-pub(super) async fn log_out(State(app): State<Arc<App>>, headers: HeaderMap, Form(form): Form<PageForm>) -> Response {
+pub(crate) async fn log_out(State(app): State<Arc<App>>, headers: HeaderMap, Form(form): Form<PageForm>) -> Response {
     let language = Language::of(form.lang.as_deref(), &headers);
     // A page from before a sleep or a restart must still log out. The guard has checked its origin, if it gave one.
     if !app.forms.take(&form.form) && !headers.contains_key(ORIGIN) {
@@ -238,7 +238,7 @@ pub(super) async fn log_out(State(app): State<Arc<App>>, headers: HeaderMap, For
     }
 }
 
-pub(super) fn said(language: Language, trouble: &Trouble) -> String {
+pub(crate) fn said(language: Language, trouble: &Trouble) -> String {
     match language {
         Language::Japanese => trouble.ja.clone(),
         Language::English => trouble.en.clone(),
@@ -258,14 +258,14 @@ fn told(language: Language, trouble: &Trouble) -> Response {
     (status, notice(language, &said(language, trouble))).into_response()
 }
 
-pub(super) async fn style() -> impl IntoResponse {
+pub(crate) async fn style() -> impl IntoResponse {
     ([(CONTENT_TYPE, "text/css; charset=utf-8")], include_str!("style.css"))
 }
 
 /// The status page, or what a page leads to that cannot be shown again.
-pub(super) const HOME: (&str, &[(&str, &str)]) = ("/", &[]);
+pub(crate) const HOME: (&str, &[(&str, &str)]) = ("/", &[]);
 /// Time to find the card and type the PIN.
-pub(super) const FORM_LIFE: Duration = Duration::from_secs(60 * 60);
+pub(crate) const FORM_LIFE: Duration = Duration::from_secs(60 * 60);
 /// Pages that may be open at once; one more, and the oldest form is no good any more.
 const FORMS_MAX: usize = 256;
 

@@ -7,25 +7,25 @@ use tokio::sync::Notify;
 
 /// What is being worked on.
 #[derive(Debug)]
-pub(super) struct Turns<K> {
+pub(crate) struct Turns<K> {
     taken: Mutex<BTreeSet<K>>,
     freed: Notify,
 }
 
 /// The right to work on some things, until it is dropped.
 #[derive(Debug)]
-pub(super) struct Turn<'a, K: Ord> {
+pub(crate) struct Turn<'a, K: Ord> {
     turns: &'a Turns<K>,
     mine: BTreeSet<K>,
 }
 
 impl<K: Ord + Clone> Turns<K> {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self { taken: Mutex::new(BTreeSet::new()), freed: Notify::new() }
     }
 
     /// Waits until nobody works on any of them. All are taken at once, so that nobody waits for somebody who waits.
-    pub(super) async fn take(&self, mine: BTreeSet<K>) -> Turn<'_, K> {
+    pub(crate) async fn take(&self, mine: BTreeSet<K>) -> Turn<'_, K> {
         loop {
             let freed = self.freed.notified();
             tokio::pin!(freed);

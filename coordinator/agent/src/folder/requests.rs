@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 use std::{fs, io};
 
-use crate::agent::activity::Wait;
+use crate::activity::Wait;
 
 /// What shows that a file has changed, or that another one has taken its name.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -29,12 +29,12 @@ pub struct Signer {
 }
 
 impl Signer {
-    pub(super) const fn new(credential: CredentialId) -> Self {
+    pub(crate) const fn new(credential: CredentialId) -> Self {
         Self { credential, holder: None, common_name: None, suite: None }
     }
 
     /// Adds what a coordinator says of this credential. Those of interface version 2 name neither subject nor suite.
-    pub(super) fn with_details(self, found: &HolderCredential) -> Self {
+    pub(crate) fn with_details(self, found: &HolderCredential) -> Self {
         Self {
             credential: self.credential,
             holder: Some(found.holder.clone()),
@@ -44,44 +44,44 @@ impl Signer {
     }
 
     /// Adds what the certificate of a signed document says.
-    pub(super) fn with_certificate(self, certificate: &Certificate) -> Self {
+    pub(crate) fn with_certificate(self, certificate: &Certificate) -> Self {
         let common_name = certificate.subject().common_name().map(str::to_owned);
         Self { common_name, suite: certificate.key().suite().map(|suite| suite.to_string()), ..self }
     }
 
     /// The best name that is known, for people.
-    pub(super) fn display_name(&self) -> String {
+    pub(crate) fn display_name(&self) -> String {
         let holder = || self.holder.as_ref().map(Name::to_string);
         self.common_name.clone().or_else(holder).unwrap_or_else(|| self.credential.to_string())
     }
 
     /// Whether the sites refuse this key's documents from a clock that is so far ahead (negative: behind), whatever the
     /// policy allows.
-    pub(super) fn refuses_clock(&self, ahead_millis: i64) -> bool {
+    pub(crate) fn refuses_clock(&self, ahead_millis: i64) -> bool {
         suite_refuses_clock(self.suite.as_deref(), ahead_millis)
     }
 }
 
 /// The signer of one name, in memory and in the state directory.
 #[derive(Debug)]
-pub(super) struct SignerFile {
+pub(crate) struct SignerFile {
     path: PathBuf,
     signer: Mutex<Option<Signer>>,
 }
 
 impl SignerFile {
     /// A damaged file is an error, because without it any card could take the name.
-    pub(super) fn open(path: PathBuf) -> Result<Self, FileError> {
+    pub(crate) fn open(path: PathBuf) -> Result<Self, FileError> {
         let signer = path.exists().then(|| files::read_json(&path, WHAT, FILE_BYTES_MAX)).transpose()?;
         Ok(Self { path, signer: Mutex::new(signer) })
     }
 
-    pub(super) fn current(&self) -> Option<Signer> {
+    pub(crate) fn current(&self) -> Option<Signer> {
         self.signer.lock().clone()
     }
 
     /// Stores the signer if it has changed. After an error it still holds until the agent ends.
-    pub(super) fn store(&self, signer: Signer) -> Result<(), FileError> {
+    pub(crate) fn store(&self, signer: Signer) -> Result<(), FileError> {
         let mut current = self.signer.lock();
         if current.as_ref() == Some(&signer) {
             return Ok(());

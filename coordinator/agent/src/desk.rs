@@ -14,31 +14,31 @@ use warifu_client::keys::TerminalKey;
 use warifu_client::terminal::{clock_ahead, trust_anchors};
 use warifu_protocol::{ClusterRecord, Name};
 
-use super::activity::{FolderState, Refusals};
-use super::config::{AgentConfig, FolderConfig};
-use super::coordinators::Coordinators;
-use super::error::AgentError;
-use super::kept::{Kept, Reference};
-use super::logout::Closings;
-use super::messages::{CardReport, ClusterReport, FolderReport, SessionAnswer, StatusAnswer};
-use super::seat::Seat;
-use super::trouble::{Code, Trouble};
-use super::turns::Turns;
+use crate::activity::{FolderState, Refusals};
+use crate::config::{AgentConfig, FolderConfig};
+use crate::coordinators::Coordinators;
+use crate::error::AgentError;
+use crate::kept::{Kept, Reference};
+use crate::logout::Closings;
+use crate::messages::{CardReport, ClusterReport, FolderReport, SessionAnswer, StatusAnswer};
+use crate::seat::Seat;
+use crate::trouble::{Code, Trouble};
+use crate::turns::Turns;
 
 /// All that the agent has and does. The process needs a runtime with several threads: cards and files are waited for in
 /// place.
 #[derive(Debug)]
 pub struct Agent {
-    pub(super) config: AgentConfig,
-    pub(super) cluster: ClusterRecord,
-    pub(super) terminal: TerminalKey,
-    pub(super) coordinators: Coordinators,
-    pub(super) kept: Kept,
+    pub(crate) config: AgentConfig,
+    pub(crate) cluster: ClusterRecord,
+    pub(crate) terminal: TerminalKey,
+    pub(crate) coordinators: Coordinators,
+    pub(crate) kept: Kept,
     /// Documents that are being signed.
-    pub(super) turns: Turns<Reference>,
-    pub(super) closings: Closings,
-    pub(super) refusals: Refusals,
-    pub(super) folders: Vec<(FolderConfig, Mutex<FolderState>)>,
+    pub(crate) turns: Turns<Reference>,
+    pub(crate) closings: Closings,
+    pub(crate) refusals: Refusals,
+    pub(crate) folders: Vec<(FolderConfig, Mutex<FolderState>)>,
     seats: BTreeMap<Name, Seat>,
     /// Held as long as the agent lives.
     _lock: files::FileLock,
@@ -86,39 +86,39 @@ impl Agent {
         })
     }
 
-    pub(super) fn seat(&self, holder: &Name) -> Result<&Seat, Trouble> {
+    pub(crate) fn seat(&self, holder: &Name) -> Result<&Seat, Trouble> {
         self.seats.get(holder).ok_or_else(|| Trouble::new(Code::HolderUnknown))
     }
 
-    pub(super) fn seats(&self) -> impl Iterator<Item = &Seat> {
+    pub(crate) fn seats(&self) -> impl Iterator<Item = &Seat> {
         self.seats.values()
     }
 
     /// Where a holder logs in.
-    pub(super) fn login_url(&self, holder: &Name) -> String {
+    pub(crate) fn login_url(&self, holder: &Name) -> String {
         format!("http://{}/login?holder={holder}", self.config.listen)
     }
 
     /// Why the holder has to log in: there is no session, or it has no signatures left.
-    pub(super) fn login_needed(&self, holder: &Name) -> Trouble {
+    pub(crate) fn login_needed(&self, holder: &Name) -> Trouble {
         let is_used_up = self.seat(holder).ok().and_then(Seat::session).is_some_and(|session| session.remaining() == 0);
         let trouble = if is_used_up { Trouble::session_used_up() } else { Trouble::new(Code::LoginNeeded) };
         Trouble { login_url: Some(self.login_url(holder).into()), ..trouble }
     }
 
     /// The outcome of work that a logout has interrupted.
-    pub(super) fn logged_out(&self, holder: &Name) -> Trouble {
+    pub(crate) fn logged_out(&self, holder: &Name) -> Trouble {
         Trouble { detail: Some("the holder logged out meanwhile".to_owned()), ..self.login_needed(holder) }
     }
 
     /// The holder's session, if it can sign.
-    pub(super) fn session(&self, holder: &Name) -> Result<SessionAnswer, Trouble> {
+    pub(crate) fn session(&self, holder: &Name) -> Result<SessionAnswer, Trouble> {
         self.seat(holder)?.report().filter(|session| session.remaining > 0).ok_or_else(|| self.login_needed(holder))
     }
 
     /// What is due by itself: sessions and documents past their end go, and holders are asked for their card before a
     /// session ends.
-    pub(super) async fn keep_up(&self) {
+    pub(crate) async fn keep_up(&self) {
         let now = now();
         self.kept.forget_past(now);
         for seat in self.seats.values() {
@@ -140,7 +140,7 @@ impl Agent {
     }
 
     /// Whether a holder's card is there; uses no try of its PIN.
-    pub(super) fn card(&self, seat: &Seat) -> CardReport {
+    pub(crate) fn card(&self, seat: &Seat) -> CardReport {
         let (detail, trouble) = match self.describe_card(seat) {
             Ok(card) => (card.to_string(), None),
             Err(error) => (warifu_client::error::chain(&error), Some(Trouble::from(&error))),
@@ -148,12 +148,12 @@ impl Agent {
         CardReport { holder: seat.settings.name.clone(), present: trouble.is_none(), detail, trouble }
     }
 
-    pub(super) fn describe_card(&self, seat: &Seat) -> Result<CardDescription, CardError> {
+    pub(crate) fn describe_card(&self, seat: &Seat) -> Result<CardDescription, CardError> {
         block_in_place(|| open_card(&seat.settings.card, None).map(|card| card.describe()))
     }
 
     /// How everything is.
-    pub(super) async fn status(&self) -> StatusAnswer {
+    pub(crate) async fn status(&self) -> StatusAnswer {
         let status = self.coordinators.ask(|client| async move { client.status().await });
         let status = match tokio::time::timeout(STATUS_WAIT, status).await {
             Ok(answer) => answer.map_err(|error| warifu_client::error::chain(&error)),

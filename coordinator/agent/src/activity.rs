@@ -8,20 +8,20 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use warifu_protocol::{DocumentId, Name, UnixMillis};
 
-use super::kept::is_same_day;
-use super::trouble::{Code, Trouble};
+use crate::kept::is_same_day;
+use crate::trouble::{Code, Trouble};
 
 /// The latest documents that were not signed.
 #[derive(Debug, Default)]
-pub(super) struct Refusals(Mutex<VecDeque<Refusal>>);
+pub(crate) struct Refusals(Mutex<VecDeque<Refusal>>);
 
 /// A document that was not signed. Holder and id are absent where the call did not give them in a valid form.
 #[derive(Clone, Debug)]
-pub(super) struct Refusal {
-    pub(super) at: UnixMillis,
-    pub(super) holder: Option<Name>,
-    pub(super) id: Option<DocumentId>,
-    pub(super) trouble: Trouble,
+pub(crate) struct Refusal {
+    pub(crate) at: UnixMillis,
+    pub(crate) holder: Option<Name>,
+    pub(crate) id: Option<DocumentId>,
+    pub(crate) trouble: Trouble,
 }
 
 impl Refusal {
@@ -32,7 +32,7 @@ impl Refusal {
 
 impl Refusals {
     /// Lists a refusal in the place of the document's earlier one, and logs it unless it is the same again.
-    pub(super) fn add(&self, holder: Option<&Name>, id: Option<&DocumentId>, trouble: &Trouble, at: UnixMillis) {
+    pub(crate) fn add(&self, holder: Option<&Name>, id: Option<&DocumentId>, trouble: &Trouble, at: UnixMillis) {
         let mut all = self.0.lock();
         let earlier = all.iter().position(|earlier| earlier.is_of(holder, id)).and_then(|place| all.remove(place));
         all.truncate(REFUSALS_MAX - 1);
@@ -46,28 +46,28 @@ impl Refusals {
     }
 
     /// Takes a document off the list now that it is signed. Another content under its id is still unsigned.
-    pub(super) fn signed(&self, holder: &Name, id: &DocumentId) {
+    pub(crate) fn signed(&self, holder: &Name, id: &DocumentId) {
         self.0.lock().retain(|refusal| !refusal.is_of(Some(holder), Some(id)) || refusal.trouble.is(Code::IdInUse));
     }
 
     /// Those of the day of `now`, the latest first.
-    pub(super) fn today(&self, now: UnixMillis) -> Vec<Refusal> {
+    pub(crate) fn today(&self, now: UnixMillis) -> Vec<Refusal> {
         self.0.lock().iter().filter(|refusal| is_same_day(refusal.at, now)).cloned().collect()
     }
 }
 
 /// A watched folder as it was last seen.
 #[derive(Clone, Debug, Default)]
-pub(super) struct FolderState {
-    pub(super) error: Option<String>,
+pub(crate) struct FolderState {
+    pub(crate) error: Option<String>,
     /// When the listing began that has not returned yet.
-    pub(super) listing_since: Option<Instant>,
-    pub(super) waiting: Vec<(Option<DocumentId>, Wait)>,
+    pub(crate) listing_since: Option<Instant>,
+    pub(crate) waiting: Vec<(Option<DocumentId>, Wait)>,
 }
 
 impl FolderState {
     /// Why files in the folder are not signed.
-    pub(super) fn problem(&self) -> Option<String> {
+    pub(crate) fn problem(&self) -> Option<String> {
         let hangs = self.listing_since.is_some_and(|since| since.elapsed() > LISTING_TIME_MAX);
         if hangs { Some("the folder does not answer".to_owned()) } else { self.error.clone() }
     }
@@ -75,7 +75,7 @@ impl FolderState {
 
 /// What a file in a folder waits for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Wait {
+pub(crate) enum Wait {
     Writer,
     Marker,
     Login,

@@ -11,11 +11,11 @@ use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 
-use super::config::AgentConfig;
-use super::error::AgentError;
-use super::guard::{COMMAND, TOKENS_DIRECTORY, read_token};
-use super::messages::{DocumentCall, SignedAnswer};
-use super::trouble::Trouble;
+use crate::config::AgentConfig;
+use crate::error::AgentError;
+use crate::guard::{COMMAND, TOKENS_DIRECTORY, read_token};
+use crate::messages::{DocumentCall, SignedAnswer};
+use crate::trouble::Trouble;
 
 /// The agent of this machine, and the token for it.
 pub struct AgentCaller {

@@ -13,13 +13,13 @@ use warifu_client::files::{self, FileError, MODE_SECRET};
 use warifu_client::terminal::{check_ended, close};
 use warifu_protocol::{Name, SessionClosing, SessionId, UnixMillis};
 
-use super::desk::Agent;
-use super::seat::Session;
-use super::trouble::{Code, Trouble};
+use crate::desk::Agent;
+use crate::seat::Session;
+use crate::trouble::{Code, Trouble};
 
 /// Signed requests to close sessions, which the cluster has not confirmed. They survive a restart, and hold no key.
 #[derive(Debug)]
-pub(super) struct Closings {
+pub(crate) struct Closings {
     directory: PathBuf,
     pending: Mutex<BTreeMap<SessionId, Closing>>,
 }
@@ -32,7 +32,7 @@ struct Closing {
 }
 
 impl Closings {
-    pub(super) fn open(directory: PathBuf) -> Result<Self, FileError> {
+    pub(crate) fn open(directory: PathBuf) -> Result<Self, FileError> {
         files::make_directory(&directory)?;
         let mut pending = BTreeMap::new();
         for path in files::files_in(&directory, &["json"])? {
@@ -46,7 +46,7 @@ impl Closings {
 
     /// Stores the request to close a session, then removes the session's key. Either one alone keeps the next start
     /// from taking the session up, so this fails only if both do.
-    pub(super) fn end(&self, session: &Session) -> Result<(), FileError> {
+    pub(crate) fn end(&self, session: &Session) -> Result<(), FileError> {
         let request = close(session.id, &session.file.lock().secret.key);
         let stored = request.map_err(|error| chain(&error)).and_then(|request| {
             let closing = Closing { request, not_after: session.statement.not_after };
@@ -61,11 +61,11 @@ impl Closings {
         })
     }
 
-    pub(super) fn has(&self, session: SessionId) -> bool {
+    pub(crate) fn has(&self, session: SessionId) -> bool {
         self.pending.lock().contains_key(&session)
     }
 
-    pub(super) fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.pending.lock().len()
     }
 
@@ -83,7 +83,7 @@ impl Closings {
 impl Agent {
     /// Ends the holder's sessions and removes their keys and documents. Documents that are being signed are not given
     /// out.
-    pub(super) async fn log_out(&self, holder: &Name) -> Result<(), Trouble> {
+    pub(crate) async fn log_out(&self, holder: &Name) -> Result<(), Trouble> {
         let seat = self.seat(holder)?;
         let ended = block_in_place(|| {
             let mut sessions = seat.sessions.lock();
@@ -97,7 +97,7 @@ impl Agent {
     }
 
     /// Tells the cluster of the logouts that it has not confirmed.
-    pub(super) async fn send_closings(&self) {
+    pub(crate) async fn send_closings(&self) {
         let pending: Vec<Closing> = self.closings.pending.lock().values().cloned().collect();
         for Closing { request, not_after } in &pending {
             let send = self.coordinators.ask(|client| async move { client.close_session(request).await });

@@ -18,21 +18,21 @@ use warifu_client::verify::{Report, VerifyOptions, verify};
 use warifu_pki::Certificate;
 use warifu_protocol::{AnchorKind, Name};
 
-use super::body::{BODY_BYTES_MAX, Bodies, SMALL_BYTES_MAX};
-use super::desk::Agent;
-use super::guard::{Guard, guard};
-use super::home::home;
-use super::messages::{
+use crate::body::{BODY_BYTES_MAX, Bodies, SMALL_BYTES_MAX};
+use crate::desk::Agent;
+use crate::guard::{Guard, guard};
+use crate::home::home;
+use crate::messages::{
     BatchAnswer, DocumentCall, HOURS_DEFAULT, LoginCall, SessionAnswer, SignedAnswer, StatusAnswer, VerifyCall,
 };
-use super::pages::{self, Forms};
-use super::trouble::{Code, Trouble};
+use crate::pages::{self, Forms};
+use crate::trouble::{Code, Trouble};
 
 /// What handlers share.
-pub(super) struct App {
-    pub(super) agent: Arc<Agent>,
-    pub(super) guard: Arc<Guard>,
-    pub(super) forms: Forms,
+pub(crate) struct App {
+    pub(crate) agent: Arc<Agent>,
+    pub(crate) guard: Arc<Guard>,
+    pub(crate) forms: Forms,
     bodies: Bodies,
     /// Places of calls that wait for a login.
     waits: Semaphore,
@@ -46,7 +46,7 @@ impl App {
 }
 
 /// All paths.
-pub(super) fn router(agent: Arc<Agent>, own: Guard) -> Router {
+pub(crate) fn router(agent: Arc<Agent>, own: Guard) -> Router {
     let own = Arc::new(own);
     // Each group has its own places, so that calls which hang in one keep nobody from the PIN page or from logging out.
     let limited = |routes: Router<Arc<App>>| routes.route_layer(GlobalConcurrencyLimitLayer::new(CALLS_MAX));
@@ -117,7 +117,7 @@ async fn log_out(State(app): State<Arc<App>>, Path(holder): Path<String>) -> Res
 
 /// Does work to its end, also when the caller does not wait for it. A document that has been sent is signed, and its
 /// answer has to be there when the caller asks again.
-pub(super) async fn finish<T: Send + 'static>(
+pub(crate) async fn finish<T: Send + 'static>(
     work: impl Future<Output = Result<T, Trouble>> + Send + 'static,
 ) -> Result<T, Trouble> {
     tokio::spawn(work).await.unwrap_or_else(|error| Err(Trouble::because(Code::Internal, error.to_string())))

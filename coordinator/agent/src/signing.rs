@@ -15,12 +15,12 @@ use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::SIGN_BATCH_MAX;
 use warifu_protocol::{Blob, DocumentId, DocumentKind, Name};
 
-use super::desk::Agent;
-use super::kept::{Head, Reference};
-use super::login::has_happened;
-use super::messages::{DocumentCall, SignedAnswer, SigningOutcome};
-use super::seat::{Seat, Session};
-use super::trouble::{Code, Trouble};
+use crate::desk::Agent;
+use crate::kept::{Head, Reference};
+use crate::login::has_happened;
+use crate::messages::{DocumentCall, SignedAnswer, SigningOutcome};
+use crate::seat::{Seat, Session};
+use crate::trouble::{Code, Trouble};
 
 /// A document that is to be signed, and the place of its answer.
 struct Wanted {
@@ -33,7 +33,7 @@ struct Wanted {
 
 /// A document that was sent and has no definite answer.
 #[derive(Debug)]
-pub(super) struct Unanswered {
+pub(crate) struct Unanswered {
     content: String,
     prepared: Prepared,
 }
@@ -54,7 +54,7 @@ impl Agent {
     }
 
     /// As [`Self::sign`], for a batch within the limit of which some documents could not be read.
-    pub(super) async fn sign_batch(&self, documents: Vec<Result<DocumentCall, Trouble>>) -> Vec<SigningOutcome> {
+    pub(crate) async fn sign_batch(&self, documents: Vec<Result<DocumentCall, Trouble>>) -> Vec<SigningOutcome> {
         let named = |call: &DocumentCall| (Some(call.holder.clone()), call.id.clone());
         let mut names: Vec<_> = documents.iter().map(|call| call.as_ref().map(named).unwrap_or_default()).collect();
         let mut outcomes: Vec<Option<Outcome>> = documents.iter().map(|_| None).collect();
@@ -296,7 +296,7 @@ impl Agent {
 
     /// Sends what has no definite answer once more, before a new login ends its session: a document that is signed under
     /// the old one must not get another number under the new one.
-    pub(super) async fn finish_unanswered(&self, seat: &Seat, session: &Session, logout: &watch::Receiver<()>) {
+    pub(crate) async fn finish_unanswered(&self, seat: &Seat, session: &Session, logout: &watch::Receiver<()>) {
         let unanswered = std::mem::take(&mut *session.unanswered.lock());
         let (documents, sent): (Vec<_>, Vec<_>) = unanswered
             .into_iter()

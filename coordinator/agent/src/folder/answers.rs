@@ -9,8 +9,8 @@ use warifu_client::files;
 
 use super::requests::extension;
 use super::{FolderError, cannot};
-use crate::agent::messages::SignedAnswer;
-use crate::agent::trouble::Trouble;
+use crate::messages::SignedAnswer;
+use crate::trouble::Trouble;
 
 /// The directory of the answers.
 pub(super) struct Answers(PathBuf);
@@ -125,7 +125,7 @@ mod tests {
     use warifu_protocol::{Blob, UnixMillis};
 
     use super::*;
-    use crate::agent::Code;
+    use crate::Code;
 
     fn signed(xml: &str) -> Result<SignedAnswer, Trouble> {
         let (id, xml) = ("a".parse().expect("an id"), Blob::from(xml.as_bytes()));

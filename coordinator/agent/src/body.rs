@@ -13,27 +13,27 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use warifu_protocol::limits::SIGN_BATCH_MAX;
 use warifu_protocol::text;
 
-use super::messages::DocumentCall;
-use super::trouble::{Code, Trouble};
+use crate::messages::DocumentCall;
+use crate::trouble::{Code, Trouble};
 
 /// Receives bodies. Only a few large ones are in memory at once, and the others wait unread.
 #[derive(Debug)]
-pub(super) struct Bodies(Arc<Semaphore>);
+pub(crate) struct Bodies(Arc<Semaphore>);
 
 /// A body. A large one holds its place until this is dropped.
-pub(super) struct Received {
+pub(crate) struct Received {
     bytes: Vec<u8>,
     place: Option<OwnedSemaphorePermit>,
 }
 
 impl Bodies {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self(Arc::new(Semaphore::new(LARGE_BODIES_MAX)))
     }
 
     /// Reads a body of at most `limit` bytes. A longer one is read to its end and dropped, because most clients see no
     /// answer until they have sent all of it.
-    pub(super) async fn receive(&self, mut body: Body, limit: usize) -> Result<Received, Trouble> {
+    pub(crate) async fn receive(&self, mut body: Body, limit: usize) -> Result<Received, Trouble> {
         let declared = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
         let (mut received, mut length) = (Received { bytes: Vec::new(), place: None }, 0);
         while length <= DROPPED_BYTES_MAX {
@@ -64,13 +64,13 @@ impl Bodies {
 
 impl Received {
     /// Reads a call. Its content type does not matter: whoever has a token means JSON.
-    pub(super) fn json<T: DeserializeOwned>(&mut self) -> Result<T, Trouble> {
+    pub(crate) fn json<T: DeserializeOwned>(&mut self) -> Result<T, Trouble> {
         let bytes = std::mem::take(&mut self.bytes);
         serde_json::from_str(&decode(&bytes)?).map_err(|error| malformed("", &error))
     }
 
     /// Reads the documents of a batch, each by itself, so that a bad one fails alone.
-    pub(super) fn batch(&mut self) -> Result<Vec<Result<DocumentCall, Trouble>>, Trouble> {
+    pub(crate) fn batch(&mut self) -> Result<Vec<Result<DocumentCall, Trouble>>, Trouble> {
         let bytes = std::mem::take(&mut self.bytes);
         let text = decode(&bytes)?;
         let batch: Batch<'_> = serde_json::from_str(&text).map_err(|error| malformed("", &error))?;
@@ -124,9 +124,9 @@ fn bounded<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Vec<&'de RawValu
 }
 
 /// 128 of the longest prescriptions fit, and so does a document that is to be refused by name.
-pub(super) const BODY_BYTES_MAX: usize = 48 * 1024 * 1024;
+pub(crate) const BODY_BYTES_MAX: usize = 48 * 1024 * 1024;
 /// A body up to this size does not wait; a batch of ordinary prescriptions has less.
-pub(super) const SMALL_BYTES_MAX: usize = 512 * 1024;
+pub(crate) const SMALL_BYTES_MAX: usize = 512 * 1024;
 /// Larger bodies that are worked on at once. Signing one takes several times its size.
 const LARGE_BODIES_MAX: usize = 2;
 /// After so many bytes the answer is sent and the connection closed.

@@ -18,12 +18,12 @@ use warifu_client::files::{self, FileError, MODE_SECRET};
 use warifu_protocol::Name;
 use warifu_protocol::canonical::sha256;
 
-use super::config::AgentConfig;
-use super::trouble::{Code, Trouble};
+use crate::config::AgentConfig;
+use crate::trouble::{Code, Trouble};
 
 /// Whom the agent listens to.
 #[derive(Debug)]
-pub(super) struct Guard {
+pub(crate) struct Guard {
     /// Values of `Host` that mean this agent. Another one is a name of somebody else's that leads here.
     hosts: Vec<String>,
     /// Origins of web pages that may call.
@@ -36,7 +36,7 @@ pub(super) struct Guard {
 
 impl Guard {
     /// Reads the applications' tokens, and makes those that are missing.
-    pub(super) fn open(config: &AgentConfig) -> Result<Self, FileError> {
+    pub(crate) fn open(config: &AgentConfig) -> Result<Self, FileError> {
         let directory = config.state.join(TOKENS_DIRECTORY);
         files::make_directory(&directory)?;
         let command: Name = COMMAND.parse().expect("a name");
@@ -98,7 +98,7 @@ impl Guard {
     }
 
     /// Whether a page may be opened after a login.
-    pub(super) fn may_return_to(&self, url: &str) -> bool {
+    pub(crate) fn may_return_to(&self, url: &str) -> bool {
         let own = self.hosts.iter().map(|host| format!("http://{host}"));
         own.chain(self.origins.iter().cloned())
             .any(|origin| url.strip_prefix(&origin).is_some_and(|rest| rest.is_empty() || rest.starts_with(['/', '?'])))
@@ -106,7 +106,7 @@ impl Guard {
 }
 
 /// Reads an application's token.
-pub(super) fn read_token(path: &Path) -> Result<String, FileError> {
+pub(crate) fn read_token(path: &Path) -> Result<String, FileError> {
     let token = files::read_secret(path, "application's token", TOKEN_BYTES_MAX)?;
     let text =
         std::str::from_utf8(&token).map_err(|_| files::malformed(path, "application's token", "it is not text"))?;
@@ -120,7 +120,7 @@ pub(super) fn read_token(path: &Path) -> Result<String, FileError> {
 
 /// Lets calls through to the handlers, or answers that they may not be made, and tells browsers what the answer may be
 /// used for.
-pub(super) async fn guard(State(guard): State<Arc<Guard>>, request: Request, next: Next) -> Response {
+pub(crate) async fn guard(State(guard): State<Arc<Guard>>, request: Request, next: Next) -> Response {
     let (method, origin) = (request.method().clone(), request.headers().get(ORIGIN).cloned());
     let is_for_programs = request.uri().path().starts_with(PROGRAMS);
     let reader = origin.clone().filter(|origin| guard.allows(origin, request.uri().path()));
@@ -165,9 +165,9 @@ const LOG_PAUSE: Duration = Duration::from_secs(10);
 /// What begins the paths for programs.
 const PROGRAMS: &str = "/v1/";
 /// Directory of the tokens, in the state directory.
-pub(super) const TOKENS_DIRECTORY: &str = "tokens";
+pub const TOKENS_DIRECTORY: &str = "tokens";
 /// The application that `warifu terminal sign` is.
-pub(super) const COMMAND: &str = "command";
+pub(crate) const COMMAND: &str = "command";
 const TOKEN_BYTES_MAX: usize = 1024;
 
 #[cfg(test)]

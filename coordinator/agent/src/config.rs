@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use warifu_client::files;
 use warifu_protocol::{CredentialId, DocumentKind, Name};
 
-use super::error::AgentError;
+use crate::error::AgentError;
 
 /// `agent.toml`. Paths are taken from the file's own directory.
 #[derive(Clone, Debug, Serialize, Deserialize)]

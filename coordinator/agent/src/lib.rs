@@ -1,4 +1,4 @@
-//! `warifu terminal serve`: the agent of a clinic's or pharmacy's machine.
+//! The agent of a clinic's or pharmacy's machine, which `warifu terminal serve` runs.
 //!
 //! It owns cards, PINs, session keys, numbers, repetitions and TLS. The clinic's software hands in a document over HTTP
 //! on loopback, by a command or through a folder, and gets it back signed; all three go through [`Agent::sign`].
@@ -35,7 +35,8 @@ pub use caller::{AgentCaller, CallerError};
 pub use config::{AgentConfig, CoordinatorsConfig, FolderConfig, HolderConfig};
 pub use desk::Agent;
 pub use error::AgentError;
+pub use guard::TOKENS_DIRECTORY;
 pub use messages::{DocumentCall, SignedAnswer, SigningOutcome};
-pub use serve::{ServeArgs, Serving, serve, start};
+pub use serve::{Serving, start};
 pub use signer::Signer;
 pub use trouble::{Code, Retry, Trouble};

@@ -8,13 +8,13 @@ use maud::{Markup, html};
 use warifu_client::clock::now;
 use warifu_protocol::{DocumentId, DocumentKind, Name, UnixMillis};
 
-use super::activity::Wait;
-use super::http::App;
-use super::kept::Head;
-use super::messages::StatusAnswer;
-use super::pages::{HOME, PageQuery, certificate, home_address, label, page, said};
-use super::trouble::Trouble;
-use super::words::Language;
+use crate::activity::Wait;
+use crate::http::App;
+use crate::kept::Head;
+use crate::messages::StatusAnswer;
+use crate::pages::{HOME, PageQuery, certificate, home_address, label, page, said};
+use crate::trouble::Trouble;
+use crate::words::Language;
 
 /// Hours and minutes in Japan.
 fn clock_time(at: UnixMillis) -> String {
@@ -27,7 +27,7 @@ fn day(at: UnixMillis) -> String {
     at.plus(9 * 60 * 60 * 1000).to_string().chars().take_while(|character| *character != 'T').collect()
 }
 
-pub(super) async fn home(State(app): State<Arc<App>>, Query(query): Query<PageQuery>, headers: HeaderMap) -> Markup {
+pub(crate) async fn home(State(app): State<Arc<App>>, Query(query): Query<PageQuery>, headers: HeaderMap) -> Markup {
     let language = Language::of(query.lang.as_deref(), &headers);
     let (status, signed) = (app.agent.status().await, app.agent.kept.signed_today(now()));
     let mut waiting = Vec::new();

@@ -3,19 +3,19 @@
 use warifu_client::card::CardError;
 
 /// In Japanese and in English.
-pub(super) type Sentences = (&'static str, &'static str);
+pub(crate) type Sentences = (&'static str, &'static str);
 
-pub(super) const SESSION_USED_UP: Sentences = (
+pub(crate) const SESSION_USED_UP: Sentences = (
     "1回のログインで署名できる件数に達しました。カードを置いて、もう一度ログインしてください。",
     "This login has no signatures left. Put the card on the reader and log in again.",
 );
 
-pub(super) const CARD_OF_ANOTHER: Sentences = (
+pub(crate) const CARD_OF_ANOTHER: Sentences = (
     "このカードは別の方のものです。暗証番号は送信されていません。この署名者のカードを置いてください。",
     "This card is somebody else's. No PIN was tried. Put this signer's own card on the reader.",
 );
 
-pub(super) const fn of_card(error: &CardError) -> Option<Sentences> {
+pub(crate) const fn of_card(error: &CardError) -> Option<Sentences> {
     Some(match error {
         CardError::NoModule { .. } => (
             "カード用のソフトウェア（PKCS#11モジュール）を読み込めません。インストールされているか確認してください。",
@@ -49,7 +49,7 @@ pub(super) const fn of_card(error: &CardError) -> Option<Sentences> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::agent::Trouble;
+    use crate::Trouble;
 
     #[test]
     fn a_missing_module_is_not_called_a_missing_card_and_keeps_its_code() {

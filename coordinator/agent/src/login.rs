@@ -15,16 +15,16 @@ use warifu_client::terminal::{
 };
 use warifu_protocol::{CredentialId, Name, SessionOpening};
 
-use super::config::HolderConfig;
-use super::desk::Agent;
-use super::messages::{HOURS_DEFAULT, SessionAnswer};
-use super::seat::{Seat, Session};
-use super::signer::Signer;
-use super::trouble::Trouble;
+use crate::config::HolderConfig;
+use crate::desk::Agent;
+use crate::messages::{HOURS_DEFAULT, SessionAnswer};
+use crate::seat::{Seat, Session};
+use crate::signer::Signer;
+use crate::trouble::Trouble;
 
 /// What programs have asked of a holder's next login on the PIN page.
 #[derive(Debug, Default)]
-pub(super) struct LoginRequests {
+pub(crate) struct LoginRequests {
     /// The hours, and until when a caller waits for them.
     hours: Option<(u64, Instant)>,
     page_opened: Option<Instant>,
@@ -65,7 +65,7 @@ impl Agent {
     }
 
     /// Logs a trial card in with the PIN in its file, unless another call has done so meanwhile.
-    pub(super) async fn log_in_unattended(&self, seat: &Seat, hours: u64) -> Result<(), Trouble> {
+    pub(crate) async fn log_in_unattended(&self, seat: &Seat, hours: u64) -> Result<(), Trouble> {
         let logout = seat.logouts.subscribe();
         let _one = seat.login.lock().await;
         if seat.report().is_some_and(|session| !session.renew) {
@@ -205,7 +205,7 @@ impl Agent {
     }
 
     /// The hours of the holder's next login: what a program asked for, or else those of the session that is renewed.
-    pub(super) fn hours_of_next_login(&self, seat: &Seat) -> u64 {
+    pub(crate) fn hours_of_next_login(&self, seat: &Seat) -> u64 {
         let asked = seat.requests.lock().hours(Instant::now());
         let millis = match (asked, seat.session()) {
             (None, Some(session)) => session.statement.not_after.distance(session.statement.not_before),
@@ -215,14 +215,14 @@ impl Agent {
     }
 
     /// Waits for a login that is going on, and says whether the holder needs no other one.
-    pub(super) async fn is_logged_in(&self, holder: &Name) -> bool {
+    pub(crate) async fn is_logged_in(&self, holder: &Name) -> bool {
         let Ok(seat) = self.seat(holder) else { return false };
         let _over = seat.login.lock().await;
         seat.report().is_some_and(|session| !session.renew)
     }
 
     /// Waits for the holder to log in on the agent's own page, which is opened where the configuration wants it.
-    pub(super) async fn wait_for_login(
+    pub(crate) async fn wait_for_login(
         &self,
         holder: &Name,
         hours: u64,
@@ -242,7 +242,7 @@ impl Agent {
     }
 
     /// Opens the PIN page in this machine's browser. Without one, the address is in the answer.
-    pub(super) fn open_pin_page(&self, seat: &Seat) {
+    pub(crate) fn open_pin_page(&self, seat: &Seat) {
         let is_due = self.config.browser && seat.requests.lock().should_open_page(Instant::now());
         if is_due && let Err(error) = open::that_detached(self.login_url(&seat.settings.name)) {
             tracing::warn!(%error, "no browser can be opened");
@@ -259,7 +259,7 @@ struct Login {
 }
 
 /// Whether the holder has logged out since this receiver subscribed.
-pub(super) fn has_happened(logout: &watch::Receiver<()>) -> bool {
+pub(crate) fn has_happened(logout: &watch::Receiver<()>) -> bool {
     logout.has_changed().unwrap_or(true)
 }
 

@@ -24,7 +24,7 @@ mod linux {
 
     /// The writers of one directory.
     #[derive(Default)]
-    pub(in crate::agent::folder) struct Writers {
+    pub(in crate::folder) struct Writers {
         inotify: Option<OwnedFd>,
         watch: Option<i32>,
         has_warned: bool,
@@ -41,7 +41,7 @@ mod linux {
 
     impl Writers {
         /// Watches the directory, also after it was replaced, and takes in what has happened there.
-        pub(in crate::agent::folder) fn follow(&mut self, directory: &Path) {
+        pub(in crate::folder) fn follow(&mut self, directory: &Path) {
             let watch = self.add_watch(directory);
             if let Err(error) = watch
                 && !std::mem::replace(&mut self.has_warned, true)
@@ -55,7 +55,7 @@ mod linux {
             self.read_events();
         }
 
-        pub(in crate::agent::folder) fn is_writing(&mut self, path: &Path) -> bool {
+        pub(in crate::folder) fn is_writing(&mut self, path: &Path) -> bool {
             self.was_not_closed(path) || is_open_in_proc(path)
         }
 
@@ -134,13 +134,13 @@ mod other {
 
     /// The writers of one directory.
     #[derive(Default)]
-    pub(in crate::agent::folder) struct Writers(());
+    pub(in crate::folder) struct Writers(());
 
     impl Writers {
-        pub(in crate::agent::folder) const fn follow(&mut self, _: &Path) {}
+        pub(in crate::folder) const fn follow(&mut self, _: &Path) {}
 
         #[cfg(windows)]
-        pub(in crate::agent::folder) fn is_writing(&mut self, path: &Path) -> bool {
+        pub(in crate::folder) fn is_writing(&mut self, path: &Path) -> bool {
             /// Others may read meanwhile, and nobody may write.
             const FILE_SHARE_READ: u32 = 1;
             const ERROR_SHARING_VIOLATION: i32 = 32;
@@ -150,7 +150,7 @@ mod other {
         }
 
         #[cfg(not(windows))]
-        pub(in crate::agent::folder) const fn is_writing(&mut self, _: &Path) -> bool {
+        pub(in crate::folder) const fn is_writing(&mut self, _: &Path) -> bool {
             false
         }
     }

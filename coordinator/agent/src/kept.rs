@@ -17,23 +17,23 @@ use warifu_protocol::{DocumentId, DocumentKind, Name, SessionId, UnixMillis};
 
 /// What the clinic's software calls a document.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-pub(super) struct Reference {
-    pub(super) holder: Name,
-    pub(super) kind: DocumentKind,
-    pub(super) id: DocumentId,
+pub(crate) struct Reference {
+    pub(crate) holder: Name,
+    pub(crate) kind: DocumentKind,
+    pub(crate) id: DocumentId,
 }
 
 /// What is known of a signed document.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(super) struct Head {
+pub(crate) struct Head {
     #[serde(flatten)]
-    pub(super) reference: Reference,
+    pub(crate) reference: Reference,
     /// SHA-256 of what was handed in, in hexadecimal.
-    pub(super) content: String,
-    pub(super) session: SessionId,
+    pub(crate) content: String,
+    pub(crate) session: SessionId,
     /// The session's end, up to which the document is kept.
-    pub(super) not_after: UnixMillis,
-    pub(super) signing_time: UnixMillis,
+    pub(crate) not_after: UnixMillis,
+    pub(crate) signing_time: UnixMillis,
 }
 
 /// The line before a document.
@@ -47,7 +47,7 @@ struct Line {
 
 /// The signed documents of all sessions.
 #[derive(Debug)]
-pub(super) struct Kept {
+pub(crate) struct Kept {
     directory: PathBuf,
     all: Mutex<All>,
 }
@@ -81,7 +81,7 @@ struct Volume {
 
 impl Kept {
     /// Reads what is there. What cannot be read is left out: its document is signed again when it is asked for.
-    pub(super) fn open(directory: PathBuf, now: UnixMillis) -> Result<Self, FileError> {
+    pub(crate) fn open(directory: PathBuf, now: UnixMillis) -> Result<Self, FileError> {
         files::make_directory(&directory)?;
         let mut all = All::default();
         let entries = fs::read_dir(&directory).map_err(|source| files::system("read", &directory, source))?;
@@ -106,11 +106,11 @@ impl Kept {
         Ok(kept)
     }
 
-    pub(super) fn find(&self, reference: &Reference) -> Option<Head> {
+    pub(crate) fn find(&self, reference: &Reference) -> Option<Head> {
         self.all.lock().documents.get(reference).map(|place| place.head.clone())
     }
 
-    pub(super) fn read(&self, head: &Head) -> Result<Vec<u8>, FileError> {
+    pub(crate) fn read(&self, head: &Head) -> Result<Vec<u8>, FileError> {
         let mut all = self.all.lock();
         let All { documents, sessions, .. } = &mut *all;
         let found = documents.get(&head.reference).zip(sessions.get_mut(&head.session));
@@ -118,7 +118,7 @@ impl Kept {
         read.map_err(|source| files::system("read", &self.path(head.session), source))
     }
 
-    pub(super) fn keep(&self, head: Head, xml: &str) -> Result<(), FileError> {
+    pub(crate) fn keep(&self, head: Head, xml: &str) -> Result<(), FileError> {
         let path = self.path(head.session);
         let mut all = self.all.lock();
         let volume = match all.sessions.entry(head.session) {
@@ -137,12 +137,12 @@ impl Kept {
     }
 
     /// Removes the documents of all of a holder's sessions but these, those of logins that were renewed too.
-    pub(super) fn end_except(&self, holder: &Name, sessions: &[SessionId]) {
+    pub(crate) fn end_except(&self, holder: &Name, sessions: &[SessionId]) {
         self.remove(|session, volume| volume.holder == *holder && !sessions.contains(session));
     }
 
     /// Removes the documents whose sessions are past their ends.
-    pub(super) fn forget_past(&self, now: UnixMillis) {
+    pub(crate) fn forget_past(&self, now: UnixMillis) {
         self.remove(|_, volume| volume.not_after < now);
     }
 
@@ -159,7 +159,7 @@ impl Kept {
     }
 
     /// What was signed on the day of `now`, the latest first.
-    pub(super) fn signed_today(&self, now: UnixMillis) -> Vec<Head> {
+    pub(crate) fn signed_today(&self, now: UnixMillis) -> Vec<Head> {
         self.all.lock().today.iter().rev().filter(|head| is_same_day(head.signing_time, now)).cloned().collect()
     }
 
@@ -242,7 +242,7 @@ fn open(path: &Path) -> io::Result<File> {
 const JAPAN_MILLIS: u64 = 9 * 60 * 60 * 1000;
 const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 
-pub(super) fn is_same_day(one: UnixMillis, other: UnixMillis) -> bool {
+pub(crate) fn is_same_day(one: UnixMillis, other: UnixMillis) -> bool {
     let day = |at: UnixMillis| at.plus(JAPAN_MILLIS).0 / DAY_MILLIS;
     day(one) == day(other)
 }

@@ -10,7 +10,7 @@ use warifu_document::{DataError, DocumentError};
 use warifu_protocol::Fault;
 use warifu_protocol::limits::SIGN_BATCH_MAX;
 
-use super::causes::{self, Sentences};
+use crate::causes::{self, Sentences};
 
 /// What to do with the document.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -295,13 +295,13 @@ impl Code {
 }
 
 impl Trouble {
-    pub(super) fn new(code: Code) -> Self {
+    pub(crate) fn new(code: Code) -> Self {
         let Row { code, retry, ja, en, .. } = code.row();
         let plain = |text: &str| text.replace("{n}", "").trim_end().to_owned();
         Self { code: code.to_owned(), ja: plain(ja), en: plain(en), retry, detail: None, login_url: None }
     }
 
-    pub(super) fn because(code: Code, detail: impl Into<String>) -> Self {
+    pub(crate) fn because(code: Code, detail: impl Into<String>) -> Self {
         Self { detail: Some(detail.into()), ..Self::new(code) }
     }
 
@@ -310,25 +310,25 @@ impl Trouble {
         Self { ja: ja.to_owned(), en: en.to_owned(), ..self }
     }
 
-    pub(super) fn session_used_up() -> Self {
+    pub(crate) fn session_used_up() -> Self {
         Self::new(Code::LoginNeeded).saying(causes::SESSION_USED_UP)
     }
 
-    pub(super) fn card_of_another(detail: String) -> Self {
+    pub(crate) fn card_of_another(detail: String) -> Self {
         Self::because(Code::CardRefused, detail).saying(causes::CARD_OF_ANOTHER)
     }
 
-    pub(super) fn too_many_documents() -> Self {
+    pub(crate) fn too_many_documents() -> Self {
         Self::because(Code::TooLarge, format!("at most {SIGN_BATCH_MAX} documents in a call"))
     }
 
     /// The detail, unless it is about a document or a call, which it may quote.
-    pub(super) fn detail_for_log(&self) -> Option<&str> {
+    pub(crate) fn detail_for_log(&self) -> Option<&str> {
         self.detail.as_deref().filter(|_| self.retry != Retry::No)
     }
 
     /// A document's file that is too large to be one. Any other failure to read it is the machine's.
-    pub(crate) fn too_large(error: &FileError) -> Option<Self> {
+    pub fn too_large(error: &FileError) -> Option<Self> {
         matches!(error, FileError::TooLarge { .. }).then(|| Self::because(Code::CsvTooLarge, chain(error)))
     }
 
@@ -355,12 +355,12 @@ impl Trouble {
         Self { ja: put(ja_text, ja), en: put(en_text, en), ..Self::new(Code::PinWrong) }
     }
 
-    pub(super) fn is(&self, code: Code) -> bool {
+    pub(crate) fn is(&self, code: Code) -> bool {
         self.code == code.row().code
     }
 
     /// The HTTP status that goes with the code.
-    pub(super) fn status(&self) -> u16 {
+    pub(crate) fn status(&self) -> u16 {
         Code::ALL.iter().map(|code| code.row()).find(|row| row.code == self.code).map_or(500, |row| row.status)
     }
 }

@@ -14,59 +14,59 @@ use warifu_client::terminal::{SessionFile, TerminalError, journal_path, trust_an
 use warifu_pki::TrustAnchor;
 use warifu_protocol::{ClusterRecord, SessionId, Statement, UnixMillis};
 
-use super::config::HolderConfig;
-use super::kept::{Kept, Reference};
-use super::login::LoginRequests;
-use super::logout::Closings;
-use super::messages::SessionAnswer;
-use super::signer::{Signer, SignerFile};
-use super::signing::Unanswered;
+use crate::config::HolderConfig;
+use crate::kept::{Kept, Reference};
+use crate::login::LoginRequests;
+use crate::logout::Closings;
+use crate::messages::SessionAnswer;
+use crate::signer::{Signer, SignerFile};
+use crate::signing::Unanswered;
 
 /// A holder of this machine.
 #[derive(Debug)]
-pub(super) struct Seat {
-    pub(super) settings: HolderConfig,
-    pub(super) signer: SignerFile,
+pub(crate) struct Seat {
+    pub(crate) settings: HolderConfig,
+    pub(crate) signer: SignerFile,
     /// Where the sessions' files are.
-    pub(super) directory: PathBuf,
+    pub(crate) directory: PathBuf,
     /// Open sessions, the newest last; more than one only where it is not known whether the newest was opened.
-    pub(super) sessions: Mutex<Vec<Arc<Session>>>,
+    pub(crate) sessions: Mutex<Vec<Arc<Session>>>,
     /// Read while documents are signed, written while a login replaces the session. A logout does not wait for it.
-    pub(super) signing: RwLock<()>,
+    pub(crate) signing: RwLock<()>,
     /// One login at a time.
-    pub(super) login: tokio::sync::Mutex<()>,
+    pub(crate) login: tokio::sync::Mutex<()>,
     /// Announces each login.
-    pub(super) logins: watch::Sender<()>,
+    pub(crate) logins: watch::Sender<()>,
     /// Announces each logout, while `sessions` is locked. Work that began before it must not take effect after it.
-    pub(super) logouts: watch::Sender<()>,
-    pub(super) requests: Mutex<LoginRequests>,
+    pub(crate) logouts: watch::Sender<()>,
+    pub(crate) requests: Mutex<LoginRequests>,
     /// Whether the holder was asked to renew the present session.
-    pub(super) was_asked: AtomicBool,
+    pub(crate) was_asked: AtomicBool,
     /// The signer of the last card that could log in but for this machine's clock. A first login that is refused stores
     /// no signer, and the page has to go by the same window.
-    pub(super) refused_for_clock: Mutex<Option<Signer>>,
+    pub(crate) refused_for_clock: Mutex<Option<Signer>>,
     /// When the holder's certificate ends, as the last login found it.
-    pub(super) certificate_ends: Mutex<Option<UnixMillis>>,
+    pub(crate) certificate_ends: Mutex<Option<UnixMillis>>,
 }
 
 /// An open session.
 #[derive(Debug)]
-pub(super) struct Session {
+pub(crate) struct Session {
     path: PathBuf,
-    pub(super) id: SessionId,
-    pub(super) statement: Statement,
-    pub(super) file: Mutex<SessionFile>,
+    pub(crate) id: SessionId,
+    pub(crate) statement: Statement,
+    pub(crate) file: Mutex<SessionFile>,
     /// The CAs that answers must chain to.
-    pub(super) anchors: Vec<TrustAnchor>,
+    pub(crate) anchors: Vec<TrustAnchor>,
     /// Documents that were sent and have no definite answer.
-    pub(super) unanswered: Mutex<BTreeMap<Reference, Unanswered>>,
+    pub(crate) unanswered: Mutex<BTreeMap<Reference, Unanswered>>,
     /// Whether the sites take requests that were signed together, once a coordinator has said it.
-    pub(super) tree_signatures: OnceCell<bool>,
+    pub(crate) tree_signatures: OnceCell<bool>,
 }
 
 impl Seat {
     /// Takes up the sessions that a former process left, unless they have ended or are another credential's.
-    pub(super) fn open(
+    pub(crate) fn open(
         settings: &HolderConfig,
         state: &Path,
         cluster: &ClusterRecord,
@@ -111,12 +111,12 @@ impl Seat {
     }
 
     /// The newest session unless it is past its end. It may have no signatures left.
-    pub(super) fn session(&self) -> Option<Arc<Session>> {
+    pub(crate) fn session(&self) -> Option<Arc<Session>> {
         self.sessions.lock().last().filter(|session| !session.is_over(now())).cloned()
     }
 
     /// The state of [`Self::session`].
-    pub(super) fn report(&self) -> Option<SessionAnswer> {
+    pub(crate) fn report(&self) -> Option<SessionAnswer> {
         let session = self.session()?;
         let not_after = session.statement.not_after;
         let renew = session.is_nearly_used_up() || not_after < now().plus(RENEW_BEFORE_MILLIS);
@@ -131,12 +131,12 @@ impl Seat {
     }
 
     /// Discards sessions that the cluster does not take any more.
-    pub(super) fn discard(&self, is_over: impl Fn(&Session) -> bool) {
+    pub(crate) fn discard(&self, is_over: impl Fn(&Session) -> bool) {
         self.sessions.lock().extract_if(.., |session| is_over(session)).for_each(|session| session.discard());
     }
 
     /// Stores new details of the signer.
-    pub(super) fn remember(&self, signer: Signer) {
+    pub(crate) fn remember(&self, signer: Signer) {
         if let Err(error) = self.signer.store(signer) {
             let error = warifu_client::error::chain(&error);
             tracing::warn!(holder = %self.settings.name, error, "the holder's credential cannot be stored");
@@ -145,7 +145,7 @@ impl Seat {
 }
 
 impl Session {
-    pub(super) fn open(path: PathBuf, cluster: &ClusterRecord) -> Result<Self, TerminalError> {
+    pub(crate) fn open(path: PathBuf, cluster: &ClusterRecord) -> Result<Self, TerminalError> {
         let mut file = SessionFile::open(&path)?;
         file.secret.follow(cluster)?;
         file.keep_journal()?;
@@ -160,21 +160,21 @@ impl Session {
         })
     }
 
-    pub(super) fn is_over(&self, now: UnixMillis) -> bool {
+    pub(crate) fn is_over(&self, now: UnixMillis) -> bool {
         self.statement.not_after < now
     }
 
     /// How many documents it can still sign.
-    pub(super) fn remaining(&self) -> u32 {
+    pub(crate) fn remaining(&self) -> u32 {
         (self.statement.max_signatures + 1).saturating_sub(self.file.lock().secret.next_seq)
     }
 
-    pub(super) fn is_nearly_used_up(&self) -> bool {
+    pub(crate) fn is_nearly_used_up(&self) -> bool {
         self.remaining() <= self.statement.max_signatures / RENEW_AT_ONE_IN
     }
 
     /// Removes its key from the disk.
-    pub(super) fn remove(&self) -> Result<(), FileError> {
+    pub(crate) fn remove(&self) -> Result<(), FileError> {
         files::remove(&self.path)?;
         // Neither holds a secret.
         let _ = files::remove(&journal_path(&self.path));
@@ -183,7 +183,7 @@ impl Session {
     }
 
     /// Removes a session that has ended, whose key is worth nothing if it stays.
-    pub(super) fn discard(&self) {
+    pub(crate) fn discard(&self) {
         let _ = self.remove();
     }
 }

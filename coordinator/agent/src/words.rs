@@ -5,14 +5,14 @@ use http::header::ACCEPT_LANGUAGE;
 
 /// A page's language.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Language {
+pub(crate) enum Language {
     Japanese,
     English,
 }
 
 impl Language {
     /// What the address asks for, or else the browser: Japanese unless it prefers English.
-    pub(super) fn of(asked: Option<&str>, headers: &HeaderMap) -> Self {
+    pub(crate) fn of(asked: Option<&str>, headers: &HeaderMap) -> Self {
         let browser = headers.get(ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok());
         match asked.or(browser) {
             Some(language) if language.starts_with("en") => Self::English,
@@ -20,14 +20,14 @@ impl Language {
         }
     }
 
-    pub(super) const fn code(self) -> &'static str {
+    pub(crate) const fn code(self) -> &'static str {
         match self {
             Self::Japanese => "ja",
             Self::English => "en",
         }
     }
 
-    pub(super) const fn words(self) -> &'static Words {
+    pub(crate) const fn words(self) -> &'static Words {
         match self {
             Self::Japanese => &JAPANESE,
             Self::English => &ENGLISH,
@@ -36,59 +36,59 @@ impl Language {
 }
 
 /// What the pages say.
-pub(super) struct Words {
-    pub(super) title: &'static str,
-    pub(super) all_well: &'static str,
-    pub(super) nobody: &'static str,
-    pub(super) unreachable: &'static str,
-    pub(super) cluster_trouble: &'static str,
-    pub(super) for_support: &'static str,
-    pub(super) clock: &'static str,
-    pub(super) signers: &'static str,
+pub(crate) struct Words {
+    pub(crate) title: &'static str,
+    pub(crate) all_well: &'static str,
+    pub(crate) nobody: &'static str,
+    pub(crate) unreachable: &'static str,
+    pub(crate) cluster_trouble: &'static str,
+    pub(crate) for_support: &'static str,
+    pub(crate) clock: &'static str,
+    pub(crate) signers: &'static str,
     /// Before and after the time.
-    pub(super) logged_in_until: [&'static str; 2],
-    pub(super) ends_soon: &'static str,
-    pub(super) certificate_ends: &'static str,
-    pub(super) not_logged_in: &'static str,
-    pub(super) log_in: &'static str,
-    pub(super) renew: &'static str,
-    pub(super) log_out: &'static str,
-    pub(super) signed_today: &'static str,
-    pub(super) none_today: &'static str,
-    pub(super) time: &'static str,
-    pub(super) document: &'static str,
-    pub(super) signer: &'static str,
-    pub(super) reference: &'static str,
-    pub(super) prescription: &'static str,
-    pub(super) dispensing: &'static str,
+    pub(crate) logged_in_until: [&'static str; 2],
+    pub(crate) ends_soon: &'static str,
+    pub(crate) certificate_ends: &'static str,
+    pub(crate) not_logged_in: &'static str,
+    pub(crate) log_in: &'static str,
+    pub(crate) renew: &'static str,
+    pub(crate) log_out: &'static str,
+    pub(crate) signed_today: &'static str,
+    pub(crate) none_today: &'static str,
+    pub(crate) time: &'static str,
+    pub(crate) document: &'static str,
+    pub(crate) signer: &'static str,
+    pub(crate) reference: &'static str,
+    pub(crate) prescription: &'static str,
+    pub(crate) dispensing: &'static str,
     /// Before and after the number.
-    pub(super) in_all: [&'static str; 2],
-    pub(super) pin: &'static str,
-    pub(super) pin_help: &'static str,
+    pub(crate) in_all: [&'static str; 2],
+    pub(crate) pin: &'static str,
+    pub(crate) pin_help: &'static str,
     /// A My Number Card has four secrets.
-    pub(super) pin_help_mnc: &'static str,
-    pub(super) pin_on_reader: &'static str,
-    pub(super) last_try: &'static str,
-    pub(super) other_card: &'static str,
-    pub(super) logged_in: &'static str,
-    pub(super) go_back: &'static str,
-    pub(super) form_used: &'static str,
-    pub(super) certificate_of: &'static str,
+    pub(crate) pin_help_mnc: &'static str,
+    pub(crate) pin_on_reader: &'static str,
+    pub(crate) last_try: &'static str,
+    pub(crate) other_card: &'static str,
+    pub(crate) logged_in: &'static str,
+    pub(crate) go_back: &'static str,
+    pub(crate) form_used: &'static str,
+    pub(crate) certificate_of: &'static str,
     /// Before and after the number.
-    pub(super) login_hours: [&'static str; 2],
+    pub(crate) login_hours: [&'static str; 2],
     /// Before and after the number.
-    pub(super) few_left: [&'static str; 2],
-    pub(super) files_wait: &'static str,
+    pub(crate) few_left: [&'static str; 2],
+    pub(crate) files_wait: &'static str,
     /// Before the path.
-    pub(super) folder_unusable: &'static str,
-    pub(super) waiting: &'static str,
-    pub(super) waits_for_writer: &'static str,
-    pub(super) waits_for_marker: &'static str,
-    pub(super) waits_for_login: &'static str,
-    pub(super) waits_for_retry: &'static str,
-    pub(super) not_signed_today: &'static str,
-    pub(super) reason: &'static str,
-    pub(super) not_logged_out: &'static str,
+    pub(crate) folder_unusable: &'static str,
+    pub(crate) waiting: &'static str,
+    pub(crate) waits_for_writer: &'static str,
+    pub(crate) waits_for_marker: &'static str,
+    pub(crate) waits_for_login: &'static str,
+    pub(crate) waits_for_retry: &'static str,
+    pub(crate) not_signed_today: &'static str,
+    pub(crate) reason: &'static str,
+    pub(crate) not_logged_out: &'static str,
 }
 
 const JAPANESE: Words = Words {
