@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use warifu::orders::ReceiptsFile;
 use warifu_api::{PacketsBody, SignBody};
 use warifu_coordinator_core::GroupKey;
 use warifu_core::import::ImportSeed;
+use warifu_desk::receipts::ReceiptsFile;
 use warifu_node::admin::{AdminReply, AdminRequest};
 use warifu_node::raft::MembershipView;
 use warifu_node::vm_clone::says_new_generation;

@@ -10,15 +10,15 @@ use warifu_core::printable;
 
 use crate::args::ConnectionArgs;
 use crate::card_command::{self, CardCommand};
+use crate::commands::genesis::{self, GenesisCommand};
+use crate::commands::receipts::{self, ReceiptsCommand};
 use crate::commands::terminal::{self, TerminalCommand};
 use crate::commands::verify::{self, VerifyArgs};
 use crate::completions::{self, CompletionsArgs};
 use crate::console::{Console, unwritten};
 use crate::credential::{self, CredentialCommand, CrlCommand, FacilityCommand, SessionCommand};
 use crate::error::{CommandError, Exit};
-use crate::genesis::{self, GenesisCommand};
 use crate::officer::{self, OfficerCommand};
-use crate::orders::{self, ReceiptsCommand};
 use crate::roster::{self, AnchorsCommand, PolicyCommand, RosterCommand};
 use crate::status;
 use crate::trial_command::{self, TrialCaCommand};
@@ -172,7 +172,7 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
                 return Ok(if able { Exit::Done } else { Exit::Unknown });
             }
             Command::Receipts(group) => {
-                let proved = orders::run_receipts(group.command, Console::new(group.json)).await?;
+                let proved = receipts::run(group.command, Console::new(group.json)).await?;
                 return Ok(if proved { Exit::Done } else { Exit::Refused });
             }
             Command::Verify(_) => unreachable!("handled without a runtime"),

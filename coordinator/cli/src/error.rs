@@ -8,13 +8,14 @@ use warifu_client::card::CardError;
 use warifu_client::cluster::ClusterFileError;
 use warifu_client::connection::ConnectionError;
 use warifu_client::files::FileError;
-use warifu_client::keys::LocalKeyError;
+use warifu_client::keys::{LocalKeyError, OfficerKeyError, PassphraseError};
 use warifu_client::terminal::TerminalError;
+use warifu_desk::genesis::FoundingError;
 use warifu_protocol::Fault;
 
 use crate::card_command::CardCommandError;
+use crate::console::ConfirmError;
 use crate::credential::CredentialError;
-use crate::genesis::GenesisCommandError;
 use crate::orders::OrderError;
 use crate::trial_command::TrialCaError;
 
@@ -23,7 +24,7 @@ use crate::trial_command::TrialCaError;
 pub enum CommandError {
     /// Founding a cluster.
     #[error(transparent)]
-    Genesis(#[from] GenesisCommandError),
+    Genesis(#[from] FoundingError),
     /// Officers and orders.
     #[error(transparent)]
     Order(#[from] OrderError),
@@ -50,6 +51,12 @@ pub enum CommandError {
     Key(#[from] LocalKeyError),
     #[error(transparent)]
     Card(#[from] CardError),
+    #[error(transparent)]
+    Passphrase(#[from] PassphraseError),
+    #[error(transparent)]
+    OfficerKey(#[from] OfficerKeyError),
+    #[error(transparent)]
+    Confirm(#[from] ConfirmError),
     /// A trial CA.
     #[error(transparent)]
     TrialCa(#[from] TrialCaError),

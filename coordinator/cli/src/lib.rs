@@ -8,7 +8,6 @@ mod completions;
 pub mod console;
 pub mod credential;
 pub mod error;
-pub mod genesis;
 #[cfg(feature = "embedded")]
 pub mod local_cluster;
 pub mod officer;

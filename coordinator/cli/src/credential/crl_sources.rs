@@ -9,6 +9,8 @@ use warifu_api::{ApiClient, ApiError, Proxy};
 use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::files::{self, END_OF_FILE};
+use warifu_desk::crl::Web;
+use warifu_desk::crl::{FetchedCrl, fetch_crls};
 use warifu_pki::{Certificate, Crl};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::CRL_ABANDONED_MILLIS;
@@ -16,8 +18,6 @@ use warifu_protocol::{Blob, Policy, Sha256, UnixMillis};
 
 use super::crls::{crl_command, set_command};
 use super::error::CredentialError;
-use super::fetch::{FetchedCrl, fetch_crls};
-use super::web::Web;
 use crate::console::Console;
 use crate::orders::{OrderArgs, OrderContext, crl_name};
 

@@ -8,13 +8,13 @@ use warifu_api::limits::CREDENTIALS_PAGE_MAX;
 use warifu_api::{ApiClient, ApiError, CredentialView};
 use warifu_client::error::chain;
 use warifu_client::files;
+use warifu_desk::holders::{COUNTRY, HolderList, LineFault, ListedHolder, read_holders};
 use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DEALING_KEYS_MAX};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Enrolment, Name, OrderCommand, SubjectFields};
 use warifu_threshold::Suite;
 
 use super::error::CredentialError;
-use super::holders::{COUNTRY, HolderList, LineFault, ListedHolder, read_holders};
 use crate::console::{Console, table};
 use crate::orders::OrderArgs;
 

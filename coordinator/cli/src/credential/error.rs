@@ -7,12 +7,12 @@ use warifu_api::ApiError;
 use warifu_client::card::CardError;
 use warifu_client::connection::ConnectionError;
 use warifu_client::files::FileError;
+use warifu_desk::crl::FetchError;
+use warifu_desk::holders::{LineFault, ListError};
 use warifu_pki::{CertificateError, CrlError};
 use warifu_protocol::{CertificateHash, SubjectFieldsError};
 
 use super::binding::words;
-use super::fetch::FetchError;
-use super::holders::{LineFault, ListError};
 use super::import::ImportError;
 use super::rsa_keys::RsaKeyError;
 use crate::orders::OrderError;

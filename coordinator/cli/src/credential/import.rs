@@ -8,11 +8,11 @@ use rand_core::OsRng;
 use warifu_client::files::{self, FileError, MODE_SECRET};
 use warifu_client::hardening::harden_for_keys;
 use warifu_core::import::{ImportSeed, PrepareError, SeedError, prepare};
+use warifu_desk::holders::COUNTRY;
 use warifu_protocol::{CredentialId, Enrolment, Name, OrderId, SubjectFields, seal_packet, text};
 use zeroize::Zeroizing;
 
 use super::error::CredentialError;
-use super::holders::COUNTRY;
 use super::import_rsa::{BatchArgs, import_rsa};
 use super::rsa_keys::RsaKeyArgs;
 use crate::console::Console;

@@ -11,6 +11,7 @@ use serde::Serialize;
 use warifu_api::{ApiClient, StatusAnswer};
 use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_desk::genesis::{Draft, liars_default, new_coordinator};
 use warifu_node::config::{BackgroundSection, ListenSection, LogSection, NodeConfig, NodeSection};
 use warifu_node::keys::NodeKeys;
 use warifu_protocol::{CoordinatorEntry, Genesis, Name, NodeEntry, NodeId, Policy, SpkiHash, Threshold};
@@ -22,7 +23,6 @@ use super::officers::Officers;
 use super::ports::free_addresses;
 use super::process::Process;
 use super::{COORDINATOR_COMMAND, NODE_COMMAND};
-use crate::genesis::{Draft, liars_default, new_coordinator};
 use crate::trial_pki::{TrialHpki, TrialJpki, create_https};
 
 /// What to found.

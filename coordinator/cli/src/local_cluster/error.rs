@@ -9,11 +9,11 @@ use warifu_client::card::CardError;
 use warifu_client::files::FileError;
 use warifu_client::keys::{LocalKeyError, OfficerKeyError, PassphraseError};
 use warifu_client::terminal::TerminalError;
+use warifu_desk::genesis::FoundingError;
 use warifu_protocol::{CredentialId, GenesisError, NodeId};
 
 use crate::card_command::CardCommandError;
 use crate::credential::CredentialError;
-use crate::genesis::GenesisCommandError;
 use crate::orders::OrderError;
 use crate::trial_pki::TrialPkiError;
 
@@ -56,7 +56,7 @@ pub enum LocalClusterError {
     },
     /// The founding terms.
     #[error(transparent)]
-    Draft(#[from] GenesisCommandError),
+    Draft(#[from] FoundingError),
     /// The signed genesis.
     #[error("the genesis is refused")]
     Genesis(#[from] GenesisError),

@@ -7,7 +7,6 @@ mod dealing;
 mod file;
 mod import;
 mod new_keys;
-mod receipts;
 mod stop;
 mod submit;
 
@@ -20,6 +19,5 @@ pub use crl_set::crl_name;
 pub use dealing::{KeysInHand, key_to_deal, submit_dealing};
 pub use file::{OrderError, OrderFile};
 pub use import::{read_packets, submit_import};
-pub use receipts::{Proof, ProofLevel, ReceiptsCommand, ReceiptsFile, prove, run as run_receipts};
-pub use stop::{StopArgs, follow};
+pub use stop::{StopArgs, follow, progress};
 pub use submit::{Enclosed, Submitted, submit, submit_all, submit_enclosed};

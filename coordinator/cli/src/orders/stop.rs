@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 
 use warifu_api::{ApiClient, StopReport, StopReportState};
 use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_desk::receipts::ReceiptsFile;
 use warifu_protocol::{StopCommand, StopKind};
 
 use super::file::OrderError;
-use super::receipts::ReceiptsFile;
 use super::submit::Submitted;
 use crate::console::Console;
 
@@ -64,7 +64,7 @@ pub async fn follow(
     Ok(())
 }
 
-pub(super) fn progress(report: &StopReport) -> String {
+pub fn progress(report: &StopReport) -> String {
     let given = format!("{} of {} receipts (f = {})", report.receipts.len(), report.needed, report.liars);
     match (report.state, report.until) {
         (StopReportState::Done, _) => format!("done: {} cannot sign any more; {given}", report.object),

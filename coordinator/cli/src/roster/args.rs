@@ -9,6 +9,7 @@ use warifu_client::cluster::{load_cluster, load_genesis};
 use warifu_client::files::{self, FileError, MODE_PUBLIC};
 use warifu_core::registry::rsa_misfit;
 use warifu_core::{describe, officer_reserve};
+use warifu_desk::genesis::AnchorArgument;
 use warifu_protocol::{
     ClusterRecord, CoordinatorEntry, Name, NodeEntry, NodeId, ObjectVersion, OfficerEntry, OrderCommand, Policy,
     RosterFile, Sha256, StoreId, verify_roster_chain,
@@ -18,7 +19,6 @@ use super::change::{self, Change, unfit};
 use super::show;
 use crate::args::ConnectionArgs;
 use crate::console::Console;
-use crate::genesis::AnchorArgument;
 use crate::orders::{OrderArgs, OrderContext, OrderError, OrderFile};
 
 /// Nodes, coordinators and officers. A change needs 2 security officers and the consent of t sites

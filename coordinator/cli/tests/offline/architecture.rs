@@ -64,6 +64,7 @@ fn dependencies_point_downward_only() {
         "warifu-coordinator",
         "warifu-client",
         "warifu-agent",
+        "warifu-desk",
         "warifu",
         // After the product, so that none of it links keys that everybody knows.
         "warifu-testkit",

@@ -5,6 +5,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use warifu_client::files::{self, owner_only};
+use warifu_desk::holders::{ListedHolder, read_holders, read_passphrases};
 use warifu_protocol::{KeyToDeal, Name, SubjectFields};
 use zeroize::Zeroizing;
 
@@ -15,7 +16,6 @@ use super::files::{KeyFile, find, read};
 use super::passphrase::Passphrases;
 use super::store::KeyStore;
 use crate::console::Console;
-use crate::credential::holders::{ListedHolder, read_holders, read_passphrases};
 
 /// RSA keys that exist already
 #[derive(clap::Args, Debug, Default)]

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use warifu_client::clock::now;
 use warifu_client::error::chain;
+use warifu_desk::holders::ListedHolder;
 use warifu_pki::Certificate;
 use warifu_protocol::{Blob, Name, SubjectFields};
 
@@ -13,7 +14,6 @@ use super::KeyToImport;
 use super::certificates::{Authorities, Given, of_key};
 use super::error::KeyFault;
 use super::files::{CheckedKey, KeyFile, stem};
-use crate::credential::holders::ListedHolder;
 
 /// What is known of the holders, beside certificates.
 pub(super) enum Holders<'a> {

@@ -8,10 +8,10 @@ use const_oid::db::DB;
 use warifu_client::files::FileError;
 use warifu_client::files::pem::PemFault;
 use warifu_core::printable;
+use warifu_desk::holders::ListError;
 use warifu_threshold::rsa::SecretKeyError;
 
 use super::files::FILES_MAX;
-use crate::credential::holders::ListError;
 
 /// Why there are no keys to import.
 #[derive(Debug, thiserror::Error)]

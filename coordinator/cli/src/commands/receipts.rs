@@ -1,18 +1,17 @@
-//! The commands on receipts.
+//! `warifu receipts`: checking and completing the receipts of a stop.
 
 use std::path::{Path, PathBuf};
 
-use warifu_api::StopReport;
 use warifu_client::cluster::{ClusterFileError, load_genesis};
 use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_desk::receipts::{ProofLevel, ReceiptsFile, prove};
 use warifu_protocol::cluster::ROSTER_FILE_BYTES_MAX;
 use warifu_protocol::{ClusterRecord, Genesis, RosterFile, verify_roster_chain};
 
-use super::proof::{ProofLevel, ReceiptsFile, prove};
 use crate::args::ConnectionArgs;
 use crate::console::Console;
 use crate::orders::OrderError;
-use crate::orders::stop::progress;
+use crate::orders::progress;
 
 /// Receipts of what was stopped
 #[derive(clap::Subcommand, Debug)]
@@ -66,7 +65,7 @@ pub async fn run(command: ReceiptsCommand, console: Console) -> Result<bool, Ord
         ReceiptsCommand::Update { file: path, connection } => {
             let file = read(&path)?;
             let report = connection.client()?.stop(file.stop.id()).await?;
-            let updated = with(file, &report);
+            let updated = file.with(&report);
             files::replace(&path, &files::json_bytes(&updated), MODE_PUBLIC)?;
             console.say(progress(&report));
             console.data(&updated, || {
@@ -95,23 +94,6 @@ fn load_revision(genesis: &Genesis, roster: Option<&Path>, revision: Option<u64>
 
 fn read(path: &Path) -> Result<ReceiptsFile, OrderError> {
     Ok(files::read_json(path, "receipts", RECEIPTS_FILE_BYTES_MAX)?)
-}
-
-/// What the file has, and what the report has of nodes that the file has nothing of.
-pub(super) fn with(mut file: ReceiptsFile, report: &StopReport) -> ReceiptsFile {
-    for receipt in &report.receipts {
-        if file.receipts.iter().all(|known| known.node != receipt.node) {
-            file.receipts.push(receipt.clone());
-        }
-    }
-    for gone in &report.gone {
-        if file.gone.iter().all(|known| known.node != gone.node) {
-            file.gone.push(gone.clone());
-        }
-    }
-    file.receipts.sort_by_key(|receipt| receipt.node);
-    file.gone.sort_by_key(|gone| gone.node);
-    file
 }
 
 /// A stop and fifteen receipts have a few kilobytes.

@@ -35,7 +35,7 @@ impl Default for Web {
 
 impl Web {
     /// With `ca_files`, HTTPS servers must chain to one of the certificates in them, and public CAs do not count.
-    pub(super) fn new(proxy: Option<Proxy>, ca_files: &[PathBuf]) -> Result<Self, FileError> {
+    pub fn new(proxy: Option<Proxy>, ca_files: &[PathBuf]) -> Result<Self, FileError> {
         let mut roots = RootCertStore::empty();
         for path in ca_files {
             for der in files::read_certificates_der(path)? {

@@ -7,13 +7,13 @@ use warifu_client::keys::{KeyKind, LocalKey};
 use warifu_protocol::transport::TlsIdentity;
 use warifu_protocol::{CoordinatorEntry, Name};
 
-use super::error::GenesisCommandError;
+use super::error::FoundingError;
 
 /// Makes `identity.pem` and `identity.key` in a directory and returns what the genesis says of the coordinator.
 ///
 /// # Errors
-/// [`GenesisCommandError::File`] or [`GenesisCommandError::Identity`], also when the files exist.
-pub fn new_coordinator(directory: &Path, id: Name) -> Result<CoordinatorEntry, GenesisCommandError> {
+/// [`FoundingError::File`] or [`FoundingError::Identity`], also when the files exist.
+pub fn new_coordinator(directory: &Path, id: Name) -> Result<CoordinatorEntry, FoundingError> {
     files::make_directory(directory)?;
     let tls = TlsIdentity::generate()?;
     tls.save(&directory.join("identity.pem"), &directory.join("identity.key"))?;

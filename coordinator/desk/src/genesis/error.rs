@@ -3,16 +3,14 @@
 use std::path::PathBuf;
 
 use warifu_client::files::FileError;
-use warifu_client::keys::{LocalKeyError, OfficerKeyError, PassphraseError};
-#[cfg(feature = "embedded")]
+use warifu_client::keys::LocalKeyError;
+#[cfg(feature = "coordinator-identity")]
 use warifu_protocol::transport::IdentityError;
 use warifu_protocol::{GenesisError, Name};
 
-use crate::console::ConfirmError;
-
 /// Why a genesis cannot be written or signed.
 #[derive(Debug, thiserror::Error)]
-pub enum GenesisCommandError {
+pub enum FoundingError {
     #[error(transparent)]
     File(#[from] FileError),
     /// What the founders put together cannot be a cluster.
@@ -41,20 +39,11 @@ pub enum GenesisCommandError {
     /// The officer has signed it already.
     #[error("officer {officer} has signed this genesis already")]
     SignedAlready { officer: Name },
-    /// The passphrase of a key.
-    #[error(transparent)]
-    Passphrase(#[from] PassphraseError),
-    /// An officer's key.
-    #[error(transparent)]
-    OfficerKey(#[from] OfficerKeyError),
     /// A coordinator's TLS identity.
-    #[cfg(feature = "embedded")]
+    #[cfg(feature = "coordinator-identity")]
     #[error("the coordinator's identity cannot be made")]
     Identity(#[from] IdentityError),
     /// Signing.
     #[error(transparent)]
     Key(#[from] LocalKeyError),
-    /// Nobody agreed.
-    #[error(transparent)]
-    Confirm(#[from] ConfirmError),
 }

@@ -172,12 +172,11 @@ const FILE_BYTES_MAX: usize = 2 * CRL_BYTES_MAX as usize;
 mod tests {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio::net::TcpListener;
-    use warifu_client::clock::now;
     use warifu_client::files::crls::PEM_LABEL;
+    use warifu_protocol::AnchorKind;
+    use warifu_testkit::{Ca, NOW};
 
     use super::*;
-    use crate::trial_command::list_times;
-    use crate::trial_pki::TrialJpki;
 
     /// Serves one answer to one caller.
     async fn must_serve(answer: Vec<u8>) -> String {
@@ -236,15 +235,17 @@ mod tests {
     async fn an_https_source_under_a_private_ca_needs_its_file() {
         use std::io::{Read as _, Write as _};
 
-        use rustls_pki_types::pem::PemObject as _;
         use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
         let directory = tempfile::tempdir().expect("a temporary directory");
-        let [ca, certificate, key] = ["ca", "certificate", "key"].map(|name| directory.path().join(name));
-        crate::trial_pki::create_https(&["127.0.0.1".to_owned()], &ca, &certificate, &key).expect("a certificate");
+        let (ca, issuer) =
+            (directory.path().join("ca"), Ca::at(AnchorKind::HpkiSigning, "Web CA", warifu_client::clock::now()));
+        std::fs::write(&ca, issuer.der.as_slice()).expect("writes");
+        let key = rcgen::KeyPair::generate().expect("a key");
+        let params = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).expect("an address");
         let config = rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(
-            vec![CertificateDer::from_pem_file(certificate).expect("PEM")],
-            PrivateKeyDer::from_pem_file(key).expect("PEM"),
+            vec![CertificateDer::from(issuer.issue(&params, &key).0)],
+            PrivateKeyDer::try_from(key.serialize_der()).expect("PKCS#8"),
         );
         let config = std::sync::Arc::new(config.expect("a server"));
         let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
@@ -262,8 +263,7 @@ mod tests {
     }
 
     fn list() -> Vec<u8> {
-        let (from, until) = list_times(now());
-        TrialJpki::new(now()).and_then(|ca| ca.crl(7, &[], from, until)).expect("a list")
+        Ca::new(AnchorKind::JpkiUserAuthentication, "Card CA").crl(7, NOW, &[])
     }
 
     #[tokio::test]

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use warifu_api::StopReport;
 use warifu_protocol::{
     ClusterRecord, DestructionReceipt, NodeId, NodeSigned, Receipt, ReceiptError, ReceiptQuorum, StopCommand,
     UnixMillis, check_gone, check_receipts, limits,
@@ -137,5 +138,25 @@ impl Proof {
             .to_owned(),
         );
         lines.join("\n")
+    }
+}
+
+impl ReceiptsFile {
+    /// Adds the receipts of nodes that the file has none of.
+    #[must_use]
+    pub fn with(mut self, report: &StopReport) -> Self {
+        for receipt in &report.receipts {
+            if self.receipts.iter().all(|known| known.node != receipt.node) {
+                self.receipts.push(receipt.clone());
+            }
+        }
+        for gone in &report.gone {
+            if self.gone.iter().all(|known| known.node != gone.node) {
+                self.gone.push(gone.clone());
+            }
+        }
+        self.receipts.sort_by_key(|receipt| receipt.node);
+        self.gone.sort_by_key(|gone| gone.node);
+        self
     }
 }

@@ -12,6 +12,6 @@ mod table;
 mod text;
 
 pub use error::{LineFault, ListError};
-pub(super) use list::COUNTRY;
+pub use list::COUNTRY;
 pub use list::{HolderList, ListedHolder, read_holders};
-pub(super) use passphrases::read_passphrases;
+pub use passphrases::{PassphraseList, read_passphrases};

@@ -1,4 +1,6 @@
-//! The commands.
+//! `warifu genesis`: founding a cluster.
+
+mod describe;
 
 use std::path::{Path, PathBuf};
 
@@ -8,14 +10,14 @@ use warifu_client::clock::now;
 use warifu_client::files::{self, FileError, MODE_PUBLIC};
 use warifu_client::keys::OfficerKeyFile;
 use warifu_core::officer_reserve;
+use warifu_desk::genesis::{AnchorArgument, Draft, FoundingError, liars_default};
 use warifu_protocol::genesis::GENESIS_BYTES_MAX;
 use warifu_protocol::{ClusterId, Genesis, GenesisBody, GenesisDocument, Name, Policy, Threshold};
 
-use super::describe::describe;
-use super::draft::{AnchorArgument, Draft, liars_default};
-use super::error::GenesisCommandError;
+use self::describe::describe;
 use crate::args::PassphraseArgs;
 use crate::console::Console;
+use crate::error::CommandError;
 
 /// Founding a cluster
 #[derive(clap::Subcommand, Debug)]
@@ -114,13 +116,13 @@ struct Checked {
 /// Runs one of the commands.
 ///
 /// # Errors
-/// See [`GenesisCommandError`].
-pub fn run(command: GenesisCommand, console: Console) -> Result<(), GenesisCommandError> {
+/// See [`FoundingError`].
+pub fn run(command: GenesisCommand, console: Console) -> Result<(), CommandError> {
     match command {
         GenesisCommand::New(args) => new(&args, console),
         #[cfg(feature = "embedded")]
         GenesisCommand::NewCoordinator { id, dir } => {
-            let entry = super::new_coordinator(&dir, id)?;
+            let entry = warifu_desk::genesis::new_coordinator(&dir, id)?;
             console.data(&entry, || {
                 let text = toml::to_string(&entry).expect("a coordinator's entry has only values that TOML can hold");
                 text.trim_end().to_owned()
@@ -137,8 +139,7 @@ pub fn run(command: GenesisCommand, console: Console) -> Result<(), GenesisComma
             Ok(())
         }
         GenesisCommand::Check { file } => {
-            let genesis =
-                Genesis::new(load(&file)?).map_err(|source| GenesisCommandError::Refused { path: file, source })?;
+            let genesis = Genesis::new(load(&file)?).map_err(|source| FoundingError::Refused { path: file, source })?;
             let body = genesis.body();
             let checked = Checked {
                 cluster: genesis.cluster(),
@@ -154,7 +155,7 @@ pub fn run(command: GenesisCommand, console: Console) -> Result<(), GenesisComma
     }
 }
 
-fn new(args: &NewArgs, console: Console) -> Result<(), GenesisCommandError> {
+fn new(args: &NewArgs, console: Console) -> Result<(), CommandError> {
     let policy = match &args.policy {
         Some(path) => read_toml::<Policy>(path, "policy")?,
         None => Policy::default(),
@@ -197,17 +198,17 @@ fn sign(
     yes: bool,
     passphrase: &PassphraseArgs,
     console: Console,
-) -> Result<(), GenesisCommandError> {
+) -> Result<(), CommandError> {
     let mut document = load(path)?;
-    let refused = |source| GenesisCommandError::Refused { path: path.to_owned(), source };
+    let refused = |source| FoundingError::Refused { path: path.to_owned(), source };
     document.genesis.check().map_err(refused)?;
     let key_file = OfficerKeyFile::read(officer_key)?;
     let officer = &key_file.officer;
     if !document.genesis.officers.contains(officer) {
-        return Err(GenesisCommandError::OfficerUnknown { officer: officer.id.clone() });
+        return Err(FoundingError::OfficerUnknown { officer: officer.id.clone() }.into());
     }
     if document.signatures.iter().any(|signature| signature.officer == officer.id) {
-        return Err(GenesisCommandError::SignedAlready { officer: officer.id.clone() });
+        return Err(FoundingError::SignedAlready { officer: officer.id.clone() }.into());
     }
     console.say_lines(describe(&document));
     warn_of_reserve(&document.genesis, console);
@@ -233,9 +234,9 @@ fn sign(
     Ok(())
 }
 
-fn load(path: &Path) -> Result<GenesisDocument, GenesisCommandError> {
+fn load(path: &Path) -> Result<GenesisDocument, FoundingError> {
     let text = files::read_text(path, "genesis", GENESIS_BYTES_MAX)?;
-    GenesisDocument::from_toml(&text).map_err(|source| GenesisCommandError::Refused { path: path.to_owned(), source })
+    GenesisDocument::from_toml(&text).map_err(|source| FoundingError::Refused { path: path.to_owned(), source })
 }
 
 fn read_toml<T: DeserializeOwned>(path: &Path, what: &'static str) -> Result<T, FileError> {

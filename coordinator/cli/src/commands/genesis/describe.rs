@@ -8,7 +8,7 @@ use crate::console::table;
 
 /// Everything that a genesis says, and who has signed it.
 #[must_use]
-pub fn describe(document: &GenesisDocument) -> String {
+pub(super) fn describe(document: &GenesisDocument) -> String {
     let body = &document.genesis;
     let mut text = format!(
         "Cluster {} ({})\nwritten {}\n{} of {} sites sign; up to {} may lie without an acknowledgement being worth less{}\n",

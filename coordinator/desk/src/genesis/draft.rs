@@ -10,7 +10,7 @@ use warifu_protocol::{
     Policy, Threshold, UnixMillis,
 };
 
-use super::error::GenesisCommandError;
+use super::error::FoundingError;
 
 /// All that founders decide.
 #[derive(Clone, Debug)]
@@ -36,8 +36,8 @@ impl Draft {
     /// Makes the unsigned genesis, with the nodes in the order of their identifiers.
     ///
     /// # Errors
-    /// [`GenesisCommandError::Draft`] names the first rule that is broken.
-    pub fn into_document(mut self) -> Result<GenesisDocument, GenesisCommandError> {
+    /// [`FoundingError::Draft`] names the first rule that is broken.
+    pub fn into_document(mut self) -> Result<GenesisDocument, FoundingError> {
         self.nodes.sort_by_key(|node| node.id);
         let genesis = GenesisBody {
             format: GENESIS_FORMAT,
@@ -52,7 +52,7 @@ impl Draft {
             officers: self.officers,
             anchors: self.anchors,
         };
-        genesis.check().map_err(|source| GenesisCommandError::Draft { source })?;
+        genesis.check().map_err(|source| FoundingError::Draft { source })?;
         Ok(GenesisDocument { genesis, signatures: Vec::new() })
     }
 }
@@ -75,12 +75,11 @@ impl AnchorArgument {
     /// Reads the certificate and checks that it can be an anchor.
     ///
     /// # Errors
-    /// [`GenesisCommandError::File`] or [`GenesisCommandError::Anchor`].
-    pub fn read(&self) -> Result<AnchorEntry, GenesisCommandError> {
+    /// [`FoundingError::File`] or [`FoundingError::Anchor`].
+    pub fn read(&self) -> Result<AnchorEntry, FoundingError> {
         let certificate = Blob::from(files::read_authority(&self.file)?.der());
         let entry = AnchorEntry { kind: self.kind, certificate, policies: self.policies.clone() };
-        TrustAnchor::from_entry(&entry)
-            .map_err(|source| GenesisCommandError::Anchor { path: self.file.clone(), source })?;
+        TrustAnchor::from_entry(&entry).map_err(|source| FoundingError::Anchor { path: self.file.clone(), source })?;
         Ok(entry)
     }
 }

@@ -283,7 +283,7 @@ fn in_what_way(encoding: &str, separator: char, title: Option<&Row>, columns: &C
 }
 
 /// Country of HPKI subjects.
-pub(in crate::credential) const COUNTRY: &str = "JP";
+pub const COUNTRY: &str = "JP";
 /// So many numbers in a row from 1 on are a count, and no chance.
 const COUNTED_MIN: usize = 3;
 pub(super) const SEPARATORS: [char; 3] = [',', ';', '\t'];

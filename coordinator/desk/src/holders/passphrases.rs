@@ -11,16 +11,16 @@ use super::table::rows;
 use super::text::decode;
 
 /// Passphrases by holder.
-pub(crate) struct PassphraseList {
+pub struct PassphraseList {
     /// The cells exactly as they stand; empty ones are left out.
-    pub(crate) by_holder: BTreeMap<String, Zeroizing<String>>,
+    pub by_holder: BTreeMap<String, Zeroizing<String>>,
     /// Whether the list also has columns for names or serial numbers.
-    pub(crate) has_subjects: bool,
+    pub has_subjects: bool,
 }
 
 /// Reads the passphrases of a list whose header has such a column. What else is wrong with the list is for
 /// [`read_holders`](super::read_holders) to say.
-pub(crate) fn read_passphrases(bytes: &[u8]) -> Option<PassphraseList> {
+pub fn read_passphrases(bytes: &[u8]) -> Option<PassphraseList> {
     let (text, _) = decode(bytes).ok()?;
     SEPARATORS.into_iter().find_map(|separator| {
         let rows = rows(&text, separator).ok()?;

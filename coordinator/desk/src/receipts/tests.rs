@@ -8,7 +8,6 @@ use warifu_protocol::{
 };
 use warifu_testkit::{Officers, identity, node, node_entry, order_body};
 
-use super::args::with;
 use super::{Proof, ProofLevel, ReceiptsFile, prove};
 
 const CREDENTIAL: CredentialId = CredentialId::new([9; 16]);
@@ -233,7 +232,7 @@ fn a_file_is_completed_by_what_nodes_say_later_and_keeps_what_it_has() {
         logged: None,
         gone: late.gone,
     };
-    let file = with(case.file(&[1, 3, 4], &[(2, false)]), &report);
+    let file = case.file(&[1, 3, 4], &[(2, false)]).with(&report);
     let by_node: BTreeMap<u8, _> = file.receipts.iter().map(|receipt| (receipt.node.get(), receipt)).collect();
     assert_eq!(by_node.keys().copied().collect::<Vec<_>>(), [1, 2, 3, 4, 5]);
     assert_eq!(file.gone, case.file(&[], &[(2, false), (5, true)]).gone, "what was said first stays");

@@ -1,0 +1,11 @@
+//! Founding a cluster.
+
+#[cfg(feature = "coordinator-identity")]
+mod coordinator;
+mod draft;
+mod error;
+
+#[cfg(feature = "coordinator-identity")]
+pub use coordinator::new_coordinator;
+pub use draft::{AnchorArgument, Draft, liars_default};
+pub use error::FoundingError;
