@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use tokio::time::Instant;
-use warifu::credential::crl_command;
 use warifu::local_cluster::{LocalCluster, NODE_COMMAND, NewHolder, Process};
 use warifu_api::limits::CREDENTIALS_PAGE_MAX;
 use warifu_api::{ApiClient, ApiError, CredentialView};
 use warifu_client::clock::now;
+use warifu_desk::crl::crl_command;
 use warifu_node::admin::AdminReply;
 use warifu_pki::CertificateSerial;
 use warifu_protocol::wire::CredentialState;

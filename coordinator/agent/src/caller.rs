@@ -10,6 +10,7 @@ use http_body_util::{BodyExt as _, Full, Limited};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
+use warifu_client::error::ErrorKind;
 
 use crate::config::AgentConfig;
 use crate::error::AgentError;
@@ -39,6 +40,18 @@ pub enum CallerError {
     /// The agent says why not.
     #[error("{} {trouble}", trouble.ja)]
     Trouble { trouble: Box<Trouble> },
+}
+
+impl CallerError {
+    /// Classifies the error.
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Unreachable { .. } => ErrorKind::Unknown,
+            Self::Trouble { trouble } if matches!(trouble.retry, crate::trouble::Retry::Same) => ErrorKind::Unknown,
+            _ => ErrorKind::Refused,
+        }
+    }
 }
 
 impl AgentCaller {

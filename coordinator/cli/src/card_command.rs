@@ -9,9 +9,9 @@ use warifu_client::files::{self, FileError, MODE_SECRET};
 use warifu_pki::{Certificate, CertificateError, CertificateSerial};
 use warifu_protocol::{AuthenticatorKind, CertificateHash, SubjectFields, SubjectFieldsError, UnixMillis};
 
+use crate::args::CardKind;
 use crate::args::{CardArgs, prompt_pin};
 use crate::console::{Console, table};
-use crate::credential::CardKind;
 use crate::trial_pki::{TrialHpkiAuthentication, TrialJpki, TrialPkiError, Validity};
 
 /// Cards

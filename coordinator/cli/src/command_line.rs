@@ -10,17 +10,21 @@ use warifu_core::printable;
 
 use crate::args::ConnectionArgs;
 use crate::card_command::{self, CardCommand};
+use crate::commands::credential::{self, CredentialCommand};
+use crate::commands::crl::{self, CrlCommand};
+use crate::commands::facility::{self, FacilityCommand};
 use crate::commands::genesis::{self, GenesisCommand};
+use crate::commands::officer::{self, OfficerCommand};
 use crate::commands::receipts::{self, ReceiptsCommand};
+use crate::commands::roster::{self, AnchorsCommand, PolicyCommand, RosterCommand};
+use crate::commands::session::{self, SessionCommand};
+use crate::commands::status;
 use crate::commands::terminal::{self, TerminalCommand};
 use crate::commands::verify::{self, VerifyArgs};
 use crate::completions::{self, CompletionsArgs};
 use crate::console::{Console, unwritten};
-use crate::credential::{self, CredentialCommand, CrlCommand, FacilityCommand, SessionCommand};
 use crate::error::{CommandError, Exit};
-use crate::officer::{self, OfficerCommand};
-use crate::roster::{self, AnchorsCommand, PolicyCommand, RosterCommand};
-use crate::status;
+use crate::hints::Hint as _;
 use crate::trial_command::{self, TrialCaCommand};
 
 /// Threshold remote signing of e-prescriptions for the Japanese health-care PKI.
@@ -140,7 +144,11 @@ pub fn run_main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
                 }
                 _ => exit.into(),
             },
-            Err(error) => fail(&chain(&error), error.exit()),
+            Err(error) => {
+                let exit = fail(&chain(&error), error.exit());
+                error.hint().into_iter().for_each(|hint| Console::new(false).hint(hint));
+                exit
+            }
         },
     };
     warifu_client::card::unload_modules();
@@ -159,16 +167,16 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
             Command::Roster(group) => roster::run(group.command, Console::new(group.json)).await?,
             Command::Policy(group) => roster::run_policy(group.command, Console::new(group.json)).await?,
             Command::Anchors(group) => roster::run_anchors(group.command, Console::new(group.json)).await?,
-            Command::Facility(group) => credential::run_facility(group.command, Console::new(group.json)).await?,
-            Command::Crl(group) => credential::run_crl(group.command, Console::new(group.json)).await?,
-            Command::Session(group) => credential::run_session(group.command, Console::new(group.json)).await?,
+            Command::Facility(group) => facility::run(group.command, Console::new(group.json)).await?,
+            Command::Crl(group) => crl::run(group.command, Console::new(group.json)).await?,
+            Command::Session(group) => session::run(group.command, Console::new(group.json)).await?,
             Command::Card(group) => card_command::run(group.command, Console::new(group.json))?,
             Command::Terminal(group) => terminal::run(group.command, Console::new(group.json)).await?,
             Command::Completions(args) => completions::run(&args, self::command()),
             Command::TrialCa(group) => trial_command::run(group.command, Console::new(group.json))?,
             Command::Status { json, connection } => {
                 let able = status::run(&connection, Console::new(json)).await?;
-                officer::warn_of_reserve(&connection.client()?, Console::new(json)).await;
+                status::warn_of_reserve(&connection.client()?, Console::new(json)).await;
                 return Ok(if able { Exit::Done } else { Exit::Unknown });
             }
             Command::Receipts(group) => {

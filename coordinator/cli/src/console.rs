@@ -8,9 +8,11 @@ use std::sync::OnceLock;
 use comfy_table::presets::UTF8_FULL_CONDENSED;
 use comfy_table::{ContentArrangement, Table};
 use indicatif::{ProgressBar, ProgressStyle};
+use parking_lot::Mutex;
 use serde::Serialize;
 use warifu_client::text::half_width;
 use warifu_core::printable;
+use warifu_desk::Progress;
 
 /// Why nothing was done: the person did not agree.
 #[derive(Debug, thiserror::Error)]
@@ -67,6 +69,11 @@ impl Console {
         let _ = writeln!(io::stderr(), "error: {}", printable::message(text.as_ref()));
     }
 
+    /// Writes the remedy for an error to standard error.
+    pub fn hint(self, text: impl AsRef<str>) {
+        let _ = writeln!(io::stderr(), "hint: {}", printable::line(text.as_ref()));
+    }
+
     /// Writes the command's data: as JSON, or as `text` makes it for people.
     ///
     /// # Panics
@@ -78,6 +85,15 @@ impl Console {
             printable::lines(&text())
         };
         put(format!("{text}\n").as_bytes());
+    }
+
+    /// As [`Self::data`], for orders: one gives one JSON value, several give an array. Each has a line of text.
+    pub fn data_all<T: Serialize>(self, all: &[T], texts: impl IntoIterator<Item = String>) {
+        let text = || texts.into_iter().collect::<Vec<_>>().join("\n");
+        match all {
+            [one] => self.data(one, text),
+            _ => self.data(&all, text),
+        }
     }
 
     /// Asks for a `yes` unless it was given beforehand.
@@ -97,17 +113,45 @@ impl Console {
         io::stdin().lock().read_line(&mut answer).map_err(ConfirmError::Input)?;
         if answer.trim().chars().map(half_width).eq("yes".chars()) { Ok(()) } else { Err(ConfirmError::Declined) }
     }
+}
 
-    /// A spinner on standard error; nothing where that is no terminal.
-    #[must_use]
-    pub fn spinner(self, text: &str) -> ProgressBar {
-        let bar = ProgressBar::new_spinner();
-        bar.set_style(ProgressStyle::with_template("{spinner} {msg} ({elapsed})").expect("a valid template"));
-        bar.set_message(printable::line(text));
-        bar.enable_steady_tick(SPINNER_TICK);
-        bar
+/// An activity is a spinner on standard error, if that is a terminal.
+impl Progress for Console {
+    fn note(&self, text: &str) {
+        without_spinner(|| self.say(text));
+    }
+
+    fn warn(&self, text: &str) {
+        without_spinner(|| Self::warn(*self, text));
+    }
+
+    fn activity(&self, text: Option<&str>) {
+        let mut spinner = SPINNER.lock();
+        match text {
+            Some(text) => spinner.get_or_insert_with(new_spinner).set_message(printable::line(text)),
+            None => spinner.take().iter().for_each(ProgressBar::finish_and_clear),
+        }
     }
 }
+
+/// Hides the spinner while `write` uses the terminal.
+pub(crate) fn without_spinner<T>(write: impl FnOnce() -> T) -> T {
+    let spinner = SPINNER.lock().clone();
+    match spinner {
+        Some(spinner) => spinner.suspend(write),
+        None => write(),
+    }
+}
+
+fn new_spinner() -> ProgressBar {
+    let spinner = ProgressBar::new_spinner();
+    spinner.set_style(ProgressStyle::with_template("{spinner} {msg} ({elapsed})").expect("a valid template"));
+    spinner.enable_steady_tick(SPINNER_TICK);
+    spinner
+}
+
+/// A process has one terminal, and so one spinner.
+static SPINNER: Mutex<Option<ProgressBar>> = Mutex::new(None);
 
 /// Writes a command's data. A reader that has read enough is no error; a full disk is, at the end of the command.
 pub(crate) fn put(data: &[u8]) {

@@ -2,21 +2,23 @@
 
 use std::process::ExitCode;
 
-use warifu_agent::{AgentError, CallerError, Retry};
+use warifu_agent::{AgentError, CallerError};
 use warifu_api::ApiError;
 use warifu_client::card::CardError;
 use warifu_client::cluster::ClusterFileError;
 use warifu_client::connection::ConnectionError;
+use warifu_client::error::ErrorKind;
 use warifu_client::files::FileError;
 use warifu_client::keys::{LocalKeyError, OfficerKeyError, PassphraseError};
 use warifu_client::terminal::TerminalError;
+use warifu_desk::credential::CredentialError;
+use warifu_desk::crl::{FetchError, UnreadableCrl};
 use warifu_desk::genesis::FoundingError;
-use warifu_protocol::Fault;
+use warifu_desk::orders::OrderError;
+use warifu_protocol::{ReceiptError, SubjectFieldsError};
 
 use crate::card_command::CardCommandError;
 use crate::console::ConfirmError;
-use crate::credential::CredentialError;
-use crate::orders::OrderError;
 use crate::trial_command::TrialCaError;
 
 /// Why a command failed.
@@ -57,6 +59,35 @@ pub enum CommandError {
     OfficerKey(#[from] OfficerKeyError),
     #[error(transparent)]
     Confirm(#[from] ConfirmError),
+    #[error(transparent)]
+    Fetch(#[from] FetchError),
+    #[error(transparent)]
+    Crl(#[from] UnreadableCrl),
+    #[error(transparent)]
+    Receipt(#[from] ReceiptError),
+    #[error("the holder's subject is wrong")]
+    Subject(#[from] SubjectFieldsError),
+    /// The arguments contradict each other, or the cluster's state.
+    #[error("{0}")]
+    Usage(String),
+    /// Generated keys are in memory only, so they must be dealt at once.
+    #[error("RSA keys are made, dealt and forgotten in one run: give the officers' keys with --approve-with")]
+    KeysNotKept,
+    /// Keys or their certificates are not in the cluster after their import.
+    #[error("{count} key(s) are not in use: keep the files that the report marks KEEP")]
+    NotInUse { count: usize },
+    /// Officers were to approve the binding of a further card at once.
+    #[error(
+        "the holder has a card already ({cards}), and it agrees to a further one before any officer approves: write the order with --order-out, and \
+         have that card sign it with `warifu credential agree`. If it is lost, suspend it first (`warifu credential suspend-card`)"
+    )]
+    CardMustAgree { cards: String },
+    #[error("the seed could not be read")]
+    SeedInput(#[source] std::io::Error),
+    #[error(
+        "no seed: standard input is not a terminal; give `--seed FILE`, or `--seed -` to read it from standard input"
+    )]
+    NoSeed,
     /// A trial CA.
     #[error(transparent)]
     TrialCa(#[from] TrialCaError),
@@ -92,87 +123,29 @@ impl From<Exit> for ExitCode {
 }
 
 impl CommandError {
-    /// The exit code for it.
+    /// The exit code for the error.
     #[must_use]
     pub const fn exit(&self) -> Exit {
-        if self.is_usage() {
-            return Exit::Usage;
-        }
-        match self.api() {
-            Some(error) => api_exit(error),
-            None => match self {
-                Self::Terminal(TerminalError::Refused { problem }) => fault_exit(problem.fault),
-                Self::Terminal(TerminalError::SessionNotClosed { .. })
-                | Self::Caller(CallerError::Unreachable { .. }) => Exit::Unknown,
-                Self::Caller(CallerError::Trouble { trouble }) => match trouble.retry {
-                    Retry::Same => Exit::Unknown,
-                    Retry::No | Retry::Login | Retry::Paper => Exit::Refused,
-                },
-                _ => match self.order() {
-                    Some(OrderError::ImportIncomplete { .. } | OrderError::StopIncomplete { .. }) => Exit::Unknown,
-                    _ => Exit::Refused,
-                },
-            },
+        match self.kind() {
+            ErrorKind::Refused => Exit::Refused,
+            ErrorKind::Usage => Exit::Usage,
+            ErrorKind::Unknown => Exit::Unknown,
         }
     }
 
-    const fn api(&self) -> Option<&ApiError> {
+    const fn kind(&self) -> ErrorKind {
         match self {
-            Self::Credential(
-                CredentialError::Api(error) | CredentialError::Connection(ConnectionError::Api(error)),
-            )
-            | Self::Terminal(TerminalError::Api(error))
-            | Self::Api(error)
-            | Self::Connection(ConnectionError::Api(error)) => Some(error),
-            _ => match self.order() {
-                Some(OrderError::Api(error) | OrderError::Connection(ConnectionError::Api(error))) => Some(error),
-                _ => None,
-            },
+            Self::Api(error) => ErrorKind::of_api(error),
+            Self::Caller(error) => error.kind(),
+            Self::Connection(error) => error.kind(),
+            Self::Credential(error) => error.kind(),
+            Self::Order(error) => error.kind(),
+            Self::Terminal(error) => error.kind(),
+            #[cfg(feature = "embedded")]
+            Self::Quickstart(error) => error.kind(),
+            Self::Usage(_) => ErrorKind::Usage,
+            _ => ErrorKind::Refused,
         }
-    }
-
-    /// What went wrong with an order, whichever command gave it.
-    const fn order(&self) -> Option<&OrderError> {
-        match self {
-            Self::Order(error) | Self::Credential(CredentialError::Order(error)) => Some(error),
-            _ => None,
-        }
-    }
-
-    const fn is_usage(&self) -> bool {
-        #[cfg(feature = "embedded")]
-        if matches!(self, Self::Quickstart(crate::quickstart::QuickstartError::Size { .. })) {
-            return true;
-        }
-        matches!(
-            self,
-            Self::Connection(ConnectionError::Missing { .. })
-                | Self::Order(OrderError::Connection(ConnectionError::Missing { .. }) | OrderError::Unfit { .. })
-                | Self::Credential(
-                    CredentialError::Connection(ConnectionError::Missing { .. })
-                        | CredentialError::Order(
-                            OrderError::Connection(ConnectionError::Missing { .. }) | OrderError::Unfit { .. }
-                        )
-                )
-        )
-    }
-}
-
-/// What a failed call to a coordinator means for what was asked.
-pub(crate) const fn api_exit(error: &ApiError) -> Exit {
-    match error {
-        ApiError::Url { .. } => Exit::Usage,
-        ApiError::Tls { .. } => Exit::Refused,
-        ApiError::Unreachable { .. } | ApiError::Deadline { .. } | ApiError::Unexpected { .. } => Exit::Unknown,
-        ApiError::Problem(problem) => fault_exit(problem.fault),
-    }
-}
-
-/// What the holder, the platform, the card or the officers can put right is a refusal; the rest may pass by itself.
-const fn fault_exit(fault: Fault) -> Exit {
-    match fault {
-        Fault::Request | Fault::Card | Fault::Order => Exit::Refused,
-        Fault::Coordinator | Fault::Node | Fault::Cluster => Exit::Unknown,
     }
 }
 
@@ -185,9 +158,13 @@ mod tests {
     #[test]
     fn what_may_have_been_done_in_part_is_no_refusal() {
         let missing = || vec!["node 4: no answer".to_owned()];
+        let answer = || {
+            Box::new(warifu_api::OrderAnswer { index: None, applied: warifu_protocol::wire::Applied::Done, stop: None })
+        };
+        let stop = || OrderError::StopIncomplete { missing: missing(), answer: answer() };
         let errors = [
-            OrderError::StopIncomplete { missing: missing() }.into(),
-            CredentialError::from(OrderError::StopIncomplete { missing: missing() }).into(),
+            stop().into(),
+            CredentialError::from(stop()).into(),
             CredentialError::from(OrderError::ImportIncomplete { missing: missing() }).into(),
             TerminalError::SessionNotClosed { session: SessionId::new([1; 32]) }.into(),
         ];

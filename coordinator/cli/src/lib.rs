@@ -6,16 +6,12 @@ mod command_line;
 pub mod commands;
 mod completions;
 pub mod console;
-pub mod credential;
 pub mod error;
+mod hints;
 #[cfg(feature = "embedded")]
 pub mod local_cluster;
-pub mod officer;
-pub mod orders;
 #[cfg(feature = "embedded")]
 pub mod quickstart;
-pub mod roster;
-pub mod status;
 pub mod trial_command;
 pub mod trial_pki;
 

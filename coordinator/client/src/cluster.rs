@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use serde::de::DeserializeOwned;
 use warifu_protocol::cluster::{ROSTER_FILE_BYTES_MAX, RosterFileError};
 use warifu_protocol::genesis::GENESIS_BYTES_MAX;
 use warifu_protocol::{ClusterRecord, Genesis, GenesisError, RosterFile};
@@ -47,3 +48,12 @@ pub fn load_cluster(genesis: &Genesis, roster: Option<&Path>) -> Result<ClusterR
     let text = files::read_text(path, "roster", ROSTER_FILE_BYTES_MAX)?;
     RosterFile::follow(&text, genesis).map_err(|source| ClusterFileError::Roster { path: path.to_owned(), source })
 }
+
+/// Reads a TOML file with a roster entry or a policy; `what` names it in messages.
+pub fn read_toml<T: DeserializeOwned>(path: &Path, what: &'static str) -> Result<T, FileError> {
+    let text = files::read_text(path, what, ENTRY_BYTES_MAX)?;
+    toml::from_str(&text).map_err(|error| files::malformed(path, what, error.to_string().trim_end()))
+}
+
+/// Largest entry: a node's has about 2 KiB, most of it its sealing key.
+const ENTRY_BYTES_MAX: usize = 64 * 1024;

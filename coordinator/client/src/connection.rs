@@ -1,10 +1,12 @@
 //! The connection to a coordinator.
 
+use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use warifu_api::{ApiClient, ApiClientConfig, ApiError, Proxy};
 
+use crate::error::ErrorKind;
 use crate::files::{self, FileError};
 
 /// A coordinator's address and the files for mutual TLS. Officers may work offline, so a missing part is an error only
@@ -25,17 +27,32 @@ pub struct Connection {
     pub timeout: Duration,
 }
 
+/// A required part of a [`Connection`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Setting {
+    Url,
+    Ca,
+    Certificate,
+    Key,
+}
+
+impl fmt::Display for Setting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Url => "a URL",
+            Self::Ca => "a CA certificate",
+            Self::Certificate => "a client certificate",
+            Self::Key => "a client key",
+        })
+    }
+}
+
 /// Why there is no client.
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectionError {
-    /// An argument is missing.
-    #[error("`--{argument}` or {environment} is needed to reach the coordinator")]
-    Missing {
-        /// Which argument.
-        argument: &'static str,
-        /// The environment variable that may stand for it.
-        environment: &'static str,
-    },
+    /// A setting is missing.
+    #[error("{0} is needed to reach the coordinator")]
+    Missing(Setting),
     #[error(transparent)]
     File(#[from] FileError),
     /// URL, certificates or key.
@@ -43,14 +60,25 @@ pub enum ConnectionError {
     Api(#[from] ApiError),
 }
 
+impl ConnectionError {
+    /// Classifies the error.
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Missing(_) => ErrorKind::Usage,
+            Self::File(_) => ErrorKind::Refused,
+            Self::Api(error) => ErrorKind::of_api(error),
+        }
+    }
+}
+
 impl Connection {
     /// Creates the client; nothing is sent.
     pub fn client(&self) -> Result<ApiClient, ConnectionError> {
-        let missing = |argument, environment| ConnectionError::Missing { argument, environment };
-        let base = self.url.clone().ok_or_else(|| missing("api", "WARIFU_API"))?;
-        let ca = self.ca.as_ref().ok_or_else(|| missing("ca", "WARIFU_CA"))?;
-        let certificate = self.certificate.as_ref().ok_or_else(|| missing("cert", "WARIFU_CERT"))?;
-        let key = self.key.as_ref().ok_or_else(|| missing("key", "WARIFU_KEY"))?;
+        let base = self.url.clone().ok_or(ConnectionError::Missing(Setting::Url))?;
+        let ca = self.ca.as_ref().ok_or(ConnectionError::Missing(Setting::Ca))?;
+        let certificate = self.certificate.as_ref().ok_or(ConnectionError::Missing(Setting::Certificate))?;
+        let key = self.key.as_ref().ok_or(ConnectionError::Missing(Setting::Key))?;
         let config = ApiClientConfig {
             base,
             ca_pem: files::read_as_pem(ca, "CA certificate", PEM_BYTES_MAX)?,

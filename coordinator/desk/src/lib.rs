@@ -1,6 +1,37 @@
-//! The CA's desk, without a user interface.
+//! The CA's desk, without a user interface: the command line, the trial cluster and any console call the same code.
+//!
+//! Every change to a cluster is an order, and every order takes one path:
+//!
+//! 1. [`Desk::plan`] turns a [`Request`] into a [`Plan`]. A batch is a longer plan; a dry run stops here.
+//! 2. [`Desk::approve`] adds one officer's approval, after the officer has read [`Desk::review`].
+//! 3. [`Plan::submit`] sends the orders, and returns an [`Outcome`] for each.
+//!
+//! ```no_run
+//! # use warifu_desk::{Desk, Request, Silent, StopWait};
+//! # async fn example(
+//! #     desk: Desk,
+//! #     credential: warifu_protocol::CredentialId,
+//! #     operator: warifu_client::keys::OfficerKey,
+//! # ) -> Result<(), Box<dyn std::error::Error>> {
+//! let mut plan = desk.plan(Request::order(warifu_protocol::OrderCommand::Suspend { credential }), &Silent).await?;
+//! desk.approve(&mut plan, &operator)?;
+//! let outcomes = plan.submit(&desk.connection.client()?, StopWait::UntilDone, &Silent).await?;
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! Results are returned as values, and a long step reports through [`Progress`]. The other modules prepare requests:
+//! [`credential`], [`crl`] and [`roster`], from the files that [`holders`] and [`rsa_keys`] read.
 
+pub mod credential;
 pub mod crl;
 pub mod genesis;
 pub mod holders;
+pub mod orders;
+mod progress;
 pub mod receipts;
+pub mod roster;
+pub mod rsa_keys;
+
+pub use orders::{Desk, Outcome, Plan, Request, StopWait};
+pub use progress::{Progress, Silent};

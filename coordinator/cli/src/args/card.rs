@@ -10,6 +10,7 @@ use warifu_client::card::{
     Card, CardError, ObjectSelector, Pin, PinError, Pkcs11Card, Pkcs11Options, TokenSelector, open_card, pin_from,
 };
 use warifu_core::printable;
+use warifu_protocol::AuthenticatorKind;
 
 /// Which card to use. The PIN is asked for at the terminal, or read from a file; it is never an argument.
 #[derive(clap::Args, Clone, Debug)]
@@ -162,6 +163,25 @@ impl FromStr for HexBytes {
 impl fmt::Display for HexBytes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&hex::encode(&self.0))
+    }
+}
+
+/// How a card is recognised
+#[derive(clap::ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
+pub enum CardKind {
+    /// My Number Card, user-authentication certificate
+    Mnc,
+    /// HPKI card, authentication certificate
+    #[value(name = "hpki_card", alias = "hpki-card")]
+    HpkiCard,
+}
+
+impl From<CardKind> for AuthenticatorKind {
+    fn from(kind: CardKind) -> Self {
+        match kind {
+            CardKind::Mnc => Self::MyNumberCard,
+            CardKind::HpkiCard => Self::HpkiCard,
+        }
     }
 }
 

@@ -2,10 +2,12 @@
 
 use std::env;
 use std::io::{self, IsTerminal as _};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use warifu_client::keys::{Passphrase, PassphraseError};
+use warifu_client::keys::{OfficerKey, OfficerKeyFile, Passphrase, PassphraseError};
 use warifu_core::printable;
+
+use crate::error::CommandError;
 
 /// Environment variable that may hold the passphrase. For tests only: other processes of the same user can read it.
 const PASSPHRASE_ENVIRONMENT: &str = "WARIFU_PASSPHRASE";
@@ -29,6 +31,12 @@ impl PassphraseArgs {
             Some(passphrase) => Ok(passphrase),
             None => prompt(&format!("Passphrase of {whose}: ")),
         }
+    }
+
+    /// Opens an officer's key.
+    pub fn open_key(&self, path: &Path) -> Result<OfficerKey, CommandError> {
+        let file = OfficerKeyFile::read(path)?;
+        Ok(file.open(&self.existing(&format!("officer {} ({})", file.officer.id, path.display()))?)?)
     }
 
     /// Gets the passphrase of a key that is being made; a person types it twice.

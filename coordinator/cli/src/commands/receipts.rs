@@ -4,14 +4,14 @@ use std::path::{Path, PathBuf};
 
 use warifu_client::cluster::{ClusterFileError, load_genesis};
 use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_desk::orders::stop_text;
 use warifu_desk::receipts::{ProofLevel, ReceiptsFile, prove};
 use warifu_protocol::cluster::ROSTER_FILE_BYTES_MAX;
 use warifu_protocol::{ClusterRecord, Genesis, RosterFile, verify_roster_chain};
 
 use crate::args::ConnectionArgs;
 use crate::console::Console;
-use crate::orders::OrderError;
-use crate::orders::progress;
+use crate::error::CommandError;
 
 /// Receipts of what was stopped
 #[derive(clap::Subcommand, Debug)]
@@ -50,11 +50,7 @@ pub enum ReceiptsCommand {
 }
 
 /// Runs a command; says whether what was asked for is proved or done.
-///
-/// # Errors
-/// [`OrderError::File`], [`OrderError::Cluster`], [`OrderError::Receipt`],
-/// [`OrderError::Unfit`] or [`OrderError::Api`].
-pub async fn run(command: ReceiptsCommand, console: Console) -> Result<bool, OrderError> {
+pub async fn run(command: ReceiptsCommand, console: Console) -> Result<bool, CommandError> {
     match command {
         ReceiptsCommand::Verify { file, genesis, roster, revision } => {
             let cluster = load_revision(&load_genesis(&genesis)?, roster.as_deref(), revision)?;
@@ -67,7 +63,7 @@ pub async fn run(command: ReceiptsCommand, console: Console) -> Result<bool, Ord
             let report = connection.client()?.stop(file.stop.id()).await?;
             let updated = file.with(&report);
             files::replace(&path, &files::json_bytes(&updated), MODE_PUBLIC)?;
-            console.say(progress(&report));
+            console.say(stop_text(&report));
             console.data(&updated, || {
                 format!("{} receipts, nothing left at {} nodes", updated.receipts.len(), updated.gone.len())
             });
@@ -77,14 +73,18 @@ pub async fn run(command: ReceiptsCommand, console: Console) -> Result<bool, Ord
 }
 
 /// The cluster after so many of the roster's orders; after all of them if that is not said.
-fn load_revision(genesis: &Genesis, roster: Option<&Path>, revision: Option<u64>) -> Result<ClusterRecord, OrderError> {
+fn load_revision(
+    genesis: &Genesis,
+    roster: Option<&Path>,
+    revision: Option<u64>,
+) -> Result<ClusterRecord, CommandError> {
     let Some(path) = roster else { return Ok(ClusterRecord::founded(genesis)) };
     let RosterFile { mut orders } = files::read_json(path, "roster", ROSTER_FILE_BYTES_MAX)?;
     if let Some(revision) = revision {
         let count = usize::try_from(revision).unwrap_or(usize::MAX);
         if count > orders.len() {
             let reason = format!("the roster has {} orders, there is no revision {revision}", orders.len());
-            return Err(OrderError::Unfit { reason });
+            return Err(CommandError::Usage(reason));
         }
         orders.truncate(count);
     }
@@ -92,7 +92,7 @@ fn load_revision(genesis: &Genesis, roster: Option<&Path>, revision: Option<u64>
         .map_err(|error| ClusterFileError::Roster { path: path.to_owned(), source: error.into() }.into())
 }
 
-fn read(path: &Path) -> Result<ReceiptsFile, OrderError> {
+fn read(path: &Path) -> Result<ReceiptsFile, CommandError> {
     Ok(files::read_json(path, "receipts", RECEIPTS_FILE_BYTES_MAX)?)
 }
 

@@ -3,21 +3,24 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use warifu_api::{ApiClient, OrderAnswer};
+use warifu_api::OrderAnswer;
 use warifu_client::card::{Card, Pin};
 use warifu_client::clock::now;
+use warifu_client::connection::Connection;
+use warifu_desk::credential::bind_command;
+use warifu_desk::crl::crl_command;
+use warifu_desk::orders::{OrderError, RsaKeys};
+use warifu_desk::rsa_keys::KeysInMemory;
+use warifu_desk::{Desk, Request, Silent, StopWait};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    AuthenticatorKind, Blob, ClusterRecord, CredentialId, Enrolment, KeyMaking, Name, ObjectVersion, OrderCommand,
-    PublicKey, SubjectFields, TerminalId,
+    AuthenticatorKind, Blob, ClusterRecord, CredentialId, Enrolment, KeyMaking, Name, OrderCommand, PublicKey,
+    SubjectFields, TerminalId,
 };
 use warifu_threshold::rsa::SecretKey;
 
 use super::cluster::LocalCluster;
 use super::error::LocalClusterError;
-use crate::console::Console;
-use crate::credential::{bind_command, crl_command};
-use crate::orders::{KeysInHand, OrderError, OrderFile, submit, submit_dealing};
 use crate::trial_command::{list_times, signing_validity};
 
 /// A holder to enrol.
@@ -36,10 +39,13 @@ impl LocalCluster {
     /// # Errors
     /// [`LocalClusterError::Order`] with the cluster's refusal.
     pub async fn order(&self, command: OrderCommand, crl: Option<&[u8]>) -> Result<OrderAnswer, LocalClusterError> {
-        let client = self.client(Self::CLIENT_CA, ORDER_DEADLINE)?;
         let mut moved = 0;
         loop {
-            match self.order_once(&client, command.clone(), crl).await {
+            let request = match crl {
+                Some(der) => Request::Crls { command: command.clone(), der: der.to_vec() },
+                None => Request::order(command.clone()),
+            };
+            match self.carry_out(request, ORDER_DEADLINE).await {
                 Err(LocalClusterError::Order(OrderError::Api(error)))
                     if moved < VERSION_TRIES
                         && error.problem().is_some_and(|problem| problem.code() == VERSION_MOVED) =>
@@ -52,27 +58,35 @@ impl LocalCluster {
         }
     }
 
-    async fn order_once(
-        &self,
-        client: &ApiClient,
-        command: OrderCommand,
-        crl: Option<&[u8]>,
-    ) -> Result<OrderAnswer, LocalClusterError> {
-        let version = match command.versioned_object() {
-            Some(object) => client.object_version(&object).await?,
-            None => ObjectVersion(0),
+    /// Takes a request for one order along the desk's path. It does not wait for a stop, and returns an incomplete one.
+    async fn carry_out(&self, request: Request, timeout: Duration) -> Result<OrderAnswer, LocalClusterError> {
+        let (genesis, files) = (self.genesis(), &self.identity(Self::CLIENT_CA).files);
+        let connection = Connection {
+            url: Some(self.url()),
+            ca: Some(self.ca_file()),
+            certificate: Some(files.certificate.clone()),
+            key: Some(files.key.clone()),
+            proxy: None,
+            timeout,
         };
-        let order = OrderFile::draft(self.genesis().cluster(), command, version, now(), ORDER_LIFE_MILLIS);
-        Ok(submit(client, &self.approved(order)?, crl).await?)
-    }
-
-    fn approved(&self, mut order: OrderFile) -> Result<OrderFile, LocalClusterError> {
-        for rule in self.genesis().body().policy.rules_for(order.0.body.command.class()) {
+        let desk = Desk {
+            genesis: genesis.clone(),
+            cluster: ClusterRecord::founded(genesis),
+            connection,
+            order_life_millis: ORDER_LIFE_MILLIS,
+        };
+        let mut plan = desk.plan(request, &Silent).await?;
+        for rule in genesis.body().policy.rules_for(plan.orders()[0].0.body.command.class()) {
             for officer in self.officers.of_role(rule.role, usize::from(rule.count)) {
-                order.approve(officer, now())?;
+                desk.approve(&mut plan, officer)?;
             }
         }
-        Ok(order)
+        let client = desk.connection.client().map_err(OrderError::from)?;
+        match plan.submit(&client, StopWait::No, &Silent).await.map_err(|failure| failure.error) {
+            Ok(mut outcomes) => Ok(outcomes.remove(0).answer),
+            Err(OrderError::StopIncomplete { answer, .. }) => Ok(*answer),
+            Err(error) => Err(error.into()),
+        }
     }
 
     /// Imports a holder's RSA key, which is in use when this returns.
@@ -82,12 +96,9 @@ impl LocalCluster {
     pub async fn import(&self, holder: &NewHolder, key: SecretKey) -> Result<CredentialId, LocalClusterError> {
         let credential = CredentialId::new(rand::random());
         let enrolment = Enrolment { credential, holder: holder.holder.clone(), subject: holder.subject.clone() };
-        let mut keys = KeysInHand::default();
-        let (cluster, to_deal) =
-            (ClusterRecord::founded(self.genesis()), keys.take(enrolment, key, KeyMaking::Imported));
-        let order = self.approved(OrderFile::draft_dealing(&cluster, vec![to_deal], now(), ORDER_LIFE_MILLIS))?;
-        let client = self.client(Self::CLIENT_CA, DEALING_DEADLINE)?;
-        submit_dealing(&client, &order, &keys, &cluster, Console::new(true)).await?;
+        let mut secrets = KeysInMemory::default();
+        let keys = vec![secrets.add(enrolment, key, KeyMaking::Imported)];
+        self.carry_out(Request::ImportRsa { keys, source: RsaKeys::InMemory(secrets) }, DEALING_DEADLINE).await?;
         Ok(credential)
     }
 

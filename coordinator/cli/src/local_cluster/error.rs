@@ -9,12 +9,13 @@ use warifu_client::card::CardError;
 use warifu_client::files::FileError;
 use warifu_client::keys::{LocalKeyError, OfficerKeyError, PassphraseError};
 use warifu_client::terminal::TerminalError;
+use warifu_desk::credential::CredentialError;
+use warifu_desk::crl::UnreadableCrl;
 use warifu_desk::genesis::FoundingError;
+use warifu_desk::orders::OrderError;
 use warifu_protocol::{CredentialId, GenesisError, NodeId};
 
 use crate::card_command::CardCommandError;
-use crate::credential::CredentialError;
-use crate::orders::OrderError;
 use crate::trial_pki::TrialPkiError;
 
 /// Why a local cluster cannot be founded, started or used.
@@ -111,6 +112,8 @@ pub enum LocalClusterError {
     /// The CA's desk.
     #[error(transparent)]
     Credential(#[from] CredentialError),
+    #[error(transparent)]
+    Crl(#[from] UnreadableCrl),
     /// Making a trial card.
     #[error(transparent)]
     CardCommand(#[from] CardCommandError),

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use warifu_agent::{AgentError, Trouble};
 use warifu_api::ApiError;
+use warifu_client::error::ErrorKind;
 use warifu_client::files::FileError;
 use warifu_document::DocumentError;
 use warifu_protocol::{DocumentKind, NodeId};
@@ -90,5 +91,16 @@ pub enum QuickstartError {
 impl From<LocalClusterError> for QuickstartError {
     fn from(error: LocalClusterError) -> Self {
         Self::Cluster(Box::new(error))
+    }
+}
+
+impl QuickstartError {
+    /// Classifies the error.
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Size { .. } => ErrorKind::Usage,
+            _ => ErrorKind::Refused,
+        }
     }
 }

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
+use warifu_desk::Progress as _;
 
 use super::load::LoadSummary;
 use super::shell::word;
@@ -63,10 +64,10 @@ impl Recorder {
         work: impl Future<Output = Result<T, E>>,
         result: impl FnOnce(&T) -> String,
     ) -> Result<T, E> {
-        let spinner = self.console.spinner(name);
+        self.console.activity(Some(name));
         let start = Instant::now();
         let outcome = work.await;
-        spinner.finish_and_clear();
+        self.console.activity(None);
         let text = match &outcome {
             Ok(value) => result(value),
             Err(_) => "FAILED".to_owned(),

@@ -251,7 +251,7 @@ async fn security_officers_and_sites_change_policy_anchors_and_roster_and_termin
     let (from, until) =
         (warifu_client::clock::now().minus(60_000), warifu_client::clock::now().plus(24 * 60 * 60 * 1000));
     let list = card_ca.crl(1, &[], from, until)?;
-    run.cluster.order(warifu::credential::crl_command(&list, None)?, Some(&list)).await?;
+    run.cluster.order(warifu_desk::crl::crl_command(&list, None)?, Some(&list)).await?;
     crate::terminal::follows_policy_and_anchors(&run).await?;
     let desk = Desk { run: &run };
 

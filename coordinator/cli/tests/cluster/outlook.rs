@@ -96,7 +96,7 @@ async fn whoever_asks_is_told_what_a_document_meets_now() -> anyhow::Result<()> 
     let bring = async |run: &Running, number: u64, millis: u64| -> anyhow::Result<()> {
         let now = warifu_client::clock::now();
         let list = run.cluster.hpki.crl(number, &[], now.minus(60_000), now.plus(millis))?;
-        run.cluster.order(warifu::credential::crl_command(&list, None)?, Some(&list)).await?;
+        run.cluster.order(warifu_desk::crl::crl_command(&list, None)?, Some(&list)).await?;
         Ok(())
     };
     bring(&run, 2, SHORT_MILLIS).await?;

@@ -6,13 +6,13 @@ use std::process::Command;
 
 use anyhow::Context as _;
 use serde_json::Value;
-use warifu::credential::crl_command;
 use warifu::local_cluster::{Holder, LocalCluster};
 use warifu::trial_command::list_times;
 use warifu_client::card::CardAlgorithm;
 use warifu_client::files::read_holders_certificate;
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_client::terminal::Draft;
+use warifu_desk::crl::crl_command;
 use warifu_protocol::limits::RSA_REQUEST_AGE_MILLIS_MAX;
 use warifu_protocol::{CredentialId, DocumentKind};
 

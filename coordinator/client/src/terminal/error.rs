@@ -9,7 +9,7 @@ use warifu_pki::{AnchorError, CertificateError, PathError};
 use warifu_protocol::{ClusterId, SessionId, UnixMillis};
 
 use crate::card::CardError;
-use crate::error::chain;
+use crate::error::{ErrorKind, chain};
 use crate::files::FileError;
 use crate::keys::LocalKeyError;
 
@@ -130,6 +130,17 @@ pub enum TerminalError {
 }
 
 impl TerminalError {
+    /// Classifies the error.
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Api(error) => ErrorKind::of_api(error),
+            Self::Refused { problem } => ErrorKind::of_fault(problem.fault),
+            Self::SessionNotClosed { .. } => ErrorKind::Unknown,
+            _ => ErrorKind::Refused,
+        }
+    }
+
     /// Whether the cluster has decided about the very request that was sent: it will not be signed. After all else, a
     /// lost answer or one that is at fault, it may be signed or have been.
     #[must_use]

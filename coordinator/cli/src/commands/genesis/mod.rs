@@ -5,9 +5,9 @@ mod describe;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 use warifu_client::clock::now;
-use warifu_client::files::{self, FileError, MODE_PUBLIC};
+use warifu_client::cluster::read_toml;
+use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::OfficerKeyFile;
 use warifu_core::officer_reserve;
 use warifu_desk::genesis::{AnchorArgument, Draft, FoundingError, liars_default};
@@ -238,11 +238,3 @@ fn load(path: &Path) -> Result<GenesisDocument, FoundingError> {
     let text = files::read_text(path, "genesis", GENESIS_BYTES_MAX)?;
     GenesisDocument::from_toml(&text).map_err(|source| FoundingError::Refused { path: path.to_owned(), source })
 }
-
-fn read_toml<T: DeserializeOwned>(path: &Path, what: &'static str) -> Result<T, FileError> {
-    let text = files::read_text(path, what, ENTRY_BYTES_MAX)?;
-    toml::from_str(&text).map_err(|error| files::malformed(path, what, error.to_string().trim_end()))
-}
-
-/// Largest entry: a node's has about 2 KiB, most of it its sealing key.
-const ENTRY_BYTES_MAX: usize = 64 * 1024;

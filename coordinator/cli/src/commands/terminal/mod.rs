@@ -36,9 +36,9 @@ use self::serve::{ServeArgs, serve};
 use self::sessions::{SessionsArgs, sessions};
 use crate::args::CardArgs;
 use crate::args::ConnectionArgs;
+use crate::args::OrderArgs;
 use crate::console::Console;
 use crate::error::CommandError;
-use crate::orders::{OrderArgs, OrderError};
 
 /// The clinic's or pharmacy's machine
 #[derive(clap::Subcommand, Debug)]
@@ -275,14 +275,10 @@ pub async fn run(command: TerminalCommand, console: Console) -> Result<(), Comma
             Ok(())
         }
         TerminalCommand::Enrol { terminal, public_key, facility, order } => {
-            let context = order.context(console)?;
-            order.dispatch(&context, OrderCommand::EnrolTerminal { terminal, facility, key: public_key }, None).await?;
-            Ok(())
+            order.order(OrderCommand::EnrolTerminal { terminal, facility, key: public_key }, console).await
         }
         TerminalCommand::Retire { terminal, order } => {
-            let context = order.context(console)?;
-            order.dispatch(&context, OrderCommand::RetireTerminal { terminal }, None).await?;
-            Ok(())
+            order.order(OrderCommand::RetireTerminal { terminal }, console).await
         }
         TerminalCommand::Login(args) => login(&args, console).await,
         TerminalCommand::Credential(args) => credential(&args, console).await,
@@ -370,7 +366,7 @@ async fn sign(args: &SignArgs, console: Console) -> Result<(), CommandError> {
     };
     // Not left to the parser: with --holder, either may be in the environment and means nothing.
     if args.roster.is_some() && args.genesis.is_none() {
-        return Err(OrderError::Unfit { reason: "--roster needs --genesis <FILE>".to_owned() }.into());
+        return Err(CommandError::Usage("--roster needs --genesis <FILE>".to_owned()));
     }
     let kind = kind.into();
     let xml = read_document(&args.document, console)?;

@@ -1,0 +1,244 @@
+//! The command line's side of an order: options, prompts and output around the desk's plan, approve and submit.
+
+use std::path::{Path, PathBuf};
+
+use serde::Serialize;
+use warifu_api::OrderAnswer;
+use warifu_client::cluster::{load_cluster, load_genesis};
+use warifu_client::error::chain;
+use warifu_client::files;
+use warifu_desk::orders::{Attachment, HolderLookup, OrderFile, Review, approvals_text};
+use warifu_desk::{Desk, Outcome, Plan, Request};
+use warifu_protocol::{ClusterRecord, ObjectVersion, OrderCommand, OrderId, limits};
+
+use super::connection::ConnectionArgs;
+use super::passphrase::PassphraseArgs;
+use super::stop::StopArgs;
+use crate::console::Console;
+use crate::error::{CommandError, Exit};
+
+/// Where an order goes: to a file for the officers, or through their approvals straight to the cluster.
+#[derive(clap::Args, Clone, Debug)]
+#[command(next_help_heading = "Order")]
+pub struct OrderArgs {
+    /// The cluster's signed genesis.toml
+    #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
+    pub genesis: PathBuf,
+
+    /// The orders that changed the cluster since, as `warifu roster export` writes them; needed when sites, officers
+    /// or approvals have changed
+    #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
+    pub roster: Option<PathBuf>,
+
+    /// Where to write the order for the officers to approve; `order-<id>.json` unless given
+    #[arg(long, value_name = "FILE", conflicts_with = "approve_with")]
+    pub order_out: Option<PathBuf>,
+
+    /// Hours for which the order may be submitted
+    #[arg(long, value_name = "HOURS", default_value_t = VALID_HOURS, value_parser = clap::value_parser!(u64).range(1..=VALID_HOURS_MAX))]
+    pub valid_hours: u64,
+
+    /// Version of the object that the order changes; without it the coordinator is asked
+    #[arg(long, value_name = "NUMBER")]
+    pub object_version: Option<u64>,
+
+    /// Approve at once with these officers' keys and submit
+    #[arg(long, value_name = "KEY", num_args = 1..)]
+    pub approve_with: Vec<PathBuf>,
+
+    /// With --approve-with: approve without asking
+    #[arg(long)]
+    pub yes: bool,
+
+    /// What to do when it stops somebody
+    #[command(flatten)]
+    pub stop: StopArgs,
+
+    /// The key's passphrase
+    #[command(flatten)]
+    pub passphrase: PassphraseArgs,
+
+    /// How to reach the coordinator
+    #[command(flatten)]
+    pub connection: ConnectionArgs,
+}
+
+/// What a command that writes an order says in JSON.
+#[derive(Serialize)]
+struct Written {
+    order: OrderId,
+    file: Option<PathBuf>,
+    submitted: Option<OrderAnswer>,
+}
+
+impl OrderArgs {
+    /// Reads the genesis and the roster.
+    pub fn desk(&self) -> Result<Desk, CommandError> {
+        let genesis = load_genesis(&self.genesis)?;
+        let cluster = load_cluster(&genesis, self.roster.as_deref())?;
+        Ok(Desk {
+            genesis,
+            cluster,
+            connection: self.connection.connection(),
+            order_life_millis: self.valid_hours * HOUR_MILLIS,
+        })
+    }
+
+    /// The request for one order, with the object's version if the arguments give it.
+    #[must_use]
+    pub fn request(&self, command: OrderCommand) -> Request {
+        Request::Order { command, version: self.object_version.map(ObjectVersion) }
+    }
+
+    /// As [`Self::run`], for one order.
+    pub async fn order(&self, command: OrderCommand, console: Console) -> Result<(), CommandError> {
+        self.run(&self.desk()?, self.request(command), console).await
+    }
+
+    /// Plans a request and shows its orders. Then it writes them to files, or has them approved and submits them.
+    pub async fn run(&self, desk: &Desk, request: Request, console: Console) -> Result<(), CommandError> {
+        let mut plan = desk.plan(request, &console).await?;
+        self.show(desk, &plan, console).await?;
+        if !self.submits() {
+            return self.write(&desk.cluster, plan.orders(), console);
+        }
+        if plan.orders().iter().any(|order| order.0.body.command.class().needs_consent()) {
+            let reason = "this order needs the consent of sites before it is submitted: omit --approve-with and follow the steps";
+            return Err(CommandError::Usage(reason.to_owned()));
+        }
+        let client = desk.connection.client()?;
+        console.confirm(&approval_question(plan.orders().len()), self.yes)?;
+        for path in &self.approve_with {
+            desk.approve(&mut plan, &self.passphrase.open_key(path)?)?;
+        }
+        let outcomes = self.stop.submit(&client, &plan, console).await;
+        if outcomes.as_ref().is_err_and(|error| error.exit() == Exit::Unknown) {
+            keep(&plan, console);
+        }
+        print_outcomes(console, outcomes?);
+        Ok(())
+    }
+
+    /// Shows the orders of a plan, and the holders that they affect.
+    pub async fn show(&self, desk: &Desk, plan: &Plan, console: Console) -> Result<(), CommandError> {
+        let lookup = HolderLookup::new(&desk.connection, &[])?;
+        for order in plan.orders() {
+            let Review { description, holders, .. } = desk.review(order, &lookup).await;
+            description.iter().chain(&holders).for_each(|line| console.say(line));
+        }
+        Ok(())
+    }
+
+    /// Returns true if orders are approved and submitted at once.
+    #[must_use]
+    pub const fn submits(&self) -> bool {
+        !self.approve_with.is_empty()
+    }
+
+    /// Writes each order to its file: none of them if one of the files exists.
+    fn write(&self, cluster: &ClusterRecord, orders: &[OrderFile], console: Console) -> Result<(), CommandError> {
+        let numbered = |place: usize, path: &Path| match orders.len() {
+            1 => path.to_owned(),
+            count => {
+                let (stem, digits) = (path.file_stem().unwrap_or_default().to_string_lossy(), count.to_string().len());
+                let extension =
+                    path.extension().map(|extension| format!(".{}", extension.to_string_lossy())).unwrap_or_default();
+                path.with_file_name(format!("{stem}-{:0digits$}{extension}", place + 1))
+            }
+        };
+        let path = |(place, order): (usize, &OrderFile)| match &self.order_out {
+            Some(path) => numbered(place, path),
+            None => PathBuf::from(format!("order-{}.json", order.0.body.id)),
+        };
+        let paths: Vec<PathBuf> = orders.iter().enumerate().map(path).collect();
+        if let Some(path) = paths.iter().find(|path| path.exists()) {
+            return Err(files::exists(path).into());
+        }
+        for (order, path) in orders.iter().zip(&paths) {
+            order.save_new(path)?;
+        }
+        if let Some(order) = orders.first() {
+            console.say_lines(next_steps(cluster, order, &paths));
+        }
+        let written = orders.iter().zip(paths).map(|(order, path)| Written {
+            order: order.0.body.id,
+            file: Some(path),
+            submitted: None,
+        });
+        console.data_all(&written.collect::<Vec<_>>(), orders.iter().map(|order| format!("order {}", order.0.body.id)));
+        Ok(())
+    }
+}
+
+/// Prints the outcomes of a plan.
+pub fn print_outcomes(console: Console, outcomes: Vec<Outcome>) {
+    let texts: Vec<String> = outcomes.iter().map(applied_text).collect();
+    let written =
+        outcomes.into_iter().map(|Outcome { order, answer }| Written { order, file: None, submitted: Some(answer) });
+    console.data_all(&written.collect::<Vec<_>>(), texts);
+}
+
+/// Reports that an order is in the log, and at which index.
+#[must_use]
+pub fn applied_text(Outcome { order, answer }: &Outcome) -> String {
+    let place = answer.index.map(|index| format!(" at index {index}")).unwrap_or_default();
+    format!("order {order} was applied{place}")
+}
+
+/// Writes approved orders whose outcome is unknown to files, so that they can be sent again: new ones would ask for the
+/// same twice.
+fn keep(plan: &Plan, console: Console) {
+    let option = match plan.attachment() {
+        Attachment::None => "",
+        Attachment::Crls(_) => " --crl FILE",
+        // What belongs to them is in this process only.
+        Attachment::Packets(_) | Attachment::RsaKeys { .. } => return,
+    };
+    let mut paths = Vec::new();
+    for order in plan.orders() {
+        let path = PathBuf::from(format!("order-{}.json", order.0.body.id));
+        if let Err(error) = order.save_new(&path) {
+            return console.say(format!("the approved order could not be kept: {}", chain(&error)));
+        }
+        paths.push(path.display().to_string());
+    }
+    console.say(format!(
+        "approved, and kept for sending again: warifu officer submit --order {}{option}",
+        paths.join(" ")
+    ));
+}
+
+/// What an officer is asked who has read so many orders.
+#[must_use]
+pub fn approval_question(count: usize) -> String {
+    if count == 1 { "Approve this order?".to_owned() } else { format!("Approve these {count} orders?") }
+}
+
+fn next_steps(cluster: &ClusterRecord, order: &OrderFile, paths: &[PathBuf]) -> String {
+    let enclosed = match order.0.body.command {
+        OrderCommand::UpdateCrl { .. } => " --crl FILE",
+        OrderCommand::UpdateCrls { .. } => " --crl FILE|DIR",
+        OrderCommand::Import { .. } => " --packets FILE",
+        OrderCommand::DealKeys { .. } => " --genesis FILE --rsa-key FILE|DIR",
+        _ => "",
+    };
+    let files = paths.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(" ");
+    let has = if paths.len() == 1 { "it has" } else { "each has" };
+    let consent = if order.0.body.command.class().needs_consent() {
+        format!(
+            "\nthen at {} sites, each at its own node: warifu-node admin --socket SOCKET consent --order {files}",
+            cluster.threshold.0
+        )
+    } else {
+        String::new()
+    };
+    format!(
+        "written to {files}; {has} {}\nnext: warifu officer approve --order {files} --key KEY --genesis FILE{consent}\nthen: warifu officer submit --order {files}{enclosed}",
+        approvals_text(cluster, order)
+    )
+}
+
+const HOUR_MILLIS: u64 = 60 * 60 * 1000;
+/// A day: the officers may sit at different places.
+const VALID_HOURS: u64 = 24;
+const VALID_HOURS_MAX: u64 = limits::ORDER_MILLIS_MAX / HOUR_MILLIS;

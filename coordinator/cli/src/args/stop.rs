@@ -1,0 +1,67 @@
+//! The submission of a plan, with the options for orders that stop something.
+
+use std::path::PathBuf;
+
+use warifu_api::ApiClient;
+use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_desk::orders::{OrderError, SubmitError};
+use warifu_desk::receipts::ReceiptsFile;
+use warifu_desk::{Outcome, Plan, StopWait};
+use warifu_protocol::StopCommand;
+
+use crate::console::Console;
+use crate::error::CommandError;
+
+/// What is done after something was stopped.
+#[derive(clap::Args, Clone, Debug, Default)]
+#[command(next_help_heading = "Stopping")]
+pub struct StopArgs {
+    /// For what stops somebody: do not wait until nothing that was given before can be completed
+    #[arg(long)]
+    pub no_wait: bool,
+
+    /// For what stops somebody: write the nodes' receipts to this file
+    #[arg(long, value_name = "FILE")]
+    pub receipts: Option<PathBuf>,
+}
+
+impl StopArgs {
+    #[must_use]
+    pub const fn wait(&self) -> StopWait {
+        if self.no_wait { StopWait::No } else { StopWait::UntilDone }
+    }
+
+    /// Submits a plan, and writes the receipts of its stop, even of an incomplete one.
+    pub async fn submit(
+        &self,
+        client: &ApiClient,
+        plan: &Plan,
+        console: Console,
+    ) -> Result<Vec<Outcome>, CommandError> {
+        let count = plan.orders().len();
+        if count > 1 && self.receipts.is_some() {
+            return Err(CommandError::Usage("--receipts belongs to one order: submit it alone".to_owned()));
+        }
+        let result = plan.submit(client, self.wait(), &console).await;
+        let report = match &result {
+            Ok(outcomes) => outcomes.first().and_then(|outcome| outcome.answer.stop.as_ref()),
+            Err(SubmitError { error: OrderError::StopIncomplete { answer, .. }, .. }) => answer.stop.as_ref(),
+            Err(_) => None,
+        };
+        if let (Some(path), Some(report), [order]) = (&self.receipts, report, plan.orders()) {
+            let stop = StopCommand::Order(order.0.clone());
+            let file = ReceiptsFile { stop, receipts: report.receipts.clone(), gone: report.gone.clone() };
+            files::write_new(path, &files::json_bytes(&file), MODE_PUBLIC)?;
+            console.say(format!("receipts written to {}", path.display()));
+        }
+        result.map_err(|SubmitError { applied, order, error }| {
+            if count > 1 {
+                let applied = applied.len();
+                console.say(format!(
+                    "{applied} of {count} orders were applied; order {order} was not, and those after it were not sent"
+                ));
+            }
+            error.into()
+        })
+    }
+}

@@ -1,0 +1,105 @@
+//! `warifu credential import`: keys that exist already.
+
+use std::io::{self, IsTerminal as _, Read as _};
+use std::path::{Path, PathBuf};
+
+use warifu_client::files::{self, MODE_SECRET};
+use warifu_client::hardening::harden_for_keys;
+use warifu_desk::Request;
+use warifu_desk::credential::{SEED_FILE_BYTES_MAX, SplitKey, split_seed};
+use warifu_desk::holders::COUNTRY;
+use warifu_protocol::{CredentialId, Enrolment, Name, SubjectFields};
+use zeroize::Zeroizing;
+
+use super::import_rsa::{BatchArgs, import_rsa};
+use crate::args::{OrderArgs, RsaKeyArgs};
+use crate::console::Console;
+use crate::error::CommandError;
+
+/// Whose key, and where its seed is
+#[derive(clap::Args, Debug)]
+pub struct ImportArgs {
+    /// The seed: 32 raw bytes, 64 hexadecimal digits, or unencrypted PKCS#8 in PEM or DER, in a file that its owner
+    /// alone can read; `-` is standard input. Without it the digits are asked for
+    #[arg(long, value_name = "FILE", conflicts_with = "rsa_key")]
+    seed: Option<PathBuf>,
+    /// RSA keys instead
+    #[command(flatten)]
+    rsa_keys: RsaKeyArgs,
+    #[command(flatten)]
+    batch: BatchArgs,
+    /// The CA's identifier of the holder: 1 to 64 characters of a-z 0-9 - _ .
+    #[arg(long, required_unless_present = "rsa_key")]
+    holder: Option<Name>,
+    /// The holder's name in Latin letters
+    #[arg(long, required_unless_present = "rsa_key", requires = "serial_number")]
+    common_name: Option<String>,
+    /// What tells holders of one name apart, as it stands in the certificate's subject
+    #[arg(long, required_unless_present = "rsa_key", requires = "common_name")]
+    serial_number: Option<String>,
+    /// Organization in the certificate's subject
+    #[arg(long)]
+    organization: Option<String>,
+    /// Country in the certificate's subject
+    #[arg(long, default_value = COUNTRY)]
+    country: String,
+    /// Where to write the sealed packets, to be submitted with the order; `order-<id>.packets.json` unless given. With
+    /// --approve-with they are written only if this is given
+    #[arg(long, value_name = "FILE", conflicts_with = "rsa_key")]
+    packets_out: Option<PathBuf>,
+    /// The order
+    #[command(flatten)]
+    order: OrderArgs,
+}
+
+pub(super) async fn import(args: &ImportArgs, console: Console) -> Result<(), CommandError> {
+    harden_for_keys(|warning| console.warn(warning));
+    let subject = match (&args.common_name, &args.serial_number) {
+        (Some(name), Some(number)) => {
+            Some(SubjectFields::new(args.country.as_str(), args.organization.clone(), name.as_str(), number.as_str())?)
+        }
+        _ => None,
+    };
+    let (Some(holder), Some(subject), false) = (&args.holder, &subject, args.rsa_keys.is_given()) else {
+        return import_rsa(&args.rsa_keys, args.batch, (args.holder.as_ref(), subject.as_ref()), &args.order, console)
+            .await;
+    };
+    let (desk, credential) = (args.order.desk()?, CredentialId::new(rand::random()));
+    let enrolment = Enrolment { credential, holder: holder.clone(), subject: subject.clone() };
+    let SplitKey { id, import, packets } = split_seed(&desk.cluster, enrolment, read_seed(args.seed.as_deref())?)?;
+    let public_key = import.group_key().expect("a split key has a public key");
+    console.say(format!("holder {holder} gets credential {credential} with the imported key ed25519:{public_key}"));
+    let is_kept = args.packets_out.is_some() || !args.order.submits();
+    let path = args.packets_out.clone().unwrap_or_else(|| PathBuf::from(format!("order-{id}.packets.json")));
+    if is_kept {
+        // Before the order, which is worth nothing without them.
+        files::write_new(&path, &files::json_bytes(&packets), MODE_SECRET)?;
+        console
+            .say(format!("the sealed packets are in {}: submit them with the order, then delete them", path.display()));
+    }
+    args.order.run(&desk, Request::ImportEd25519 { id, import, packets }, console).await?;
+    console.say("once it is in use: destroy every copy of the seed, or whoever finds one signs as the holder");
+    Ok(())
+}
+
+fn read_seed(path: Option<&Path>) -> Result<Zeroizing<Vec<u8>>, CommandError> {
+    Ok(match path {
+        Some(path) if path == Path::new("-") => {
+            // Full capacity from the start: growing would leave copies of the secret behind.
+            let mut bytes = Zeroizing::new(Vec::with_capacity(SEED_FILE_BYTES_MAX + 1));
+            io::stdin()
+                .lock()
+                .take(SEED_FILE_BYTES_MAX as u64 + 1)
+                .read_to_end(&mut bytes)
+                .map_err(CommandError::SeedInput)?;
+            bytes
+        }
+        Some(path) => files::read_secret(path, "seed", SEED_FILE_BYTES_MAX)?,
+        None if io::stdin().is_terminal() => {
+            let digits =
+                rpassword::prompt_password("The seed's 64 hexadecimal digits: ").map_err(CommandError::SeedInput)?;
+            Zeroizing::new(digits.into_bytes())
+        }
+        None => return Err(CommandError::NoSeed),
+    })
+}

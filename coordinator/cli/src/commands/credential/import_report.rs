@@ -1,0 +1,62 @@
+//! The report at the end of an import: the key files that are safe to destroy.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use warifu_api::ApiClient;
+use warifu_desk::credential::{ImportedFile, Standing, standings};
+use warifu_desk::orders::OrderError;
+
+use crate::console::Console;
+use crate::error::CommandError;
+
+/// Prints the report after a dealing with this result.
+///
+/// # Errors
+/// The dealing's own, or [`CommandError::NotInUse`] if a key or its certificate is not in the cluster.
+pub(crate) async fn report_import(
+    dealing: Result<(), CommandError>,
+    client: &ApiClient,
+    files: &[ImportedFile],
+    skipped: &BTreeSet<PathBuf>,
+    console: Console,
+) -> Result<(), CommandError> {
+    use OrderError::{Api, KeysNotDealt, OneTimeKeysRefused, RosterOutdated, RsaKeys};
+    // Any other failure comes before the first order is sent.
+    if !matches!(
+        dealing,
+        Ok(())
+            | Err(CommandError::Order(
+                Api(_) | KeysNotDealt { .. } | OneTimeKeysRefused { .. } | RosterOutdated { .. } | RsaKeys(_)
+            ))
+    ) {
+        return dealing;
+    }
+    let standings = match standings(client, files, dealing.is_ok()).await {
+        Ok(standings) => standings,
+        Err(error) => {
+            console
+                .say("KEEP every key file: the cluster does not say which keys are in use. Run the same command again");
+            return dealing.and_then(|()| Err(error.into()));
+        }
+    };
+    let (mut safe, mut failed) = (0, 0);
+    for (file, standing) in files.iter().zip(standings) {
+        let (place, holder) = (format!("`{}`", file.path.display()), &file.holder);
+        safe += usize::from(standing == Standing::InUse);
+        failed +=
+            usize::from(standing == Standing::NotHeld || (standing == Standing::Uncertified && file.has_certificate));
+        console.say(match standing {
+            Standing::InUse => format!("safe to destroy: {place} (holder {holder})"),
+            Standing::NotHeld => format!("KEEP {place}: the cluster does not have this key"),
+            Standing::Uncertified => format!(
+                "KEEP {place}: the cluster has the key, but its certificate is not installed; see `warifu credential install`"
+            ),
+            Standing::Stopped(state) => format!("KEEP {place}: the credential of holder {holder} is {state}"),
+        });
+    }
+    skipped.iter().for_each(|path| console.say(format!("KEEP `{}`: it was skipped", path.display())));
+    let advice = if safe > 0 { ": destroy every copy of those, or whoever finds one signs as the holder" } else { "" };
+    console.say(format!("{safe} of {} files hold a key that is in use{advice}", files.len() + skipped.len()));
+    dealing.and_then(|()| if failed == 0 { Ok(()) } else { Err(CommandError::NotInUse { count: failed }) })
+}

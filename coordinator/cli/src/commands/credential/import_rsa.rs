@@ -1,0 +1,122 @@
+//! `warifu credential import --rsa-key`: one key, or a directory of them.
+
+use serde::Serialize;
+use warifu_desk::Request;
+use warifu_desk::credential::{ClusterCheck, CredentialError, Examination, ImportedFile, examine};
+use warifu_desk::orders::RsaKeys;
+use warifu_desk::rsa_keys::{KeyFault, KeyToImport, RsaKeyError};
+use warifu_protocol::{Enrolment, KeyToDeal, Name, SubjectFields};
+
+use super::import_report::report_import;
+use crate::args::{OrderArgs, RsaKeyArgs};
+use crate::console::Console;
+use crate::error::CommandError;
+
+/// What happens to a batch of key files
+#[derive(clap::Args, Clone, Copy, Debug)]
+pub(super) struct BatchArgs {
+    /// With --rsa-key: judge every file and name every fault, but write no order; exit code 1 if there is a fault
+    #[arg(long, requires = "rsa_key", conflicts_with_all = ["seed", "packets_out"])]
+    dry_run: bool,
+    /// With --rsa-key: import the files that have no fault, and name the others
+    #[arg(long, requires = "rsa_key", conflicts_with_all = ["seed", "packets_out"])]
+    skip_bad: bool,
+}
+
+/// What a dry run says in JSON.
+#[derive(Serialize)]
+struct Preview<'a> {
+    to_import: Vec<PreviewLine<'a>>,
+    imported_before: Vec<PreviewLine<'a>>,
+    faults: &'a [KeyFault],
+}
+
+#[derive(Serialize)]
+struct PreviewLine<'a> {
+    file: String,
+    holder: &'a Name,
+    subject: &'a SubjectFields,
+    has_certificate: bool,
+}
+
+pub(super) async fn import_rsa(
+    files: &RsaKeyArgs,
+    mode: BatchArgs,
+    owner: (Option<&Name>, Option<&SubjectFields>),
+    order: &OrderArgs,
+    console: Console,
+) -> Result<(), CommandError> {
+    let desk = order.desk()?;
+    let deals = order.submits() && !mode.dry_run;
+    // An order that is written without a coordinator may be for CAs that were pinned after the genesis.
+    let roster_is_current = order.roster.is_some() || mode.dry_run;
+    let check = if deals { ClusterCheck::Required } else { ClusterCheck::Optional { roster_is_current } };
+    let Examination { new, imported: before, imported_are_in_use, faults, faulty_files, store, client } =
+        examine(&desk, &files.files(), owner, check, &console).await?;
+    let keys: Vec<&KeyToImport> = before.iter().chain(&new).collect();
+    if mode.dry_run {
+        preview(&new, &before, &faults, console);
+    }
+    if !faults.is_empty() && (!mode.skip_bad || keys.is_empty()) {
+        if !new.is_empty() {
+            console.say(format!("--skip-bad imports the {} key(s) without a fault", new.len()));
+        }
+        return Err(CredentialError::from(RsaKeyError::Refused { faults }).into());
+    }
+    faults.iter().for_each(|fault| console.warn(format!("skipping {}: {}", fault.place, fault.reason)));
+    for (key, from) in keys.iter().filter_map(|key| Some((key, key.renewal?))) {
+        console.warn(format!(
+            "`{}` comes with a renewed certificate, which is not imported: keep it, and install it from {from}",
+            key.source.display()
+        ));
+    }
+    if mode.dry_run {
+        return Ok(());
+    }
+
+    if !before.is_empty() {
+        console.say(format!("left out, being in the cluster already: {} of {} keys", before.len(), keys.len()));
+    }
+    let dealing = if new.is_empty() {
+        let is_in_use = faults.is_empty() && imported_are_in_use;
+        let text = if is_in_use { "all of these keys are in use already" } else { "no key is left to import" };
+        console.data(&[(); 0], || text.to_owned());
+        Ok(())
+    } else {
+        let to_deal: Vec<KeyToDeal> = new.iter().map(KeyToImport::enrol).collect();
+        for Enrolment { holder, credential, .. } in to_deal.iter().map(|key| &key.enrolment) {
+            console.say(format!("holder {holder} gets credential {credential} with the imported key"));
+        }
+        order.run(&desk, Request::ImportRsa { keys: to_deal, source: RsaKeys::Files(store) }, console).await
+    };
+    let Some(client) = client.filter(|_| deals || new.is_empty()) else {
+        dealing?;
+        console.say("KEEP every key file: `warifu officer submit` needs them, and says which are safe to destroy");
+        return Ok(());
+    };
+    let imported: Vec<ImportedFile> = keys.into_iter().map(ImportedFile::from).collect();
+    report_import(dealing, &client, &imported, &faulty_files, console).await
+}
+
+fn preview(new: &[KeyToImport], before: &[KeyToImport], faults: &[KeyFault], console: Console) {
+    fn lines<'a>(keys: &'a [KeyToImport]) -> Vec<PreviewLine<'a>> {
+        let line = |key: &'a KeyToImport| PreviewLine {
+            file: key.source.display().to_string(),
+            holder: &key.holder,
+            subject: &key.subject,
+            has_certificate: key.certificate.is_some(),
+        };
+        keys.iter().map(line).collect()
+    }
+    let preview = Preview { to_import: lines(new), imported_before: lines(before), faults };
+    for PreviewLine { file, holder, subject, has_certificate } in &preview.to_import {
+        let without = if *has_certificate { "" } else { ", WITHOUT A CERTIFICATE" };
+        console.say(format!("would import `{file}`: holder {holder}, {subject}{without}"));
+    }
+    console.data(&preview, || {
+        let (new, before, faults) = (new.len(), before.len(), faults.len());
+        format!(
+            "{new} key(s) can be imported, {before} are in the cluster already, {faults} fault(s); nothing was written"
+        )
+    });
+}

@@ -1,0 +1,191 @@
+//! What a holder's next certificate takes: a CSR at any time while the key lives, and another name where the holder has
+//! one.
+
+use std::path::{Path, PathBuf};
+
+use warifu_api::CsrAnswer;
+use warifu_client::error::chain;
+use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_protocol::{CredentialId, OrderCommand, SubjectFields};
+
+use crate::args::ConnectionArgs;
+use crate::args::OrderArgs;
+use crate::console::Console;
+use crate::error::CommandError;
+
+/// Whose CSR, and where it goes
+#[derive(clap::Args, Debug)]
+pub struct CsrArgs {
+    /// The credential; several are gone through one after the other
+    #[arg(required = true, value_name = "CREDENTIAL")]
+    credentials: Vec<CredentialId>,
+    /// Where to write the PEM: a file, or for several a directory that gets a file for each; without it, it is printed
+    #[arg(long, value_name = "PATH")]
+    out: Option<PathBuf>,
+    /// How to reach the coordinator
+    #[command(flatten)]
+    connection: ConnectionArgs,
+}
+
+/// A holder's new name: what is not given stays as it is
+#[derive(clap::Args, Debug)]
+pub struct RenameArgs {
+    /// The credential
+    credential: CredentialId,
+    /// The holder's name in Latin letters
+    #[arg(long)]
+    common_name: Option<String>,
+    /// Organization in the certificate's subject
+    #[arg(long)]
+    organization: Option<String>,
+    /// No organization in the certificate's subject any more
+    #[arg(long, conflicts_with = "organization")]
+    without_organization: bool,
+    /// What tells holders of one name apart, as it stands in the certificate's subject
+    #[arg(long)]
+    serial_number: Option<String>,
+    /// Country in the certificate's subject
+    #[arg(long)]
+    country: Option<String>,
+    /// The order
+    #[command(flatten)]
+    order: Box<OrderArgs>,
+}
+
+/// Has CSRs signed. One that fails keeps no other back; the first failure is the command's.
+pub(super) async fn csr(args: &CsrArgs, console: Console) -> Result<(), CommandError> {
+    let client = args.connection.client()?;
+    let is_one = args.credentials.len() == 1;
+    let (mut answers, mut failed) = (Vec::new(), None);
+    for credential in &args.credentials {
+        let signed = async {
+            // Before a signature is made for nothing.
+            let path = args.out.as_deref().map(|out| place(out, *credential, is_one)).transpose()?;
+            let answer = client.csr(*credential).await?;
+            if let Some(path) = &path {
+                files::write_new(path, answer.pem.as_bytes(), MODE_PUBLIC)?;
+            }
+            Ok::<_, CommandError>((answer, path))
+        };
+        match signed.await {
+            Ok((answer, path)) => {
+                if !console.is_json() {
+                    console.say(path.map_or_else(
+                        || answer.pem.trim_end().to_owned(),
+                        |path| format!("CSR of {credential} written to {}", path.display()),
+                    ));
+                }
+                answers.push(answer);
+            }
+            Err(error) if is_one => return Err(error),
+            Err(error) => {
+                console.complain(format!("no CSR of {credential}: {}", chain(&error)));
+                failed = failed.or(Some(error));
+            }
+        }
+    }
+    if console.is_json() {
+        match answers.as_slice() {
+            [answer] if is_one => console.data::<CsrAnswer>(answer, String::new),
+            _ => console.data(&answers, String::new),
+        }
+    }
+    failed.map_or(Ok(()), Err)
+}
+
+/// Where a CSR is written: the file, or a file of its own in the directory. Refuses what is there already.
+fn place(out: &Path, credential: CredentialId, is_one: bool) -> Result<PathBuf, CommandError> {
+    let path = if is_one && !out.is_dir() {
+        out.to_owned()
+    } else {
+        files::make_directory(out)?;
+        out.join(format!("{credential}.csr"))
+    };
+    if path.exists() { Err(files::exists(&path).into()) } else { Ok(path) }
+}
+
+/// Orders another name for a credential's holder.
+pub(super) async fn rename(args: &RenameArgs, console: Console) -> Result<(), CommandError> {
+    let desk = args.order.desk()?;
+    let credential = args.credential;
+    let is_whole = (args.organization.is_some() || args.without_organization)
+        && args.common_name.is_some()
+        && args.serial_number.is_some()
+        && args.country.is_some();
+    // An order that says all by itself can be written on a machine without a network.
+    let before =
+        if is_whole { None } else { Some(args.order.connection.client()?.credential(credential).await?.subject) };
+    let subject = args.subject(before.as_ref())?;
+    if let Some(before) = before {
+        if before == subject {
+            let reason =
+                format!("the holder's name is {before} already: say what changes, for instance with --common-name");
+            return Err(CommandError::Usage(reason));
+        }
+        console.say(format!("so far the holder's name is {before}"));
+    }
+    args.order.run(&desk, args.order.request(OrderCommand::Rename { credential, subject }), console).await
+}
+
+impl RenameArgs {
+    fn subject(&self, before: Option<&SubjectFields>) -> Result<SubjectFields, CommandError> {
+        let field = |new: &Option<String>, old: fn(&SubjectFields) -> &str| {
+            new.clone().or_else(|| before.map(|before| old(before).to_owned())).unwrap_or_default()
+        };
+        let organization = match (&self.organization, self.without_organization) {
+            (_, true) => None,
+            (Some(organization), false) => Some(organization.clone()),
+            (None, false) => before.and_then(|before| before.organization().map(str::to_owned)),
+        };
+        Ok(SubjectFields::new(
+            field(&self.country, SubjectFields::country),
+            organization,
+            field(&self.common_name, SubjectFields::common_name),
+            field(&self.serial_number, SubjectFields::serial_number),
+        )?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Parser, Debug)]
+    struct Command {
+        #[command(flatten)]
+        rename: RenameArgs,
+    }
+
+    fn subject(arguments: &[&str]) -> String {
+        let fixed = ["test", "00000000000000000000000000000001", "--genesis", "genesis.toml"];
+        let parsed = Command::try_parse_from(fixed.iter().chain(arguments)).expect("valid arguments").rename;
+        let before = SubjectFields::new("JP", Some("Trial Clinic".to_owned()), "Hanako Iryo", "1").expect("a subject");
+        parsed.subject(Some(&before)).expect("a subject").to_string()
+    }
+
+    #[test]
+    fn what_is_not_given_stays_as_it_is() {
+        assert_eq!(
+            subject(&["--common-name", "Hanako Yakuzai"]),
+            "C=JP, O=Trial Clinic, CN=Hanako Yakuzai, serialNumber=1"
+        );
+        assert_eq!(subject(&["--organization", "Ward"]), "C=JP, O=Ward, CN=Hanako Iryo, serialNumber=1");
+        assert_eq!(subject(&["--without-organization"]), "C=JP, CN=Hanako Iryo, serialNumber=1");
+        assert_eq!(subject(&["--serial-number", "2"]), "C=JP, O=Trial Clinic, CN=Hanako Iryo, serialNumber=2");
+    }
+
+    #[test]
+    fn one_request_goes_to_the_file_and_several_each_to_one_of_its_own() {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let (id, file) = (CredentialId::new([1; 16]), directory.path().join("one.csr"));
+        let own = |directory: &Path| directory.join(format!("{id}.csr"));
+        assert_eq!(place(&file, id, true).expect("a new file"), file);
+        assert_eq!(place(directory.path(), id, true).expect("a directory that is there"), own(directory.path()));
+        let new = directory.path().join("renewals");
+        assert_eq!(place(&new, id, false).expect("a directory that is made"), own(&new));
+        std::fs::write(own(&new), "the one of last time").expect("writes");
+        assert!(place(&new, id, false).is_err(), "it is not written over");
+    }
+}

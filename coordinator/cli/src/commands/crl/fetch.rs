@@ -1,0 +1,144 @@
+//! `warifu crl fetch`: new CRLs from their CAs into the cluster.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use warifu_api::Proxy;
+use warifu_client::error::chain;
+use warifu_client::files::{self, FileError};
+use warifu_desk::Desk;
+use warifu_desk::crl::{FetchedCrl, Round, Web, crl_set, fetch_round, one_crl, read_sources, stale_crls};
+use warifu_desk::orders::crl_name;
+use warifu_pki::Certificate;
+use warifu_protocol::Sha256;
+use warifu_protocol::canonical::sha256;
+
+use crate::args::OrderArgs;
+use crate::console::Console;
+use crate::error::CommandError;
+
+/// Where CRLs are, and where they are kept
+#[derive(clap::Args, Clone, Debug)]
+pub struct SourceArgs {
+    /// Where the lists are
+    #[arg(required_unless_present = "lists", value_name = "SOURCE")]
+    pub(super) sources: Vec<String>,
+    /// A file that names a source on each line
+    #[arg(long = "sources", value_name = "FILE")]
+    lists: Vec<PathBuf>,
+    /// Certificate of a CA that is not pinned itself and issued one of them
+    #[arg(long = "issuer", value_name = "FILE")]
+    issuers: Vec<PathBuf>,
+    /// Where to keep the lists, for `officer submit --crl`; made if it is not there
+    #[arg(long, value_name = "DIR", default_value = ".")]
+    dir: PathBuf,
+    /// HTTP proxy for the sources, or `none` [default: --proxy, else HTTP_PROXY or HTTPS_PROXY]
+    #[arg(long, value_name = "URL")]
+    source_proxy: Option<Proxy>,
+    /// CA certificates that https:// sources must chain to [default: the public CAs that browsers trust]
+    #[arg(long, value_name = "FILE")]
+    source_ca: Vec<PathBuf>,
+}
+
+/// Goes through all sources. A failure holds nothing else back; the first one is returned at the end.
+pub(super) async fn fetch(args: &SourceArgs, order: &OrderArgs, console: Console) -> Result<(), CommandError> {
+    let mut sources = args.sources.clone();
+    for path in &args.lists {
+        sources.extend(read_sources(path)?);
+    }
+    let web = Web::new(args.source_proxy.clone().or_else(|| order.connection.proxy.clone()), &args.source_ca)?;
+    files::make_directory(&args.dir)?;
+    let issuers =
+        args.issuers.iter().map(|path| files::read_certificates(path)).collect::<Result<Vec<_>, _>>()?.concat();
+    let upload = Upload { order, desk: order.desk()?, issuers, directory: &args.dir, console };
+    let client = order.connection.client()?;
+    let Round { mut new, active, failed } = fetch_round(&client, &sources, &web).await?;
+
+    let (mut first_error, sources_failed) = (None, failed.len());
+    let mut report = |what: &str, error: CommandError| {
+        console.say(format!("{what}: FAILED: {}", chain(&error)));
+        first_error.get_or_insert(error);
+    };
+    failed.into_iter().for_each(|(source, error)| report(source, error.into()));
+    if sources.len() < 2 * ALONE_MAX && active.len() < 2 * ALONE_MAX {
+        active.iter().for_each(|(source, name)| console.say(format!("{source}: {name} is active already")));
+    }
+    // A file has one order.
+    let has_one_file = order.order_out.is_some() && new.len() > 1;
+    if new.len() <= ALONE_MAX && !has_one_file {
+        // The newest of a series goes first, so that an older one is recognized.
+        new.sort_by_key(|(_, fetched)| Reverse(fetched.crl.number()));
+        let mut uploaded = BTreeSet::new();
+        for (source, fetched) in &new {
+            if order.submits() && uploaded.contains(&fetched.crl.series()) {
+                console.say(format!("{source}: {} is older than one that came with it", crl_name(&fetched.crl)));
+                continue;
+            }
+            match upload.one(source, fetched).await {
+                Ok(()) => drop(uploaded.insert(fetched.crl.series())),
+                Err(error) => report(source, error),
+            }
+        }
+    } else {
+        console.say(format!(
+            "CRLs: {} new, {} active already; sources that failed: {sources_failed}",
+            new.len(),
+            active.len()
+        ));
+        if let Err(error) = upload.all(&new.into_iter().map(|(_, fetched)| fetched.der).collect::<Vec<_>>()).await {
+            report("the CRLs that are new", error);
+        }
+    }
+    if order.submits()
+        && let Ok(stale) = stale_crls(&client, &upload.desk.cluster.policy).await
+        && !stale.is_empty()
+    {
+        let (count, named) = (stale.len(), stale[..stale.len().min(ALONE_MAX)].join("; "));
+        console.say(format!(
+            "{count} active CRLs are stale and no source gave newer ones (`warifu crl list --stale`): {named}"
+        ));
+    }
+    first_error.map_or(Ok(()), Err)
+}
+
+/// Writes fetched CRLs to files, for `officer submit`, and orders them into the cluster.
+struct Upload<'a> {
+    order: &'a OrderArgs,
+    desk: Desk,
+    issuers: Vec<Certificate>,
+    directory: &'a Path,
+    console: Console,
+}
+
+impl Upload<'_> {
+    async fn one(&self, source: &str, FetchedCrl { der, crl }: &FetchedCrl) -> Result<(), CommandError> {
+        let path = self.save(&format!("crl-{}.crl", crl.hash()), der)?;
+        self.console.say(format!("{source}: {}, kept as {}", crl_name(crl), path.display()));
+        let issuer = self.issuers.iter().find(|issuer| crl.verify(issuer).is_ok());
+        self.order.run(&self.desk, one_crl(der, issuer)?, self.console).await
+    }
+
+    /// The file is needed only until the CRLs are in the cluster.
+    async fn all(&self, ders: &[Vec<u8>]) -> Result<(), CommandError> {
+        let bytes = ders.concat();
+        let path = self.save(&format!("crls-{}.crls", Sha256::new(sha256(&bytes))), &bytes)?;
+        self.console.say(format!("kept as {}", path.display()));
+        self.order.run(&self.desk, crl_set(&self.desk.cluster, ders, &self.issuers)?, self.console).await?;
+        if self.order.submits() {
+            files::remove(&path)?;
+        }
+        Ok(())
+    }
+
+    fn save(&self, name: &str, bytes: &[u8]) -> Result<PathBuf, FileError> {
+        let path = self.directory.join(name);
+        if !path.exists() {
+            files::write_new(&path, bytes, files::MODE_PUBLIC)?;
+        }
+        Ok(path)
+    }
+}
+
+/// New CRLs that take an order each, which sites of every version know. More take one together.
+const ALONE_MAX: usize = 4;

@@ -1,0 +1,149 @@
+//! `warifu crl list`: on one screen, whether a CA has one CRL or thousands.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use warifu_api::{ActiveCrl, ApiError};
+use warifu_client::clock::now;
+use warifu_protocol::limits::CRL_ABANDONED_MILLIS;
+use warifu_protocol::wire::CrlView;
+use warifu_protocol::{Sha256, UnixMillis};
+
+use crate::args::ConnectionArgs;
+use crate::console::{Console, table};
+use crate::error::CommandError;
+
+/// Which CRLs to show
+#[derive(clap::Args, Clone, Debug)]
+pub struct ListArgs {
+    /// Every CRL, with what it is for
+    #[arg(long)]
+    all: bool,
+    /// Only those whose nextUpdate is past
+    #[arg(long, conflicts_with = "all")]
+    stale: bool,
+    /// How to reach the coordinator
+    #[command(flatten)]
+    connection: ConnectionArgs,
+}
+
+#[derive(Serialize)]
+struct Shown {
+    crls: Vec<ActiveCrl>,
+}
+
+pub(super) async fn list(args: &ListArgs, console: Console) -> Result<(), CommandError> {
+    let client = args.connection.client()?;
+    if args.all || args.stale {
+        let mut crls = client.crl_details().await?;
+        let now = now();
+        crls.retain(|crl| args.all || is_stale(crl, now));
+        let shown = Shown { crls };
+        console.data(&shown, || each(&shown.crls));
+        return Ok(());
+    }
+    if console.is_json() {
+        console.data(&client.crls().await?, String::new);
+        return Ok(());
+    }
+    let crls = match client.crl_details().await {
+        Err(ApiError::Problem(_)) => {
+            // An older coordinator, or older sites.
+            client.crls().await?.crls.into_iter().map(without_details).collect()
+        }
+        crls => crls?,
+    };
+    console.data(&(), || by_ca(&crls, now()));
+    Ok(())
+}
+
+fn without_details(CrlView { issuer, number, this_update, next_update, revoked }: CrlView) -> ActiveCrl {
+    ActiveCrl { issuer, points: Vec::new(), number, hash: Sha256::new([0; 32]), this_update, next_update, revoked }
+}
+
+/// What a CA has given up for so long is of no interest.
+fn is_stale(crl: &ActiveCrl, now: UnixMillis) -> bool {
+    crl.next_update < now && crl.next_update.plus(CRL_ABANDONED_MILLIS) >= now
+}
+
+/// A row for each CRL of CAs that have few, and one for each CA that has many.
+fn by_ca(crls: &[ActiveCrl], now: UnixMillis) -> String {
+    let mut by_issuer = BTreeMap::<&str, Vec<&ActiveCrl>>::new();
+    for crl in crls {
+        by_issuer.entry(&crl.issuer).or_default().push(crl);
+    }
+    let (mut rows, mut notes) = (Vec::new(), Vec::new());
+    for (issuer, crls) in by_issuer {
+        if crls.len() <= FEW_MAX {
+            rows.extend(crls.into_iter().map(row));
+            continue;
+        }
+        let range = |of: fn(&ActiveCrl) -> UnixMillis| {
+            let (first, last) = (crls.iter().map(|crl| of(crl)).min(), crls.iter().map(|crl| of(crl)).max());
+            format!("{} to {}", first.unwrap_or_default(), last.unwrap_or_default())
+        };
+        let revoked: u64 = crls.iter().map(|crl| crl.revoked).sum();
+        rows.push([
+            issuer.to_owned(),
+            format!("{} CRLs", crls.len()),
+            range(|crl| crl.this_update),
+            range(|crl| crl.next_update),
+            revoked.to_string(),
+        ]);
+        let stale: Vec<String> =
+            crls.iter().filter(|crl| is_stale(crl, now)).map(|crl| crl.points.join(", ")).collect();
+        if !stale.is_empty() {
+            let named = stale.iter().take(FEW_MAX).cloned().collect::<Vec<_>>().join("; ");
+            notes.push(format!("{} of {issuer} are stale (`--stale` shows all): {named}", stale.len()));
+        }
+    }
+    let shown = table(["issuer", "number", "this update", "next update", "revoked"], rows);
+    [vec![shown], notes].concat().join("\n")
+}
+
+fn each(crls: &[ActiveCrl]) -> String {
+    let rows = crls.iter().map(|crl| {
+        let [issuer, number, this_update, next_update, revoked] = row(crl);
+        [issuer, crl.points.join(", "), number, this_update, next_update, revoked]
+    });
+    table(["issuer", "distribution point", "number", "this update", "next update", "revoked"], rows)
+}
+
+fn row(crl: &ActiveCrl) -> [String; 5] {
+    [
+        crl.issuer.clone(),
+        crl.number.clone(),
+        crl.this_update.to_string(),
+        crl.next_update.to_string(),
+        crl.revoked.to_string(),
+    ]
+}
+
+/// CRLs of one CA that are shown one by one.
+const FEW_MAX: usize = 8;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_ca_with_many_lists_has_one_row_and_its_stale_ones_are_named() {
+        let crl = |issuer: &str, number: u64, next_update: u64| ActiveCrl {
+            issuer: issuer.to_owned(),
+            points: vec![format!("http://ca.example/{number}")],
+            number: number.to_string(),
+            hash: Sha256::new([1; 32]),
+            this_update: UnixMillis(1_000),
+            next_update: UnixMillis(next_update),
+            revoked: 5,
+        };
+        let mut crls: Vec<ActiveCrl> = (0..1_740).map(|number| crl("CN=Cards", number, 9_000)).collect();
+        crls.push(crl("CN=Doctors", 77, 9_000));
+        crls.push(crl("CN=Cards", 4_711, 2_000));
+        let text = by_ca(&crls, UnixMillis(5_000));
+        assert!(text.lines().count() < 10, "{text}");
+        for part in ["1741 CRLs", "8705", "77", "1 of CN=Cards are stale", "http://ca.example/4711"] {
+            assert!(text.contains(part), "{part}: {text}");
+        }
+    }
+}

@@ -1,0 +1,303 @@
+//! `warifu status`: how the cluster is.
+
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
+
+use warifu_api::ApiClient;
+use warifu_api::{NodeReport, RsaKeysAtSites, StatusAnswer};
+use warifu_client::connection::ConnectionError;
+use warifu_core::officer_reserve;
+use warifu_protocol::health::{LAG_MILLIS_MAX, RefreshProgress};
+
+use crate::args::ConnectionArgs;
+use crate::console::{Console, table};
+
+/// Remarks of the sites that are shown: with the sites themselves they fill a screen.
+const REMARKS_MAX: usize = 8;
+
+/// Asks a coordinator how the nodes are and shows it. Returns whether signing is possible.
+///
+/// # Errors
+/// See [`ConnectionError`].
+pub async fn run(connection: &ConnectionArgs, console: Console) -> Result<bool, ConnectionError> {
+    let status = connection.client()?.status().await?;
+    console.data(&status, || text(&status));
+    Ok(status.reasons.is_empty())
+}
+
+fn text(status: &StatusAnswer) -> String {
+    let header = [
+        "node",
+        "state",
+        "leader",
+        "term",
+        "applied",
+        "clock",
+        "audit entries",
+        "shares given",
+        "nonces here",
+        "latency",
+        "version",
+    ];
+    let mut lines = vec![
+        format!("cluster {} as coordinator {} ({}) sees it", status.cluster, status.coordinator, status.version),
+        table(header, status.nodes.iter().map(row)),
+    ];
+    lines.extend(remarks(&status.nodes));
+    lines.push(match status.reasons.as_slice() {
+        [] if status.signers_ready < u64::from(status.threshold) => format!(
+            "signing is possible in sessions that are open; for later ones {} sites are ready and {} are needed",
+            status.signers_ready, status.threshold
+        ),
+        [] => format!("signing is possible: {} sites are ready, {} are needed", status.signers_ready, status.threshold),
+        reasons => format!("SIGNING IS NOT POSSIBLE: {}", reasons.join("; ")),
+    });
+    // An older coordinator does not say it.
+    lines.extend(status.login_reasons.as_ref().map(|reasons| match reasons.as_slice() {
+        [] => "logins are possible".to_owned(),
+        reasons if *reasons == status.reasons => "LOGINS ARE NOT POSSIBLE, for the same reason".to_owned(),
+        reasons => format!("LOGINS ARE NOT POSSIBLE: {}", reasons.join("; ")),
+    }));
+    lines.extend(status.suites.iter().flatten().map(ToString::to_string));
+    lines.extend(status.warnings.iter().flatten().map(|text| format!("WARNING: {text}")));
+    lines.extend(status.refused_to_some.iter().flatten().map(|text| format!("REFUSED TO SOME: {text}")));
+    lines.extend(status.rsa_keys.iter().flatten().map(|at| rsa_keys(*at, status.threshold)));
+    lines.extend(status.refresh.iter().flat_map(refresh));
+    lines.join("\n")
+}
+
+fn refresh(RefreshProgress { due, rsa_due, waits_for }: &RefreshProgress) -> Vec<String> {
+    let mut lines = Vec::new();
+    if *due > 0 {
+        lines.push(format!("keys due for a refresh: {due} (RSA: {rsa_due})"));
+    }
+    if !waits_for.is_empty() {
+        let sites: Vec<String> = waits_for.iter().map(ToString::to_string).collect();
+        let sites = sites.join(", ");
+        lines.push(format!("THE REFRESH OF RSA KEYS WAITS FOR site {sites}: see the runbook rsa-refresh-stalled"));
+    }
+    lines
+}
+
+fn rsa_keys(at: RsaKeysAtSites, threshold: u8) -> String {
+    let RsaKeysAtSites { sites, keys } = at;
+    let few = match sites.cmp(&threshold) {
+        Ordering::Less => ": TOO FEW, they sign no more",
+        Ordering::Equal => ": none may be lost",
+        Ordering::Greater => "",
+    };
+    format!("{keys} RSA keys rest on {sites} sites, {threshold} of which sign{few}")
+}
+
+/// What sites say of themselves, each remark once with the sites that make it.
+fn remarks(nodes: &[NodeReport]) -> Vec<String> {
+    let mut sites = BTreeMap::<&str, Vec<String>>::new();
+    for (report, status) in nodes.iter().filter_map(|report| Some((report, report.status.as_ref()?))) {
+        for reason in &status.reasons {
+            sites.entry(reason).or_default().push(report.node.to_string());
+        }
+    }
+    let more = sites.len().saturating_sub(REMARKS_MAX);
+    let mut remarks: Vec<String> =
+        sites.iter().take(REMARKS_MAX).map(|(reason, sites)| format!("site {}: {reason}", sites.join(", "))).collect();
+    if more > 0 {
+        remarks.push(format!("and {more} more remarks: see `/readyz` of the sites, or `--json`"));
+    }
+    remarks
+}
+
+fn row(report: &NodeReport) -> [String; 11] {
+    let latency =
+        report.latency_micros.map_or_else(|| "-".to_owned(), |micros| format!("{:.1} ms", micros as f64 / 1000.0));
+    let Some(node) = &report.status else {
+        let why = report.unreachable.as_deref().unwrap_or("no answer");
+        let none = || "-".to_owned();
+        let state = format!("UNREACHABLE: {why}");
+        return [
+            report.node.to_string(),
+            state,
+            none(),
+            none(),
+            none(),
+            none(),
+            none(),
+            none(),
+            report.commitments.to_string(),
+            latency,
+            none(),
+        ];
+    };
+    let state = match (report.excluded, node.confirmed, report.usable) {
+        (true, _, _) => "EXCLUDED: gave a false signature share or no proof",
+        _ if report.clock_wrong == Some(true) => "WRONG CLOCK",
+        _ if report.lag_millis.is_some_and(|lag| lag >= LAG_MILLIS_MAX) => "LAGS BEHIND THE LOG",
+        (false, true, true) => "ready",
+        (false, true, false) => "confirmed, gives no signature share now",
+        (false, false, _) => "NOT CONFIRMED",
+    };
+    [
+        report.node.to_string(),
+        state.to_owned(),
+        node.leader.map_or_else(|| "none".to_owned(), |leader| leader.to_string()),
+        node.term.to_string(),
+        node.applied.to_string(),
+        node.now.to_string(),
+        node.audit.size.to_string(),
+        node.shares_given.to_string(),
+        report.commitments.to_string(),
+        latency,
+        node.version.clone(),
+    ]
+}
+
+/// Warns of a role without a spare officer. Prints nothing where the officers cannot be read: platforms may not, and older coordinators do not tell.
+pub(crate) async fn warn_of_reserve(client: &ApiClient, console: Console) {
+    if let Ok(answer) = client.officers().await {
+        officer_reserve::warnings(&answer.policy, &answer.officers).iter().for_each(|warning| console.warn(warning));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::wire::NodeStatus;
+    use warifu_protocol::{BootId, Checkpoint, ClusterId, NodeId, Sha256, UnixMillis};
+
+    use super::*;
+
+    fn answer(reasons: &[&str], stale: usize) -> StatusAnswer {
+        let nodes = (1..=5).filter_map(NodeId::new).map(|node| {
+            let status = NodeStatus {
+                node,
+                cluster: ClusterId::new([1; 32]),
+                boot: BootId::new([1; 16]),
+                confirmed: true,
+                reasons: (0..stale)
+                    .map(|number| {
+                        format!("the CRL of CN=City {number} is stale; sessions with its certificates are refused")
+                    })
+                    .collect(),
+                leader: NodeId::new(1),
+                term: 1,
+                applied: 9,
+                last_log: 9,
+                now: UnixMillis(0),
+                audit: Checkpoint { size: 0, root: Sha256::new([0; 32]) },
+                shares_given: 0,
+                version: "0.1.0".to_owned(),
+            };
+            NodeReport {
+                node,
+                status: Some(status),
+                unreachable: None,
+                usable: true,
+                excluded: false,
+                commitments: 16,
+                latency_micros: None,
+                clock_wrong: None,
+                lag_millis: None,
+            }
+        });
+        StatusAnswer {
+            cluster: ClusterId::new([1; 32]),
+            coordinator: "coordinator-1".parse().expect("a name"),
+            version: "0.1.0".to_owned(),
+            threshold: 3,
+            signers_ready: 5,
+            reasons: reasons.iter().map(|&reason| reason.to_owned()).collect(),
+            login_reasons: None,
+            refused_to_some: None,
+            rsa_keys: None,
+            tree_signatures: None,
+            suites: None,
+            refresh: None,
+            warnings: None,
+            nodes: nodes.collect(),
+        }
+    }
+
+    #[test]
+    fn what_is_possible_stands_below_the_sites_and_an_older_coordinator_is_understood() {
+        let mut status = answer(&[], 0);
+        assert!(text(&status).ends_with("signing is possible: 5 sites are ready, 3 are needed"), "{}", text(&status));
+        status.login_reasons = Some(vec!["no leader".to_owned()]);
+        status.refused_to_some = Some(vec!["cards of one city".to_owned()]);
+        let said = text(&status);
+        assert!(said.contains("signing is possible") && said.contains("LOGINS ARE NOT POSSIBLE: no leader"), "{said}");
+        assert!(said.ends_with("REFUSED TO SOME: cards of one city"), "{said}");
+        status.reasons = vec!["no leader".to_owned()];
+        let said = text(&status);
+        assert!(
+            said.contains("SIGNING IS NOT POSSIBLE: no leader") && said.contains("NOT POSSIBLE, for the same reason"),
+            "{said}"
+        );
+    }
+
+    #[test]
+    fn it_says_how_many_keys_are_due_and_whom_their_refresh_waits_for() {
+        let said = |due, waits_for| {
+            text(&StatusAnswer {
+                refresh: Some(RefreshProgress { due, rsa_due: due / 2, waits_for }),
+                ..answer(&[], 0)
+            })
+        };
+        assert!(!said(0, Vec::new()).to_lowercase().contains("refresh"));
+        assert!(said(8, Vec::new()).ends_with("keys due for a refresh: 8 (RSA: 4)"));
+        assert!(said(8, Vec::from_iter(NodeId::new(5))).contains("THE REFRESH OF RSA KEYS WAITS FOR site 5:"));
+    }
+
+    #[test]
+    fn it_says_on_how_many_sites_rsa_keys_rest_and_when_none_may_be_lost() {
+        let rests = |sites| {
+            let status = StatusAnswer { rsa_keys: Some(vec![RsaKeysAtSites { sites, keys: 1_000 }]), ..answer(&[], 0) };
+            text(&status).lines().last().unwrap_or_default().to_owned()
+        };
+        assert_eq!(rests(4), "1000 RSA keys rest on 4 sites, 3 of which sign");
+        assert_eq!(rests(3), "1000 RSA keys rest on 3 sites, 3 of which sign: none may be lost");
+        assert!(rests(2).ends_with("TOO FEW, they sign no more"), "{}", rests(2));
+    }
+
+    #[test]
+    fn each_suite_has_a_line_and_a_site_that_lags_or_has_a_wrong_clock_is_not_called_ready() {
+        let suite = |suite: &str, keys_unable, reserve, reasons: &[&str]| warifu_api::SuiteReport {
+            suite: suite.to_owned(),
+            keys: Some(9),
+            keys_unable,
+            reserve,
+            reasons: reasons.iter().map(|&reason| reason.to_owned()).collect(),
+        };
+        let table = [
+            (suite("rsa", 9, 0, &["too few"]), "RSA keys (9 in use): CANNOT SIGN"),
+            (suite("rsa", 4, 0, &[]), "RSA keys (9 in use): 4 CANNOT SIGN"),
+            (suite("rsa", 0, 0, &[]), "RSA keys (9 in use): can sign; NO RESERVE, no further site may be lost"),
+            (suite("ed25519", 0, 2, &[]), "Ed25519 keys (9 in use): can sign; 2 more sites can be lost"),
+        ];
+        for (suite, line) in table {
+            let said = text(&StatusAnswer { suites: Some(vec![suite]), ..answer(&[], 0) });
+            assert!(said.lines().any(|said| said == line), "{said}");
+        }
+        let mut status = answer(&[], 0);
+        (status.nodes[0].clock_wrong, status.nodes[1].lag_millis) = (Some(true), Some(LAG_MILLIS_MAX));
+        let states = status.nodes.iter().take(3).map(|report| row(report)[1].clone());
+        assert_eq!(Vec::from_iter(states), ["WRONG CLOCK", "LAGS BEHIND THE LOG", "ready"]);
+        let now = UnixMillis(1_000);
+        status.nodes.iter_mut().take(3).for_each(|report| {
+            report.clock_wrong = Some(true);
+            report.status.iter_mut().for_each(|status| status.now = now.plus(120_000));
+        });
+        assert_eq!(
+            warifu_client::terminal::clock_ahead(&status, now),
+            Some(1_000),
+            "a terminal goes by the other sites"
+        );
+    }
+
+    #[test]
+    fn hundreds_of_stale_lists_fit_on_a_screen() {
+        let said = text(&answer(&["all are stale"], 300));
+        assert!(said.lines().count() <= 24, "{} lines:\n{said}", said.lines().count());
+        assert!(
+            said.contains("site 1, 2, 3, 4, 5: the CRL of CN=City 0 is stale") && said.contains("and 292 more remarks"),
+            "{said}"
+        );
+    }
+}

@@ -1,0 +1,207 @@
+//! Binding a card to a credential: what the card signs, and what a card bound already adds.
+
+use warifu_api::{AuthenticatorView, CredentialEvent};
+use warifu_client::card::{Card, Pin};
+use warifu_client::connection::Connection;
+use warifu_pki::Certificate;
+use warifu_protocol::{
+    AuthenticatorKind, Binding, Blob, BoundCardApproval, CertificateHash, Challenge, ClusterId, CredentialChange,
+    CredentialId, OrderCommand,
+};
+
+use super::error::CredentialError;
+use crate::orders::{OrderError, OrderFile};
+
+/// Has a card sign its own binding. The text is rendered here from the fields; nothing that anybody sent is signed.
+///
+/// # Errors
+/// [`CredentialError::Certificate`] or [`CredentialError::Card`].
+pub fn bind_command(
+    cluster: ClusterId,
+    credential: CredentialId,
+    kind: AuthenticatorKind,
+    intermediates: Vec<Blob>,
+    card: &mut dyn Card,
+    pin: &Pin,
+) -> Result<OrderCommand, CredentialError> {
+    let certificate = card.certificate()?;
+    let binding =
+        Binding { cluster, credential, kind, card: card_of(&certificate)?, nonce: Challenge::new(rand::random()) };
+    let card_signature = Blob(card.sign(pin, &binding.message())?);
+    Ok(OrderCommand::BindAuthenticator {
+        binding,
+        certificate: Blob(certificate),
+        intermediates,
+        card_signature,
+        bound_card: None,
+    })
+}
+
+/// What the cluster knows the card with this certificate by.
+///
+/// # Errors
+/// [`CredentialError::Certificate`].
+pub fn card_of(certificate: &[u8]) -> Result<CertificateHash, CredentialError> {
+    Ok(Certificate::parse(certificate).map_err(|source| CredentialError::Certificate { source })?.hash())
+}
+
+/// Turns a first binding into one with notice, for a holder who has no bound card left to agree. Other orders stay as
+/// they are.
+#[must_use]
+pub fn with_notice(command: OrderCommand) -> OrderCommand {
+    match command {
+        OrderCommand::BindAuthenticator { binding, certificate, intermediates, card_signature, bound_card: None } => {
+            OrderCommand::BindWithNotice { binding, certificate, intermediates, card_signature }
+        }
+        other => other,
+    }
+}
+
+/// Which of a holder's cards a new one is: no card is the first again.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum CardPosition {
+    /// It is bound, or will be when its notice is over.
+    Bound { suspended: bool },
+    /// The first, or nobody can be asked: the sites know.
+    First,
+    /// A further one: one of these must agree to it.
+    Further(Vec<CertificateHash>),
+    /// The holder had cards and has none that could agree.
+    AfterAll,
+}
+
+impl CardPosition {
+    /// As a coordinator knows the credential.
+    pub async fn ask(connection: &Connection, credential: CredentialId, card: CertificateHash) -> Self {
+        let Ok(client) = connection.client() else { return Self::First };
+        match (client.credential(credential).await, client.history(credential).await) {
+            (Ok(view), _) if view.pending.iter().any(|pending| pending.card == card) => {
+                Self::Bound { suspended: false }
+            }
+            (Ok(view), Ok(history)) => Self::of(card, &view.authenticators, &history),
+            _ => Self::First,
+        }
+    }
+
+    fn of(card: CertificateHash, cards: &[AuthenticatorView], history: &[CredentialEvent]) -> Self {
+        if let Some(bound) = cards.iter().find(|bound| bound.card == card) {
+            return Self::Bound { suspended: bound.suspended };
+        }
+        let able: Vec<_> = cards.iter().filter(|bound| !bound.suspended).map(|bound| bound.card).collect();
+        let is_bound = |event: &CredentialEvent| matches!(event.change.known(), Some(CredentialChange::Bound { .. }));
+        match (able.is_empty(), history.iter().any(is_bound)) {
+            (false, _) => Self::Further(able),
+            (true, true) => Self::AfterAll,
+            (true, false) => Self::First,
+        }
+    }
+}
+
+/// Adds the agreement of a card bound already to an order that binds a further one. No officer may have approved it
+/// yet.
+///
+/// # Errors
+/// [`OrderError::Approved`], [`OrderError::Unfit`] for another order, or [`CredentialError::Card`].
+pub fn agree(order: &mut OrderFile, card: &mut dyn Card, pin: &Pin) -> Result<(), CredentialError> {
+    if !order.0.approvals.is_empty() {
+        return Err(OrderError::Approved.into());
+    }
+    let OrderCommand::BindAuthenticator { binding, bound_card, .. } = &mut order.0.body.command else {
+        return Err(
+            OrderError::Unfit { reason: "the order binds no card, so no card can agree to it".to_owned() }.into()
+        );
+    };
+    let certificate = Blob(card.certificate()?);
+    let signature = Blob(card.sign(pin, &binding.message())?);
+    *bound_card = Some(BoundCardApproval { certificate, signature });
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use warifu_client::card::{CardAlgorithm, SoftwareCard};
+    use warifu_client::clock::now;
+    use warifu_client::keys::{OfficerKeyFile, Passphrase};
+    use warifu_pki::verify_card_signature;
+    use warifu_protocol::{AnchorKind, ObjectVersion, UnixMillis};
+    use warifu_testkit::Ca;
+
+    use super::*;
+
+    #[test]
+    fn a_card_is_the_first_the_next_or_one_after_all_others_are_lost() {
+        let bound = |byte, suspended| AuthenticatorView {
+            card: CertificateHash::new([byte; 32]),
+            kind: AuthenticatorKind::MyNumberCard.into(),
+            suspended,
+        };
+        let event = CredentialEvent {
+            index: 1,
+            at: UnixMillis(1),
+            change: CredentialChange::Bound {
+                card: CertificateHash::new([1; 32]),
+                kind: AuthenticatorKind::MyNumberCard,
+            }
+            .into(),
+            order: None,
+            officers: Vec::new(),
+        };
+        let further = CardPosition::Further(vec![CertificateHash::new([2; 32])]);
+        for (cards, history, place) in [
+            (vec![], vec![], CardPosition::First),
+            (vec![], vec![event.clone()], CardPosition::AfterAll),
+            (vec![bound(1, true)], vec![event.clone()], CardPosition::AfterAll),
+            (vec![bound(1, true), bound(2, false)], vec![event.clone()], further),
+            (vec![bound(3, true)], vec![event.clone()], CardPosition::Bound { suspended: true }),
+            (vec![bound(2, false), bound(3, false)], vec![event], CardPosition::Bound { suspended: false }),
+        ] {
+            assert_eq!(CardPosition::of(CertificateHash::new([3; 32]), &cards, &history), place, "{cards:?}");
+        }
+    }
+
+    #[test]
+    fn a_card_signs_its_own_binding_and_a_bound_one_agrees_before_any_officer() {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let jpki = Ca::new(AnchorKind::JpkiUserAuthentication, "Card CA");
+        let pin = Pin::new("4711".to_owned()).expect("a PIN");
+        let mut cards = ["new", "old"].map(|name| {
+            let path = directory.path().join(name);
+            let spki = SoftwareCard::create(&path, AuthenticatorKind::MyNumberCard, CardAlgorithm::RsaSha256, &pin)
+                .expect("a card");
+            let key = spki::SubjectPublicKeyInfoRef::try_from(spki.as_slice()).expect("a key").subject_public_key;
+            let key = warifu_testkit::RawKey(&rcgen::PKCS_RSA_SHA256, key.raw_bytes().to_vec());
+            SoftwareCard::set_certificate(&path, jpki.issue_card(1, &key, |_| {}).as_slice()).expect("a certificate");
+            SoftwareCard::open(&path).expect("opens")
+        });
+        let [new, old] = &mut cards;
+        let (cluster, credential) = (ClusterId::new([1; 32]), CredentialId::new([2; 16]));
+        let command =
+            bind_command(cluster, credential, AuthenticatorKind::MyNumberCard, Vec::new(), new, &pin).expect("binds");
+        let mut order = OrderFile::draft(cluster, command, ObjectVersion(4), now(), 60_000);
+        agree(&mut order, old, &pin).expect("agrees");
+        let OrderCommand::BindAuthenticator { binding, certificate, card_signature, bound_card: Some(bound), .. } =
+            &order.0.body.command
+        else {
+            panic!("not a binding with a bound card's word");
+        };
+        for (certificate, signature) in [(certificate, card_signature), (&bound.certificate, &bound.signature)] {
+            let certificate = Certificate::parse(certificate.as_slice()).expect("readable");
+            verify_card_signature(certificate.key(), &binding.message(), signature.as_slice()).expect("holds");
+        }
+
+        let passphrase = Passphrase::new("correct horse".to_owned()).expect("long enough");
+        let key = directory.path().join("o1.key");
+        let officer = OfficerKeyFile::create(
+            &key,
+            "o1".parse().expect("a name"),
+            warifu_protocol::OfficerRole::Operator,
+            &passphrase,
+        )
+        .expect("an officer");
+        order.approve(&officer, now()).expect("approves");
+        assert!(matches!(agree(&mut order, old, &pin), Err(CredentialError::Order(OrderError::Approved))));
+        let facility = OrderCommand::EnrolFacility { facility: "f".parse().expect("a name") };
+        let mut other = OrderFile::draft(cluster, facility, ObjectVersion(0), UnixMillis(0), 1);
+        assert!(matches!(agree(&mut other, old, &pin), Err(CredentialError::Order(OrderError::Unfit { .. }))));
+    }
+}

@@ -1,0 +1,134 @@
+//! Selecting the holders of a list who can be enrolled.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use warifu_api::limits::CREDENTIALS_PAGE_MAX;
+use warifu_api::{ApiClient, ApiError, CredentialView};
+use warifu_client::files;
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{CredentialId, Enrolment, Name};
+
+use super::error::CredentialError;
+use crate::holders::{HolderList, LineFault, ListedHolder, read_holders};
+
+/// Who is enrolled, and who is not.
+#[derive(Default, Debug)]
+pub struct Selection {
+    pub holders: Vec<ListedHolder>,
+    pub left_out: Vec<LineFault>,
+}
+
+/// Reads a holder list. With `as_written` it accepts values that a spreadsheet seems to have damaged.
+pub fn read_holder_list(path: &Path, as_written: bool) -> Result<HolderList, CredentialError> {
+    let bytes = files::read(path, "list of holders", CSV_BYTES_MAX)?;
+    read_holders(&bytes, as_written).map_err(|source| CredentialError::List { path: path.to_owned(), source })
+}
+
+/// Gives each holder a new credential identifier.
+#[must_use]
+pub fn enrolments(holders: Vec<ListedHolder>) -> Vec<Enrolment> {
+    let enrolment = |ListedHolder { holder, subject, .. }| Enrolment {
+        credential: CredentialId::new(rand::random()),
+        holder,
+        subject,
+    };
+    holders.into_iter().map(enrolment).collect()
+}
+
+/// The living credentials of these holders.
+pub async fn find_enrolled(
+    client: &ApiClient,
+    holders: impl Iterator<Item = &Name>,
+) -> Result<BTreeMap<Name, CredentialView>, ApiError> {
+    let wanted: BTreeSet<&Name> = holders.collect();
+    let mut found = BTreeMap::new();
+    each_credential(client, |view| {
+        // Whose key is destroyed may be enrolled anew.
+        if view.state != CredentialState::Destroyed && wanted.contains(&view.holder) {
+            found.insert(view.holder.clone(), view);
+        }
+    })
+    .await?;
+    Ok(found)
+}
+
+/// Goes through all credentials of the cluster, a page at a time.
+pub(super) async fn each_credential(client: &ApiClient, mut visit: impl FnMut(CredentialView)) -> Result<(), ApiError> {
+    let mut after = None;
+    loop {
+        let page = client.credentials(after, CREDENTIALS_PAGE_MAX).await?;
+        page.credentials.into_iter().for_each(&mut visit);
+        after = page.next;
+        if after.is_none() {
+            return Ok(());
+        }
+    }
+}
+
+/// Takes the holders of a list that have no credential, each once: all of them, or every line that is in the way.
+pub fn select(
+    list: HolderList,
+    known: &BTreeMap<Name, CredentialView>,
+    skip_existing: bool,
+) -> Result<Selection, Vec<LineFault>> {
+    let (mut chosen, mut faults) = (Selection::default(), list.faults);
+    let mut first: BTreeMap<Name, ListedHolder> = BTreeMap::new();
+    for one in list.holders {
+        let holder = &one.holder;
+        let (reason, may_be_left_out) = match (first.get(holder), known.get(holder)) {
+            (Some(earlier), _) => {
+                let is_same = earlier.subject == one.subject;
+                let differs = if is_same { "" } else { " with another name, number or organization" };
+                (format!("holder {holder} stands in line {} already{differs}", earlier.line), is_same)
+            }
+            (None, Some(CredentialView { credential, subject, state, .. })) => {
+                (format!("holder {holder} has credential {credential} already: {subject}, {state}"), true)
+            }
+            (None, None) => {
+                first.insert(holder.clone(), one.clone());
+                chosen.holders.push(one);
+                continue;
+            }
+        };
+        let lines = if may_be_left_out && skip_existing { &mut chosen.left_out } else { &mut faults };
+        lines.push(LineFault { line: one.line, reason });
+        first.entry(holder.clone()).or_insert(one);
+    }
+    faults.sort();
+    if faults.is_empty() { Ok(chosen) } else { Err(faults) }
+}
+
+/// Largest list: some ten thousand holders with everything else that a spreadsheet knows of them, in UTF-16.
+const CSV_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn list(text: &str) -> HolderList {
+        read_holders(text.as_bytes(), false).expect("a list")
+    }
+
+    fn lines(faults: &[LineFault]) -> Vec<usize> {
+        faults.iter().map(|fault| fault.line).collect()
+    }
+
+    #[test]
+    fn a_list_is_taken_whole_or_refused_with_all_that_is_in_the_way() {
+        let text = "h-1,A,1\nh-2,B,2\nh-1,A,1\nh-2,C,2\nh 3,D,3\n";
+        let faults = select(list(text), &BTreeMap::new(), false).expect_err("refused");
+        assert_eq!(lines(&faults), [3, 4, 5]);
+        assert!(
+            faults[0].reason.ends_with("in line 1 already") && faults[1].reason.contains("another name"),
+            "{faults:?}"
+        );
+        let faults = select(list(text), &BTreeMap::new(), true).expect_err("refused");
+        assert_eq!(lines(&faults), [4, 5], "a line that contradicts another is no repetition");
+        let chosen = select(list("h-1,A,1\nh-2,B,2\nh-1,A,1\n"), &BTreeMap::new(), true).expect("taken");
+        assert_eq!(
+            (chosen.holders.iter().map(|one| one.line).collect::<Vec<_>>(), lines(&chosen.left_out)),
+            (vec![1, 2], vec![3])
+        );
+    }
+}

@@ -1,0 +1,18 @@
+//! Requests about credentials: enrolment, import of keys, and binding of cards.
+
+mod binding;
+mod enrol;
+mod error;
+mod import_checks;
+mod import_report;
+mod import_rsa;
+mod seed;
+
+pub use binding::{CardPosition, agree, bind_command, card_of, with_notice};
+pub use enrol::{Selection, enrolments, find_enrolled, read_holder_list, select};
+pub use error::CredentialError;
+#[cfg(all(test, unix))]
+pub(crate) use import_checks::check_certificate;
+pub use import_report::{ImportedFile, Standing, standings};
+pub use import_rsa::{ClusterCheck, Examination, examine};
+pub use seed::{SEED_FILE_BYTES_MAX, SplitKey, split_seed};

@@ -1,0 +1,312 @@
+//! Dealing RSA keys: each is cut into shares here, sealed for one-time keys of the sites, and brought to them until it
+//! has signed.
+//!
+//! Keys and packets are in this process's memory only. A run that ends early leaves keys that are not in use; the
+//! cluster gives them up, and they are dealt anew.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use futures::{StreamExt as _, stream};
+use rand_core::OsRng;
+use warifu_api::{ApiClient, ApiError, DealKeyBody, OrderAnswer};
+use warifu_client::error::chain;
+use warifu_protocol::limits::DEALING_MILLIS_MAX;
+use warifu_protocol::{
+    Blob, ClusterRecord, CredentialId, DealingView, KeyPacket, KeyToDeal, NodeId, OrderBody, OrderCommand, seal_packet,
+};
+use warifu_threshold::rsa::{Members, SecretKey, SiteSet};
+
+use super::error::{AttachmentKind, OrderError};
+use super::file::OrderFile;
+use super::send::submit_again;
+use crate::progress::{Activity, Progress};
+use crate::rsa_keys::KeysInMemory;
+
+/// Submits an order that deals keys, and deals them. May be repeated as long as the cluster waits for them.
+///
+/// # Errors
+/// [`OrderError::KeysMissing`] when a key of the order is not here, [`OrderError::KeysNotDealt`] for those that did not come
+/// into use, and [`OrderError::Api`] for a refusal.
+pub(super) async fn submit_dealing(
+    client: &ApiClient,
+    order: &OrderFile,
+    keys: &KeysInMemory,
+    cluster: &ClusterRecord,
+    progress: &dyn Progress,
+) -> Result<OrderAnswer, OrderError> {
+    let body = &order.0.body;
+    let wanted = keys_of(order, keys)?;
+    check_roster(order, cluster, progress)?;
+    let submitted = submit_again(client, order).await.map_err(|error| match error {
+        OrderError::Api(ApiError::Problem(problem)) if problem.code() == ROSTER_MOVED => {
+            OrderError::RosterOutdated { written: cluster.roster_version }
+        }
+        other => other,
+    })?;
+    let activity = Activity::start(progress, "the sites make one-time keys");
+    let until = Instant::now() + Duration::from_millis(DEALING_MILLIS_MAX);
+    let sites = Sites::await_all(client, body, cluster, until).await?;
+    let dealt =
+        stream::iter(wanted.iter().map(|(to_deal, key)| sites.deal(client, to_deal.enrolment.credential, key, until)));
+    let mut dealt = dealt.buffer_unordered(AT_ONCE);
+    let (mut done, mut faults) = (0, Vec::new());
+    while let Some((credential, outcome)) = dealt.next().await {
+        match outcome {
+            Ok(()) => done += 1,
+            Err(error) => {
+                let holder = wanted.iter().find(|(to_deal, _)| to_deal.enrolment.credential == credential);
+                let holder = holder.map(|(to_deal, _)| to_deal.enrolment.holder.to_string()).unwrap_or_default();
+                faults.push(format!("holder {holder}: {}", chain(&error)));
+            }
+        }
+        activity.update(&format!("{done} of {} keys are in use", wanted.len()));
+    }
+    if faults.is_empty() { Ok(submitted) } else { Err(OrderError::KeysNotDealt { done, faults }) }
+}
+
+/// The sites vouch for the roster that the order names, so the one-time keys must be checked by that very roster.
+fn check_roster(order: &OrderFile, cluster: &ClusterRecord, progress: &dyn Progress) -> Result<(), OrderError> {
+    order.check_cluster(cluster)?;
+    let known = cluster.roster_version;
+    match order.0.body.dealing_roster() {
+        Some(written) if written < known => return Err(OrderError::RosterOutdated { written }),
+        Some(written) if written > known => return Err(OrderError::RosterUnknown { written, known }),
+        Some(_) => {}
+        None => progress.warn(&format!(
+            "an earlier release wrote this order, so the sites do not check that roster version {known} is current"
+        )),
+    }
+    Ok(())
+}
+
+/// The keys that an order deals, or what is missing: before the order is in the log.
+fn keys_of<'a>(
+    order: &'a OrderFile,
+    keys: &'a KeysInMemory,
+) -> Result<Vec<(&'a KeyToDeal, &'a SecretKey)>, OrderError> {
+    let OrderCommand::DealKeys { keys: wanted } = &order.0.body.command else {
+        return Err(OrderError::AttachmentUnexpected(AttachmentKind::RsaKeys));
+    };
+    let found: Vec<_> = wanted.iter().filter_map(|to_deal| Some((to_deal, keys.get(to_deal.key)?))).collect();
+    let missing: Vec<_> = wanted
+        .iter()
+        .filter(|to_deal| keys.get(to_deal.key).is_none())
+        .map(|to_deal| &to_deal.enrolment.holder)
+        .collect();
+    if missing.is_empty() {
+        return Ok(found);
+    }
+    let names = missing.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    Err(OrderError::KeysMissing { holders: names })
+}
+
+/// The sites of a dealing, each with the key that its packets are sealed for.
+struct Sites<'a> {
+    cluster: &'a ClusterRecord,
+    dealing: DealingView,
+    members: Members,
+}
+
+impl<'a> Sites<'a> {
+    /// Waits until every site of the roster known here has a one-time key for this order.
+    async fn await_all(
+        client: &ApiClient,
+        order: &OrderBody,
+        cluster: &'a ClusterRecord,
+        until: Instant,
+    ) -> Result<Self, OrderError> {
+        let dealing = loop {
+            let (faults, has_ended) = match client.dealing(order.id).await {
+                Ok(view) => {
+                    let missing = sites_without_key(&view, order, cluster)?;
+                    if missing.is_empty() {
+                        break view;
+                    }
+                    (missing.iter().map(|node| format!("node {node} has made no one-time key")).collect(), view.ended)
+                }
+                Err(error) => (vec![chain(&error)], false),
+            };
+            if has_ended || Instant::now() >= until {
+                return Err(OrderError::KeysNotDealt { done: 0, faults });
+            }
+            tokio::time::sleep(PAUSE).await;
+        };
+        let unfit = |error: &dyn std::error::Error| OrderError::Unfit { reason: chain(error) };
+        let numbers: Vec<u8> = dealing.nodes.iter().map(|node| node.get()).collect();
+        let sites = SiteSet::new(&numbers).map_err(|error| unfit(&error))?;
+        let members = Members::new(cluster.threshold.0, sites).map_err(|error| unfit(&error))?;
+        Ok(Self { cluster, dealing, members })
+    }
+
+    /// Cuts one key, and has it dealt until it is in use.
+    async fn deal(
+        &self,
+        client: &ApiClient,
+        credential: CredentialId,
+        key: &SecretKey,
+        until: Instant,
+    ) -> (CredentialId, Result<(), OrderError>) {
+        (credential, self.try_deal(client, credential, key, until).await)
+    }
+
+    async fn try_deal(
+        &self,
+        client: &ApiClient,
+        credential: CredentialId,
+        key: &SecretKey,
+        until: Instant,
+    ) -> Result<(), OrderError> {
+        match self.dealing.keys.iter().find(|known| known.credential == credential) {
+            Some(known) if known.in_use => return Ok(()),
+            Some(known) if known.state.is_some() => {
+                let minutes = DEALING_MILLIS_MAX.div_ceil(60_000);
+                let reason = format!(
+                    "another run has dealt this key and did not end; the cluster gives it up within {minutes} minutes, then deal it anew"
+                );
+                return Err(OrderError::Unfit { reason });
+            }
+            Some(_) | None => {}
+        }
+        let body = self.cut(credential, key)?;
+        loop {
+            match client.deal_key(self.dealing.order, &body).await {
+                Ok(_) => return Ok(()),
+                Err(error) if Instant::now() >= until || !may_be_repeated(&error) => return Err(error.into()),
+                Err(_) => tokio::time::sleep(PAUSE).await,
+            }
+        }
+    }
+
+    fn cut(&self, credential: CredentialId, key: &SecretKey) -> Result<DealKeyBody, OrderError> {
+        let dealt = key.deal(self.members, &mut OsRng);
+        let order = self.dealing.order;
+        let seal = |one_time_key: &warifu_protocol::NodeSigned<warifu_protocol::OneTimeKey>| {
+            let node = one_time_key.node;
+            let packet = dealt.packets.get(&node.get()).ok_or_else(|| format!("node {node} does not take part"))?;
+            let context = KeyPacket::context(self.cluster.cluster, order, credential, node);
+            let sealed = seal_packet(one_time_key.body.public.as_slice(), &context, &packet.encode())
+                .map_err(|error| chain(&error))?;
+            Ok(KeyPacket { order, credential, node, sealed })
+        };
+        let packets: Result<Vec<KeyPacket>, String> = self.dealing.one_time_keys.iter().map(seal).collect();
+        let packets = packets.map_err(|reason| OrderError::Unfit { reason })?;
+        Ok(DealKeyBody { credential, dealing: Blob(dealt.order.encode()), packets })
+    }
+}
+
+/// The sites of the roster that have no one-time key yet. Nothing in the coordinator's view is believed: whoever could
+/// put in another key, or one of an earlier dealing, would read the packets.
+fn sites_without_key(
+    view: &DealingView,
+    order: &OrderBody,
+    cluster: &ClusterRecord,
+) -> Result<BTreeSet<NodeId>, OrderError> {
+    let refused = |reason: String| Err(OrderError::OneTimeKeysRefused { reason });
+    if view.order != order.id {
+        return refused(format!("the coordinator shows the dealing of order {}", view.order));
+    }
+    if view.nodes != cluster.node_ids() {
+        return refused("the coordinator names other nodes than the roster does".to_owned());
+    }
+    let (mut missing, digest) = (BTreeSet::from_iter(cluster.node_ids()), order.digest());
+    for key in &view.one_time_keys {
+        let node = key.node;
+        if cluster.node(node).is_none_or(|entry| key.verify(cluster.cluster, &entry.identity).is_err()) {
+            return refused(format!("a one-time key is not signed by node {node} of the roster"));
+        }
+        if key.body.order != digest {
+            return refused(format!("the one-time key of node {node} was made for another order"));
+        }
+        if !missing.remove(&node) {
+            return refused(format!("node {node} has two one-time keys"));
+        }
+    }
+    Ok(missing)
+}
+
+/// Whatever asks to be tried again, and a coordinator that is not there for a while.
+fn may_be_repeated(error: &ApiError) -> bool {
+    match error {
+        ApiError::Problem(problem) => problem.retry_after_seconds.is_some(),
+        _ => true,
+    }
+}
+
+/// The sites' refusal of a dealing for another roster than theirs.
+const ROSTER_MOVED: &str = "object-version-moved";
+/// Keys that are dealt at once: the sites work on one while this process cuts another. With more of them documents that
+/// are signed meanwhile would wait.
+const AT_ONCE: usize = 2;
+/// Before a site or a coordinator is asked again.
+const PAUSE: Duration = Duration::from_millis(300);
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::{Epoch, NodeSigned, ObjectVersion, OneTimeKey, OrderId};
+    use warifu_testkit::{NOW, World, identity, node};
+
+    use super::*;
+
+    fn cluster() -> ClusterRecord {
+        warifu_core::registry::Registry::cluster(&World::founded().store).expect("a roster")
+    }
+
+    fn draft(cluster: &ClusterRecord) -> OrderFile {
+        OrderFile::draft_dealing(cluster, Vec::new(), NOW, 1)
+    }
+
+    fn key(order: &OrderBody, signer: u8) -> NodeSigned<OneTimeKey> {
+        identity(order.cluster, signer).sign(OneTimeKey { order: order.digest(), public: Blob(vec![signer]) })
+    }
+
+    #[test]
+    fn only_one_key_of_each_site_of_the_roster_for_this_very_order_is_taken() {
+        let cluster = cluster();
+        let (order, earlier) = (draft(&cluster).0.body, draft(&cluster).0.body);
+        let missing = |edit: &dyn Fn(&mut DealingView)| {
+            let mut view = DealingView {
+                order: order.id,
+                one_time_keys: (1..=5).map(|signer| key(&order, signer)).collect(),
+                nodes: cluster.node_ids(),
+                epoch: Epoch(1),
+                keys: Vec::new(),
+                ended: false,
+            };
+            edit(&mut view);
+            sites_without_key(&view, &order, &cluster).map_err(|error| error.to_string())
+        };
+        assert_eq!(missing(&|_| {}), Ok(BTreeSet::new()));
+        let ended_early = |view: &mut DealingView| {
+            view.one_time_keys.truncate(3);
+            view.ended = true;
+        };
+        assert_eq!(missing(&ended_early), Ok([node(4), node(5)].into()));
+        type Lie<'a> = &'a dyn Fn(&mut DealingView);
+        let lies: [(Lie<'_>, &str); 6] = [
+            (&|view| view.one_time_keys[2] = key(&earlier, 3), "node 3 was made for another order"),
+            (&|view| view.one_time_keys[4] = key(&order, 1), "node 1 has two"),
+            (&|view| view.one_time_keys[4] = key(&order, 6), "not signed by node 6"),
+            (&|view| view.one_time_keys[1].body.public = Blob(vec![9]), "not signed by node 2"),
+            (&|view| view.nodes.truncate(4), "other nodes"),
+            (&|view| view.order = earlier.id, "the dealing of order"),
+        ];
+        for (lie, expected) in lies {
+            let said = missing(lie).expect_err(expected);
+            assert!(said.contains(expected), "{said}");
+        }
+    }
+
+    #[test]
+    fn an_order_is_dealt_only_by_the_roster_that_it_names() {
+        let first = cluster();
+        let second = ClusterRecord { roster_version: ObjectVersion(2), ..first.clone() };
+        let check = |order: &OrderFile, known: &ClusterRecord| check_roster(order, known, &crate::Silent);
+        assert!(check(&draft(&second), &second).is_ok());
+        assert!(matches!(check(&draft(&first), &second), Err(OrderError::RosterOutdated { .. })));
+        assert!(matches!(check(&draft(&second), &first), Err(OrderError::RosterUnknown { .. })));
+        let mut of_a_released_tool = draft(&first);
+        of_a_released_tool.0.body.id = OrderId::new([7; 16]);
+        assert!(check(&of_a_released_tool, &second).is_ok());
+    }
+}

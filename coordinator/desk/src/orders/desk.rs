@@ -1,0 +1,110 @@
+//! The first step of an order: a request becomes a plan.
+
+use rand_core::OsRng;
+use warifu_client::clock::now;
+use warifu_client::connection::Connection;
+use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DEALING_KEYS_MAX};
+use warifu_protocol::{
+    ClusterRecord, Enrolment, Genesis, ImportPacket, KeyImport, KeyMaking, KeyToDeal, ObjectVersion, OrderCommand,
+    OrderId,
+};
+use warifu_threshold::rsa::{KeySize, SecretKey};
+
+use super::error::OrderError;
+use super::file::OrderFile;
+use super::plan::{Attachment, Plan, RsaKeys};
+use crate::progress::{Activity, Progress};
+use crate::rsa_keys::KeysInMemory;
+
+/// A desk that writes orders for one cluster.
+#[derive(Clone, Debug)]
+pub struct Desk {
+    pub genesis: Genesis,
+    /// The cluster's state, as far as the roster known here leads.
+    pub cluster: ClusterRecord,
+    /// It is used only where a step needs a coordinator.
+    pub connection: Connection,
+    /// The validity of new orders; the policy may shorten it.
+    pub order_life_millis: u64,
+}
+
+/// A change that the desk is asked for.
+#[derive(Debug)]
+pub enum Request {
+    /// One order without an attachment. If it changes an existing object and `version` is `None`, the coordinator is
+    /// asked for the object's version.
+    Order { command: OrderCommand, version: Option<ObjectVersion> },
+    /// An order that announces CRLs, and their concatenated DER.
+    Crls { command: OrderCommand, der: Vec<u8> },
+    /// Ed25519 keys that the nodes generate together.
+    GenerateEd25519(Vec<Enrolment>),
+    /// An Ed25519 key whose shares are sealed under this order identifier.
+    ImportEd25519 { id: OrderId, import: KeyImport, packets: Vec<ImportPacket> },
+    /// RSA keys that this process generates. The plan holds them until it is dropped, so a caller with many holders
+    /// requests [`DEALING_KEYS_MAX`] at a time.
+    GenerateRsa { enrolments: Vec<Enrolment>, size: KeySize },
+    /// RSA keys that exist already.
+    ImportRsa { keys: Vec<KeyToDeal>, source: RsaKeys },
+}
+
+impl Request {
+    /// One order, for the current version of its object.
+    #[must_use]
+    pub const fn order(command: OrderCommand) -> Self {
+        Self::Order { command, version: None }
+    }
+}
+
+impl Desk {
+    /// Drafts the orders for a request. The cluster does not change.
+    ///
+    /// # Errors
+    /// [`OrderError::Connection`] or [`OrderError::Api`] if an object's version is needed and cannot be read.
+    pub async fn plan(&self, request: Request, progress: &dyn Progress) -> Result<Plan, OrderError> {
+        let (cluster, life) = (self.cluster.cluster, self.life_millis());
+        let draft = |command, version| OrderFile::draft(cluster, command, version, now(), life);
+        Ok(match request {
+            Request::Order { command, version } => {
+                let version = match (command.versioned_object(), version) {
+                    (None, _) => UNVERSIONED,
+                    (Some(_), Some(version)) => version,
+                    (Some(object), None) => self.connection.client()?.object_version(&object).await?,
+                };
+                Plan::new(vec![draft(command, version)], Attachment::None)
+            }
+            Request::Crls { command, der } => Plan::new(vec![draft(command, UNVERSIONED)], Attachment::Crls(der)),
+            Request::GenerateEd25519(enrolments) => {
+                let enrol = |part: &[Enrolment]| draft(OrderCommand::Enrol { enrolments: part.to_vec() }, UNVERSIONED);
+                Plan::new(enrolments.chunks(CEREMONY_CREDENTIALS_MAX).map(enrol).collect(), Attachment::None)
+            }
+            Request::ImportEd25519 { id, import, packets } => {
+                let order = OrderFile::draft_as(id, cluster, OrderCommand::Import { import }, UNVERSIONED, now(), life);
+                Plan::new(vec![order], Attachment::Packets(packets))
+            }
+            Request::GenerateRsa { enrolments, size } => {
+                let (activity, count) = (Activity::start(progress, "generating keys"), enrolments.len());
+                let (mut secrets, mut keys) = (KeysInMemory::default(), Vec::with_capacity(count));
+                for enrolment in enrolments {
+                    activity.update(&format!("{} of {count} keys generated", keys.len()));
+                    keys.push(secrets.add(enrolment, SecretKey::generate(size, &mut OsRng), KeyMaking::Dealt));
+                }
+                self.plan_dealing(&keys, RsaKeys::InMemory(secrets))
+            }
+            Request::ImportRsa { keys, source } => self.plan_dealing(&keys, source),
+        })
+    }
+
+    fn plan_dealing(&self, keys: &[KeyToDeal], source: RsaKeys) -> Plan {
+        let draft =
+            |part: &[KeyToDeal]| OrderFile::draft_dealing(&self.cluster, part.to_vec(), now(), self.life_millis());
+        let attachment = Attachment::RsaKeys { source, cluster: self.cluster.clone() };
+        Plan::new(keys.chunks(DEALING_KEYS_MAX).map(draft).collect(), attachment)
+    }
+
+    fn life_millis(&self) -> u64 {
+        self.order_life_millis.min(self.cluster.policy.order_millis_max)
+    }
+}
+
+/// The version in an order that changes no existing object.
+const UNVERSIONED: ObjectVersion = ObjectVersion(0);

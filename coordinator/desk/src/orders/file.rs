@@ -1,0 +1,140 @@
+//! An order in a file.
+
+use std::path::Path;
+
+use warifu_client::files::{self, FileError, MODE_PUBLIC};
+use warifu_client::keys::OfficerKey;
+use warifu_protocol::{
+    ClusterId, ClusterRecord, KeyToDeal, ObjectVersion, Order, OrderBody, OrderCommand, OrderId, UnixMillis, limits,
+};
+
+use super::error::OrderError;
+
+/// An order with the rules of its file.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct OrderFile(pub Order);
+
+impl OrderFile {
+    /// Writes a new order, not approved yet, valid for `life_millis` from `now`.
+    #[must_use]
+    pub fn draft(
+        cluster: ClusterId,
+        command: OrderCommand,
+        object_version: ObjectVersion,
+        now: UnixMillis,
+        life_millis: u64,
+    ) -> Self {
+        Self::draft_as(OrderId::new(rand::random()), cluster, command, object_version, now, life_millis)
+    }
+
+    /// As [`Self::draft`], with an identifier that was drawn before.
+    #[must_use]
+    pub fn draft_as(
+        id: OrderId,
+        cluster: ClusterId,
+        command: OrderCommand,
+        object_version: ObjectVersion,
+        now: UnixMillis,
+        life_millis: u64,
+    ) -> Self {
+        let body = OrderBody { cluster, id, not_after: now.plus(life_millis), object_version, command };
+        Self(Order { body, approvals: Vec::new(), consents: Vec::new() })
+    }
+
+    /// As [`Self::draft`], for an order that deals keys to the sites of this roster.
+    #[must_use]
+    pub fn draft_dealing(cluster: &ClusterRecord, keys: Vec<KeyToDeal>, now: UnixMillis, life_millis: u64) -> Self {
+        let id = OrderId::of_dealing(cluster.roster_version, rand::random());
+        Self::draft_as(id, cluster.cluster, OrderCommand::DealKeys { keys }, ObjectVersion(0), now, life_millis)
+    }
+
+    /// The keys that it deals; none for an order of another kind.
+    #[must_use]
+    pub fn keys_to_deal(&self) -> &[KeyToDeal] {
+        if let OrderCommand::DealKeys { keys } = &self.0.body.command { keys } else { &[] }
+    }
+
+    /// Refuses an order for another cluster.
+    pub(super) fn check_cluster(&self, cluster: &ClusterRecord) -> Result<(), OrderError> {
+        let (found, expected) = (self.0.body.cluster, cluster.cluster);
+        if found == expected { Ok(()) } else { Err(OrderError::WrongCluster { found, expected }) }
+    }
+
+    /// Reads an order.
+    ///
+    /// # Errors
+    /// See [`FileError`].
+    pub fn load(path: &Path) -> Result<Self, FileError> {
+        files::read_json(path, "order", ORDER_FILE_BYTES_MAX).map(Self)
+    }
+
+    /// Writes a new file.
+    ///
+    /// # Errors
+    /// [`FileError::System`], also when the file exists.
+    pub fn save_new(&self, path: &Path) -> Result<(), FileError> {
+        files::write_new(path, &files::json_bytes(&self.0), MODE_PUBLIC)
+    }
+
+    /// Puts the order in place of the file that it was read from.
+    ///
+    /// # Errors
+    /// [`FileError::System`].
+    pub fn save(&self, path: &Path) -> Result<(), FileError> {
+        files::replace(path, &files::json_bytes(&self.0), MODE_PUBLIC)
+    }
+
+    /// Adds an officer's approval. What the officer approves must have been shown first, in words.
+    ///
+    /// # Errors
+    /// [`OrderError::ApprovedAlready`], [`OrderError::Expired`] or [`OrderError::Key`].
+    pub fn approve(&mut self, officer: &OfficerKey, now: UnixMillis) -> Result<(), OrderError> {
+        let id = &officer.officer().id;
+        if self.0.approvals.iter().any(|approval| approval.officer == *id) {
+            return Err(OrderError::ApprovedAlready { officer: id.clone() });
+        }
+        if self.0.body.not_after < now {
+            return Err(OrderError::Expired { not_after: self.0.body.not_after });
+        }
+        self.0.approvals.push(officer.approve(&self.0.body)?);
+        Ok(())
+    }
+}
+
+/// Largest order file: the largest log entry in base64, and room for indentation.
+const ORDER_FILE_BYTES_MAX: usize = 2 * limits::LOG_ENTRY_BYTES_MAX;
+
+#[cfg(test)]
+mod tests {
+    use warifu_client::keys::{OfficerKeyFile, Passphrase};
+    use warifu_protocol::OfficerRole;
+
+    use super::*;
+
+    #[test]
+    fn an_order_comes_back_from_its_file_and_takes_each_officer_once_and_in_time() {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let passphrase = Passphrase::new("correct horse".to_owned()).expect("long enough");
+        let key = OfficerKeyFile::create(
+            &directory.path().join("o1.key"),
+            "o1".parse().expect("a name"),
+            OfficerRole::Operator,
+            &passphrase,
+        )
+        .expect("makes a key");
+        let command = OrderCommand::EnrolFacility { facility: "1310000001".parse().expect("a name") };
+        let now = UnixMillis(1_000_000);
+        let mut order = OrderFile::draft(ClusterId::new([1; 32]), command, ObjectVersion(0), now, 1000);
+        let path = directory.path().join("order.json");
+        order.save_new(&path).expect("writes");
+        assert!(order.save_new(&path).is_err(), "nothing is overwritten");
+        assert!(matches!(order.approve(&key, now.plus(1001)), Err(OrderError::Expired { .. })));
+        order.approve(&key, now).expect("approves");
+        assert!(matches!(order.approve(&key, now), Err(OrderError::ApprovedAlready { .. })));
+        order.save(&path).expect("replaces");
+        let back = OrderFile::load(&path).expect("reads");
+        assert_eq!(back, order);
+        let approval = back.0.approvals.first().expect("one approval");
+        key.officer().key.verify(&back.0.body.message(), approval.signature.as_slice()).expect("holds");
+    }
+}

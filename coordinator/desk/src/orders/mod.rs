@@ -1,0 +1,23 @@
+//! Orders: planned, approved by officers, and submitted.
+
+mod approval;
+mod crl_set;
+mod dealing;
+mod desk;
+mod error;
+mod file;
+mod holder_lookup;
+mod import;
+mod plan;
+mod send;
+mod stop;
+
+pub use approval::{Review, approvals_text};
+pub use crl_set::crl_name;
+pub use desk::{Desk, Request};
+pub use error::{AttachmentKind, OrderError};
+pub use file::OrderFile;
+pub use holder_lookup::{HolderLookup, LOOKUP_SECONDS};
+pub use import::read_packets;
+pub use plan::{Attachment, Outcome, Plan, RsaKeys, SubmitError};
+pub use stop::{StopWait, stop_text};

@@ -1,0 +1,172 @@
+//! A plan, and the last step of its orders: submission.
+
+use std::time::{Duration, Instant};
+
+use warifu_api::{ApiClient, ApiError, OrderAnswer};
+use warifu_protocol::wire::Applied;
+use warifu_protocol::{CeremonyId, ClusterRecord, ImportPacket, OrderCommand, OrderId};
+
+use super::crl_set::submit_set;
+use super::dealing::submit_dealing;
+use super::error::{AttachmentKind, OrderError};
+use super::file::OrderFile;
+use super::import::submit_import;
+use super::send::{REPLAYED, applied_before, submit_crl};
+use super::stop::{StopWait, follow};
+use crate::progress::{Activity, Progress};
+use crate::rsa_keys::{KeyStore, KeysInMemory};
+
+/// Orders that are approved together and submitted in sequence.
+#[derive(Debug)]
+pub struct Plan {
+    pub(super) orders: Vec<OrderFile>,
+    attachment: Attachment,
+}
+
+/// Data that an order names by its hash, and that is sent after it.
+#[derive(Debug)]
+pub enum Attachment {
+    None,
+    /// The concatenated DER of the CRLs.
+    Crls(Vec<u8>),
+    /// The sealed shares of an Ed25519 key.
+    Packets(Vec<ImportPacket>),
+    /// RSA keys, and the cluster whose nodes receive their shares.
+    RsaKeys {
+        source: RsaKeys,
+        cluster: ClusterRecord,
+    },
+}
+
+/// The private keys of a dealing.
+#[derive(Debug)]
+pub enum RsaKeys {
+    /// Files, which are read for one order at a time.
+    Files(KeyStore),
+    InMemory(KeysInMemory),
+}
+
+/// An order that the cluster has applied.
+#[derive(Clone, Debug)]
+pub struct Outcome {
+    pub order: OrderId,
+    pub answer: OrderAnswer,
+}
+
+/// An order of a plan failed. The orders after it were not sent.
+#[derive(Debug, thiserror::Error)]
+#[error("order {order} failed")]
+pub struct SubmitError {
+    /// The orders before it.
+    pub applied: Vec<Outcome>,
+    pub order: OrderId,
+    #[source]
+    pub error: OrderError,
+}
+
+impl Plan {
+    /// A plan of existing orders, for instance those that officers approved in files.
+    #[must_use]
+    pub const fn new(orders: Vec<OrderFile>, attachment: Attachment) -> Self {
+        Self { orders, attachment }
+    }
+
+    #[must_use]
+    pub fn orders(&self) -> &[OrderFile] {
+        &self.orders
+    }
+
+    #[must_use]
+    pub const fn attachment(&self) -> &Attachment {
+        &self.attachment
+    }
+
+    /// Submits the orders in sequence, each with its attachment. The call may be repeated when the outcome is unknown:
+    /// an order that was applied counts as done, and an interrupted upload resumes.
+    pub async fn submit(
+        &self,
+        client: &ApiClient,
+        wait: StopWait,
+        progress: &dyn Progress,
+    ) -> Result<Vec<Outcome>, SubmitError> {
+        let mut applied: Vec<Outcome> = Vec::new();
+        for order in &self.orders {
+            let (id, command) = (order.0.body.id, &order.0.body.command);
+            let submitted = async {
+                // Ceremonies that queue behind each other would run out of time.
+                if let (Some(Applied::CeremonyStarted(ceremony)), Attachment::None) =
+                    (applied.last().map(|last| &last.answer.applied), &self.attachment)
+                {
+                    await_keys(client, *ceremony, progress).await?;
+                }
+                follow(client, self.send(client, order, progress).await?, wait, progress).await
+            };
+            let answer = match submitted.await {
+                Ok(answer) => answer,
+                // A replayed stop stays an error: the log refuses it only if the stop has been lifted since.
+                Err(OrderError::Api(ApiError::Problem(problem)))
+                    if problem.code() == REPLAYED && !command.is_stopping() =>
+                {
+                    progress.note(&format!("order {id} was applied before"));
+                    applied_before(order)
+                }
+                Err(error) => return Err(SubmitError { applied, order: id, error }),
+            };
+            applied.push(Outcome { order: id, answer });
+        }
+        Ok(applied)
+    }
+
+    async fn send(
+        &self,
+        client: &ApiClient,
+        order: &OrderFile,
+        progress: &dyn Progress,
+    ) -> Result<OrderAnswer, OrderError> {
+        use AttachmentKind as Kind;
+
+        let is_shared = self.orders.len() > 1;
+        match (&order.0.body.command, &self.attachment) {
+            (_, Attachment::Crls(_)) if is_shared => Err(OrderError::AttachmentShared(Kind::Crls)),
+            (_, Attachment::Packets(_)) if is_shared => Err(OrderError::AttachmentShared(Kind::Packets)),
+            (_, Attachment::Packets(packets)) => submit_import(client, order, packets, progress).await,
+            (_, Attachment::RsaKeys { source: RsaKeys::InMemory(keys), cluster }) => {
+                submit_dealing(client, order, keys, cluster, progress).await
+            }
+            (_, Attachment::RsaKeys { source: RsaKeys::Files(store), cluster }) => {
+                submit_dealing(client, order, &store.load(order.keys_to_deal())?, cluster, progress).await
+            }
+            (OrderCommand::UpdateCrl { hash, .. }, Attachment::Crls(der)) => {
+                submit_crl(client, order, *hash, der).await
+            }
+            (OrderCommand::UpdateCrls { .. }, Attachment::Crls(der)) => submit_set(client, order, der).await,
+            (OrderCommand::UpdateCrl { .. } | OrderCommand::UpdateCrls { .. }, _) => {
+                Err(OrderError::AttachmentMissing(Kind::Crls))
+            }
+            (OrderCommand::Import { .. }, _) => Err(OrderError::AttachmentMissing(Kind::Packets)),
+            (OrderCommand::DealKeys { .. }, _) => Err(OrderError::AttachmentMissing(Kind::RsaKeys)),
+            (_, Attachment::Crls(_)) => Err(OrderError::AttachmentUnexpected(Kind::Crls)),
+            (_, Attachment::None) => Ok(client.order(&order.0).await?),
+        }
+    }
+}
+
+/// Waits until a ceremony has ended. That it cannot be looked at for a while does not matter.
+async fn await_keys(client: &ApiClient, ceremony: CeremonyId, progress: &dyn Progress) -> Result<(), OrderError> {
+    let _activity = Activity::start(progress, "the nodes are generating the keys of the previous order");
+    let until = Instant::now() + KEYS_DEADLINE;
+    loop {
+        match client.ceremony(ceremony).await {
+            Ok(view) if view.failed => return Err(OrderError::KeysNotMade { ceremony }),
+            Ok(view) if view.done => break,
+            Err(error) if Instant::now() >= until => return Err(error.into()),
+            Ok(_) | Err(_) => tokio::time::sleep(KEYS_PAUSE).await,
+        }
+    }
+    Ok(())
+}
+
+/// Longer than an election and a restart take. A ceremony itself ends in any case: the cluster gives it up after some
+/// attempts.
+const KEYS_DEADLINE: Duration = Duration::from_secs(120);
+const KEYS_PAUSE: Duration = Duration::from_millis(500);

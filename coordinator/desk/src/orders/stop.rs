@@ -1,0 +1,71 @@
+//! Waiting until a stop is complete.
+
+use std::time::{Duration, Instant};
+
+use warifu_api::{ApiClient, OrderAnswer, StopReport, StopReportState};
+use warifu_protocol::StopKind;
+
+use super::error::OrderError;
+use crate::progress::{Activity, Progress};
+
+/// The wait after an order that stops a credential, card, session or terminal.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum StopWait {
+    /// Waits until no signature that began before the stop can be completed.
+    UntilDone,
+    /// Returns with the receipts of the first response.
+    No,
+}
+
+/// Waits until a submitted stop is complete, and returns the response with the latest receipts.
+///
+/// # Errors
+/// [`OrderError::StopIncomplete`] when nodes are missing past the deadline, or [`OrderError::Api`].
+pub(super) async fn follow(
+    client: &ApiClient,
+    mut answer: OrderAnswer,
+    wait: StopWait,
+    progress: &dyn Progress,
+) -> Result<OrderAnswer, OrderError> {
+    let Some(report) = answer.stop.as_mut() else { return Ok(answer) };
+    let activity = Activity::start(progress, &stop_text(report));
+    let until = Instant::now() + FOLLOW_DEADLINE;
+    // A destruction is over when nothing is left at any node.
+    let is_over = |report: &StopReport| {
+        let nodes = report.receipts.len() + report.missing.len();
+        report.state == StopReportState::Done && (report.kind != StopKind::Destroy || report.gone.len() == nodes)
+    };
+    while wait == StopWait::UntilDone && !is_over(report) && Instant::now() < until {
+        tokio::time::sleep(FOLLOW_PAUSE).await;
+        *report = client.stop(report.stop).await?;
+        activity.update(&stop_text(report));
+    }
+    drop(activity);
+    progress.note(&stop_text(report));
+    if report.state == StopReportState::Incomplete {
+        let missing =
+            report.missing.iter().map(|missing| format!("node {}: {}", missing.node, missing.reason)).collect();
+        return Err(OrderError::StopIncomplete { missing, answer: Box::new(answer) });
+    }
+    Ok(answer)
+}
+
+/// Describes the state of a stop in one line.
+#[must_use]
+pub fn stop_text(report: &StopReport) -> String {
+    let given = format!("{} of {} receipts (f = {})", report.receipts.len(), report.needed, report.liars);
+    match (report.state, report.until) {
+        (StopReportState::Done, _) => format!("done: {} cannot sign any more; {given}", report.object),
+        (StopReportState::Draining, Some(until)) => {
+            format!("draining until {until}: no signature of {} begins; {given}", report.object)
+        }
+        (StopReportState::Draining | StopReportState::Incomplete, _) => {
+            let missing = report.missing.iter().map(|missing| missing.node.to_string()).collect::<Vec<_>>().join(", ");
+            format!("incomplete: {} may still sign; {given}; missing: nodes {missing}", report.object)
+        }
+    }
+}
+
+/// Longer than a nonce lives, with time for nodes that are slow to answer.
+const FOLLOW_DEADLINE: Duration = Duration::from_secs(60);
+const FOLLOW_PAUSE: Duration = Duration::from_secs(1);

@@ -1,0 +1,124 @@
+//! Changes to the roster, the policy and the trust anchors. An order names the whole new state.
+
+use warifu_client::clock::now;
+use warifu_client::connection::Connection;
+use warifu_core::registry::rsa_misfit;
+use warifu_core::{describe, officer_reserve};
+use warifu_protocol::canonical::sha256;
+use warifu_protocol::{
+    AnchorEntry, ClusterRecord, CoordinatorEntry, Genesis, Name, NodeEntry, NodeId, ObjectVersion, OfficerEntry, Order,
+    OrderCommand, Sha256, verify_roster_chain,
+};
+
+use crate::orders::{Desk, OrderError, OrderFile};
+
+/// One change of the roster.
+pub enum Change {
+    /// A site comes.
+    AddNode(NodeEntry),
+    /// A site goes.
+    RemoveNode(NodeId),
+    /// A coordinator comes, or gets new keys.
+    PutCoordinator(CoordinatorEntry),
+    /// A coordinator goes.
+    RemoveCoordinator(Name),
+    /// An officer comes, or gets another role or key.
+    PutOfficer(OfficerEntry),
+    /// An officer goes.
+    RemoveOfficer(Name),
+}
+
+/// The order for a change, if it changes anything.
+pub fn members(cluster: &ClusterRecord, change: Change) -> Result<OrderCommand, OrderError> {
+    let (mut nodes, mut coordinators, mut officers) =
+        (cluster.nodes.clone(), cluster.coordinators.clone(), cluster.officers.clone());
+    match change {
+        Change::AddNode(entry) => {
+            if cluster.node(entry.id).is_some() {
+                return Err(unfit(format!(
+                    "node {} is in the roster; a site that lost its disk is replaced: `warifu roster replace-store`",
+                    entry.id
+                )));
+            }
+            nodes.push(entry);
+        }
+        Change::RemoveNode(id) => remove(&mut nodes, |node| node.id == id, &format!("node {id}"))?,
+        Change::PutCoordinator(entry) => {
+            coordinators.retain(|other| other.id != entry.id);
+            coordinators.push(entry);
+        }
+        Change::RemoveCoordinator(id) => {
+            remove(&mut coordinators, |entry| entry.id == id, &format!("coordinator {id}"))?
+        }
+        Change::PutOfficer(entry) => {
+            officers.retain(|other| other.id != entry.id);
+            officers.push(entry);
+        }
+        Change::RemoveOfficer(id) => remove(&mut officers, |entry| entry.id == id, &format!("officer {id}"))?,
+    }
+    Ok(OrderCommand::UpdateRoster { nodes, coordinators, officers })
+}
+
+/// The order that pins further CAs and drops others, by the hash of their certificate.
+pub fn anchors(cluster: &ClusterRecord, add: Vec<AnchorEntry>, drop: &[Sha256]) -> Result<OrderCommand, OrderError> {
+    let mut anchors = cluster.anchors.clone();
+    for hash in drop {
+        let is_it = |anchor: &AnchorEntry| Sha256::new(sha256(anchor.certificate.as_slice())) == *hash;
+        remove(&mut anchors, is_it, &format!("CA {hash}"))?;
+    }
+    anchors.extend(add);
+    Ok(OrderCommand::UpdateAnchors { anchors })
+}
+
+/// Fetches the orders that changed the cluster, and verifies them from the genesis.
+pub async fn fetch(genesis: &Genesis, connection: &Connection) -> Result<(Vec<Order>, ClusterRecord), OrderError> {
+    let orders = connection.client()?.roster().await?;
+    let cluster = verify_roster_chain(genesis, &orders)
+        .map_err(|error| unfit(format!("the coordinator's orders do not follow: {error}")))?;
+    Ok((orders, cluster))
+}
+
+/// The effect of a change, line by line.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Preview {
+    pub changes: Vec<String>,
+    /// Roles that the change leaves without a spare officer.
+    pub warnings: Vec<String>,
+}
+
+/// Describes a change, or refuses it as every node would, before anybody approves it.
+pub async fn preview(desk: &Desk, command: &OrderCommand) -> Result<Preview, OrderError> {
+    let cluster = &desk.cluster;
+    let version = cluster.version_for(command).unwrap_or(ObjectVersion(0));
+    let body = OrderFile::draft(cluster.cluster, command.clone(), version, now(), 0).0.body;
+    let revised = cluster.revised(&body).map_err(|refusal| unfit(refusal.to_string()))?;
+    if let Some(refusal) = rsa_misfit(cluster, &revised)
+        && has_rsa_keys(&desk.connection).await
+    {
+        return Err(unfit(refusal.to_string()));
+    }
+    Ok(Preview {
+        changes: describe::change(cluster, &body),
+        warnings: officer_reserve::warnings_after(cluster, command),
+    })
+}
+
+/// Asks the coordinator whether RSA keys exist. Without a response the order's text warns, and no site consents.
+async fn has_rsa_keys(connection: &Connection) -> bool {
+    let Ok(client) = connection.client() else { return false };
+    client.status().await.is_ok_and(|status| status.rsa_keys.is_some_and(|keys| !keys.is_empty()))
+}
+
+fn remove<T>(entries: &mut Vec<T>, is_it: impl Fn(&T) -> bool, what: &str) -> Result<(), OrderError> {
+    let before = entries.len();
+    entries.retain(|entry| !is_it(entry));
+    if entries.len() == before {
+        Err(unfit(format!("there is no {what}; `warifu roster show` lists all")))
+    } else {
+        Ok(())
+    }
+}
+
+const fn unfit(reason: String) -> OrderError {
+    OrderError::Unfit { reason }
+}

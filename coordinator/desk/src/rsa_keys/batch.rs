@@ -1,0 +1,159 @@
+//! Reading a batch of key files.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+
+use warifu_client::files::{self, owner_only};
+use warifu_protocol::{KeyToDeal, Name, SubjectFields};
+use zeroize::Zeroizing;
+
+use super::KeyToImport;
+use super::assign::{Holders, assign};
+use super::error::{KeyFault, RsaKeyError};
+use super::files::{KeyFile, find, read};
+use super::passphrase::{KeyPassphrase, Passphrases};
+use super::store::KeyStore;
+use crate::holders::{ListedHolder, read_holders, read_passphrases};
+use crate::progress::{Activity, Progress};
+
+/// The files of an import.
+#[derive(Clone, Debug)]
+pub struct KeyFiles {
+    /// Key files, or directories of them. Each file is named after its holder, unless the caller names the holder.
+    pub keys: Vec<PathBuf>,
+    /// A holder list, which may give each file its own passphrase.
+    pub list: Option<PathBuf>,
+    /// Accepts values of the list that a spreadsheet seems to have damaged.
+    pub as_written: bool,
+    /// Certificates that are neither in a key's file nor beside it.
+    pub certificates: Vec<PathBuf>,
+    pub passphrase: KeyPassphrase,
+}
+
+impl KeyFiles {
+    /// Checks every key file, and finds its holder and certificate. `holder` and `subject` are what was said of a
+    /// single key; `moduli` are those of keys with which none may have a prime in common.
+    ///
+    /// # Errors
+    /// What keeps all files from being read. Faults of single files are in the batch.
+    pub fn read(
+        &self,
+        holder: Option<&Name>,
+        subject: Option<&SubjectFields>,
+        moduli: &[Vec<u8>],
+        progress: &dyn Progress,
+    ) -> Result<KeyBatch, RsaKeyError> {
+        let mut faults = Vec::new();
+        let (own, list) = match &self.list {
+            Some(path) => read_list(path, progress)?,
+            None => Default::default(),
+        };
+        let holders = match self.list.as_deref().zip(list) {
+            Some((path, bytes)) => {
+                Holders::Listed(path, holders_in(path, &bytes, self.as_written, progress, &mut faults)?)
+            }
+            None => Holders::Said(holder, subject),
+        };
+        let (sources, named) = (find(&self.keys)?, find(&self.certificates)?);
+        let (passphrases, activity) =
+            (Passphrases::new(own, self.passphrase.clone()), Activity::start(progress, READING));
+        let (files, certificates) = (read(&sources, &passphrases, moduli), read(&named, &passphrases, &[]));
+        drop(activity);
+
+        let is_other = |file: &&KeyFile| file.is_other && Some(&file.path) != self.list.as_ref();
+        let others: Vec<String> = files.iter().filter(is_other).map(|file| file.path.display().to_string()).collect();
+        if !others.is_empty() {
+            progress.note(&format!("left out, having no key or certificate: {}", others.join(", ")));
+        }
+        let keys = files.iter().filter(|file| file.key.is_some()).count();
+        let has_list = self.list.is_some();
+        if (holder.is_some() || subject.is_some()) && (keys > 1 || has_list) {
+            return Err(RsaKeyError::OneHolder { keys, has_list });
+        }
+        let store = KeyStore::new(&files, passphrases);
+        let keys = assign(files, &certificates, &holders, &mut faults);
+        if keys.is_empty() && faults.is_empty() {
+            Err(RsaKeyError::NoKeys)
+        } else {
+            Ok(KeyBatch { keys, faults, store })
+        }
+    }
+}
+
+/// What the files of an import hold.
+pub struct KeyBatch {
+    /// The keys whose holders are known, also those with a fault.
+    pub keys: Vec<KeyToImport>,
+    /// Everything that is wrong.
+    pub faults: Vec<KeyFault>,
+    /// Where the keys are read again.
+    pub store: KeyStore,
+}
+
+impl KeyStore {
+    /// Finds the keys that approved orders deal. Other files do not matter, so those that were skipped for a
+    /// fault may stay.
+    ///
+    /// # Errors
+    /// [`RsaKeyError::Refused`] if a key is not found and a file cannot be read.
+    pub fn find(
+        paths: &[PathBuf],
+        list: Option<&Path>,
+        passphrase: KeyPassphrase,
+        wanted: &[&KeyToDeal],
+        progress: &dyn Progress,
+    ) -> Result<Self, RsaKeyError> {
+        let (own, _) = list.map(|path| read_list(path, progress)).transpose()?.unwrap_or_default();
+        let (sources, passphrases) = (find(paths)?, Passphrases::new(own, passphrase));
+        let activity = Activity::start(progress, READING);
+        let files = read(&sources, &passphrases, &[]);
+        drop(activity);
+        let store = Self::new(&files, passphrases);
+        let faults: Vec<KeyFault> = files.into_iter().flat_map(|file| file.faults).collect();
+        let is_complete = wanted.iter().all(|one| store.path(one.key).is_some());
+        if is_complete || faults.is_empty() { Ok(store) } else { Err(RsaKeyError::Refused { faults }) }
+    }
+}
+
+/// The passphrases of a list by holder, and its bytes unless it has nothing else.
+type List = (BTreeMap<String, Zeroizing<String>>, Option<Zeroizing<Vec<u8>>>);
+
+fn read_list(path: &Path, progress: &dyn Progress) -> Result<List, RsaKeyError> {
+    let bytes = Zeroizing::new(files::read(path, "list of holders", LIST_BYTES_MAX)?);
+    let Some(list) = read_passphrases(&bytes) else { return Ok((BTreeMap::new(), Some(bytes))) };
+    if let Ok(Some(mode)) = File::open(path).and_then(|file| owner_only::exposed(&file)) {
+        progress.warn(&format!(
+            "`{}` holds passphrases and others can read it (mode {mode:04o}): `chmod 600` it",
+            path.display()
+        ));
+    }
+    Ok((list.by_holder, list.has_subjects.then_some(bytes)))
+}
+
+/// The lines of a list by their holders.
+fn holders_in(
+    path: &Path,
+    bytes: &[u8],
+    as_written: bool,
+    progress: &dyn Progress,
+    faults: &mut Vec<KeyFault>,
+) -> Result<BTreeMap<String, Vec<ListedHolder>>, RsaKeyError> {
+    let list = read_holders(bytes, as_written).map_err(|source| RsaKeyError::List { path: path.to_owned(), source })?;
+    progress.note(&format!("{}: {}", path.display(), list.reading));
+    faults.extend(list.faults.iter().map(|fault| KeyFault::line(path, fault.line, &fault.reason)));
+    let mut holders = BTreeMap::<String, Vec<ListedHolder>>::new();
+    for one in list.holders {
+        let lines = holders.entry(one.holder.to_string()).or_default();
+        if let Some(first) = lines.first() {
+            let reason = format!("holder {} stands in line {} already", one.holder, first.line);
+            faults.push(KeyFault::line(path, one.line, reason));
+        }
+        lines.push(one);
+    }
+    Ok(holders)
+}
+
+const READING: &str = "reading the keys";
+/// Largest list: some ten thousand holders with everything else that a spreadsheet knows of them, in UTF-16.
+const LIST_BYTES_MAX: usize = 16 * 1024 * 1024;

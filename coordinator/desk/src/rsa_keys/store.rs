@@ -1,0 +1,50 @@
+//! Key files that were checked, from which the keys of one order at a time are read again.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use warifu_protocol::{KeyToDeal, Sha256};
+
+use super::error::{KeyFault, RsaKeyError};
+use super::files::{KeyFile, in_parallel, read_key};
+use super::in_memory::KeysInMemory;
+use super::passphrase::Passphrases;
+
+/// Where each key is, and the passphrases that open the files. It holds no key.
+pub struct KeyStore {
+    paths: BTreeMap<Sha256, PathBuf>,
+    passphrases: Passphrases,
+}
+
+impl KeyStore {
+    pub(super) fn new(files: &[KeyFile], passphrases: Passphrases) -> Self {
+        let sound = files.iter().filter(|file| file.faults.is_empty());
+        let paths = sound.filter_map(|file| Some((Sha256::new(file.key.as_ref()?.public.id().0), file.path.clone())));
+        Self { paths: paths.collect(), passphrases }
+    }
+
+    /// The file that has this key.
+    #[must_use]
+    pub fn path(&self, key: Sha256) -> Option<&Path> {
+        self.paths.get(&key).map(PathBuf::as_path)
+    }
+
+    /// Reads those of the wanted keys that it has files of. They are wiped when the result is dropped.
+    ///
+    /// # Errors
+    /// [`RsaKeyError::Refused`] for files that can no longer be read.
+    pub fn load(&self, wanted: &[KeyToDeal]) -> Result<KeysInMemory, RsaKeyError> {
+        let paths: Vec<&Path> = wanted.iter().filter_map(|one| self.path(one.key)).collect();
+        let read =
+            in_parallel(&paths, |path| read_key(path, &self.passphrases).map_err(|error| KeyFault::file(path, error)));
+        let faults: Vec<KeyFault> = read.iter().filter_map(|key| key.as_ref().err().cloned()).collect();
+        if faults.is_empty() { Ok(read.into_iter().flatten().collect()) } else { Err(RsaKeyError::Refused { faults }) }
+    }
+}
+
+impl fmt::Debug for KeyStore {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "KeyStore({} files)", self.paths.len())
+    }
+}
