@@ -10,7 +10,7 @@ use clap::Parser;
 use serde::Serialize;
 use tempfile::TempDir;
 use tokio::signal::unix::{SignalKind, signal};
-use warifu::local_cluster::{COORDINATOR_COMMAND, NODE_COMMAND};
+use warifu_trial::cluster::{COORDINATOR_COMMAND, NODE_COMMAND};
 
 /// Hidden command of a program that founds clusters: what follows it goes to the code of `warifu`.
 pub(crate) const WARIFU_COMMAND: &str = "__warifu";

@@ -5,8 +5,8 @@ use std::process::{Output, Stdio};
 
 use anyhow::{Context as _, ensure};
 use tokio::process::Command;
-use warifu::local_cluster::{LocalCluster, NODE_COMMAND};
 use warifu_protocol::OfficerRole;
+use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
 
 use crate::command::WARIFU_COMMAND;
 

@@ -6,7 +6,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use warifu::local_cluster::{Holder, LocalCluster, LocalClusterOptions, NewHolder, OpenSession};
 use warifu_client::card::{CardAlgorithm, Pin, SoftwareCard};
 use warifu_client::clock::now;
 use warifu_client::keys::{KeyKind, LocalKey, TerminalKey};
@@ -14,6 +13,7 @@ use warifu_client::terminal::{LoginTerms, prepare};
 use warifu_protocol::limits::SESSION_SIGNATURES_MAX;
 use warifu_protocol::{CredentialId, NodeId, OrderCommand, Policy, SessionOpening, SubjectFields};
 use warifu_threshold::rsa::{KeySize, SecretKey};
+use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, NewHolder, OpenSession};
 
 use crate::command::Progress;
 use crate::measure::Spent;

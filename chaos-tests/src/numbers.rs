@@ -4,8 +4,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use warifu::local_cluster::OpenSession;
 use warifu_client::clock::now;
+use warifu_trial::cluster::OpenSession;
 
 /// All numbers of some sessions. Clones give out the same ones, each once.
 #[derive(Debug, Clone)]

@@ -9,12 +9,12 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, MissedTickBehavior};
-use warifu::local_cluster::OpenSession;
 use warifu_api::ApiError;
 use warifu_client::clock::now;
 use warifu_client::terminal::{Prepared, TerminalError};
 use warifu_document::sample;
 use warifu_protocol::{DocumentKind, SessionId};
+use warifu_trial::cluster::OpenSession;
 
 use crate::fixture::document_id;
 use crate::measure::{Latencies, Spread};

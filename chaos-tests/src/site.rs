@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use tokio::time::Instant;
-use warifu::local_cluster::{LocalCluster, NODE_COMMAND, NewHolder, Process};
 use warifu_api::limits::CREDENTIALS_PAGE_MAX;
 use warifu_api::{ApiClient, ApiError, CredentialView};
 use warifu_client::clock::now;
@@ -15,6 +14,7 @@ use warifu_node::admin::AdminReply;
 use warifu_pki::CertificateSerial;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Enrolment, Epoch, NodeId, OfficerRole, OrderCommand, SubjectFields};
+use warifu_trial::cluster::{LocalCluster, NODE_COMMAND, NewHolder, Process};
 
 use crate::command::Progress;
 use crate::commands::{Commands, text};

@@ -8,10 +8,10 @@ use anyhow::{Context as _, ensure};
 use clap::ValueEnum;
 use serde::Serialize;
 use tokio::time::{Instant, sleep, timeout};
-use warifu::local_cluster::LocalCluster;
 use warifu_node::config::NodeConfig;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::{NodeId, OrderCommand};
+use warifu_trial::cluster::LocalCluster;
 
 use crate::command::{ClusterOptions, Outcome, Progress};
 use crate::commands::Commands;

@@ -11,12 +11,12 @@ use clap::Parser;
 use serde::Deserialize;
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep};
-use warifu::local_cluster::{Holder, LocalCluster};
 use warifu_client::keys::KeyKind;
 use warifu_document::sample;
 use warifu_pki::{CertificateKey, verify_csr};
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::{DocumentKind, NodeId, OfficerRole};
+use warifu_trial::cluster::{Holder, LocalCluster};
 
 use crate::command::{ClusterOptions, Progress};
 use crate::commands::text;

@@ -6,14 +6,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
-use warifu::card_command::new_trial_card_at;
-use warifu::local_cluster::{Holder, LocalCluster, OpenSession};
-use warifu::trial_pki::TrialJpki;
 use warifu_client::card::CardAlgorithm;
 use warifu_client::clock::now;
 use warifu_document::sample;
 use warifu_pki::CertificateSerial;
 use warifu_protocol::{CrlSet, DocumentKind, NodeId};
+use warifu_trial::card::new_trial_card_at;
+use warifu_trial::cluster::{Holder, LocalCluster, OpenSession};
+use warifu_trial::pki::TrialJpki;
 
 use super::options::Options;
 use super::report::{Day, Logins, Report};

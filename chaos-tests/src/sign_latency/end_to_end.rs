@@ -6,13 +6,13 @@ use anyhow::{Context as _, bail, ensure};
 use serde::Serialize;
 use tokio::sync::OnceCell;
 use tokio::task::JoinSet;
-use warifu::local_cluster::OpenSession;
 use warifu_api::{SignBody, SignDocument, SignResult};
 use warifu_client::clock::now;
 use warifu_client::terminal::check_answer;
 use warifu_document::{canonical_digest, sample};
 use warifu_prescription::{SignatureFields, render};
 use warifu_protocol::{DocumentKind, Request, SignedRequest, UnixMillis};
+use warifu_trial::cluster::OpenSession;
 
 use crate::fixture::{Fixture, document_id};
 use crate::measure::{Latencies, PerDocument, Spread};

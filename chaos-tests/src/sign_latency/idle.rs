@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use tokio::task::block_in_place;
-use warifu::local_cluster::OpenSession;
+use warifu_trial::cluster::OpenSession;
 
 use super::bare::bare;
 use super::end_to_end::sequential;

@@ -8,12 +8,12 @@ use futures::future::try_join_all;
 use rand_core::OsRng;
 use serde::Serialize;
 use tokio::time::Instant;
-use warifu::local_cluster::LocalCluster;
-use warifu::trial_pki::Validity;
 use warifu_client::clock::now;
 use warifu_pki::CertificateSerial;
 use warifu_protocol::{CredentialId, OrderCommand, SessionOpening, Statement, TerminalId};
 use warifu_testkit::{Card, DAY, Signer, name, statement};
+use warifu_trial::cluster::LocalCluster;
+use warifu_trial::pki::Validity;
 
 use crate::fixture::{Fixture, new_holder};
 use crate::measure::{Latencies, Spread};

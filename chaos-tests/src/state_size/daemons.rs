@@ -8,10 +8,10 @@ use anyhow::ensure;
 use serde::{Deserialize, Serialize};
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep};
-use warifu::local_cluster::LocalCluster;
 use warifu_node::admin::{self, AdminRequest};
 use warifu_protocol::NodeId;
 use warifu_testkit::node;
+use warifu_trial::cluster::LocalCluster;
 
 use super::holder::{copy_registry, deal_to};
 use super::options::Options;

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use warifu::trial_pki::{TrialHpki, TrialJpki};
 use warifu_client::keys::{OfficerKey, OfficerKeyFile, Passphrase};
 use warifu_core::identity::NodeIdentity;
 use warifu_node::keys::NodeKeys;
 use warifu_protocol::{Genesis, Order, OrderBody};
+use warifu_trial::pki::{TrialHpki, TrialJpki};
 
 use super::holder::{genesis, site};
 

@@ -4,7 +4,6 @@ use anyhow::Context as _;
 use frost_ed25519::keys::dkg;
 use rand_chacha::ChaCha20Rng;
 use rand_core::{OsRng, SeedableRng as _};
-use warifu::trial_pki::Validity;
 use warifu_client::clock::now;
 use warifu_pki::{CertificateKey, CertificateSerial, assemble_csr, render_csr};
 use warifu_protocol::canonical::sha256;
@@ -15,6 +14,7 @@ use warifu_protocol::{
 };
 use warifu_testkit::{Card, hashes_for, node};
 use warifu_threshold::ed25519::identifier;
+use warifu_trial::pki::Validity;
 
 use super::dealt::DealtKeys;
 use super::founding::Founding;

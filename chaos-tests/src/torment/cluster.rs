@@ -8,9 +8,9 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::{Instant, sleep};
-use warifu::local_cluster::{Holder, LocalCluster, OpenSession};
 use warifu_protocol::wire::NodeStatus;
 use warifu_protocol::{NodeId, OrderCommand, versions};
+use warifu_trial::cluster::{Holder, LocalCluster, OpenSession};
 
 use super::checker::{Checked, TriedDisk};
 use super::faulted_sites::FaultedSites;

@@ -5,9 +5,9 @@ use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddr};
 
 use anyhow::Context as _;
-use warifu::local_cluster::LocalCluster;
 use warifu_node::config::NodeConfig;
 use warifu_protocol::NodeEntry;
+use warifu_trial::cluster::LocalCluster;
 
 use super::namespaces::Namespaces;
 use crate::fixture::append;

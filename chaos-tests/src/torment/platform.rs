@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use warifu::local_cluster::{LocalCluster, OpenSession};
 use warifu_api::{ApiClient, ApiError, SignBody, SignDocument, SignResult};
 use warifu_client::clock::now;
 use warifu_client::error::chain;
@@ -11,6 +10,7 @@ use warifu_client::terminal::{Prepared, TerminalError, check_answer};
 use warifu_document::sample;
 use warifu_pki::TrustAnchor;
 use warifu_protocol::DocumentKind;
+use warifu_trial::cluster::{LocalCluster, OpenSession};
 
 use super::oracle::{Oracle, Outcome};
 use crate::fixture::document_id;

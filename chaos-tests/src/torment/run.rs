@@ -7,11 +7,11 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use clap::ValueEnum as _;
 use tokio::time::{Instant, sleep};
-use warifu::local_cluster::{Holder, LocalCluster, OpenSession};
 use warifu_client::keys::KeyKind;
 use warifu_pki::Certificate;
 use warifu_protocol::limits::SESSION_SIGNATURES_MAX;
 use warifu_protocol::{Epoch, NodeId};
+use warifu_trial::cluster::{Holder, LocalCluster, OpenSession};
 
 use super::checker::{Checked, Evidence, check_all};
 use super::cluster::{COORDINATORS, Cluster};

@@ -7,12 +7,12 @@ use anyhow::Context as _;
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep};
-use warifu::local_cluster::{Holder, LocalCluster, OpenSession};
 use warifu_api::{ApiClient, ApiError, StopReport, StopReportState};
 use warifu_client::clock::now;
 use warifu_client::keys::{KeyKind, LocalKey};
 use warifu_client::terminal::{LoginTerms, SessionFile, SessionSecret, close, prepare, trust_anchors};
 use warifu_protocol::{ClusterRecord, Genesis, SessionClosing, SessionOpening};
+use warifu_trial::cluster::{Holder, LocalCluster, OpenSession};
 
 use super::oracle::Oracle;
 use super::platform::Platform;

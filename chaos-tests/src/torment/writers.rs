@@ -8,13 +8,13 @@ use anyhow::Context as _;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
-use warifu::local_cluster::LocalCluster;
 use warifu_client::clock::now;
 use warifu_client::keys::{OfficerKey, OfficerKeyFile, Passphrase};
 use warifu_desk::orders::OrderFile;
 use warifu_protocol::transport::{PeerClient, PeerEntry, PeerId, PeerRoster, Role, TlsIdentity};
 use warifu_protocol::wire::{OrderCall, OrderReply};
 use warifu_protocol::{Command, Genesis, Name, NodeEntry, NodeId, ObjectVersion, OrderCommand, OrderId, Refusal};
+use warifu_trial::cluster::LocalCluster;
 
 use super::cluster::COORDINATORS;
 use super::oracle::Oracle;

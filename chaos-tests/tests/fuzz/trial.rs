@@ -9,7 +9,6 @@ use frost_ed25519::keys::{IdentifierList, KeyPackage, SecretShare, dkg, split};
 use frost_ed25519::{Ed25519Sha512, Identifier};
 use rand_chacha::ChaCha20Rng;
 use rand_core::{RngCore as _, SeedableRng as _};
-use warifu::trial_pki::{TrialHpki, TrialJpki, Validity};
 use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{CeremonyRecord, MemoryStore, Registry as _, RepairRecord, log_version};
 use warifu_protocol::wire::Applied;
@@ -19,6 +18,7 @@ use warifu_protocol::{
 };
 use warifu_testkit::{HOUR, Officers, apply_to, founded_store, hashes_for, identity};
 use warifu_threshold::ed25519::identifier;
+use warifu_trial::pki::{TrialHpki, TrialJpki, Validity};
 
 use super::cluster::NOW;
 use super::corpus::{is_written_anew, kept};

@@ -14,7 +14,6 @@ use anyhow::{Context as _, bail, ensure};
 use rustix::net::netlink::{KOBJECT_UEVENT, SocketAddrNetlink};
 use rustix::net::{AddressFamily, SendFlags, SocketFlags, SocketType, sendto, socket_with};
 use unit::{Place, Unit, must_run};
-use warifu::local_cluster::{Holder, LocalCluster, LocalClusterOptions, NODE_COMMAND, NewHolder};
 use warifu_client::card::CardAlgorithm;
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_document::sample;
@@ -23,6 +22,7 @@ use warifu_node::config::{KekProviderName, KekSection, NodeConfig};
 use warifu_node::local::BackupSummary;
 use warifu_protocol::{CredentialId, DocumentKind, NodeId, OrderCommand, Policy, SubjectFields};
 use warifu_testkit::until;
+use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, NODE_COMMAND, NewHolder};
 
 const NODE_UNIT: &str = include_str!("../../../deploy/systemd/warifu-node.service");
 const COORDINATOR_UNIT: &str = include_str!("../../../deploy/systemd/warifu-coordinator.service");

@@ -9,7 +9,8 @@ use warifu_client::error::chain;
 use warifu_core::printable;
 
 use crate::args::ConnectionArgs;
-use crate::card_command::{self, CardCommand};
+use crate::commands::card::{self, CardCommand};
+use crate::commands::completions::{self, CompletionsArgs};
 use crate::commands::credential::{self, CredentialCommand};
 use crate::commands::crl::{self, CrlCommand};
 use crate::commands::facility::{self, FacilityCommand};
@@ -20,12 +21,11 @@ use crate::commands::roster::{self, AnchorsCommand, PolicyCommand, RosterCommand
 use crate::commands::session::{self, SessionCommand};
 use crate::commands::status;
 use crate::commands::terminal::{self, TerminalCommand};
+use crate::commands::trial_ca::{self, TrialCaCommand};
 use crate::commands::verify::{self, VerifyArgs};
-use crate::completions::{self, CompletionsArgs};
 use crate::console::{Console, unwritten};
 use crate::error::{CommandError, Exit};
 use crate::hints::Hint as _;
-use crate::trial_command::{self, TrialCaCommand};
 
 /// Threshold remote signing of e-prescriptions for the Japanese health-care PKI.
 ///
@@ -83,11 +83,11 @@ enum Command {
     Completions(CompletionsArgs),
     /// The node daemon's own code, for quickstart
     #[cfg(feature = "embedded")]
-    #[command(name = crate::local_cluster::NODE_COMMAND, hide = true, disable_help_flag = true)]
+    #[command(name = warifu_trial::cluster::NODE_COMMAND, hide = true, disable_help_flag = true)]
     Node(Daemon),
     /// The coordinator daemon's own code, for quickstart
     #[cfg(feature = "embedded")]
-    #[command(name = crate::local_cluster::COORDINATOR_COMMAND, hide = true, disable_help_flag = true)]
+    #[command(name = warifu_trial::cluster::COORDINATOR_COMMAND, hide = true, disable_help_flag = true)]
     Coordinator(Daemon),
 }
 
@@ -134,7 +134,7 @@ pub fn run_main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         #[cfg(feature = "embedded")]
         Command::Node(daemon) => warifu_node::run_main(std::iter::once("warifu-node".into()).chain(daemon.arguments)),
         #[cfg(feature = "embedded")]
-        Command::Coordinator(daemon) => crate::local_cluster::run_coordinator(daemon.arguments),
+        Command::Coordinator(daemon) => crate::commands::coordinator::run(daemon.arguments),
         Command::Verify(args) => verify::run(&args).unwrap_or_else(|error| fail(&format!("{error:#}"), Exit::Refused)),
         command => match run_command(command) {
             Ok(exit) => match unwritten() {
@@ -170,10 +170,10 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
             Command::Facility(group) => facility::run(group.command, Console::new(group.json)).await?,
             Command::Crl(group) => crl::run(group.command, Console::new(group.json)).await?,
             Command::Session(group) => session::run(group.command, Console::new(group.json)).await?,
-            Command::Card(group) => card_command::run(group.command, Console::new(group.json))?,
+            Command::Card(group) => card::run(group.command, Console::new(group.json))?,
             Command::Terminal(group) => terminal::run(group.command, Console::new(group.json)).await?,
             Command::Completions(args) => completions::run(&args, self::command()),
-            Command::TrialCa(group) => trial_command::run(group.command, Console::new(group.json))?,
+            Command::TrialCa(group) => trial_ca::run(group.command, Console::new(group.json))?,
             Command::Status { json, connection } => {
                 let able = status::run(&connection, Console::new(json)).await?;
                 status::warn_of_reserve(&connection.client()?, Console::new(json)).await;

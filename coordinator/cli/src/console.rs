@@ -16,7 +16,7 @@ use warifu_desk::Progress;
 
 /// Why nothing was done: the person did not agree.
 #[derive(Debug, thiserror::Error)]
-pub enum ConfirmError {
+pub(crate) enum ConfirmError {
     /// The person said no.
     #[error("not confirmed: nothing was done")]
     Declined,
@@ -30,47 +30,47 @@ pub enum ConfirmError {
 
 /// How a command talks. Every command writes through it, so that `--json` output is one JSON value and nothing else.
 #[derive(Clone, Copy, Debug)]
-pub struct Console {
+pub(crate) struct Console {
     json: bool,
 }
 
 impl Console {
     /// With `json`, standard output carries JSON only; texts for people go to standard error.
     #[must_use]
-    pub const fn new(json: bool) -> Self {
+    pub(crate) const fn new(json: bool) -> Self {
         Self { json }
     }
 
     /// Whether standard output carries JSON.
     #[must_use]
-    pub const fn is_json(self) -> bool {
+    pub(crate) const fn is_json(self) -> bool {
         self.json
     }
 
     /// Writes one line for people; a line break in it is escaped. A reader that has gone away is no error of the
     /// command.
-    pub fn say(self, text: impl AsRef<str>) {
+    pub(crate) fn say(self, text: impl AsRef<str>) {
         let text = printable::line(text.as_ref());
         let _ = if self.json { writeln!(io::stderr(), "{text}") } else { writeln!(io::stdout(), "{text}") };
     }
 
     /// As [`Self::say`], for a text whose line breaks are the program's own.
-    pub fn say_lines(self, text: impl AsRef<str>) {
+    pub(crate) fn say_lines(self, text: impl AsRef<str>) {
         text.as_ref().split('\n').for_each(|line| self.say(line));
     }
 
     /// Writes a warning of one line to standard error.
-    pub fn warn(self, text: impl AsRef<str>) {
+    pub(crate) fn warn(self, text: impl AsRef<str>) {
         let _ = writeln!(io::stderr(), "warning: {}", printable::line(text.as_ref()));
     }
 
     /// Writes what went wrong to standard error.
-    pub fn complain(self, text: impl AsRef<str>) {
+    pub(crate) fn complain(self, text: impl AsRef<str>) {
         let _ = writeln!(io::stderr(), "error: {}", printable::message(text.as_ref()));
     }
 
     /// Writes the remedy for an error to standard error.
-    pub fn hint(self, text: impl AsRef<str>) {
+    pub(crate) fn hint(self, text: impl AsRef<str>) {
         let _ = writeln!(io::stderr(), "hint: {}", printable::line(text.as_ref()));
     }
 
@@ -78,7 +78,7 @@ impl Console {
     ///
     /// # Panics
     /// Never for this program's types: they hold no map with keys that are no text.
-    pub fn data<T: Serialize>(self, data: &T, text: impl FnOnce() -> String) {
+    pub(crate) fn data<T: Serialize>(self, data: &T, text: impl FnOnce() -> String) {
         let text = if self.json {
             printable::json(&serde_json::to_string_pretty(data).expect("the program's types serialize to JSON"))
         } else {
@@ -88,7 +88,7 @@ impl Console {
     }
 
     /// As [`Self::data`], for orders: one gives one JSON value, several give an array. Each has a line of text.
-    pub fn data_all<T: Serialize>(self, all: &[T], texts: impl IntoIterator<Item = String>) {
+    pub(crate) fn data_all<T: Serialize>(self, all: &[T], texts: impl IntoIterator<Item = String>) {
         let text = || texts.into_iter().collect::<Vec<_>>().join("\n");
         match all {
             [one] => self.data(one, text),
@@ -100,7 +100,7 @@ impl Console {
     ///
     /// # Errors
     /// See [`ConfirmError`].
-    pub fn confirm(self, question: &str, yes: bool) -> Result<(), ConfirmError> {
+    pub(crate) fn confirm(self, question: &str, yes: bool) -> Result<(), ConfirmError> {
         if yes {
             return Ok(());
         }
@@ -171,7 +171,7 @@ static UNWRITTEN: OnceLock<io::Error> = OnceLock::new();
 
 /// A table in the form that all commands have.
 #[must_use]
-pub fn table<const N: usize>(header: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> String {
+pub(crate) fn table<const N: usize>(header: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> String {
     let mut table = Table::new();
     table.load_style(UTF8_FULL_CONDENSED).set_content_arrangement(ContentArrangement::Dynamic).set_header(header);
     for row in rows {

@@ -15,15 +15,16 @@ use warifu_desk::credential::CredentialError;
 use warifu_desk::crl::{FetchError, UnreadableCrl};
 use warifu_desk::genesis::FoundingError;
 use warifu_desk::orders::OrderError;
+use warifu_pki::CertificateError;
 use warifu_protocol::{ReceiptError, SubjectFieldsError};
+use warifu_trial::card::TrialCardError;
+use warifu_trial::pki::TrialPkiError;
 
-use crate::card_command::CardCommandError;
 use crate::console::ConfirmError;
-use crate::trial_command::TrialCaError;
 
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]
-pub enum CommandError {
+pub(crate) enum CommandError {
     /// Founding a cluster.
     #[error(transparent)]
     Genesis(#[from] FoundingError),
@@ -35,7 +36,9 @@ pub enum CommandError {
     Credential(#[from] CredentialError),
     /// A card.
     #[error(transparent)]
-    CardCommand(#[from] CardCommandError),
+    TrialCard(#[from] TrialCardError),
+    #[error("the card's certificate is refused")]
+    CardCertificate(#[source] CertificateError),
     /// A terminal.
     #[error(transparent)]
     Terminal(#[from] TerminalError),
@@ -90,7 +93,7 @@ pub enum CommandError {
     NoSeed,
     /// A trial CA.
     #[error(transparent)]
-    TrialCa(#[from] TrialCaError),
+    TrialCa(#[from] TrialPkiError),
     /// Reaching a coordinator.
     #[error(transparent)]
     Connection(#[from] ConnectionError),
@@ -105,7 +108,7 @@ pub enum CommandError {
 
 /// The exit codes of `warifu`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Exit {
+pub(crate) enum Exit {
     /// Done.
     Done = 0,
     /// Refused or invalid; nothing was changed.
@@ -125,7 +128,7 @@ impl From<Exit> for ExitCode {
 impl CommandError {
     /// The exit code for the error.
     #[must_use]
-    pub const fn exit(&self) -> Exit {
+    pub(crate) const fn exit(&self) -> Exit {
         match self.kind() {
             ErrorKind::Refused => Exit::Refused,
             ErrorKind::Usage => Exit::Usage,

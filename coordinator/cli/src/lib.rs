@@ -1,18 +1,13 @@
-//! The one command for people: quickstart, genesis, officer, credential, card, terminal, verify, status.
+//! The `warifu` command: arguments, prompts and tables over the libraries `warifu-client`, `warifu-desk`, `warifu-agent`
+//! and `warifu-trial`.
 
-pub mod args;
-pub mod card_command;
+mod args;
 mod command_line;
-pub mod commands;
-mod completions;
-pub mod console;
-pub mod error;
+mod commands;
+mod console;
+mod error;
 mod hints;
 #[cfg(feature = "embedded")]
-pub mod local_cluster;
-#[cfg(feature = "embedded")]
-pub mod quickstart;
-pub mod trial_command;
-pub mod trial_pki;
+mod quickstart;
 
 pub use command_line::{command, run_main};

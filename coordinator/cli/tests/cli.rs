@@ -10,8 +10,8 @@ use std::path::PathBuf;
 use std::process::{Command, Output};
 
 use tempfile::TempDir;
-use warifu::local_cluster::NODE_COMMAND;
 use warifu_node::keys::NodeKeys;
+use warifu_trial::cluster::NODE_COMMAND;
 
 const CREDENTIAL: &str = "00112233445566778899aabbccddeeff";
 

@@ -11,8 +11,8 @@ use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 
 use tempfile::TempDir;
-use warifu::local_cluster::{COORDINATOR_COMMAND, NODE_COMMAND};
 use warifu_testkit::released_command;
+use warifu_trial::cluster::{COORDINATOR_COMMAND, NODE_COMMAND};
 
 const FIRST: &str = "d61ce2c";
 const SECOND: &str = "49a755f";

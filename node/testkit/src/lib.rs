@@ -11,7 +11,7 @@
 //! | to wait for real processes | [`until`], [`eventually`] |
 //! | files that are not in the repository | [`public_sample`], [`released_command`] |
 //! | documents | `warifu_document::sample` |
-//! | a cluster of processes | `warifu::local_cluster::LocalCluster` |
+//! | a cluster of processes | `warifu_trial::cluster::LocalCluster` |
 //!
 //! Unit tests of a crate that this one depends on see another build of their own types here. They take bytes, and the
 //! types of `warifu_protocol`.

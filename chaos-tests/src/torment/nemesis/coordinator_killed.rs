@@ -10,12 +10,12 @@ use anyhow::{Context as _, ensure};
 use rustix::process::Signal;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
-use warifu::local_cluster::LocalCluster;
 use warifu_api::ApiError;
 use warifu_client::clock::now;
 use warifu_client::terminal::Prepared;
 use warifu_document::sample;
 use warifu_protocol::{DocumentKind, NodeId};
+use warifu_trial::cluster::LocalCluster;
 
 use super::Injection;
 use crate::fixture::document_id;

@@ -14,7 +14,7 @@ use warifu_protocol::AuthenticatorKind;
 
 /// Which card to use. The PIN is asked for at the terminal, or read from a file; it is never an argument.
 #[derive(clap::Args, Clone, Debug)]
-pub struct CardArgs {
+pub(crate) struct CardArgs {
     /// `mnc` for a My Number Card or `hpki` for an HPKI card, by the software that its issuer installs; or a trial
     /// card's file
     #[arg(long, value_name = "mnc|hpki|FILE", required_unless_present = "pkcs11_module", conflicts_with_all = PKCS11_ARGUMENTS)]
@@ -60,7 +60,7 @@ pub struct CardArgs {
 impl CardArgs {
     /// Names a trial card's file, as `--card FILE --pin-file FILE` would.
     #[must_use]
-    pub fn for_trial_card(card: PathBuf, pin_file: Option<PathBuf>) -> Self {
+    pub(crate) fn for_trial_card(card: PathBuf, pin_file: Option<PathBuf>) -> Self {
         Self {
             card: Some(card),
             pkcs11_module: None,
@@ -82,7 +82,7 @@ impl CardArgs {
     ///
     /// # Panics
     /// When neither a card file nor a module is named, which the argument parser excludes.
-    pub fn open(&self) -> Result<Box<dyn Card>, CardError> {
+    pub(crate) fn open(&self) -> Result<Box<dyn Card>, CardError> {
         if let Some(card) = &self.card {
             return open_card(card, Some(prompt_pin));
         }
@@ -95,7 +95,7 @@ impl CardArgs {
     ///
     /// # Errors
     /// [`CardError::Locked`] before anybody types anything; [`CardError::Pin`].
-    pub fn pin(&self, card: &dyn Card) -> Result<Pin, CardError> {
+    pub(crate) fn pin(&self, card: &dyn Card) -> Result<Pin, CardError> {
         let environment = env::var_os(PIN_ENVIRONMENT);
         pin_from(self.pin_file.as_deref(), environment, card, prompt_pin)
     }
@@ -117,7 +117,7 @@ impl CardArgs {
 }
 
 /// Asks for a PIN at the terminal, without echo.
-pub fn prompt_pin(question: &str) -> Result<Pin, PinError> {
+pub(crate) fn prompt_pin(question: &str) -> Result<Pin, PinError> {
     if !io::stdin().is_terminal() {
         return Err(PinError::NoTerminal);
     }
@@ -168,7 +168,7 @@ impl fmt::Display for HexBytes {
 
 /// How a card is recognised
 #[derive(clap::ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
-pub enum CardKind {
+pub(crate) enum CardKind {
     /// My Number Card, user-authentication certificate
     Mnc,
     /// HPKI card, authentication certificate

@@ -10,7 +10,7 @@ use crate::console;
 
 /// RSA keys that exist already
 #[derive(clap::Args, Debug, Default)]
-pub struct RsaKeyArgs {
+pub(crate) struct RsaKeyArgs {
     /// An RSA key, or a directory of them: PKCS#1, PKCS#8 or PKCS#12, in files that their owner alone can read. A file
     /// is called by the identifier of its holder, unless --holder names one
     #[arg(long, value_name = "FILE|DIR")]
@@ -35,13 +35,13 @@ pub struct RsaKeyArgs {
 impl RsaKeyArgs {
     /// Whether there are keys to read.
     #[must_use]
-    pub const fn is_given(&self) -> bool {
+    pub(crate) const fn is_given(&self) -> bool {
         !self.rsa_key.is_empty()
     }
 
     /// The files that the arguments name.
     #[must_use]
-    pub fn files(&self) -> KeyFiles {
+    pub(crate) fn files(&self) -> KeyFiles {
         KeyFiles {
             keys: self.rsa_key.clone(),
             list: self.key_list.clone(),
@@ -53,7 +53,7 @@ impl RsaKeyArgs {
 }
 
 /// Takes the keys' passphrase from this file, or else from the terminal.
-pub fn key_passphrase(file: Option<&Path>) -> KeyPassphrase {
+pub(crate) fn key_passphrase(file: Option<&Path>) -> KeyPassphrase {
     file.map_or(KeyPassphrase::Prompt(prompt), |path| KeyPassphrase::File(path.to_owned()))
 }
 

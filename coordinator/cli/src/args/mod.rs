@@ -7,9 +7,9 @@ mod order;
 mod passphrase;
 mod stop;
 
-pub use card::{CardArgs, CardKind, prompt_pin};
-pub use connection::ConnectionArgs;
-pub use key_files::{RsaKeyArgs, key_passphrase};
-pub use order::{OrderArgs, applied_text, approval_question, print_outcomes};
-pub use passphrase::PassphraseArgs;
-pub use stop::StopArgs;
+pub(crate) use card::{CardArgs, CardKind, prompt_pin};
+pub(crate) use connection::ConnectionArgs;
+pub(crate) use key_files::{RsaKeyArgs, key_passphrase};
+pub(crate) use order::{OrderArgs, applied_text, approval_question, print_outcomes};
+pub(crate) use passphrase::PassphraseArgs;
+pub(crate) use stop::StopArgs;

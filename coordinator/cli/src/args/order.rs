@@ -20,47 +20,47 @@ use crate::error::{CommandError, Exit};
 /// Where an order goes: to a file for the officers, or through their approvals straight to the cluster.
 #[derive(clap::Args, Clone, Debug)]
 #[command(next_help_heading = "Order")]
-pub struct OrderArgs {
+pub(crate) struct OrderArgs {
     /// The cluster's signed genesis.toml
     #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
-    pub genesis: PathBuf,
+    pub(crate) genesis: PathBuf,
 
     /// The orders that changed the cluster since, as `warifu roster export` writes them; needed when sites, officers
     /// or approvals have changed
     #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
-    pub roster: Option<PathBuf>,
+    pub(crate) roster: Option<PathBuf>,
 
     /// Where to write the order for the officers to approve; `order-<id>.json` unless given
     #[arg(long, value_name = "FILE", conflicts_with = "approve_with")]
-    pub order_out: Option<PathBuf>,
+    pub(crate) order_out: Option<PathBuf>,
 
     /// Hours for which the order may be submitted
     #[arg(long, value_name = "HOURS", default_value_t = VALID_HOURS, value_parser = clap::value_parser!(u64).range(1..=VALID_HOURS_MAX))]
-    pub valid_hours: u64,
+    pub(crate) valid_hours: u64,
 
     /// Version of the object that the order changes; without it the coordinator is asked
     #[arg(long, value_name = "NUMBER")]
-    pub object_version: Option<u64>,
+    pub(crate) object_version: Option<u64>,
 
     /// Approve at once with these officers' keys and submit
     #[arg(long, value_name = "KEY", num_args = 1..)]
-    pub approve_with: Vec<PathBuf>,
+    pub(crate) approve_with: Vec<PathBuf>,
 
     /// With --approve-with: approve without asking
     #[arg(long)]
-    pub yes: bool,
+    pub(crate) yes: bool,
 
     /// What to do when it stops somebody
     #[command(flatten)]
-    pub stop: StopArgs,
+    pub(crate) stop: StopArgs,
 
     /// The key's passphrase
     #[command(flatten)]
-    pub passphrase: PassphraseArgs,
+    pub(crate) passphrase: PassphraseArgs,
 
     /// How to reach the coordinator
     #[command(flatten)]
-    pub connection: ConnectionArgs,
+    pub(crate) connection: ConnectionArgs,
 }
 
 /// What a command that writes an order says in JSON.
@@ -73,7 +73,7 @@ struct Written {
 
 impl OrderArgs {
     /// Reads the genesis and the roster.
-    pub fn desk(&self) -> Result<Desk, CommandError> {
+    pub(crate) fn desk(&self) -> Result<Desk, CommandError> {
         let genesis = load_genesis(&self.genesis)?;
         let cluster = load_cluster(&genesis, self.roster.as_deref())?;
         Ok(Desk {
@@ -86,17 +86,17 @@ impl OrderArgs {
 
     /// The request for one order, with the object's version if the arguments give it.
     #[must_use]
-    pub fn request(&self, command: OrderCommand) -> Request {
+    pub(crate) fn request(&self, command: OrderCommand) -> Request {
         Request::Order { command, version: self.object_version.map(ObjectVersion) }
     }
 
     /// As [`Self::run`], for one order.
-    pub async fn order(&self, command: OrderCommand, console: Console) -> Result<(), CommandError> {
+    pub(crate) async fn order(&self, command: OrderCommand, console: Console) -> Result<(), CommandError> {
         self.run(&self.desk()?, self.request(command), console).await
     }
 
     /// Plans a request and shows its orders. Then it writes them to files, or has them approved and submits them.
-    pub async fn run(&self, desk: &Desk, request: Request, console: Console) -> Result<(), CommandError> {
+    pub(crate) async fn run(&self, desk: &Desk, request: Request, console: Console) -> Result<(), CommandError> {
         let mut plan = desk.plan(request, &console).await?;
         self.show(desk, &plan, console).await?;
         if !self.submits() {
@@ -120,7 +120,7 @@ impl OrderArgs {
     }
 
     /// Shows the orders of a plan, and the holders that they affect.
-    pub async fn show(&self, desk: &Desk, plan: &Plan, console: Console) -> Result<(), CommandError> {
+    pub(crate) async fn show(&self, desk: &Desk, plan: &Plan, console: Console) -> Result<(), CommandError> {
         let lookup = HolderLookup::new(&desk.connection, &[])?;
         for order in plan.orders() {
             let Review { description, holders, .. } = desk.review(order, &lookup).await;
@@ -131,7 +131,7 @@ impl OrderArgs {
 
     /// Returns true if orders are approved and submitted at once.
     #[must_use]
-    pub const fn submits(&self) -> bool {
+    pub(crate) const fn submits(&self) -> bool {
         !self.approve_with.is_empty()
     }
 
@@ -171,7 +171,7 @@ impl OrderArgs {
 }
 
 /// Prints the outcomes of a plan.
-pub fn print_outcomes(console: Console, outcomes: Vec<Outcome>) {
+pub(crate) fn print_outcomes(console: Console, outcomes: Vec<Outcome>) {
     let texts: Vec<String> = outcomes.iter().map(applied_text).collect();
     let written =
         outcomes.into_iter().map(|Outcome { order, answer }| Written { order, file: None, submitted: Some(answer) });
@@ -180,7 +180,7 @@ pub fn print_outcomes(console: Console, outcomes: Vec<Outcome>) {
 
 /// Reports that an order is in the log, and at which index.
 #[must_use]
-pub fn applied_text(Outcome { order, answer }: &Outcome) -> String {
+pub(crate) fn applied_text(Outcome { order, answer }: &Outcome) -> String {
     let place = answer.index.map(|index| format!(" at index {index}")).unwrap_or_default();
     format!("order {order} was applied{place}")
 }
@@ -210,7 +210,7 @@ fn keep(plan: &Plan, console: Console) {
 
 /// What an officer is asked who has read so many orders.
 #[must_use]
-pub fn approval_question(count: usize) -> String {
+pub(crate) fn approval_question(count: usize) -> String {
     if count == 1 { "Approve this order?".to_owned() } else { format!("Approve these {count} orders?") }
 }
 

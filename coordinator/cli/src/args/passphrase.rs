@@ -14,11 +14,11 @@ const PASSPHRASE_ENVIRONMENT: &str = "WARIFU_PASSPHRASE";
 
 /// Where a passphrase comes from.
 #[derive(clap::Args, Clone, Debug, Default)]
-pub struct PassphraseArgs {
+pub(crate) struct PassphraseArgs {
     /// File with the passphrase of the officer's key, readable by its owner only; without it the passphrase is asked
     /// for
     #[arg(long, value_name = "FILE")]
-    pub passphrase_file: Option<PathBuf>,
+    pub(crate) passphrase_file: Option<PathBuf>,
 }
 
 impl PassphraseArgs {
@@ -26,7 +26,7 @@ impl PassphraseArgs {
     ///
     /// # Errors
     /// See [`PassphraseError`].
-    pub fn existing(&self, whose: &str) -> Result<Passphrase, PassphraseError> {
+    pub(crate) fn existing(&self, whose: &str) -> Result<Passphrase, PassphraseError> {
         match self.given()? {
             Some(passphrase) => Ok(passphrase),
             None => prompt(&format!("Passphrase of {whose}: ")),
@@ -34,7 +34,7 @@ impl PassphraseArgs {
     }
 
     /// Opens an officer's key.
-    pub fn open_key(&self, path: &Path) -> Result<OfficerKey, CommandError> {
+    pub(crate) fn open_key(&self, path: &Path) -> Result<OfficerKey, CommandError> {
         let file = OfficerKeyFile::read(path)?;
         Ok(file.open(&self.existing(&format!("officer {} ({})", file.officer.id, path.display()))?)?)
     }
@@ -43,7 +43,7 @@ impl PassphraseArgs {
     ///
     /// # Errors
     /// See [`PassphraseError`].
-    pub fn new_one(&self, whose: &str) -> Result<Passphrase, PassphraseError> {
+    pub(crate) fn new_one(&self, whose: &str) -> Result<Passphrase, PassphraseError> {
         if let Some(passphrase) = self.given()? {
             return Ok(passphrase);
         }

@@ -15,24 +15,24 @@ use crate::error::CommandError;
 /// What is done after something was stopped.
 #[derive(clap::Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Stopping")]
-pub struct StopArgs {
+pub(crate) struct StopArgs {
     /// For what stops somebody: do not wait until nothing that was given before can be completed
     #[arg(long)]
-    pub no_wait: bool,
+    pub(crate) no_wait: bool,
 
     /// For what stops somebody: write the nodes' receipts to this file
     #[arg(long, value_name = "FILE")]
-    pub receipts: Option<PathBuf>,
+    pub(crate) receipts: Option<PathBuf>,
 }
 
 impl StopArgs {
     #[must_use]
-    pub const fn wait(&self) -> StopWait {
+    pub(crate) const fn wait(&self) -> StopWait {
         if self.no_wait { StopWait::No } else { StopWait::UntilDone }
     }
 
     /// Submits a plan, and writes the receipts of its stop, even of an incomplete one.
-    pub async fn submit(
+    pub(crate) async fn submit(
         &self,
         client: &ApiClient,
         plan: &Plan,

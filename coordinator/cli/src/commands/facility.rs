@@ -8,7 +8,7 @@ use crate::error::CommandError;
 
 /// Clinics and pharmacies
 #[derive(clap::Subcommand, Debug)]
-pub enum FacilityCommand {
+pub(crate) enum FacilityCommand {
     /// Enrol a clinic or pharmacy
     Enrol {
         /// Its identifier, for instance the ten-digit institution code
@@ -23,7 +23,7 @@ pub enum FacilityCommand {
 ///
 /// # Errors
 /// See [`CommandError`].
-pub async fn run(command: FacilityCommand, console: Console) -> Result<(), CommandError> {
+pub(crate) async fn run(command: FacilityCommand, console: Console) -> Result<(), CommandError> {
     let FacilityCommand::Enrol { facility, order } = command;
     order.order(OrderCommand::EnrolFacility { facility }, console).await
 }

@@ -1,13 +1,18 @@
 //! One module for each noun of the command line.
 
-pub mod credential;
-pub mod crl;
-pub mod facility;
-pub mod genesis;
-pub mod officer;
-pub mod receipts;
-pub mod roster;
-pub mod session;
-pub mod status;
-pub mod terminal;
-pub mod verify;
+pub(crate) mod card;
+pub(crate) mod completions;
+#[cfg(feature = "embedded")]
+pub(crate) mod coordinator;
+pub(crate) mod credential;
+pub(crate) mod crl;
+pub(crate) mod facility;
+pub(crate) mod genesis;
+pub(crate) mod officer;
+pub(crate) mod receipts;
+pub(crate) mod roster;
+pub(crate) mod session;
+pub(crate) mod status;
+pub(crate) mod terminal;
+pub(crate) mod trial_ca;
+pub(crate) mod verify;

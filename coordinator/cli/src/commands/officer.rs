@@ -24,7 +24,7 @@ use crate::error::CommandError;
 
 /// Keys of officers, and what they do with orders
 #[derive(clap::Subcommand, Debug)]
-pub enum OfficerCommand {
+pub(crate) enum OfficerCommand {
     /// Make an officer's key and print the entry for the genesis
     #[command(after_help = "Example:\n  warifu officer new-key --id op-1 --role operator --out op-1.key > op-1.toml")]
     NewKey {
@@ -115,7 +115,7 @@ pub enum OfficerCommand {
 /// Where to look up whose an order is. Nothing of it is needed to approve: officers may sit where there is no network
 #[derive(clap::Args, Clone, Debug)]
 #[command(next_help_heading = "Whose it is")]
-pub struct LookupArgs {
+pub(crate) struct LookupArgs {
     /// What `warifu credential show --json` wrote, or the approved order that enrolled the credential, which proves
     /// whose it is
     #[arg(long, value_name = "FILE", num_args = 1..)]
@@ -151,7 +151,7 @@ impl LookupArgs {
 
 /// Roles of EN 419 241-1
 #[derive(clap::ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Role {
+pub(crate) enum Role {
     /// Decides on keys, roster, policy and anchors
     SecurityOfficer,
     /// Runs the machines
@@ -177,7 +177,7 @@ impl From<Role> for OfficerRole {
 ///
 /// # Errors
 /// See [`OrderError`].
-pub async fn run(command: OfficerCommand, console: Console) -> Result<(), CommandError> {
+pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(), CommandError> {
     match command {
         OfficerCommand::NewKey { id, role, out, passphrase } => {
             let passphrase = passphrase.new_one(&format!("the new key of officer {id}"))?;

@@ -15,7 +15,7 @@ use crate::error::CommandError;
 
 /// Receipts of what was stopped
 #[derive(clap::Subcommand, Debug)]
-pub enum ReceiptsCommand {
+pub(crate) enum ReceiptsCommand {
     /// Check the receipts in a file against the roster; needs no cluster; exit code 1 when they do not prove the stop
     #[command(
         after_help = "It says what is proved: nothing, that the key CANNOT SIGN, or that it is GONE.\n\nExamples:\n  warifu receipts verify receipts.json --genesis genesis.toml\n  warifu receipts verify receipts.json --genesis genesis.toml --roster roster.json --revision 3"
@@ -50,7 +50,7 @@ pub enum ReceiptsCommand {
 }
 
 /// Runs a command; says whether what was asked for is proved or done.
-pub async fn run(command: ReceiptsCommand, console: Console) -> Result<bool, CommandError> {
+pub(crate) async fn run(command: ReceiptsCommand, console: Console) -> Result<bool, CommandError> {
     match command {
         ReceiptsCommand::Verify { file, genesis, roster, revision } => {
             let cluster = load_revision(&load_genesis(&genesis)?, roster.as_deref(), revision)?;

@@ -9,7 +9,7 @@ use crate::error::CommandError;
 
 /// Holders' sessions, as officers see them
 #[derive(clap::Subcommand, Debug)]
-pub enum SessionCommand {
+pub(crate) enum SessionCommand {
     /// List the open sessions of a credential; a platform's client sees those at its own facilities
     #[command(
         after_help = "Example:\n  warifu session list 6f1e... --api https://coordinator:7443 --ca ca.pem --cert ca-desk.pem --key ca-desk.key"
@@ -35,7 +35,7 @@ pub enum SessionCommand {
 ///
 /// # Errors
 /// See [`CommandError`].
-pub async fn run(command: SessionCommand, console: Console) -> Result<(), CommandError> {
+pub(crate) async fn run(command: SessionCommand, console: Console) -> Result<(), CommandError> {
     match command {
         SessionCommand::List { credential, connection } => {
             let sessions = connection.client()?.open_sessions(credential).await?;

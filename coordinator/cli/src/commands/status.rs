@@ -19,7 +19,7 @@ const REMARKS_MAX: usize = 8;
 ///
 /// # Errors
 /// See [`ConnectionError`].
-pub async fn run(connection: &ConnectionArgs, console: Console) -> Result<bool, ConnectionError> {
+pub(crate) async fn run(connection: &ConnectionArgs, console: Console) -> Result<bool, ConnectionError> {
     let status = connection.client()?.status().await?;
     console.data(&status, || text(&status));
     Ok(status.reasons.is_empty())

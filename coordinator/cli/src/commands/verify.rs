@@ -22,18 +22,18 @@ use crate::console::Console;
 /// Exit code 0: the document is signed and every signature is valid; 1: it is not; 2: wrong usage, or a file cannot be
 /// read.
 #[derive(Debug, clap::Args)]
-pub struct VerifyArgs {
+pub(crate) struct VerifyArgs {
     /// The XML document.
-    pub file: PathBuf,
+    pub(crate) file: PathBuf,
     /// CA certificate that is trusted, PEM or DER, or a directory of such files. Without it, chains are not checked.
     #[arg(long, value_name = "FILE_OR_DIR")]
-    pub trust: Vec<PathBuf>,
+    pub(crate) trust: Vec<PathBuf>,
     /// Check certificates at this time (RFC 3339), in place of the signing time that each signature claims.
     #[arg(long, value_name = "TIME", value_parser = parse_instant)]
-    pub at: Option<UnixMillis>,
+    pub(crate) at: Option<UnixMillis>,
     /// Print the report as JSON.
     #[arg(long)]
-    pub json: bool,
+    pub(crate) json: bool,
 }
 
 /// Runs `warifu verify` and prints the report.
@@ -41,7 +41,7 @@ pub struct VerifyArgs {
 /// # Errors
 ///
 /// When the report cannot be written. A file that cannot be read is said on standard error and gives exit code 2.
-pub fn run(args: &VerifyArgs) -> anyhow::Result<ExitCode> {
+pub(crate) fn run(args: &VerifyArgs) -> anyhow::Result<ExitCode> {
     let inputs = read_document(&args.file).and_then(|xml| Ok((xml, load_anchors(&args.trust)?)));
     let (xml, anchors) = match inputs {
         Ok(inputs) => inputs,
@@ -84,4 +84,17 @@ fn parse_instant(text: &str) -> Result<UnixMillis, String> {
     u64::try_from(instant.as_millisecond())
         .map(UnixMillis)
         .map_err(|_| "times before 1970 are not supported".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_are_read_in_rfc_3339_and_nothing_else() {
+        assert_eq!(parse_instant("2026-04-01T09:00:00+09:00"), Ok(UnixMillis(1_775_001_600_000)));
+        for bad in ["yesterday", "", "2026-04-01", "1969-12-31T23:59:59Z"] {
+            assert!(parse_instant(bad).is_err(), "{bad}");
+        }
+    }
 }

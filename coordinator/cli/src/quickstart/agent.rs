@@ -7,10 +7,10 @@ use warifu_agent::{AgentConfig, AgentError, Serving, start};
 use warifu_client::files::{self, MODE_PUBLIC, MODE_SECRET};
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_document::sample;
+use warifu_trial::cluster::LocalClusterError;
 
 use super::error::QuickstartError;
 use super::story::Told;
-use crate::local_cluster::LocalClusterError;
 
 /// A running agent, with the file that says how it runs.
 pub(super) struct TrialAgent {

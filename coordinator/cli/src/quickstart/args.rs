@@ -10,6 +10,7 @@ use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::interrupt::interrupted;
 use warifu_document::sample;
 use warifu_protocol::{NodeId, Policy};
+use warifu_trial::cluster::LocalClusterOptions;
 
 use super::agent::start_agent;
 use super::error::QuickstartError;
@@ -18,44 +19,43 @@ use super::report::Recorder;
 use super::story::{Plan, SIGNED_DIRECTORY, Told, read_prescription, tell};
 use crate::console::Console;
 use crate::error::Exit;
-use crate::local_cluster::LocalClusterOptions;
 
 /// Try the whole story on this machine: a cluster of real processes, a prescription, a dispensing, an outage under load
 #[derive(clap::Args, Debug)]
 #[command(
     after_help = "Examples:\n  warifu quickstart\n  warifu quickstart --nodes 3 --document prescription.xml --out signed.xml\n  warifu quickstart --keep --dir /tmp/warifu"
 )]
-pub struct QuickstartArgs {
+pub(crate) struct QuickstartArgs {
     /// How many sites
     #[arg(long, value_name = "N", default_value_t = 5)]
-    pub nodes: u8,
+    pub(crate) nodes: u8,
     /// How many of them must take part in a signature [default: a majority]
     #[arg(long, value_name = "T")]
-    pub threshold: Option<u8>,
+    pub(crate) threshold: Option<u8>,
     /// The unsigned prescription to sign [default: a sample]
     #[arg(long, value_name = "FILE")]
-    pub document: Option<PathBuf>,
+    pub(crate) document: Option<PathBuf>,
     /// Where to write the signed prescription, as a clinic hands it to the national service [default: into the
     /// directory]
     #[arg(long, value_name = "FILE")]
-    pub out: Option<PathBuf>,
+    pub(crate) out: Option<PathBuf>,
     /// A new or empty directory for everything; it is not removed [default: a fresh temporary one, of which only the
     /// signed files stay]
     #[arg(long, value_name = "DIR")]
-    pub dir: Option<PathBuf>,
+    pub(crate) dir: Option<PathBuf>,
     /// Stay up afterwards, and print what can be done with the cluster
     #[arg(long)]
-    pub keep: bool,
+    pub(crate) keep: bool,
     /// Print the report as JSON
     #[arg(long)]
-    pub json: bool,
+    pub(crate) json: bool,
 }
 
 /// Runs quickstart. What goes wrong after the start is in its report and its exit code.
 ///
 /// # Errors
 /// [`QuickstartError`] for what is wrong before anything is started.
-pub async fn run(args: QuickstartArgs) -> Result<Exit, QuickstartError> {
+pub(crate) async fn run(args: QuickstartArgs) -> Result<Exit, QuickstartError> {
     let console = Console::new(args.json);
     let threshold = threshold(args.nodes, args.threshold)?;
     let document = match &args.document {

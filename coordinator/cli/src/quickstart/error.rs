@@ -8,12 +8,11 @@ use warifu_client::error::ErrorKind;
 use warifu_client::files::FileError;
 use warifu_document::DocumentError;
 use warifu_protocol::{DocumentKind, NodeId};
-
-use crate::local_cluster::LocalClusterError;
+use warifu_trial::cluster::LocalClusterError;
 
 /// What went wrong, after the steps that are shown.
 #[derive(Debug, thiserror::Error)]
-pub enum QuickstartError {
+pub(crate) enum QuickstartError {
     /// A size that is no cluster.
     #[error("{reason}")]
     Size {
@@ -97,7 +96,7 @@ impl From<LocalClusterError> for QuickstartError {
 impl QuickstartError {
     /// Classifies the error.
     #[must_use]
-    pub const fn kind(&self) -> ErrorKind {
+    pub(crate) const fn kind(&self) -> ErrorKind {
         match self {
             Self::Size { .. } => ErrorKind::Usage,
             _ => ErrorKind::Refused,

@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
+use warifu_trial::cluster::LocalCluster;
+
 use super::agent::{DOCTOR, TrialAgent};
 use super::shell::word;
 use super::story::{SIGNED_DIRECTORY, Told};
-use crate::local_cluster::LocalCluster;
 
 /// The commands, to be pasted as they stand.
 pub(super) fn text(told: &Told, agent: &TrialAgent, program: &Path) -> String {

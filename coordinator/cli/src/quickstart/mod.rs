@@ -4,13 +4,10 @@ mod agent;
 mod args;
 mod error;
 mod keep;
-mod load;
 mod outage;
 mod report;
 mod shell;
 mod story;
 
-pub use args::{QuickstartArgs, run};
-pub use error::QuickstartError;
-pub use load::{Load, LoadSummary};
-pub use report::{QuickstartReport, Step};
+pub(crate) use args::{QuickstartArgs, run};
+pub(crate) use error::QuickstartError;

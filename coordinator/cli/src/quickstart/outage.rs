@@ -6,10 +6,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 use warifu_api::{ApiClient, StatusAnswer};
 use warifu_protocol::NodeId;
+use warifu_trial::cluster::{Load, LoadSummary};
+use warifu_trial::cluster::{LocalCluster, OpenSession};
 
 use super::error::QuickstartError;
-use super::load::{Load, LoadSummary};
-use crate::local_cluster::{LocalCluster, OpenSession};
 
 /// The outage with its load, and the nodes that were killed.
 pub(super) struct Outage {

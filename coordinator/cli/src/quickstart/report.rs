@@ -1,47 +1,48 @@
 //! What quickstart did.
 
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use serde::Serialize;
 use warifu_desk::Progress as _;
+use warifu_trial::cluster::LoadSummary;
+use warifu_trial::cluster::rounded;
 
-use super::load::LoadSummary;
 use super::shell::word;
 use crate::console::{Console, table};
 
 /// One step.
 #[derive(Clone, PartialEq, Debug, Serialize)]
-pub struct Step {
+pub(crate) struct Step {
     /// What was done.
-    pub step: String,
+    pub(crate) step: String,
     /// How long it took, in seconds.
-    pub seconds: f64,
+    pub(crate) seconds: f64,
     /// What came of it.
-    pub result: String,
+    pub(crate) result: String,
 }
 
 /// The whole run. Its JSON form is the output of `warifu quickstart --json`.
 #[derive(Clone, PartialEq, Debug, Default, Serialize)]
-pub struct QuickstartReport {
+pub(crate) struct QuickstartReport {
     /// Whether everything that was promised came true.
-    pub success: bool,
+    pub(crate) success: bool,
     /// Why not.
-    pub problem: Option<String>,
+    pub(crate) problem: Option<String>,
     /// The steps, in order.
-    pub steps: Vec<Step>,
+    pub(crate) steps: Vec<Step>,
     /// The load and the outage, once they were run.
-    pub outage: Option<LoadSummary>,
+    pub(crate) outage: Option<LoadSummary>,
     /// Whole time, in seconds.
-    pub seconds: f64,
+    pub(crate) seconds: f64,
     /// The signed prescription.
-    pub prescription: Option<PathBuf>,
+    pub(crate) prescription: Option<PathBuf>,
     /// The signed dispensing.
-    pub dispensing: Option<PathBuf>,
+    pub(crate) dispensing: Option<PathBuf>,
     /// The CA that both chain to.
-    pub trust: Option<PathBuf>,
+    pub(crate) trust: Option<PathBuf>,
     /// Where keys, stores and logs are, if they were kept.
-    pub directory: Option<PathBuf>,
+    pub(crate) directory: Option<PathBuf>,
 }
 
 /// Writes steps down while they happen.
@@ -109,9 +110,4 @@ fn text(report: &QuickstartReport) -> String {
         line("files", directory.display().to_string());
     }
     text
-}
-
-/// To a millisecond: more is noise.
-pub(super) fn rounded(duration: Duration) -> f64 {
-    (duration.as_secs_f64() * 1000.0).round() / 1000.0
 }

@@ -11,12 +11,12 @@ use warifu_document::{DOCUMENT_FILE_BYTES_MAX, Embedding, sample, to_utf8};
 use warifu_pki::Certificate;
 use warifu_protocol::{CredentialId, DocumentKind, NodeId, RequestHash, SubjectFields};
 use warifu_threshold::rsa::{KeySize, SecretKey};
+use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterError, LocalClusterOptions, NewHolder, OpenSession};
+use warifu_trial::cluster::{LoadSummary, RATE, SECONDS_MAX, document_id, rounded};
 
 use super::error::QuickstartError;
-use super::load::{LoadSummary, RATE, SECONDS_MAX, document_id};
 use super::outage::{self, Back};
 use super::report::Recorder;
-use crate::local_cluster::{Holder, LocalCluster, LocalClusterError, LocalClusterOptions, NewHolder, OpenSession};
 
 /// What is asked for.
 pub(super) struct Plan {
@@ -53,7 +53,9 @@ pub(super) async fn tell(plan: Plan, recorder: &mut Recorder) -> Result<Told, Qu
     let (n, t) = (plan.options.nodes, plan.options.threshold);
     let options = plan.options.clone();
     let found = async move {
-        tokio::task::spawn_blocking(move || LocalCluster::found(&options)).await.expect("founding does not panic")
+        tokio::task::spawn_blocking(move || LocalCluster::found(&options).map_err(QuickstartError::from))
+            .await
+            .expect("founding does not panic")
     };
     let mut cluster = recorder
         .step("make keys, trial CAs and genesis", found, |cluster: &LocalCluster| {
@@ -166,7 +168,7 @@ fn note_outage(recorder: &mut Recorder, summary: LoadSummary, back: Back) -> Res
         ),
     );
     for (node, time) in back.times {
-        row(&format!("  node {node} gives shares again"), super::report::rounded(time), "yes".to_owned());
+        row(&format!("  node {node} gives shares again"), rounded(time), "yes".to_owned());
     }
     recorder.report.outage = Some(summary.clone());
     if let Some(first) = summary.first_failure {

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
-use warifu::local_cluster::{Holder, LocalCluster, LocalClusterOptions};
 use warifu_api::StopReportState;
 use warifu_client::keys::KeyKind;
 use warifu_client::terminal;
 use warifu_protocol::wire::{NotYet, SignAnswer};
 use warifu_protocol::{NodeId, OrderCommand, Policy};
 use warifu_testkit::{node, until};
+use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions};
 
 use crate::hammer::{Hammer, SharedSession};
 use crate::hoarder::{Begun, Hoarder};

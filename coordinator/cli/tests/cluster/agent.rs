@@ -13,11 +13,11 @@ use anyhow::{Context as _, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::{Value, json};
-use warifu::local_cluster::{Holder, LocalCluster};
 use warifu_agent::{FolderConfig, HolderConfig};
 use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::sample;
 use warifu_pki::Certificate;
+use warifu_trial::cluster::{Holder, LocalCluster};
 
 use crate::{READY, Running, patient};
 
@@ -216,7 +216,7 @@ fn wait_for<T>(what: &str, look: impl Fn() -> Option<T>) -> anyhow::Result<T> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Result<()> {
     let (directory, options) = Running::options(crate::NODES, crate::THRESHOLD.0)?;
-    let options = warifu::local_cluster::LocalClusterOptions { policy: patient(), ..options };
+    let options = warifu_trial::cluster::LocalClusterOptions { policy: patient(), ..options };
     let mut run = Running::start(LocalCluster::found_with_coordinators(&options, 2)?, directory).await?;
     let (first, second) = (run.holder("dr-1", "Medical Doctor").await?, run.holder("dr-2", "Medical Doctor").await?);
     let config = configure(&run, "machine", &run.clinic, &[(&first, true), (&second, false)])?;

@@ -3,10 +3,10 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
-use warifu::local_cluster::LocalCluster;
 use warifu_node::admin::{self, AdminReply, AdminRequest};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{NodeId, OrderCommand};
+use warifu_trial::cluster::LocalCluster;
 
 use crate::{READY, Running};
 

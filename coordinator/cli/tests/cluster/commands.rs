@@ -5,8 +5,8 @@ use std::process::{Command, Output};
 
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
-use warifu::local_cluster::{LocalCluster, NODE_COMMAND};
 use warifu_protocol::NodeId;
+use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
 
 use crate::Running;
 
@@ -234,11 +234,11 @@ async fn security_officers_and_sites_change_policy_anchors_and_roster_and_termin
     ensure!(shown["session_signatures_max"] == 77 && shown["destroy_after_revocation_millis"] == 0, "{shown}");
     ensure!(desk.json(&["policy", "show"])?["session_signatures_max"] == 2000, "the genesis alone says what it said");
 
-    let ca = warifu::trial_pki::TrialHpki::new(warifu_client::clock::now())?;
+    let ca = warifu_trial::pki::TrialHpki::new(warifu_client::clock::now())?;
     std::fs::write(desk.path("new-ca.pem"), pem::encode(&pem::Pem::new("CERTIFICATE", ca.certificate_der())))?;
     let policy_oid = ca.anchor().policies.first().cloned().context("a policy")?;
     desk.ends(0, &["trial-ca", "new", "--kind", "hpki-authentication", "--dir", "card-ca"])?;
-    let card_ca = warifu::trial_pki::TrialHpkiAuthentication::load(&desk.path("card-ca"))?;
+    let card_ca = warifu_trial::pki::TrialHpkiAuthentication::load(&desk.path("card-ca"))?;
     let card_policy_oid = card_ca.anchor().policies.first().cloned().context("a policy")?;
     let (new, new_card) = (
         format!("hpki-signing:{policy_oid}:new-ca.pem"),

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use tokio::time::sleep;
-use warifu::local_cluster::{LocalCluster, LocalClusterOptions};
 use warifu_api::ApiClient;
 use warifu_client::keys::KeyKind;
 use warifu_client::terminal::{self, Prepared, SignedDocument, TerminalError};
@@ -13,6 +12,7 @@ use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::sample;
 use warifu_pki::{Certificate, TrustAnchor};
 use warifu_protocol::DocumentKind;
+use warifu_trial::cluster::{LocalCluster, LocalClusterOptions};
 
 use crate::hammer::{Hammer, SharedSession};
 use crate::{ALONE, NODES, Running, THRESHOLD};

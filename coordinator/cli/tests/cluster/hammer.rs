@@ -6,13 +6,13 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio::task::JoinHandle;
-use warifu::local_cluster::OpenSession;
 use warifu_api::ApiClient;
 use warifu_client::terminal::{Prepared, TerminalError};
 use warifu_document::sample;
 use warifu_pki::TrustAnchor;
 use warifu_protocol::{DocumentKind, SessionId, SignedRequest, UnixMillis};
 use warifu_testkit::until;
+use warifu_trial::cluster::OpenSession;
 
 /// Rest between two documents of one platform: many are always under way, and the machine has room for the nodes.
 const REST: Duration = Duration::from_millis(20);

@@ -9,7 +9,6 @@ use anyhow::{Context as _, bail};
 use frost_ed25519::keys::PublicKeyPackage;
 use frost_ed25519::round1::SigningCommitments;
 use frost_ed25519::{Identifier, SigningPackage, round2};
-use warifu::local_cluster::LocalCluster;
 use warifu_api::CredentialView;
 use warifu_prescription::{SignatureFields, render};
 use warifu_protocol::canonical::sha256;
@@ -19,6 +18,7 @@ use warifu_protocol::wire::{
 };
 use warifu_protocol::{CertificateHash, NodeId, SignedRequest};
 use warifu_threshold::ed25519::Commitments;
+use warifu_trial::cluster::LocalCluster;
 
 /// Time for one call: a node that is not cut off answers in a fraction of it.
 const CALL: Duration = Duration::from_secs(5);

@@ -3,12 +3,12 @@
 
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
-use warifu::local_cluster::{Holder, LocalCluster};
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_document::sample;
 use warifu_pki::verify_csr;
 use warifu_protocol::limits::SESSIONS_OPEN_MAX;
 use warifu_protocol::{DocumentKind, OrderCommand};
+use warifu_trial::cluster::{Holder, LocalCluster};
 
 use crate::commands::{Desk, Ended};
 use crate::{Running, token};
@@ -114,7 +114,7 @@ async fn a_certificate_is_renewed_and_a_name_changed_while_documents_are_signed(
     let desk = Desk { run: &run };
     let id = doctor.credential.to_string();
     let mut session = doctor.log_in(&run.cluster, &desk.path("session.json"), KeyKind::Ed25519, 9).await?;
-    let signer = async |session: &mut warifu::local_cluster::OpenSession, number| -> anyhow::Result<String> {
+    let signer = async |session: &mut warifu_trial::cluster::OpenSession, number| -> anyhow::Result<String> {
         let signed = session.sign(prescription(number), DocumentKind::Prescription).await?;
         Ok(signed.certificate.subject().to_string())
     };

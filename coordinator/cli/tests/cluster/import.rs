@@ -10,10 +10,10 @@ use anyhow::Context as _;
 use ed25519_dalek::SigningKey;
 use ed25519_dalek::pkcs8::EncodePrivateKey as _;
 use serde_json::Value;
-use warifu::local_cluster::{Holder, LocalCluster};
 use warifu_client::card::CardAlgorithm;
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_protocol::{CredentialId, DocumentKind, OfficerRole};
+use warifu_trial::cluster::{Holder, LocalCluster};
 
 use crate::token::{must_run, warifu};
 use crate::{Running, running};

@@ -77,7 +77,7 @@ async fn lists_are_fetched_once_and_kept_fresh_by_a_watcher_that_survives_an_out
     ensure!(older.err.contains("older") || older.err.contains("newer"), "{}", older.err);
 
     // One that no CA of the cluster signed, and a good one after it.
-    let foreign = warifu::trial_pki::TrialJpki::new(now)?.crl(9, &[], now.minus(60_000), now.plus(DAY_MILLIS))?;
+    let foreign = warifu_trial::pki::TrialJpki::new(now)?.crl(9, &[], now.minus(60_000), now.plus(DAY_MILLIS))?;
     std::fs::write(desk.path("foreign.crl"), foreign)?;
     std::fs::write(desk.path("good.crl"), list(3)?)?;
     let refused = desk.ends(1, &[&["crl", "fetch", "foreign.crl", "good.crl"], approval.as_slice()].concat())?;

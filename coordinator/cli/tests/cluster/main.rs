@@ -28,10 +28,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use tokio::sync::Mutex;
-use warifu::local_cluster::{Holder, LocalCluster, LocalClusterOptions, NewHolder};
 use warifu_client::card::CardAlgorithm;
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_protocol::{CredentialId, Policy, SubjectFields, Threshold};
+use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, NewHolder};
 
 /// Time for every process to start and be confirmed on a busy machine.
 const READY: Duration = Duration::from_secs(90);

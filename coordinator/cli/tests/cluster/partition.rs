@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context as _;
 use tokio::net::UdpSocket;
-use warifu::local_cluster::LocalCluster;
 use warifu_protocol::NodeId;
+use warifu_trial::cluster::LocalCluster;
 
 /// Largest UDP datagram.
 const DATAGRAM_MAX: usize = 65_536;

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use tokio::time::Instant;
-use warifu::local_cluster::LocalCluster;
-use warifu::quickstart::Load;
 use warifu_client::keys::KeyKind;
 use warifu_protocol::{Epoch, OrderCommand, Policy};
 use warifu_testkit::until;
+use warifu_trial::cluster::Load;
+use warifu_trial::cluster::LocalCluster;
 
 use crate::{ALONE, running_under};
 

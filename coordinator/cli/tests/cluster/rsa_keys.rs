@@ -6,8 +6,6 @@ use std::process::Command;
 
 use anyhow::Context as _;
 use serde_json::Value;
-use warifu::local_cluster::{Holder, LocalCluster};
-use warifu::trial_command::list_times;
 use warifu_client::card::CardAlgorithm;
 use warifu_client::files::read_holders_certificate;
 use warifu_client::keys::{KeyKind, TerminalKey};
@@ -15,6 +13,8 @@ use warifu_client::terminal::Draft;
 use warifu_desk::crl::crl_command;
 use warifu_protocol::limits::RSA_REQUEST_AGE_MILLIS_MAX;
 use warifu_protocol::{CredentialId, DocumentKind};
+use warifu_trial::cluster::{Holder, LocalCluster};
+use warifu_trial::pki::list_times;
 
 use crate::commands::{Desk, Ended, words};
 use crate::token::{must_run, warifu};

@@ -1,11 +1,11 @@
 //! What a platform or holder may not do, shown on real processes; each refusal by its code, and honest work goes on
 //! beside it.
 
-use warifu::local_cluster::LocalCluster;
 use warifu_client::keys::{KeyKind, LocalKey};
 use warifu_client::terminal::Prepared;
 use warifu_document::sample;
 use warifu_protocol::{DocumentKind, UnixMillis};
+use warifu_trial::cluster::LocalCluster;
 
 use crate::coordinators::code;
 use crate::{running, running_under};

@@ -5,11 +5,11 @@ use std::process::Command;
 
 use anyhow::ensure;
 use serde_json::{Value, json};
-use warifu::local_cluster::{Holder, LocalCluster};
 use warifu_client::keys::TerminalKey;
 use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::sample;
 use warifu_pki::Certificate;
+use warifu_trial::cluster::{Holder, LocalCluster};
 
 use crate::Running;
 use crate::commands::{Desk, Ended};

@@ -6,11 +6,11 @@ use anyhow::Context as _;
 use der::Encode as _;
 use rcgen::PublicKeyData as _;
 use spki::SubjectPublicKeyInfoOwned;
-use warifu::local_cluster::LocalCluster;
-use warifu::trial_pki::Validity;
 use warifu_client::card::Card as _;
 use warifu_client::verify::{VerifyOptions, verify};
 use warifu_pki::CertificateSerial;
+use warifu_trial::cluster::LocalCluster;
+use warifu_trial::pki::Validity;
 
 use crate::softhsm::{SoftHsm, USER_PIN, must_make_rsa, must_store, pin, with_softhsm};
 use crate::{Running, running};

@@ -5,11 +5,11 @@ use std::ffi::OsString;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use warifu::local_cluster::{Holder, LocalCluster, LocalClusterOptions};
 use warifu_client::keys::KeyKind;
 use warifu_protocol::{LOG_ENTRY_VERSION, NodeId, Policy, versions};
 use warifu_testkit::node;
 use warifu_testkit::until;
+use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions};
 
 use crate::hammer::{Hammer, SharedSession};
 use crate::{ALONE, READY, Running};

@@ -65,6 +65,7 @@ fn dependencies_point_downward_only() {
         "warifu-client",
         "warifu-agent",
         "warifu-desk",
+        "warifu-trial",
         "warifu",
         // After the product, so that none of it links keys that everybody knows.
         "warifu-testkit",

@@ -21,7 +21,7 @@ use crate::error::CommandError;
 
 /// Who is enrolled
 #[derive(clap::Args, Debug)]
-pub struct EnrolArgs {
+pub(crate) struct EnrolArgs {
     /// The CA's identifier of the holder: 1 to 64 characters of a-z 0-9 - _ .
     #[arg(long, required_unless_present = "csv", requires_all = ["common_name", "serial_number"])]
     holder: Option<Name>,

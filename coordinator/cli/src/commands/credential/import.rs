@@ -18,7 +18,7 @@ use crate::error::CommandError;
 
 /// Whose key, and where its seed is
 #[derive(clap::Args, Debug)]
-pub struct ImportArgs {
+pub(crate) struct ImportArgs {
     /// The seed: 32 raw bytes, 64 hexadecimal digits, or unencrypted PKCS#8 in PEM or DER, in a file that its owner
     /// alone can read; `-` is standard input. Without it the digits are asked for
     #[arg(long, value_name = "FILE", conflicts_with = "rsa_key")]

@@ -28,7 +28,7 @@ pub(super) use self::import_report::report_import;
 
 /// Holders' credentials
 #[derive(clap::Subcommand, Debug)]
-pub enum CredentialCommand {
+pub(crate) enum CredentialCommand {
     /// Enrol holders and have the sites generate their keys
     #[command(
         after_help = "Of a list all are enrolled or nobody, and every line that is in the way is named. One order has 256 holders at most: a longer list becomes several orders, which are approved together.\n\nExamples:\n  warifu credential enrol --holder dr-1 --common-name 'Hanako Iryo' --serial-number 123456 --genesis genesis.toml\n  warifu credential enrol --csv holders.csv --dry-run --genesis genesis.toml\n  warifu credential enrol --csv holders.csv --genesis genesis.toml --approve-with op-1.key\n  warifu credential enrol --csv holders.csv --suite rsa-3072 --genesis genesis.toml --approve-with so-1.key so-2.key"
@@ -200,7 +200,7 @@ pub enum CredentialCommand {
 
 /// One credential and an order about it
 #[derive(clap::Args, Debug)]
-pub struct OneArgs {
+pub(crate) struct OneArgs {
     /// The credential
     credential: CredentialId,
     /// The order
@@ -212,7 +212,7 @@ pub struct OneArgs {
 ///
 /// # Errors
 /// See [`CredentialError`].
-pub async fn run(command: CredentialCommand, console: Console) -> Result<(), CommandError> {
+pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<(), CommandError> {
     match command {
         CredentialCommand::Enrol(args) => enrol(&args, console).await,
         CredentialCommand::Import(args) => import(&args, console).await,

@@ -15,7 +15,7 @@ use crate::error::CommandError;
 
 /// Whose CSR, and where it goes
 #[derive(clap::Args, Debug)]
-pub struct CsrArgs {
+pub(crate) struct CsrArgs {
     /// The credential; several are gone through one after the other
     #[arg(required = true, value_name = "CREDENTIAL")]
     credentials: Vec<CredentialId>,
@@ -29,7 +29,7 @@ pub struct CsrArgs {
 
 /// A holder's new name: what is not given stays as it is
 #[derive(clap::Args, Debug)]
-pub struct RenameArgs {
+pub(crate) struct RenameArgs {
     /// The credential
     credential: CredentialId,
     /// The holder's name in Latin letters

@@ -20,7 +20,7 @@ use crate::error::CommandError;
 
 /// Where CRLs are, and where they are kept
 #[derive(clap::Args, Clone, Debug)]
-pub struct SourceArgs {
+pub(crate) struct SourceArgs {
     /// Where the lists are
     #[arg(required_unless_present = "lists", value_name = "SOURCE")]
     pub(super) sources: Vec<String>,

@@ -15,7 +15,7 @@ use crate::error::CommandError;
 
 /// Which CRLs to show
 #[derive(clap::Args, Clone, Debug)]
-pub struct ListArgs {
+pub(crate) struct ListArgs {
     /// Every CRL, with what it is for
     #[arg(long)]
     all: bool,

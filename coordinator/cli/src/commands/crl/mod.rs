@@ -18,7 +18,7 @@ use crate::error::CommandError;
 
 /// Certificate revocation lists
 #[derive(clap::Subcommand, Debug)]
-pub enum CrlCommand {
+pub(crate) enum CrlCommand {
     /// Bring CRLs into the cluster; each is checked and becomes active when all of it has arrived
     #[command(
         after_help = "Several CRLs take one order. `officer submit --crl` takes the same files and directories.\n\nExamples:\n  warifu crl update jpki.crl --genesis genesis.toml --approve-with op-1.key\n  warifu crl update lists-of-today --genesis genesis.toml --approve-with op-1.key"
@@ -59,7 +59,7 @@ pub enum CrlCommand {
 ///
 /// # Errors
 /// See [`CommandError`].
-pub async fn run(command: CrlCommand, console: Console) -> Result<(), CommandError> {
+pub(crate) async fn run(command: CrlCommand, console: Console) -> Result<(), CommandError> {
     match command {
         CrlCommand::Update { files, issuer, order } => {
             let lists = files.iter().map(|path| files::read_crls(path)).collect::<Result<Vec<_>, _>>()?.concat();

@@ -12,7 +12,7 @@ use crate::error::CommandError;
 
 /// What to fetch, how often, and how it is approved
 #[derive(clap::Args, Debug)]
-pub struct WatchArgs {
+pub(crate) struct WatchArgs {
     /// What to fetch
     #[command(flatten)]
     sources: SourceArgs,

@@ -21,7 +21,7 @@ use crate::error::CommandError;
 
 /// Founding a cluster
 #[derive(clap::Subcommand, Debug)]
-pub enum GenesisCommand {
+pub(crate) enum GenesisCommand {
     /// Put a genesis together from the members' public entries; it is not signed yet
     #[command(
         after_help = "Example:\n  warifu genesis new --name hpki --threshold 3 --node n1.toml --node n2.toml --node n3.toml --node n4.toml --node n5.toml \\\n    --coordinator c1.toml --officer op-1.toml --officer op-2.toml --officer op-3.toml \\\n    --officer so-1.toml --officer so-2.toml --officer so-3.toml \\\n    --anchor hpki-signing:1.2.392.100495.1.5.1.1.3.1:medis.pem --anchor jpki-user-authentication:1.2.392.200149.8.5.1.3.30:jpki.pem --out genesis.toml"
@@ -70,7 +70,7 @@ pub enum GenesisCommand {
 
 /// Members and terms of a new cluster
 #[derive(clap::Args, Debug)]
-pub struct NewArgs {
+pub(crate) struct NewArgs {
     /// Name for people: 1 to 64 characters of a-z 0-9 - _ .
     #[arg(long)]
     name: Name,
@@ -117,7 +117,7 @@ struct Checked {
 ///
 /// # Errors
 /// See [`FoundingError`].
-pub fn run(command: GenesisCommand, console: Console) -> Result<(), CommandError> {
+pub(crate) fn run(command: GenesisCommand, console: Console) -> Result<(), CommandError> {
     match command {
         GenesisCommand::New(args) => new(&args, console),
         #[cfg(feature = "embedded")]

@@ -22,7 +22,7 @@ use crate::error::CommandError;
 
 /// Nodes, coordinators and officers. A change needs 2 security officers and the consent of t sites
 #[derive(clap::Subcommand, Debug)]
-pub enum RosterCommand {
+pub(crate) enum RosterCommand {
     /// Fetch every order that changed the cluster, verify them from the genesis, and write the file that new sites and
     /// coordinators need
     #[command(after_help = "Example:\n  warifu roster export --genesis genesis.toml --out roster.json")]
@@ -130,7 +130,7 @@ pub enum RosterCommand {
 
 /// What officers say to something
 #[derive(clap::ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Answer {
+pub(crate) enum Answer {
     /// It may be so
     Allow,
     /// It must not be so
@@ -139,7 +139,7 @@ pub enum Answer {
 
 /// The policy. A change needs 2 security officers and the consent of t sites
 #[derive(clap::Subcommand, Debug)]
-pub enum PolicyCommand {
+pub(crate) enum PolicyCommand {
     /// Print the policy as TOML, to be edited for `set`
     Show {
         /// The cluster's signed genesis.toml
@@ -163,7 +163,7 @@ pub enum PolicyCommand {
 
 /// The pinned CAs. A change needs 2 security officers and the consent of t sites
 #[derive(clap::Subcommand, Debug)]
-pub enum AnchorsCommand {
+pub(crate) enum AnchorsCommand {
     /// Pin further CAs, drop others, or both at once
     #[command(
         after_help = "Example:\n  warifu anchors update --add hpki-signing:1.2.392.100495.1.5.1.1.3.1:new-ca.pem --genesis genesis.toml --order-out anchors.json"
@@ -193,7 +193,7 @@ struct Replacement {
 ///
 /// # Errors
 /// See [`CommandError`].
-pub async fn run(command: RosterCommand, console: Console) -> Result<(), CommandError> {
+pub(crate) async fn run(command: RosterCommand, console: Console) -> Result<(), CommandError> {
     match command {
         RosterCommand::Export { genesis, out, connection } => export(&genesis, &out, &connection, console).await,
         RosterCommand::Show { genesis, roster } => {
@@ -239,7 +239,7 @@ pub async fn run(command: RosterCommand, console: Console) -> Result<(), Command
 ///
 /// # Errors
 /// See [`CommandError`].
-pub async fn run_policy(command: PolicyCommand, console: Console) -> Result<(), CommandError> {
+pub(crate) async fn run_policy(command: PolicyCommand, console: Console) -> Result<(), CommandError> {
     match command {
         PolicyCommand::Show { genesis, roster } => {
             let cluster = load_cluster(&load_genesis(&genesis)?, roster.as_deref())?;
@@ -259,7 +259,7 @@ pub async fn run_policy(command: PolicyCommand, console: Console) -> Result<(), 
 ///
 /// # Errors
 /// See [`CommandError`].
-pub async fn run_anchors(command: AnchorsCommand, console: Console) -> Result<(), CommandError> {
+pub(crate) async fn run_anchors(command: AnchorsCommand, console: Console) -> Result<(), CommandError> {
     let AnchorsCommand::Update { add, remove, order } = command;
     let add = add
         .iter()

@@ -15,7 +15,7 @@ use crate::error::CommandError;
 /// Whose credential
 #[derive(clap::Args, Debug)]
 #[group(id = "whose", required = true, multiple = false, args = ["card", "holder"])]
-pub struct CredentialArgs {
+pub(crate) struct CredentialArgs {
     /// The holder's card, which is not asked for its PIN: `mnc` for a My Number Card, `hpki` for an HPKI card, or a
     /// trial card's file
     #[arg(long, value_name = "mnc|hpki|FILE")]

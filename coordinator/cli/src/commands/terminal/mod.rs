@@ -21,7 +21,7 @@ use warifu_protocol::{
 
 use self::by_agent::sign_by_agent;
 use self::credential::{CredentialArgs, credential};
-pub use self::sessions::sessions_table;
+pub(crate) use self::sessions::sessions_table;
 use warifu_client::clock::now;
 use warifu_client::cluster::{load_cluster, load_genesis};
 use warifu_client::error::chain;
@@ -42,7 +42,7 @@ use crate::error::CommandError;
 
 /// The clinic's or pharmacy's machine
 #[derive(clap::Subcommand, Debug)]
-pub enum TerminalCommand {
+pub(crate) enum TerminalCommand {
     /// Make this terminal's identifier and key
     #[command(after_help = "Example:\n  warifu terminal new-key --out terminal.key")]
     NewKey {
@@ -119,7 +119,7 @@ pub enum TerminalCommand {
 
 /// What the holder delegates, and with which card
 #[derive(clap::Args, Debug)]
-pub struct LoginArgs {
+pub(crate) struct LoginArgs {
     /// The holder's credential [default: the one that the card opens sessions for]
     #[arg(long)]
     credential: Option<CredentialId>,
@@ -161,7 +161,7 @@ pub struct LoginArgs {
 
 /// What is signed
 #[derive(clap::Args, Debug)]
-pub struct SignArgs {
+pub(crate) struct SignArgs {
     /// The document, XML without its signature; the agent takes the CSV alone as well
     document: PathBuf,
     /// Where to write the signed document, as --out
@@ -212,7 +212,7 @@ pub struct SignArgs {
 
 /// Kinds of document
 #[derive(clap::ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Kind {
+pub(crate) enum Kind {
     /// Signed by a physician or dentist
     Prescription,
     /// Signed by a pharmacist
@@ -260,7 +260,7 @@ struct Signed<'a> {
 ///
 /// # Errors
 /// See [`CommandError`].
-pub async fn run(command: TerminalCommand, console: Console) -> Result<(), CommandError> {
+pub(crate) async fn run(command: TerminalCommand, console: Console) -> Result<(), CommandError> {
     match command {
         TerminalCommand::NewKey { out, p256 } => {
             let key = TerminalKey::generate(kind(p256))?;

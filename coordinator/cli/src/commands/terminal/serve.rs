@@ -14,10 +14,10 @@ use crate::console::Console;
 
 /// Where the agent's configuration is
 #[derive(clap::Args, Clone, Debug)]
-pub struct ServeArgs {
+pub(crate) struct ServeArgs {
     /// The agent's configuration, agent.toml
     #[arg(long, value_name = "FILE", env = "WARIFU_AGENT")]
-    pub config: PathBuf,
+    pub(crate) config: PathBuf,
 }
 
 /// Runs the agent until the process is told to end.

@@ -18,7 +18,7 @@ use crate::error::CommandError;
 
 /// Whose sessions, and which of them end
 #[derive(clap::Args, Debug)]
-pub struct SessionsArgs {
+pub(crate) struct SessionsArgs {
     /// The holder's credential [default: the one that the card opens sessions for]
     #[arg(long)]
     credential: Option<CredentialId>,
@@ -90,7 +90,7 @@ pub(super) async fn sessions(args: &SessionsArgs, console: Console) -> Result<()
 
 /// Open sessions as people read them.
 #[must_use]
-pub fn sessions_table<'a>(sessions: impl IntoIterator<Item = &'a OpenSession>) -> String {
+pub(crate) fn sessions_table<'a>(sessions: impl IntoIterator<Item = &'a OpenSession>) -> String {
     let rows: Vec<[String; 5]> = sessions
         .into_iter()
         .map(|OpenSession { session, statement, .. }| {

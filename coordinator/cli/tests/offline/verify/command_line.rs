@@ -1,19 +1,17 @@
 //! Exit codes, trusted files, and the two forms of output.
 
 use std::path::Path;
-use std::process::{Command, ExitCode};
+use std::process::Command;
 
-use clap::Parser as _;
-use warifu::commands::verify::{VerifyArgs, run};
 use warifu_client::files::CERTIFICATES_BYTES_MAX;
 use warifu_client::verify::load_anchors;
 
 use super::support::{Ca, check, signed_prescription};
 
-fn must_run(file: &Path, trust: &[&Path]) -> String {
-    let trust = trust.iter().map(|path| path.to_path_buf()).collect();
-    let code: ExitCode = run(&VerifyArgs { file: file.to_path_buf(), trust, at: None, json: true }).unwrap();
-    format!("{code:?}")
+fn must_run(file: &Path, trust: &[&Path]) -> Option<i32> {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_warifu"));
+    command.args(["verify", "--json"]).arg(file).args(trust.iter().flat_map(|path| [Path::new("--trust"), path]));
+    command.output().unwrap().status.code()
 }
 
 #[test]
@@ -32,7 +30,7 @@ fn exit_codes_tell_valid_invalid_and_unreadable_apart() {
     let stranger = file("stranger.pem", pem::encode(&pem::Pem::new("CERTIFICATE", Ca::new("Stranger").der)).as_bytes());
     let garbage = file("garbage.txt", b"garbage");
     let missing = directory.path().join("missing");
-    let [valid, invalid, unreadable] = [0, 1, 2].map(|code| format!("{:?}", ExitCode::from(code)));
+    let [valid, invalid, unreadable] = [0, 1, 2].map(Some);
     assert_eq!(must_run(&good, &[]), valid);
     assert_eq!(must_run(&good, &[&anchor]), valid);
     assert_eq!(must_run(&good, &[directory.path()]), valid);
@@ -112,21 +110,5 @@ fn the_program_prints_one_json_verdict_and_nothing_else() {
         let printed: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
         assert_eq!(printed, serde_json::to_value(check(&xml)).unwrap());
         assert_eq!(printed["valid"], code == 0);
-    }
-}
-
-#[derive(clap::Parser)]
-struct CommandLine {
-    #[command(flatten)]
-    verify: VerifyArgs,
-}
-
-#[test]
-fn times_are_read_in_rfc_3339_and_nothing_else() {
-    let parse =
-        |at: &str| CommandLine::try_parse_from(["verify", "file.xml", "--at", at]).map(|line| line.verify.at.unwrap());
-    assert_eq!(parse("2026-04-01T09:00:00+09:00").unwrap(), super::support::SIGNING_TIME);
-    for bad in ["yesterday", "", "2026-04-01", "1969-12-31T23:59:59Z"] {
-        assert!(parse(bad).is_err(), "{bad}");
     }
 }

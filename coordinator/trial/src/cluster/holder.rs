@@ -14,9 +14,9 @@ use warifu_client::terminal::{
 use warifu_pki::TrustAnchor;
 use warifu_protocol::{ClusterRecord, CredentialId, DocumentKind, Name, SessionId};
 
-use super::cluster::LocalCluster;
 use super::error::LocalClusterError;
-use crate::card_command::new_trial_my_number_card;
+use super::local::LocalCluster;
+use crate::card::new_trial_my_number_card;
 
 /// A holder with a trial card and PIN, at a terminal of a facility.
 #[derive(Debug)]

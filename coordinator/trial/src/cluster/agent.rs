@@ -4,8 +4,8 @@ use std::path::Path;
 
 use warifu_agent::{AgentConfig, CoordinatorsConfig, HolderConfig};
 
-use super::cluster::LocalCluster;
 use super::holder::Holder;
+use super::local::LocalCluster;
 
 impl LocalCluster {
     /// Settings for an agent with its state in `directory` and this terminal's key, on any free port. Nobody is asked

@@ -6,11 +6,11 @@
 
 mod agent;
 mod clients;
-mod cluster;
-mod coordinator;
 mod desk;
 mod error;
 mod holder;
+mod load;
+mod local;
 mod officers;
 mod ports;
 mod process;
@@ -18,11 +18,11 @@ mod second_key;
 mod sites;
 
 pub use clients::{ClientFiles, ClientIdentity};
-pub use cluster::{LocalCluster, LocalClusterOptions};
-pub use coordinator::run_coordinator;
 pub use desk::NewHolder;
 pub use error::LocalClusterError;
 pub use holder::{Holder, OpenSession};
+pub use load::{Load, LoadSummary, RATE, SECONDS_MAX, document_id, rounded};
+pub use local::{LocalCluster, LocalClusterOptions};
 pub use officers::Officers;
 pub use process::Process;
 pub use sites::status_at;
@@ -31,3 +31,6 @@ pub use sites::status_at;
 pub const NODE_COMMAND: &str = "__node";
 /// Hidden command of `warifu` that is the coordinator daemon.
 pub const COORDINATOR_COMMAND: &str = "__coordinator";
+
+/// Flag, taken off before the daemon sees its arguments: end with standard input.
+pub const EXIT_WITH_STDIN: &str = "--exit-with-stdin";

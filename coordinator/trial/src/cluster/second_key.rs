@@ -8,9 +8,9 @@ use warifu_client::files::{self, MODE_PUBLIC, MODE_SECRET};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr};
 use warifu_protocol::SubjectFields;
 
-use super::cluster::LocalCluster;
 use super::error::LocalClusterError;
-use crate::trial_command::signing_validity;
+use super::local::LocalCluster;
+use crate::pki::signing_validity;
 
 impl LocalCluster {
     /// Makes an RSA-2048 key, has the trial CA certify it for a physician, and writes `HOLDER.pem` and `HOLDER.crt`.

@@ -8,15 +8,13 @@ use std::thread;
 use clap::Parser as _;
 use warifu_client::error::chain;
 use warifu_coordinator::Args;
+use warifu_trial::cluster::EXIT_WITH_STDIN;
 
 use crate::error::Exit;
 
-/// Flag, taken off before the daemon sees its arguments: end with standard input.
-pub(super) const EXIT_WITH_STDIN: &str = "--exit-with-stdin";
-
 /// Runs the coordinator with these arguments, the program's name left away; with `--exit-with-stdin` among them the
 /// process ends when its standard input does. It holds nothing that would have to be written first.
-pub fn run_coordinator(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
+pub(crate) fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     let (watch, arguments): (Vec<OsString>, Vec<OsString>) =
         arguments.into_iter().partition(|argument| argument.to_str() == Some(EXIT_WITH_STDIN));
     if !watch.is_empty() {

@@ -19,4 +19,4 @@ pub use error::TrialPkiError;
 pub use hpki::{TrialHpki, TrialHpkiAuthentication};
 pub use https::create_https;
 pub use jpki::TrialJpki;
-pub use profile::Validity;
+pub use profile::{Validity, list_times, signing_validity};

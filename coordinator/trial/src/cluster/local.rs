@@ -16,14 +16,14 @@ use warifu_node::config::{BackgroundSection, ListenSection, LogSection, NodeConf
 use warifu_node::keys::NodeKeys;
 use warifu_protocol::{CoordinatorEntry, Genesis, Name, NodeEntry, NodeId, Policy, SpkiHash, Threshold};
 
+use super::EXIT_WITH_STDIN;
 use super::clients::ClientIdentity;
-use super::coordinator::EXIT_WITH_STDIN;
 use super::error::LocalClusterError;
 use super::officers::Officers;
 use super::ports::free_addresses;
 use super::process::Process;
 use super::{COORDINATOR_COMMAND, NODE_COMMAND};
-use crate::trial_pki::{TrialHpki, TrialJpki, create_https};
+use crate::pki::{TrialHpki, TrialJpki, create_https};
 
 /// What to found.
 #[derive(Clone, Debug)]

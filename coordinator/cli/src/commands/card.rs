@@ -1,22 +1,23 @@
 //! `warifu card`: looking at cards, and making trial cards.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use serde::Serialize;
 use warifu_client::card::{CardAlgorithm, CardError, Pin, SoftwareCard};
-use warifu_client::clock::now;
-use warifu_client::files::{self, FileError, MODE_SECRET};
-use warifu_pki::{Certificate, CertificateError, CertificateSerial};
-use warifu_protocol::{AuthenticatorKind, CertificateHash, SubjectFields, SubjectFieldsError, UnixMillis};
+use warifu_client::files::{self, MODE_SECRET};
+use warifu_pki::Certificate;
+use warifu_protocol::{AuthenticatorKind, CertificateHash, SubjectFields, UnixMillis};
+use warifu_trial::card::{new_trial_card_at, new_trial_hpki_card};
+use warifu_trial::pki::{TrialHpkiAuthentication, TrialJpki};
 
 use crate::args::CardKind;
 use crate::args::{CardArgs, prompt_pin};
 use crate::console::{Console, table};
-use crate::trial_pki::{TrialHpkiAuthentication, TrialJpki, TrialPkiError, Validity};
+use crate::error::CommandError;
 
 /// Cards
 #[derive(clap::Subcommand, Debug)]
-pub enum CardCommand {
+pub(crate) enum CardCommand {
     /// Show which card is there, its certificate, and how its PIN stands; needs no PIN
     Show {
         /// The card
@@ -46,7 +47,7 @@ pub enum CardCommand {
 
 /// A new trial card
 #[derive(clap::Args, Debug)]
-pub struct NewTrialArgs {
+pub(crate) struct NewTrialArgs {
     /// Where to write the card
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
@@ -79,25 +80,6 @@ pub struct NewTrialArgs {
     pin_file: Option<PathBuf>,
 }
 
-/// Why a card command is not carried out.
-#[derive(Debug, thiserror::Error)]
-pub enum CardCommandError {
-    /// The card.
-    #[error(transparent)]
-    Card(#[from] CardError),
-    /// The card's certificate.
-    #[error("the card's certificate is refused")]
-    Certificate(#[from] CertificateError),
-    #[error(transparent)]
-    File(#[from] FileError),
-    /// The trial CA.
-    #[error(transparent)]
-    TrialPki(#[from] TrialPkiError),
-    /// The holder's subject.
-    #[error("the holder's subject is wrong")]
-    Subject(#[from] SubjectFieldsError),
-}
-
 /// A card, in JSON: no serial number, which is personal data.
 #[derive(Serialize)]
 struct Shown {
@@ -114,8 +96,8 @@ struct Shown {
 /// Runs one of the commands.
 ///
 /// # Errors
-/// See [`CardCommandError`].
-pub fn run(command: CardCommand, console: Console) -> Result<(), CardCommandError> {
+/// See [`CommandError`].
+pub(crate) fn run(command: CardCommand, console: Console) -> Result<(), CommandError> {
     match command {
         CardCommand::Show { card } => show(&card, console),
         CardCommand::NewTrial(args) => {
@@ -125,7 +107,7 @@ pub fn run(command: CardCommand, console: Console) -> Result<(), CardCommandErro
             };
             let algorithm = if args.p384 { CardAlgorithm::EcdsaP384Sha384 } else { CardAlgorithm::RsaSha256 };
             let certificate = new_trial(&args, algorithm, &pin)?;
-            let hash = Certificate::parse(&certificate)?.hash();
+            let hash = Certificate::parse(&certificate).map_err(CommandError::CardCertificate)?.hash();
             console.data(&hash, || format!("TRIAL card with certificate {hash} written to {}", args.out.display()));
             Ok(())
         }
@@ -139,10 +121,10 @@ pub fn run(command: CardCommand, console: Console) -> Result<(), CardCommandErro
     }
 }
 
-fn show(args: &CardArgs, console: Console) -> Result<(), CardCommandError> {
+fn show(args: &CardArgs, console: Console) -> Result<(), CommandError> {
     let mut card = args.open()?;
     let description = card.describe();
-    let certificate = Certificate::parse(&card.certificate()?)?;
+    let certificate = Certificate::parse(&card.certificate()?).map_err(CommandError::CardCertificate)?;
     let shown = Shown {
         name: description.name,
         location: description.location,
@@ -170,66 +152,22 @@ fn show(args: &CardArgs, console: Console) -> Result<(), CardCommandError> {
     Ok(())
 }
 
-fn new_trial(args: &NewTrialArgs, algorithm: CardAlgorithm, pin: &Pin) -> Result<Vec<u8>, CardCommandError> {
+fn new_trial(args: &NewTrialArgs, algorithm: CardAlgorithm, pin: &Pin) -> Result<Vec<u8>, CommandError> {
     match args.kind {
-        CardKind::Mnc => {
-            new_trial_card_at(&args.out, algorithm, &TrialJpki::load(&args.trial_ca)?, pin, args.crl_point.as_deref())
-        }
+        CardKind::Mnc => Ok(new_trial_card_at(
+            &args.out,
+            algorithm,
+            &TrialJpki::load(&args.trial_ca)?,
+            pin,
+            args.crl_point.as_deref(),
+        )?),
         CardKind::HpkiCard => {
             let ca = TrialHpkiAuthentication::load(&args.trial_ca)?;
             let name = args.common_name.clone().unwrap_or_default();
             let number = args.serial_number.clone().unwrap_or_default();
             let subject = SubjectFields::new("JP", args.organization.clone(), name, number)?;
             let roles: Vec<&str> = args.roles.iter().map(String::as_str).collect();
-            let spki = SoftwareCard::create(&args.out, AuthenticatorKind::HpkiCard, algorithm, pin)?;
-            let certificate = ca.issue_card_certificate(&spki, &subject, &roles, card_validity())?;
-            SoftwareCard::set_certificate(&args.out, &certificate)?;
-            Ok(certificate)
+            Ok(new_trial_hpki_card(&args.out, algorithm, &ca, pin, &subject, &roles)?)
         }
     }
 }
-
-/// Makes a trial My Number Card at `path` and certifies it. Returns the DER of its certificate.
-///
-/// # Errors
-/// See [`CardCommandError`].
-pub fn new_trial_my_number_card(
-    path: &Path,
-    algorithm: CardAlgorithm,
-    ca: &TrialJpki,
-    pin: &Pin,
-) -> Result<Vec<u8>, CardCommandError> {
-    new_trial_card_at(path, algorithm, ca, pin, None)
-}
-
-/// As [`new_trial_my_number_card`], for a card that is on the list of this distribution point when it is revoked.
-///
-/// # Errors
-/// See [`CardCommandError`].
-pub fn new_trial_card_at(
-    path: &Path,
-    algorithm: CardAlgorithm,
-    ca: &TrialJpki,
-    pin: &Pin,
-    point: Option<&str>,
-) -> Result<Vec<u8>, CardCommandError> {
-    let mut serial = rand::random::<[u8; CARD_SERIAL_BYTES]>();
-    serial[0] |= 1;
-    let serial = CertificateSerial::new(&serial).expect("8 bytes that do not begin with zero are a serial number");
-    let spki = SoftwareCard::create(path, AuthenticatorKind::MyNumberCard, algorithm, pin)?;
-    let certificate = ca.issue_card_certificate_at(point, &spki, &serial, card_validity())?;
-    SoftwareCard::set_certificate(path, &certificate)?;
-    Ok(certificate)
-}
-
-fn card_validity() -> Validity {
-    let start = now().minus(BACKDATING_MILLIS);
-    Validity { not_before: start, not_after: start.plus(CARD_LIFE_MILLIS) }
-}
-
-/// Length of a card's serial number; random, so that no two trial cards of one CA collide.
-const CARD_SERIAL_BYTES: usize = 8;
-/// Certificates begin this much before they are made, for machines whose clocks are behind.
-const BACKDATING_MILLIS: u64 = 60 * 60 * 1000;
-/// Five years, as the real cards.
-const CARD_LIFE_MILLIS: u64 = 5 * 365 * 24 * 60 * 60 * 1000;

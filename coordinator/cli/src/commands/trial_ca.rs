@@ -5,14 +5,14 @@ use std::path::PathBuf;
 use serde::Serialize;
 use warifu_client::clock::now;
 use warifu_client::files::{self, FileError, MODE_PUBLIC};
-use warifu_protocol::UnixMillis;
+use warifu_trial::pki::{TrialHpki, TrialHpkiAuthentication, TrialJpki, create_https, list_times, signing_validity};
 
 use crate::console::Console;
-use crate::trial_pki::{TrialHpki, TrialHpkiAuthentication, TrialJpki, TrialPkiError, Validity, create_https};
+use crate::error::CommandError;
 
 /// CAs for TRIALS only: whatever they certify counts for nothing
 #[derive(clap::Subcommand, Debug)]
-pub enum TrialCaCommand {
+pub(crate) enum TrialCaCommand {
     /// Make a CA in a directory
     New {
         /// What it stands in for
@@ -74,23 +74,13 @@ pub enum TrialCaCommand {
 
 /// What a trial CA stands in for
 #[derive(clap::ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
-pub enum TrialKind {
+pub(crate) enum TrialKind {
     /// HPKI CA of signing certificates
     Hpki,
     /// HPKI CA of authentication cards
     HpkiAuthentication,
     /// JPKI user-authentication CA of My Number Cards
     Jpki,
-}
-
-/// Why a trial CA does not do it.
-#[derive(Debug, thiserror::Error)]
-pub enum TrialCaError {
-    #[error(transparent)]
-    File(#[from] FileError),
-    /// The CA.
-    #[error(transparent)]
-    TrialPki(#[from] TrialPkiError),
 }
 
 /// What was written, in JSON.
@@ -103,8 +93,8 @@ struct Made {
 /// Runs one of the commands.
 ///
 /// # Errors
-/// See [`TrialCaError`].
-pub fn run(command: TrialCaCommand, console: Console) -> Result<(), TrialCaError> {
+/// See [`CommandError`].
+pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), CommandError> {
     let made = match command {
         TrialCaCommand::New { kind, dir } => {
             let anchor = match kind {
@@ -160,24 +150,9 @@ pub fn run(command: TrialCaCommand, console: Console) -> Result<(), TrialCaError
     Ok(())
 }
 
-/// Validity of a trial signing certificate made now: five years, as the real ones have.
-#[must_use]
-pub fn signing_validity(now: UnixMillis) -> Validity {
-    let start = now.minus(HOUR_MILLIS);
-    Validity { not_before: start, not_after: start.plus(5 * 365 * 24 * HOUR_MILLIS) }
-}
-
-/// thisUpdate and nextUpdate of a trial list made now: a minute ago, and 96 hours later as the real lists have it.
-#[must_use]
-pub const fn list_times(now: UnixMillis) -> (UnixMillis, UnixMillis) {
-    let from = now.minus(60 * 1000);
-    (from, from.plus(96 * HOUR_MILLIS))
-}
-
 fn write_pem(path: &std::path::Path, label: &str, der: Vec<u8>) -> Result<(), FileError> {
     files::write_new(path, pem::encode(&pem::Pem::new(label, der)).as_bytes(), MODE_PUBLIC)
 }
 
-const HOUR_MILLIS: u64 = 60 * 60 * 1000;
 /// Largest request file; a request has under 1 KiB.
 const CSR_BYTES_MAX: usize = 16 * 1024;

@@ -19,9 +19,9 @@ use warifu_protocol::{
 };
 use warifu_threshold::rsa::SecretKey;
 
-use super::cluster::LocalCluster;
 use super::error::LocalClusterError;
-use crate::trial_command::{list_times, signing_validity};
+use super::local::LocalCluster;
+use crate::pki::{list_times, signing_validity};
 
 /// A holder to enrol.
 #[derive(Clone, Debug)]

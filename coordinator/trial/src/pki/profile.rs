@@ -178,3 +178,19 @@ fn printable(text: &str) -> Result<DnValue, TrialPkiError> {
 fn encoding(_: der::Error) -> TrialPkiError {
     TrialPkiError::Make { what: "certificate extension", source: rcgen::Error::CouldNotParseCertificate }
 }
+
+/// Validity of a trial signing certificate made now: five years, as the real ones have.
+#[must_use]
+pub fn signing_validity(now: UnixMillis) -> Validity {
+    let start = now.minus(HOUR_MILLIS);
+    Validity { not_before: start, not_after: start.plus(5 * 365 * 24 * HOUR_MILLIS) }
+}
+
+/// thisUpdate and nextUpdate of a trial list made now: a minute ago, and 96 hours later as the real lists have it.
+#[must_use]
+pub const fn list_times(now: UnixMillis) -> (UnixMillis, UnixMillis) {
+    let from = now.minus(60 * 1000);
+    (from, from.plus(96 * HOUR_MILLIS))
+}
+
+const HOUR_MILLIS: u64 = 60 * 60 * 1000;

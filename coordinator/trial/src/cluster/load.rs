@@ -13,8 +13,7 @@ use warifu_client::terminal::{Draft, Prepared};
 use warifu_document::sample;
 use warifu_protocol::{DocumentId, DocumentKind};
 
-use super::report::rounded;
-use crate::local_cluster::{LocalClusterError, OpenSession};
+use crate::cluster::{LocalClusterError, OpenSession};
 
 /// An open loop: each document has its instant, and comes at it whether or not the one before it is signed.
 #[derive(Debug)]
@@ -110,7 +109,7 @@ async fn sign(session: &OpenSession, seq: u32) -> Result<u32, LocalClusterError>
 }
 
 /// A random UUID (version 4).
-pub(super) fn document_id() -> DocumentId {
+pub fn document_id() -> DocumentId {
     let mut bytes: [u8; 16] = rand::random();
     bytes[6] = bytes[6] & 0x0f | 0x40;
     bytes[8] = bytes[8] & 0x3f | 0x80;
@@ -160,9 +159,15 @@ fn millis(duration: Option<Duration>) -> f64 {
 }
 
 /// Documents a second.
-pub(super) const RATE: u32 = 25;
+pub const RATE: u32 = 25;
 /// Longest load in seconds: numbers of the session are reserved for so long.
-pub(super) const SECONDS_MAX: u32 = 50;
+pub const SECONDS_MAX: u32 = 50;
+
+/// To a millisecond: more is noise.
+#[must_use]
+pub fn rounded(duration: Duration) -> f64 {
+    (duration.as_secs_f64() * 1000.0).round() / 1000.0
+}
 
 #[cfg(test)]
 mod tests {

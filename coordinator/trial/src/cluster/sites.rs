@@ -8,8 +8,8 @@ use warifu_node::admin::{self, AdminReply, AdminRequest};
 use warifu_protocol::NodeId;
 use warifu_protocol::wire::NodeStatus;
 
-use super::cluster::{LocalCluster, make_node, write_toml};
 use super::error::LocalClusterError;
+use super::local::{LocalCluster, make_node, write_toml};
 use super::ports::free_addresses;
 
 impl LocalCluster {

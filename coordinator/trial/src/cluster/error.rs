@@ -15,8 +15,8 @@ use warifu_desk::genesis::FoundingError;
 use warifu_desk::orders::OrderError;
 use warifu_protocol::{CredentialId, GenesisError, NodeId};
 
-use crate::card_command::CardCommandError;
-use crate::trial_pki::TrialPkiError;
+use crate::card::TrialCardError;
+use crate::pki::TrialPkiError;
 
 /// Why a local cluster cannot be founded, started or used.
 #[derive(Debug, thiserror::Error)]
@@ -116,7 +116,7 @@ pub enum LocalClusterError {
     Crl(#[from] UnreadableCrl),
     /// Making a trial card.
     #[error(transparent)]
-    CardCommand(#[from] CardCommandError),
+    TrialCard(#[from] TrialCardError),
     /// Using a card.
     #[error(transparent)]
     Card(#[from] CardError),

@@ -1,0 +1,79 @@
+//! Trial cards: files that behave like cards, certified by a trial CA.
+
+use std::path::Path;
+
+use warifu_client::card::{CardAlgorithm, CardError, Pin, SoftwareCard};
+use warifu_client::clock::now;
+use warifu_pki::CertificateSerial;
+use warifu_protocol::{AuthenticatorKind, SubjectFields};
+
+use crate::pki::{TrialHpkiAuthentication, TrialJpki, TrialPkiError, Validity};
+
+/// A trial card cannot be created.
+#[derive(Debug, thiserror::Error)]
+pub enum TrialCardError {
+    #[error(transparent)]
+    Card(#[from] CardError),
+    #[error(transparent)]
+    TrialPki(#[from] TrialPkiError),
+}
+
+/// Makes a trial My Number Card at `path` and certifies it. Returns the DER of its certificate.
+///
+/// # Errors
+/// See [`TrialCardError`].
+pub fn new_trial_my_number_card(
+    path: &Path,
+    algorithm: CardAlgorithm,
+    ca: &TrialJpki,
+    pin: &Pin,
+) -> Result<Vec<u8>, TrialCardError> {
+    new_trial_card_at(path, algorithm, ca, pin, None)
+}
+
+/// As [`new_trial_my_number_card`], for a card that is on the list of this distribution point when it is revoked.
+///
+/// # Errors
+/// See [`TrialCardError`].
+pub fn new_trial_card_at(
+    path: &Path,
+    algorithm: CardAlgorithm,
+    ca: &TrialJpki,
+    pin: &Pin,
+    point: Option<&str>,
+) -> Result<Vec<u8>, TrialCardError> {
+    let mut serial = rand::random::<[u8; CARD_SERIAL_BYTES]>();
+    serial[0] |= 1;
+    let serial = CertificateSerial::new(&serial).expect("8 bytes that do not begin with zero are a serial number");
+    let spki = SoftwareCard::create(path, AuthenticatorKind::MyNumberCard, algorithm, pin)?;
+    let certificate = ca.issue_card_certificate_at(point, &spki, &serial, card_validity())?;
+    SoftwareCard::set_certificate(path, &certificate)?;
+    Ok(certificate)
+}
+
+/// Creates a trial HPKI card at `path` and certifies it with these hcRoles. Returns the DER of its certificate.
+pub fn new_trial_hpki_card(
+    path: &Path,
+    algorithm: CardAlgorithm,
+    ca: &TrialHpkiAuthentication,
+    pin: &Pin,
+    subject: &SubjectFields,
+    roles: &[&str],
+) -> Result<Vec<u8>, TrialCardError> {
+    let spki = SoftwareCard::create(path, AuthenticatorKind::HpkiCard, algorithm, pin)?;
+    let certificate = ca.issue_card_certificate(&spki, subject, roles, card_validity())?;
+    SoftwareCard::set_certificate(path, &certificate)?;
+    Ok(certificate)
+}
+
+fn card_validity() -> Validity {
+    let start = now().minus(BACKDATING_MILLIS);
+    Validity { not_before: start, not_after: start.plus(CARD_LIFE_MILLIS) }
+}
+
+/// Length of a card's serial number; random, so that no two trial cards of one CA collide.
+const CARD_SERIAL_BYTES: usize = 8;
+/// Certificates begin this much before they are made, for machines whose clocks are behind.
+const BACKDATING_MILLIS: u64 = 60 * 60 * 1000;
+/// Five years, as the real cards.
+const CARD_LIFE_MILLIS: u64 = 5 * 365 * 24 * 60 * 60 * 1000;
