@@ -500,7 +500,7 @@ mod tests {
     /// `WRITE_GUIDE=1` writes the table anew.
     #[test]
     fn the_guide_for_vendors_has_every_code() {
-        const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../api/README.md");
+        const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../api/errors.md");
         let rows = Code::ALL.iter().map(|code| {
             let (trouble, retry) = (Trouble::new(*code), serde_json::to_value(code.row().retry).expect("a word"));
             format!(

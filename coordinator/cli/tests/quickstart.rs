@@ -270,7 +270,7 @@ fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_
 
 /// The guide for vendors says that its lines run as they stand in the agent's folder.
 fn try_the_guides_lines(folder: &Path, said: &[String]) {
-    let guide = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../api/README.md")).unwrap();
+    let guide = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../agent/README.md")).unwrap();
     let lines = guide.split("```python\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
     // Another process may have the usual port.
     let address = said.iter().find_map(|line| line.strip_prefix("the agent")?.split('/').nth(2)).unwrap();

@@ -1,38 +1,9 @@
-//! Remedies in the command line's terms. The libraries' errors name no options, because other interfaces show them too.
+//! Remedies for the errors of `warifu-desk`.
 
-use warifu_client::connection::{ConnectionError, Setting};
 use warifu_desk::credential::CredentialError;
 use warifu_desk::orders::{AttachmentKind, OrderError};
 
-use crate::error::CommandError;
-
-pub(crate) trait Hint {
-    /// The option or command that fixes the error, if there is one.
-    fn hint(&self) -> Option<&'static str>;
-}
-
-impl Hint for CommandError {
-    fn hint(&self) -> Option<&'static str> {
-        match self {
-            Self::Connection(error) => error.hint(),
-            Self::Credential(error) => error.hint(),
-            Self::Order(error) => error.hint(),
-            _ => None,
-        }
-    }
-}
-
-impl Hint for ConnectionError {
-    fn hint(&self) -> Option<&'static str> {
-        let Self::Missing(setting) = self else { return None };
-        Some(match setting {
-            Setting::Url => "pass `--api` or set WARIFU_API",
-            Setting::Ca => "pass `--ca` or set WARIFU_CA",
-            Setting::Certificate => "pass `--cert` or set WARIFU_CERT",
-            Setting::Key => "pass `--key` or set WARIFU_KEY",
-        })
-    }
-}
+use super::Hint;
 
 impl Hint for CredentialError {
     fn hint(&self) -> Option<&'static str> {

@@ -1,0 +1,22 @@
+//! Remedies in the command line's terms. The libraries' errors name no options, because other interfaces show them too.
+
+mod client;
+mod desk;
+
+use crate::error::CommandError;
+
+pub(crate) trait Hint {
+    /// The option or command that fixes the error, if there is one.
+    fn hint(&self) -> Option<&'static str>;
+}
+
+impl Hint for CommandError {
+    fn hint(&self) -> Option<&'static str> {
+        match self {
+            Self::Connection(error) => error.hint(),
+            Self::Credential(error) => error.hint(),
+            Self::Order(error) => error.hint(),
+            _ => None,
+        }
+    }
+}
