@@ -7,6 +7,7 @@
 mod clock;
 pub mod config;
 mod daemon;
+mod dealings;
 mod http;
 pub mod limits;
 mod metrics;

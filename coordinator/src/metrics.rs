@@ -10,8 +10,7 @@ use warifu_coordinator_core::{NodeView, SignFailure, Signed};
 use warifu_protocol::NodeId;
 use warifu_protocol::wire::SignAnswer;
 
-use crate::nodes::Report;
-use crate::readiness::Readiness;
+use crate::readiness::{Readiness, Report};
 
 /// Upper bounds of latencies in seconds: fine where an idle cluster is, coarse up to the deadline.
 const LATENCY_BUCKETS: &[f64] =

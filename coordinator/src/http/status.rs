@@ -10,7 +10,7 @@ use warifu_protocol::health::RefreshProgress;
 use super::app::App;
 use super::caller::{Anyone, Caller};
 use super::problem_response::ProblemResponse;
-use crate::nodes::Probe;
+use crate::readiness::Probe;
 
 /// Returns the cluster's status as this coordinator sees it. The data is about one second old.
 #[utoipa::path(get, path = "/v1/status", tag = "status",

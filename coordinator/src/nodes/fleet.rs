@@ -20,12 +20,13 @@ use super::background;
 use super::batches::{self, Queued};
 use super::call::{CallFailure, CallNode, NodeRequest};
 use super::crls::keep_crls;
-use super::probe::{Probe, keep_status};
+use super::probe::keep_status;
 use super::roster::keep_roster;
 use super::rsa_keys::keep_rsa_keys;
 use crate::clock::Clock;
 use crate::limits::{NODE_QUEUE_MAX, RSA_TURNS, RSA_TURNS_PER_CORE};
 use crate::metrics::Metrics;
+use crate::readiness::Probe;
 
 /// The parts of the genesis that never change.
 #[derive(Clone, Debug)]

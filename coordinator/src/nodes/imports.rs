@@ -25,7 +25,7 @@ impl Nodes {
     }
 
     /// Brings a packet of an import or a dealing.
-    pub(super) async fn bring_packet(
+    pub(crate) async fn bring_packet(
         self: &Arc<Self>,
         node: NodeId,
         call: OrderCall,

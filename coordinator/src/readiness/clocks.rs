@@ -9,7 +9,7 @@ use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::limits::{RSA_REQUEST_AGE_MILLIS_MAX, RSA_REQUEST_AHEAD_MILLIS_MAX};
 use warifu_protocol::{NodeId, UnixMillis};
 
-use crate::nodes::Probe;
+use super::probe::Probe;
 
 /// All offsets are milliseconds ahead of this coordinator's clock.
 #[derive(Debug)]

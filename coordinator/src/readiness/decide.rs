@@ -10,8 +10,8 @@ use warifu_protocol::{ClusterRecord, CredentialId, NodeId, UnixMillis};
 
 use super::certificates::{self, Validity};
 use super::clocks::Clocks;
+use super::probe::{Probe, Report};
 use super::{crls, signers, suites};
-use crate::nodes::{Probe, Report};
 
 /// The latest that is known of the cluster.
 pub(crate) struct Inputs<'a> {

@@ -8,6 +8,7 @@ mod certificates;
 mod clocks;
 mod crls;
 mod decide;
+mod probe;
 mod signers;
 mod suites;
 #[cfg(test)]
@@ -16,3 +17,4 @@ mod tests;
 pub(crate) use certificates::Validity;
 pub(crate) use clocks::Clocks;
 pub(crate) use decide::{Inputs, Local, Readiness};
+pub(crate) use probe::{Probe, Report};

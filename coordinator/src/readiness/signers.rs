@@ -6,7 +6,7 @@ use warifu_protocol::NodeId;
 use warifu_protocol::health::{Cause, KeyAlgorithm, LAG_MILLIS_MAX};
 
 use super::decide::Inputs;
-use crate::nodes::{Probe, Report};
+use super::probe::{Probe, Report};
 
 /// The nodes as signers for one algorithm, whichever keys they hold.
 pub(super) struct Signers {

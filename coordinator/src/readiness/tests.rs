@@ -10,8 +10,8 @@ use warifu_protocol::{
 use warifu_testkit::{Ca, HOUR, NOW, cluster_record, node, set_validity};
 
 use super::crls::NAMED_MAX;
+use super::probe::{Probe, Report};
 use super::*;
-use crate::nodes::{Probe, Report};
 
 const DAY: u64 = 24 * HOUR;
 const ALL: &[u8] = &[1, 2, 3, 4, 5];

@@ -12,8 +12,8 @@ use warifu_protocol::{
 };
 use warifu_threshold::rsa::KeyState;
 
-use super::fleet::Nodes;
 use crate::limits::{DEALT_KEY_DEADLINE, PACKET_PAUSE};
+use crate::nodes::Nodes;
 use crate::signing::{gather, read_problem, sign_problem};
 
 impl Nodes {
