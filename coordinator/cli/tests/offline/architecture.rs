@@ -1,6 +1,8 @@
-//! Which crate may depend on which: read from the manifests, so that a new edge is a decision.
+//! The allowed dependencies between crates and between modules, so that a new edge is a decision.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, PackageId};
@@ -82,13 +84,13 @@ fn dependencies_point_downward_only() {
 }
 
 #[test]
-fn only_the_command_line_and_the_torment_link_the_node() {
+fn only_the_command_line_and_the_test_clusters_link_the_node() {
     let metadata = metadata();
     for package in metadata.workspace_packages() {
         let name = package.name.as_str();
         let links =
             package.dependencies.iter().any(|dep| dep.name == "warifu-node" && dep.kind == DependencyKind::Normal);
-        assert!(!links || ["warifu", "warifu-chaos"].contains(&name), "{name} links warifu-node");
+        assert!(!links || ["warifu-trial", "warifu", "warifu-chaos"].contains(&name), "{name} links warifu-node");
     }
     let command_line = metadata.packages.iter().find(|package| package.name.as_str() == "warifu").expect("the CLI");
     let node = command_line.dependencies.iter().find(|dep| dep.name == "warifu-node").expect("linked for quickstart");
@@ -160,4 +162,74 @@ fn cores_have_no_io() {
     for dependency in protocol.dependencies.iter().filter(|dep| banned.contains(&dep.name.as_str())) {
         assert!(dependency.optional, "warifu-protocol takes {} without its feature", dependency.name);
     }
+}
+
+/// A web console or a service must be able to use these libraries.
+#[test]
+fn the_libraries_have_no_command_line_and_no_terminal() {
+    let metadata = metadata();
+    for library in ["warifu-client", "warifu-desk", "warifu-agent"] {
+        let found = closure(&metadata, library);
+        for banned in ["clap", "indicatif", "rpassword", "comfy-table"] {
+            assert!(!found.contains(banned), "{library} depends on {banned}");
+        }
+    }
+    assert!(!closure(&metadata, "warifu-agent").contains("warifu-desk"), "the agent stands on the client alone");
+}
+
+#[test]
+fn the_client_and_the_desk_name_no_option() {
+    for (path, code) in ["client", "desk"].into_iter().flat_map(product_code) {
+        let names_option = |line: &&str| {
+            line.split("--").skip(1).any(|rest| rest.starts_with(|first: char| first.is_ascii_lowercase()))
+        };
+        assert_eq!(code.lines().find(names_option), None, "{}: options belong in cli/src/hints", path.display());
+    }
+}
+
+#[test]
+fn no_module_of_the_coordinator_crates_imports_one_above_it() {
+    for directory in [".", "core", "api", "document", "client", "desk", "agent", "trial", "cli"] {
+        let mut imports = BTreeMap::<String, BTreeSet<String>>::new();
+        for (path, code) in product_code(directory) {
+            let top = path.iter().next().and_then(|top| Path::new(top).file_stem()).expect("a file has a name");
+            let module = top.to_string_lossy().into_owned();
+            let is_top_level = path.iter().count() == 1 || (path.iter().count() == 2 && path.ends_with("mod.rs"));
+            let code = if is_top_level { code.replace("super::", "crate::") } else { code };
+            let name =
+                |rest: &str| rest.chars().take_while(|letter| letter.is_alphanumeric() || *letter == '_').collect();
+            let names = code.split("crate::").skip(1).map(name).filter(|name: &String| *name != module);
+            imports.entry(module.clone()).or_default().extend(names);
+        }
+        // Modules that import none of the remaining ones are removed; only cycles stay.
+        while let Some(lowest) = imports
+            .iter()
+            .find(|(_, names)| names.iter().all(|name| !imports.contains_key(name)))
+            .map(|(module, _)| module.clone())
+        {
+            imports.remove(&lowest);
+        }
+        assert!(imports.is_empty(), "coordinator/{directory} has an import cycle: {imports:#?}");
+    }
+}
+
+/// The source files of a crate under `coordinator`, without tests and comments; paths are relative to its `src`.
+fn product_code(directory: &str) -> Vec<(PathBuf, String)> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(directory).join("src");
+    let (mut waiting, mut found) = (vec![root.clone()], Vec::new());
+    while let Some(path) = waiting.pop() {
+        if path.file_stem().is_some_and(|stem| stem == "tests") {
+            continue;
+        }
+        if path.is_dir() {
+            waiting.extend(fs::read_dir(&path).expect("a directory").map(|entry| entry.expect("an entry").path()));
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            let text = fs::read_to_string(&path).expect("source text");
+            let code =
+                text.lines().take_while(|line| *line != "mod tests {").filter(|line| !line.trim().starts_with("//"));
+            found.push((path.strip_prefix(&root).expect("under src").to_owned(), code.collect::<Vec<_>>().join("\n")));
+        }
+    }
+    assert!(!found.is_empty(), "{} has no sources", root.display());
+    found
 }
