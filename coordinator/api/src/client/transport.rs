@@ -1,11 +1,12 @@
 //! Sends requests and reads responses.
 
 use std::fmt;
+use std::pin::Pin;
 use std::time::Duration;
 
 use bytes::Bytes;
 use http::header::{ACCEPT, CONTENT_TYPE};
-use http::{Method, Request, Uri};
+use http::{Method, Request, StatusCode, Uri};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
@@ -19,6 +20,8 @@ use super::proxy::Proxy;
 use super::tls;
 use crate::limits::ANSWER_BYTES_MAX;
 use crate::{API_VERSION, API_VERSION_HEADER, lenient};
+
+type Exchange<'a> = Pin<Box<dyn Future<Output = Result<(StatusCode, Bytes), ApiError>> + Send + 'a>>;
 
 /// The coordinator's address and the client's TLS identity.
 ///
@@ -134,23 +137,7 @@ impl ApiClient {
         }
         let request =
             request.body(Full::new(body)).map_err(|_| ApiError::Url { url: format!("{}{path}", self.base) })?;
-        let exchange = async {
-            let response = self.client.request(request).await.map_err(|error| {
-                match (error.is_connect(), self.unreachable(&error)) {
-                    (true, ApiError::Unreachable { url, reason }) => {
-                        ApiError::Unreachable { url, reason: format!("{NOT_CONNECTED}{reason}") }
-                    }
-                    (_, error) => error,
-                }
-            })?;
-            let status = response.status();
-            let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
-            let body = body.map_err(|error| self.unreachable(error.as_ref()))?.to_bytes();
-            Ok((status, body))
-        };
-        let (status, body) = tokio::time::timeout(self.deadline, exchange)
-            .await
-            .map_err(|_| ApiError::Deadline { url: self.base.clone(), deadline: self.deadline })??;
+        let (status, body) = self.exchange(request).await?;
         let unexpected =
             |error: serde_json::Error| ApiError::Unexpected { status: status.as_u16(), reason: error.to_string() };
         if status.is_success() {
@@ -166,6 +153,28 @@ impl ApiClient {
                 }
             }
         }
+    }
+
+    /// The future is boxed so that the HTTP stack is compiled here, and not again in every crate that awaits a request.
+    fn exchange(&self, request: Request<Full<Bytes>>) -> Exchange<'_> {
+        let exchange = async move {
+            let response = self.client.request(request).await.map_err(|error| {
+                match (error.is_connect(), self.unreachable(&error)) {
+                    (true, ApiError::Unreachable { url, reason }) => {
+                        ApiError::Unreachable { url, reason: format!("{NOT_CONNECTED}{reason}") }
+                    }
+                    (_, error) => error,
+                }
+            })?;
+            let status = response.status();
+            let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
+            let body = body.map_err(|error| self.unreachable(error.as_ref()))?.to_bytes();
+            Ok((status, body))
+        };
+        Box::pin(async move {
+            let late = |_| ApiError::Deadline { url: self.base.clone(), deadline: self.deadline };
+            tokio::time::timeout(self.deadline, exchange).await.map_err(late)?
+        })
     }
 
     fn unreachable(&self, error: &(dyn std::error::Error + 'static)) -> ApiError {
