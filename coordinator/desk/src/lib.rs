@@ -30,8 +30,10 @@ pub mod holders;
 pub mod orders;
 mod progress;
 pub mod receipts;
+mod remedy;
 pub mod roster;
 pub mod rsa_keys;
 
 pub use orders::{Desk, Outcome, Plan, Request, StopWait};
 pub use progress::{Progress, Silent};
+pub use remedy::Remedy;

@@ -1,4 +1,4 @@
-//! Changes to the roster, the policy and the trust anchors. An order names the whole new state.
+//! Changes to the roster, the policy and the trust anchors. An order contains the complete new state.
 
 use warifu_client::clock::now;
 use warifu_client::connection::Connection;
@@ -14,21 +14,21 @@ use crate::orders::{Desk, OrderError, OrderFile};
 
 /// One change of the roster.
 pub enum Change {
-    /// A site comes.
+    /// Adds a node.
     AddNode(NodeEntry),
-    /// A site goes.
+    /// Removes a node.
     RemoveNode(NodeId),
-    /// A coordinator comes, or gets new keys.
+    /// Adds a coordinator, or replaces its keys.
     PutCoordinator(CoordinatorEntry),
-    /// A coordinator goes.
+    /// Removes a coordinator.
     RemoveCoordinator(Name),
-    /// An officer comes, or gets another role or key.
+    /// Adds an officer, or replaces the officer's role or key.
     PutOfficer(OfficerEntry),
-    /// An officer goes.
+    /// Removes an officer.
     RemoveOfficer(Name),
 }
 
-/// The order for a change, if it changes anything.
+/// Returns the command that applies a change to the roster.
 pub fn members(cluster: &ClusterRecord, change: Change) -> Result<OrderCommand, OrderError> {
     let (mut nodes, mut coordinators, mut officers) =
         (cluster.nodes.clone(), cluster.coordinators.clone(), cluster.officers.clone());
@@ -36,7 +36,7 @@ pub fn members(cluster: &ClusterRecord, change: Change) -> Result<OrderCommand, 
         Change::AddNode(entry) => {
             if cluster.node(entry.id).is_some() {
                 return Err(unfit(format!(
-                    "node {} is in the roster; a site that lost its disk is replaced: `warifu roster replace-store`",
+                    "node {} is already in the roster; if it lost its disk, use `warifu roster replace-store`",
                     entry.id
                 )));
             }
@@ -59,7 +59,7 @@ pub fn members(cluster: &ClusterRecord, change: Change) -> Result<OrderCommand, 
     Ok(OrderCommand::UpdateRoster { nodes, coordinators, officers })
 }
 
-/// The order that pins further CAs and drops others, by the hash of their certificate.
+/// Returns the command that pins the CAs in `add` and removes those whose certificate hash is in `drop`.
 pub fn anchors(cluster: &ClusterRecord, add: Vec<AnchorEntry>, drop: &[Sha256]) -> Result<OrderCommand, OrderError> {
     let mut anchors = cluster.anchors.clone();
     for hash in drop {
@@ -73,8 +73,9 @@ pub fn anchors(cluster: &ClusterRecord, add: Vec<AnchorEntry>, drop: &[Sha256]) 
 /// Fetches the orders that changed the cluster, and verifies them from the genesis.
 pub async fn fetch(genesis: &Genesis, connection: &Connection) -> Result<(Vec<Order>, ClusterRecord), OrderError> {
     let orders = connection.client()?.roster().await?;
-    let cluster = verify_roster_chain(genesis, &orders)
-        .map_err(|error| unfit(format!("the coordinator's orders do not follow: {error}")))?;
+    let cluster = verify_roster_chain(genesis, &orders).map_err(|error| {
+        unfit(format!("the coordinator's roster orders do not verify against the genesis: {error}"))
+    })?;
     Ok((orders, cluster))
 }
 
@@ -103,7 +104,8 @@ pub async fn preview(desk: &Desk, command: &OrderCommand) -> Result<Preview, Ord
     })
 }
 
-/// Asks the coordinator whether RSA keys exist. Without a response the order's text warns, and no site consents.
+/// Asks the coordinator whether RSA keys exist. If it does not respond, the order's description still has a warning,
+/// and no site consents.
 async fn has_rsa_keys(connection: &Connection) -> bool {
     let Ok(client) = connection.client() else { return false };
     client.status().await.is_ok_and(|status| status.rsa_keys.is_some_and(|keys| !keys.is_empty()))
@@ -113,7 +115,7 @@ fn remove<T>(entries: &mut Vec<T>, is_it: impl Fn(&T) -> bool, what: &str) -> Re
     let before = entries.len();
     entries.retain(|entry| !is_it(entry));
     if entries.len() == before {
-        Err(unfit(format!("there is no {what}; `warifu roster show` lists all")))
+        Err(unfit(format!("there is no {what}; `warifu roster show` lists the current entries")))
     } else {
         Ok(())
     }

@@ -1,15 +1,21 @@
 //! Remedies for the errors of `warifu-desk`.
 
+use warifu_desk::Remedy;
 use warifu_desk::credential::CredentialError;
+use warifu_desk::crl::FetchError;
 use warifu_desk::orders::{AttachmentKind, OrderError};
+use warifu_desk::rsa_keys::RsaKeyError;
 
 use super::Hint;
 
 impl Hint for CredentialError {
     fn hint(&self) -> Option<&'static str> {
         match self {
+            Self::Card(error) => error.hint(),
             Self::Connection(error) => error.hint(),
+            Self::Lines { faults, .. } => faults.iter().find_map(|fault| fault.remedy)?.hint(),
             Self::Order(error) => error.hint(),
+            Self::RsaKeys(error) => error.hint(),
             _ => None,
         }
     }
@@ -19,11 +25,12 @@ impl Hint for OrderError {
     fn hint(&self) -> Option<&'static str> {
         Some(match self {
             Self::Connection(error) => return error.hint(),
+            Self::RsaKeys(error) => return error.hint(),
             Self::OfficerUnknown { .. } | Self::OneTimeKeysRefused { .. } | Self::RosterUnknown { .. } => {
-                "run `warifu roster export` for the current roster, and pass that file with --roster"
+                "run `warifu roster export` for the current roster, and pass that file with `--roster`"
             }
             Self::RosterOutdated { .. } => {
-                "run `warifu roster export`, and write the order again with that file as --roster"
+                "run `warifu roster export`, and write the order again with that file as `--roster`"
             }
             Self::AttachmentMissing(AttachmentKind::Crls) => "pass their files with `--crl`",
             Self::AttachmentMissing(AttachmentKind::Packets) => "pass their file with `--packets`",
@@ -33,7 +40,45 @@ impl Hint for OrderError {
             Self::AttachmentUnexpected(AttachmentKind::Crls) => "omit `--crl`",
             Self::AttachmentUnexpected(AttachmentKind::Packets) => "omit `--packets`",
             Self::AttachmentUnexpected(AttachmentKind::RsaKeys) => "omit `--rsa-key`",
+            Self::AttachmentShared(_) => "pass a single file to `--order`",
             _ => return None,
+        })
+    }
+}
+
+impl Hint for RsaKeyError {
+    fn hint(&self) -> Option<&'static str> {
+        match self {
+            Self::Refused { faults } => faults.iter().find_map(|fault| fault.remedy)?.hint(),
+            Self::OneHolder { .. } => Some("omit `--holder`, `--common-name` and `--serial-number`"),
+            _ => None,
+        }
+    }
+}
+
+impl Hint for FetchError {
+    fn hint(&self) -> Option<&'static str> {
+        matches!(self, Self::Unreachable { is_untrusted: true, .. })
+            .then_some("pass the CA of the server's certificate with `--source-ca`")
+    }
+}
+
+impl Hint for Remedy {
+    fn hint(&self) -> Option<&'static str> {
+        Some(match self {
+            Self::AcceptAsWritten => "if the values are correct, pass `--as-written` to accept them",
+            Self::ProvidePassphrase => {
+                "pass the passphrase with `--key-passphrase-file`, or a `passphrase` column with `--key-list`"
+            }
+            Self::SpecifyHolder => "pass the holder with `--holder`, or a holder list with `--key-list`",
+            Self::ProvideCertificate => {
+                "pass the certificate with `--certificate`; if there is none, pass `--common-name` and \
+                 `--serial-number`, or a holder list with `--key-list`"
+            }
+            Self::ImportAsSeed => "pass an Ed25519 key with `--seed`, not `--rsa-key`",
+            Self::UseCurrentRoster => {
+                "if the CA was pinned after the genesis, run `warifu roster export` and pass that file with `--roster`"
+            }
         })
     }
 }

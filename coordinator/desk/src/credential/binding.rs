@@ -1,4 +1,4 @@
-//! Binding a card to a credential: what the card signs, and what a card bound already adds.
+//! Binding a card to a credential: the new card's signature, and the approval by a card that is already bound.
 
 use warifu_api::{AuthenticatorView, CredentialEvent};
 use warifu_client::card::{Card, Pin};
@@ -12,7 +12,8 @@ use warifu_protocol::{
 use super::error::CredentialError;
 use crate::orders::{OrderError, OrderFile};
 
-/// Has a card sign its own binding. The text is rendered here from the fields; nothing that anybody sent is signed.
+/// Has a card sign its own binding. The message is built locally from the fields, so the card never signs data from
+/// another party.
 ///
 /// # Errors
 /// [`CredentialError::Certificate`] or [`CredentialError::Card`].
@@ -37,7 +38,7 @@ pub fn bind_command(
     })
 }
 
-/// What the cluster knows the card with this certificate by.
+/// Returns the hash by which the cluster identifies the card with this certificate.
 ///
 /// # Errors
 /// [`CredentialError::Certificate`].
@@ -57,21 +58,21 @@ pub fn with_notice(command: OrderCommand) -> OrderCommand {
     }
 }
 
-/// Which of a holder's cards a new one is: no card is the first again.
+/// The position of a new card among the holder's cards. A holder has a first card only once.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum CardPosition {
-    /// It is bound, or will be when its notice is over.
+    /// The card is bound, or will be when its notice period ends.
     Bound { suspended: bool },
-    /// The first, or nobody can be asked: the sites know.
+    /// The first card. This is also the result if no coordinator responds; the nodes then decide.
     First,
-    /// A further one: one of these must agree to it.
+    /// An additional card, which one of these cards must approve.
     Further(Vec<CertificateHash>),
     /// The holder had cards and has none that could agree.
     AfterAll,
 }
 
 impl CardPosition {
-    /// As a coordinator knows the credential.
+    /// Determines the position from a coordinator's view of the credential.
     pub async fn ask(connection: &Connection, credential: CredentialId, card: CertificateHash) -> Self {
         let Ok(client) = connection.client() else { return Self::First };
         match (client.credential(credential).await, client.history(credential).await) {
@@ -97,8 +98,8 @@ impl CardPosition {
     }
 }
 
-/// Adds the agreement of a card bound already to an order that binds a further one. No officer may have approved it
-/// yet.
+/// Adds the signature of a bound card to an order that binds an additional card. The order must have no officer
+/// approvals yet.
 ///
 /// # Errors
 /// [`OrderError::Approved`], [`OrderError::Unfit`] for another order, or [`CredentialError::Card`].
@@ -107,9 +108,10 @@ pub fn agree(order: &mut OrderFile, card: &mut dyn Card, pin: &Pin) -> Result<()
         return Err(OrderError::Approved.into());
     }
     let OrderCommand::BindAuthenticator { binding, bound_card, .. } = &mut order.0.body.command else {
-        return Err(
-            OrderError::Unfit { reason: "the order binds no card, so no card can agree to it".to_owned() }.into()
-        );
+        return Err(OrderError::Unfit {
+            reason: "the order does not bind a card, so no card can agree to it".to_owned(),
+        }
+        .into());
     };
     let certificate = Blob(card.certificate()?);
     let signature = Blob(card.sign(pin, &binding.message())?);
@@ -182,7 +184,7 @@ mod tests {
         let OrderCommand::BindAuthenticator { binding, certificate, card_signature, bound_card: Some(bound), .. } =
             &order.0.body.command
         else {
-            panic!("not a binding with a bound card's word");
+            panic!("not a binding with a bound card's signature");
         };
         for (certificate, signature) in [(certificate, card_signature), (&bound.certificate, &bound.signature)] {
             let certificate = Certificate::parse(certificate.as_slice()).expect("readable");

@@ -12,7 +12,7 @@ use warifu_protocol::{CredentialId, Enrolment, Name};
 use super::error::CredentialError;
 use crate::holders::{HolderList, LineFault, ListedHolder, read_holders};
 
-/// Who is enrolled, and who is not.
+/// The holders to enrol, and the lines that are skipped.
 #[derive(Default, Debug)]
 pub struct Selection {
     pub holders: Vec<ListedHolder>,
@@ -21,7 +21,7 @@ pub struct Selection {
 
 /// Reads a holder list. With `as_written` it accepts values that a spreadsheet seems to have damaged.
 pub fn read_holder_list(path: &Path, as_written: bool) -> Result<HolderList, CredentialError> {
-    let bytes = files::read(path, "list of holders", CSV_BYTES_MAX)?;
+    let bytes = files::read(path, "holder list", CSV_BYTES_MAX)?;
     read_holders(&bytes, as_written).map_err(|source| CredentialError::List { path: path.to_owned(), source })
 }
 
@@ -36,7 +36,7 @@ pub fn enrolments(holders: Vec<ListedHolder>) -> Vec<Enrolment> {
     holders.into_iter().map(enrolment).collect()
 }
 
-/// The living credentials of these holders.
+/// Returns the credentials of these holders that are not destroyed.
 pub async fn find_enrolled(
     client: &ApiClient,
     holders: impl Iterator<Item = &Name>,
@@ -44,7 +44,7 @@ pub async fn find_enrolled(
     let wanted: BTreeSet<&Name> = holders.collect();
     let mut found = BTreeMap::new();
     each_credential(client, |view| {
-        // Whose key is destroyed may be enrolled anew.
+        // A holder whose key was destroyed may be enrolled again.
         if view.state != CredentialState::Destroyed && wanted.contains(&view.holder) {
             found.insert(view.holder.clone(), view);
         }
@@ -66,7 +66,7 @@ pub(super) async fn each_credential(client: &ApiClient, mut visit: impl FnMut(Cr
     }
 }
 
-/// Takes the holders of a list that have no credential, each once: all of them, or every line that is in the way.
+/// Selects each listed holder who has no credential, once. If any line has a fault, it returns all faults instead.
 pub fn select(
     list: HolderList,
     known: &BTreeMap<Name, CredentialView>,
@@ -80,7 +80,7 @@ pub fn select(
             (Some(earlier), _) => {
                 let is_same = earlier.subject == one.subject;
                 let differs = if is_same { "" } else { " with another name, number or organization" };
-                (format!("holder {holder} stands in line {} already{differs}", earlier.line), is_same)
+                (format!("holder {holder} is already listed in line {}{differs}", earlier.line), is_same)
             }
             (None, Some(CredentialView { credential, subject, state, .. })) => {
                 (format!("holder {holder} has credential {credential} already: {subject}, {state}"), true)
@@ -92,14 +92,14 @@ pub fn select(
             }
         };
         let lines = if may_be_left_out && skip_existing { &mut chosen.left_out } else { &mut faults };
-        lines.push(LineFault { line: one.line, reason });
+        lines.push(LineFault { line: one.line, reason, remedy: None });
         first.entry(holder.clone()).or_insert(one);
     }
     faults.sort();
     if faults.is_empty() { Ok(chosen) } else { Err(faults) }
 }
 
-/// Largest list: some ten thousand holders with everything else that a spreadsheet knows of them, in UTF-16.
+/// Largest list: some ten thousand holders with all the other columns of a spreadsheet, in UTF-16.
 const CSV_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 #[cfg(test)]
@@ -120,7 +120,7 @@ mod tests {
         let faults = select(list(text), &BTreeMap::new(), false).expect_err("refused");
         assert_eq!(lines(&faults), [3, 4, 5]);
         assert!(
-            faults[0].reason.ends_with("in line 1 already") && faults[1].reason.contains("another name"),
+            faults[0].reason.ends_with("already listed in line 1") && faults[1].reason.contains("another name"),
             "{faults:?}"
         );
         let faults = select(list(text), &BTreeMap::new(), true).expect_err("refused");

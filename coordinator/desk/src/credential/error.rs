@@ -16,32 +16,28 @@ use crate::holders::{LineFault, ListError};
 use crate::orders::OrderError;
 use crate::rsa_keys::RsaKeyError;
 
-/// Why a command of the CA's desk is not carried out.
+/// An error in preparing a request about credentials.
 #[derive(Debug, thiserror::Error)]
 pub enum CredentialError {
     #[error(transparent)]
     File(#[from] FileError),
-    /// A list of holders that cannot be read.
-    #[error("the list `{}` is refused", path.display())]
+    /// A holder list that cannot be read.
+    #[error("the holder list `{}` is refused", path.display())]
     List {
         path: PathBuf,
         #[source]
         source: ListError,
     },
-    /// Lines of a list of holders.
-    #[error("`{}` has {} line(s) that are wrong, and nobody of it is enrolled:\n  {}", path.display(), faults.len(), in_lines(faults))]
-    Lines {
-        path: PathBuf,
-        /// All of them.
-        faults: Vec<LineFault>,
-    },
-    /// A holder's name.
+    /// A holder list with invalid lines.
+    #[error(
+        "`{}` has {} invalid line(s), so none of its holders is enrolled:\n  {}",
+        path.display(), faults.len(), in_lines(faults)
+    )]
+    Lines { path: PathBuf, faults: Vec<LineFault> },
     #[error("the holder's subject is wrong")]
     Subject(#[from] SubjectFieldsError),
-    /// RSA keys to import.
     #[error(transparent)]
     RsaKeys(#[from] RsaKeyError),
-    /// An empty list.
     #[error("0 holders: there is nobody to enrol")]
     NoHolders,
     /// A certificate to install or bind.
@@ -50,18 +46,15 @@ pub enum CredentialError {
         #[source]
         source: CertificateError,
     },
-    /// A card.
     #[error(transparent)]
     Card(#[from] CardError),
-    /// A card to bind that needs no binding.
     #[error(
-        "the card is bound to this credential already ({card}){}",
-        if *suspended { ", and suspended: `warifu credential resume-card` lets it open sessions again" } else { "" }
+        "the card is already bound to this credential ({card}){}",
+        if *suspended { ", but it is suspended: resume it with `warifu credential resume-card`" } else { "" }
     )]
     CardBound {
-        /// Which.
         card: CertificateHash,
-        /// Whether officers suspended it.
+        /// True if officers have suspended the card.
         suspended: bool,
     },
     /// The seed of an Ed25519 key.
@@ -71,7 +64,6 @@ pub enum CredentialError {
     Split(#[from] PrepareError),
     #[error(transparent)]
     Order(#[from] OrderError),
-    /// The connection's arguments.
     #[error(transparent)]
     Connection(#[from] ConnectionError),
     #[error(transparent)]
@@ -91,10 +83,10 @@ impl CredentialError {
     }
 }
 
-/// One line of text for each reason, with all lines of the list that it is for.
+/// Formats one line for each reason, with the line numbers that it applies to.
 fn in_lines(faults: &[LineFault]) -> String {
     let (mut places, mut reasons) = (BTreeMap::new(), Vec::<(&str, Vec<(usize, usize)>)>::new());
-    for LineFault { line, reason } in faults {
+    for LineFault { line, reason, .. } in faults {
         let place = *places.entry(reason).or_insert_with(|| {
             reasons.push((reason, Vec::new()));
             reasons.len() - 1
@@ -120,7 +112,7 @@ mod tests {
 
     #[test]
     fn lines_with_the_same_fault_are_named_together() {
-        let fault = |line, reason: &str| LineFault { line, reason: reason.to_owned() };
+        let fault = |line, reason: &str| LineFault { line, reason: reason.to_owned(), remedy: None };
         let faults =
             [fault(1, "a"), fault(2, "a"), fault(3, "b"), fault(4, "a"), fault(9, "c"), fault(10, "a"), fault(11, "a")];
         assert_eq!(in_lines(&faults), "lines 1-2, 4, 10-11: a\n  line 3: b\n  line 9: c");

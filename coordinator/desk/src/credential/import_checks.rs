@@ -1,4 +1,4 @@
-//! The checks that the sites would make of imported keys and their certificates, made before any officer approves.
+//! The nodes' checks of imported keys and their certificates, run locally before any officer approves.
 
 use std::collections::BTreeMap;
 
@@ -18,19 +18,19 @@ use crate::rsa_keys::{KeyFault, KeyToImport};
 pub(super) struct Known {
     /// The moduli of all RSA keys.
     pub(super) moduli: Vec<Vec<u8>>,
-    /// Whose each of them is, in words.
+    /// A description of the owner of each modulus.
     owners: Vec<String>,
     /// Credentials that are not destroyed.
-    living: BTreeMap<Name, Held>,
+    by_holder: BTreeMap<Name, Held>,
 }
 
 /// A holder's credential.
 struct Held {
-    /// The credential, in words.
-    words: String,
-    /// Whether its key is still being made or dealt.
+    /// A description of the credential.
+    description: String,
+    /// True while its key is being generated or dealt.
     is_pending: bool,
-    /// The place of its modulus, if it is an RSA key.
+    /// The index of its modulus, if it is an RSA key.
     modulus: Option<usize>,
     has_certificate: bool,
     is_in_use: bool,
@@ -44,47 +44,48 @@ impl Known {
     }
 
     fn add(&mut self, view: &CredentialView) {
-        let words = format!("credential {} ({})", view.credential, view.state);
+        let description = format!("credential {} ({})", view.credential, view.state);
         let modulus = modulus_of(view).map(|modulus| {
             self.moduli.push(modulus);
-            self.owners.push(format!("{words} of holder {}", view.holder));
+            self.owners.push(format!("{description} of holder {}", view.holder));
             self.moduli.len() - 1
         });
         if view.state != CredentialState::Destroyed {
             let (is_pending, has_certificate) = (view.public_key_package.is_none(), view.certificate.is_some());
-            self.living.insert(
+            self.by_holder.insert(
                 view.holder.clone(),
-                Held { words, is_pending, modulus, has_certificate, is_in_use: is_in_use(view) },
+                Held { description, is_pending, modulus, has_certificate, is_in_use: is_in_use(view) },
             );
         }
     }
 
-    /// Whether a key for this key's holder is still being made or dealt.
+    /// Returns true if a key for this key's holder is still being generated or dealt.
     pub(super) fn is_pending(&self, key: &KeyToImport) -> bool {
-        self.living.get(&key.holder).is_some_and(|held| held.is_pending)
+        self.by_holder.get(&key.holder).is_some_and(|held| held.is_pending)
     }
 
-    /// Whether the holder's credential has this key already.
+    /// Returns true if the holder's credential has this key already.
     pub(super) fn has(&self, key: &KeyToImport) -> bool {
-        let place = self.living.get(&key.holder).and_then(|held| held.modulus);
+        let place = self.by_holder.get(&key.holder).and_then(|held| held.modulus);
         place.is_some_and(|place| self.moduli[place] == key.key.modulus())
     }
 
-    /// Whether the holder's credential has this key, and a certificate for it.
+    /// Returns true if the holder's credential has this key, and a certificate for it.
     pub(super) fn has_certified(&self, key: &KeyToImport) -> bool {
-        self.has(key) && self.living.get(&key.holder).is_some_and(|held| held.has_certificate)
+        self.has(key) && self.by_holder.get(&key.holder).is_some_and(|held| held.has_certificate)
     }
 
-    /// Whether the credential of this key's holder is [in use](is_in_use).
+    /// Returns true if the credential of this key's holder is [in use](is_in_use).
     pub(super) fn is_in_use(&self, key: &KeyToImport) -> bool {
-        self.living.get(&key.holder).is_some_and(|held| held.is_in_use)
+        self.by_holder.get(&key.holder).is_some_and(|held| held.is_in_use)
     }
 
-    /// The fault of a key that has a prime in common with one of [`Self::moduli`].
+    /// The fault of a key that shares a prime factor with one of [`Self::moduli`].
     pub(super) fn shared_prime(&self, key: &KeyToImport) -> Option<KeyFault> {
         let owner = self.owners.get(key.shares_prime_with?)?;
         let reason = format!(
-            "its key has a prime in common with that of {owner}, so that anybody can compute both: have both replaced at once"
+            "its key shares a prime factor with the key of {owner}, so anybody can compute both private keys: \
+             replace both immediately"
         );
         Some(KeyFault::file(&key.source, reason))
     }
@@ -96,14 +97,16 @@ impl Known {
         }
         let modulus = key.key.modulus();
         let owner = self.moduli.iter().position(|other| *other == modulus).map(|place| &self.owners[place]);
-        let of_key = owner.map(|owner| format!("its key is that of {owner}, and a key is imported only once"));
-        let of_holder = self.living.get(&key.holder).map(|held| {
-            let (holder, words) = (&key.holder, &held.words);
+        let of_key =
+            owner.map(|owner| format!("its key already belongs to {owner}, and a key can be imported only once"));
+        let of_holder = self.by_holder.get(&key.holder).map(|held| {
+            let (holder, description) = (&key.holder, &held.description);
             if held.is_pending {
-                format!("holder {holder} has {words}, whose key is not finished: try again in a few minutes")
+                format!("holder {holder} has {description}, whose key is not ready yet: try again in a few minutes")
             } else {
                 format!(
-                    "holder {holder} has {words} with another key: take the file away, or destroy that credential first"
+                    "holder {holder} has {description} with another key: remove the file, or destroy that \
+                     credential first"
                 )
             }
         });
@@ -111,7 +114,7 @@ impl Known {
     }
 }
 
-/// Whether a credential signs, or will once a card is bound.
+/// Returns true if a credential signs, or will once a card is bound.
 pub(super) fn is_in_use(view: &CredentialView) -> bool {
     view.state == CredentialState::Certified || view.state == CredentialState::Active
 }
@@ -124,13 +127,13 @@ pub(super) fn modulus_of(view: &CredentialView) -> Option<Vec<u8>> {
     }
 }
 
-/// What the pinned CAs and the clock say of a key's certificate.
+/// The result of checking a key's certificate against the pinned CAs and the clock.
 #[derive(Default)]
 pub(crate) struct CertificateCheck {
     pub(crate) faults: Vec<String>,
-    /// The fault that no pinned CA issued it. It stands apart, since the CAs that are known here may be out of date.
+    /// The fault that no pinned CA issued it. It is separate, because the local list of CAs may be out of date.
     pub(crate) foreign: Option<String>,
-    /// The certificates of its path that CRLs may list, each with how messages call it.
+    /// The certificates of its path that CRLs may list, each with its name in messages.
     pub(super) to_look_up: Vec<(&'static str, RevocationQuery)>,
 }
 
@@ -142,11 +145,12 @@ pub(crate) fn check_certificate(key: &KeyToImport, anchors: &[TrustAnchor], now:
     let intermediates: Vec<Certificate> = key.intermediates.iter().filter_map(parse).collect();
     let (from, until) = (certificate.not_before(), certificate.not_after());
     if now > until {
-        check.faults.push(format!("its certificate ended at {until}: put a current one beside the key"));
+        check.faults.push(format!("its certificate expired at {until}: put a current one beside the key"));
     } else if now < from {
-        check
-            .faults
-            .push(format!("its certificate is valid only from {from}: add the one in force, or import it then"));
+        check.faults.push(format!(
+            "its certificate is not valid before {from}: add the current certificate, or import the key after \
+                 that time"
+        ));
     }
     let in_force = now.max(from).min(until);
     match check_signing_certificate(&certificate, certificate.key(), &key.subject, &intermediates, anchors, in_force) {
@@ -162,11 +166,11 @@ pub(crate) fn check_certificate(key: &KeyToImport, anchors: &[TrustAnchor], now:
         Err(SigningCertificateError::Path { source }) => {
             if let PathError::NoAnchor { issuer, .. } | PathError::NoIssuer { issuer, .. } = &source {
                 check.foreign = Some(format!(
-                    "its certificate is of a CA that is not pinned for HPKI signing, `{issuer}`: put the certificate of the \
-                     CA between them beside the keys, or give the current --roster"
+                    "its certificate was issued by `{issuer}`, a CA that is not pinned for HPKI signing: put the \
+                     intermediate CA certificate beside the keys, or use the current roster"
                 ));
             } else if in_force == now || !matches!(source, PathError::NotYetValid { .. } | PathError::Expired { .. }) {
-                // A CA's dates say nothing new about a certificate that is not in force itself.
+                // The CA's validity period adds nothing if the certificate itself is not currently valid.
                 check.faults.push(format!("its certificate is refused for HPKI signing: {}", chain(&source)));
             }
             if certificate.hc_roles().is_ok_and(|roles| roles.is_empty()) {
@@ -178,7 +182,7 @@ pub(crate) fn check_certificate(key: &KeyToImport, anchors: &[TrustAnchor], now:
     check
 }
 
-/// Asks the cluster what its CRLs say, and returns the faults.
+/// Looks the certificates up in the cluster's CRLs, and returns the faults.
 pub(super) async fn check_revocation(
     client: &ApiClient,
     lookups: &[(&KeyToImport, &'static str, RevocationQuery)],
@@ -195,7 +199,7 @@ pub(super) async fn check_revocation(
 }
 
 fn revocation_fault(what: &str, view: RevocationView, now: UnixMillis) -> Option<String> {
-    const UPDATE: &str = "bring the CA's current one in with `warifu crl update`";
+    const UPDATE: &str = "upload the CA's current CRL with `warifu crl update`";
     match view.fresh_until {
         _ if view.listed => Some(format!("{what} is revoked: the holder needs a new key and certificate")),
         None => Some(format!("the cluster has no CRL that covers {what}: {UPDATE}")),

@@ -1,4 +1,4 @@
-//! The report at the end of an import: which key files are safe to destroy, by what the cluster says it holds.
+//! The report at the end of an import: the key files that are safe to destroy, according to the cluster.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -17,7 +17,7 @@ pub struct ImportedFile {
     pub path: PathBuf,
     pub holder: Name,
     pub key: Sha256,
-    /// Whether a certificate came with the key.
+    /// True if a certificate came with the key.
     pub has_certificate: bool,
 }
 
@@ -79,6 +79,6 @@ pub async fn standings(
     }
 }
 
-/// The sites that answer a read may be a moment behind the one that has applied the dealing.
+/// The nodes that serve a read may lag briefly behind the node that applied the dealing.
 const CATCH_UP: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(300);

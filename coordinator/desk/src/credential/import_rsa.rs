@@ -15,11 +15,12 @@ use warifu_protocol::{
 
 use super::error::CredentialError;
 use super::import_checks::{Known, check_certificate, check_revocation};
+use crate::Remedy;
 use crate::orders::Desk;
 use crate::progress::{Activity, Progress};
 use crate::rsa_keys::{KeyBatch, KeyFault, KeyFiles, KeyStore, KeyToImport, key_to_deal};
 
-/// The part that the cluster has in an examination.
+/// The role of the cluster in an examination.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ClusterCheck {
     /// The keys are dealt next: a coordinator must respond, and the unfinished keys of an earlier run are awaited.
@@ -100,17 +101,15 @@ async fn survey(desk: &Desk, progress: &dyn Progress) -> Result<(ApiClient, Know
     Ok((client, known))
 }
 
-/// Waits until the cluster has given up the keys of these holders that an earlier run left unfinished.
+/// Waits until the cluster has abandoned the keys of these holders that an earlier run left unfinished.
 async fn await_earlier_run(
     client: &ApiClient,
     known: &mut Known,
     keys: &[KeyToImport],
     progress: &dyn Progress,
 ) -> Result<(), CredentialError> {
-    let _activity = Activity::start(
-        progress,
-        "waiting until the cluster has given up the keys that an earlier run left unfinished",
-    );
+    let _activity =
+        Activity::start(progress, "waiting for the cluster to abandon the keys that an earlier run left unfinished");
     let until = Instant::now() + GIVEN_UP_WITHIN;
     while keys.iter().any(|key| known.is_pending(key)) && Instant::now() < until {
         tokio::time::sleep(PAUSE).await;
@@ -119,7 +118,7 @@ async fn await_earlier_run(
     Ok(())
 }
 
-/// Judges certificates by the CAs that are pinned now and by the cluster's CRLs, as far as a coordinator tells them.
+/// Checks certificates against the currently pinned CAs and the cluster's CRLs, as far as a coordinator provides them.
 async fn certificate_faults(
     keys: &[&KeyToImport],
     client: Option<&ApiClient>,
@@ -137,18 +136,19 @@ async fn certificate_faults(
     let anchors: Vec<_> = signing.filter_map(|entry| warifu_pki::TrustAnchor::from_entry(entry).ok()).collect();
     let (mut faults, mut lookups) = (Vec::new(), Vec::new());
     for &key in keys {
-        let mut check = check_certificate(key, &anchors, now());
+        let check = check_certificate(key, &anchors, now());
+        faults.extend(check.faults.iter().map(|reason| KeyFault::file(&key.source, reason)));
         match check.foreign {
             Some(reason) if !knows_anchors => progress.warn(&format!("`{}`: {reason}", key.source.display())),
-            foreign => check.faults.extend(foreign),
+            Some(reason) => faults.push(KeyFault::file(&key.source, reason).with(Some(Remedy::UseCurrentRoster))),
+            None => {}
         }
-        faults.extend(check.faults.iter().map(|reason| KeyFault::file(&key.source, reason)));
         lookups.extend(check.to_look_up.into_iter().map(|(what, query)| (key, what, query)));
     }
     if let Some(client) = client {
         match check_revocation(client, &lookups, now()).await {
             Ok(found) => faults.extend(found),
-            // Earlier releases cannot answer. The sites install no revoked certificate, and the report says so.
+            // Earlier releases lack this query. The nodes still refuse a revoked certificate, and the report shows it.
             Err(error) => progress.warn(&format!("NOT CHECKED against the cluster's CRLs: {}", chain(&error))),
         }
     }

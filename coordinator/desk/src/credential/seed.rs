@@ -28,8 +28,8 @@ pub fn split_seed(
     Ok(SplitKey { id, import, packets })
 }
 
-/// Text without what editors put before it, and digits without what stands between groups of them. Bytes that may be the
-/// seed itself stay as they are.
+/// Strips a byte order mark from text, and separators from hexadecimal digits. Input that may be a raw seed is returned
+/// unchanged.
 fn plain(bytes: Zeroizing<Vec<u8>>) -> Zeroizing<Vec<u8>> {
     if bytes.len() == SEED_BYTES {
         return bytes;
@@ -81,6 +81,6 @@ mod tests {
         }
     }
 
-    /// What stands before the seed in PKCS#8.
+    /// The bytes that precede the seed in PKCS#8.
     const PKCS8: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
 }

@@ -1,4 +1,4 @@
-//! CRLs from where their CAs publish them.
+//! Fetching CRLs from files and distribution points.
 
 use std::path::Path;
 use std::time::Duration;
@@ -17,77 +17,74 @@ use warifu_protocol::limits::CRL_BYTES_MAX;
 
 use super::web::Web;
 
-/// A list as it was fetched. Only its form was looked at: that its CA signed it, every node checks.
+/// A fetched CRL. It has only been parsed; every node verifies the CA's signature.
 pub struct FetchedCrl {
-    /// Its DER.
     pub der: Vec<u8>,
-    /// What it says.
     pub crl: Crl,
 }
 
-/// Why a CRL cannot be fetched.
+/// An error in fetching CRLs.
 #[derive(Debug, thiserror::Error)]
 pub enum FetchError {
-    /// Neither a file nor an address that CRLs are published at.
-    #[error("`{source_name}` is neither a file nor an http:// or https:// address{}", about_ldap(source_name))]
-    Address {
-        /// What was given.
-        source_name: String,
-    },
+    /// The source is neither a file nor an HTTP or HTTPS URL.
+    #[error("`{source_name}` is neither a file nor an http:// or https:// URL{}", about_ldap(source_name))]
+    Address { source_name: String },
     #[error(transparent)]
     File(#[from] FileError),
-    /// No answer, or one that broke off or is too large.
+    /// The server did not respond, or its response was truncated or too large.
     #[error(
-        "{address} cannot be fetched: {reason}{}",
-        if reason.contains("UnknownIssuer") { "; give the CA of the server's certificate with --source-ca" } else { "" }
+        "cannot fetch {address}: {reason}{}",
+        if *is_untrusted { "; the CA of the server's certificate is not trusted" } else { "" }
     )]
-    Unreachable { address: String, reason: String },
-    /// The list has moved, and not to where it can be fetched.
+    Unreachable {
+        address: String,
+        reason: String,
+        /// True if the server's certificate does not chain to a trusted CA.
+        is_untrusted: bool,
+    },
+    /// The redirects do not end, or lead to an unsupported scheme.
     #[error(
-        "{address} leads to {to}, {}{}",
-        if is_fetched(to) { "and on and on: ask the CA where its list is" } else { "which is no http:// or https:// address" },
+        "{address} redirects to {to}, {}{}",
+        if is_fetched(to) {
+            "and there are too many redirects: ask the CA for the URL of its CRL"
+        } else {
+            "which is not an http:// or https:// URL"
+        },
         about_ldap(to)
     )]
     Moved { address: String, to: String },
-    /// An answer other than 200, after all redirects.
-    #[error("{address} answers {status}{}", proxy.as_ref().map(|proxy| format!(" through the proxy {proxy}")).unwrap_or_default())]
+    /// The status after all redirects is not 200.
+    #[error(
+        "{address} returned HTTP {status}{}",
+        proxy.as_ref().map(|proxy| format!(" through the proxy {proxy}")).unwrap_or_default()
+    )]
     Status {
         address: String,
-        /// The proxy, whose own answer it may be.
+        /// The proxy, which may have produced the response itself.
         proxy: Option<String>,
         /// HTTP status.
         status: u16,
     },
-    /// Not in time.
-    #[error("{address} has not answered in full within {FETCH_DEADLINE:?}")]
+    #[error("{address} did not send a complete response within {FETCH_DEADLINE:?}")]
     Deadline { address: String },
-    /// What came is something else than a CRL.
-    #[error("what {source_name} gives is no CRL: {reason}")]
-    NoCrl {
-        /// Where from.
-        source_name: String,
-        /// What it is.
-        reason: String,
-    },
-    /// What came is a CRL that cannot be read.
-    #[error("what {source_name} gives is refused")]
+    /// The content is not a CRL.
+    #[error("the content of {source_name} is not a CRL: {reason}")]
+    NoCrl { source_name: String, reason: String },
+    /// The content is a CRL that cannot be parsed.
+    #[error("the CRL from {source_name} is refused")]
     Crl {
-        /// Where from.
         source_name: String,
         #[source]
         source: CrlError,
     },
 }
 
-/// Reads lists, DER or PEM, from a file, a directory or an address, to wherever that leads: a list is signed, so that
-/// it does not matter who gives it. There is at least one.
-///
-/// # Errors
-/// See [`FetchError`].
+/// Reads one or more CRLs, in DER or PEM, from a file, a directory or a URL. It follows redirects to any host, because
+/// a CRL is signed and its source need not be trusted.
 pub async fn fetch_crls(source_name: &str, web: &Web) -> Result<Vec<FetchedCrl>, FetchError> {
-    // As it is copied out of a table.
+    // A source that was copied from a table may have spaces and quotation marks around it.
     let source_name = source_name.trim().trim_matches('"');
-    let lists = if source_name.contains("://") {
+    let crls = if source_name.contains("://") {
         let address: Uri =
             source_name.parse().map_err(|_| FetchError::Address { source_name: source_name.to_owned() })?;
         if !matches!(address.scheme_str(), Some("http" | "https")) || address.host().is_none() {
@@ -102,7 +99,7 @@ pub async fn fetch_crls(source_name: &str, web: &Web) -> Result<Vec<FetchedCrl>,
         Ok(crl) => Ok(FetchedCrl { der, crl }),
         Err(source) => Err(FetchError::Crl { source_name: source_name.to_owned(), source }),
     };
-    lists.into_iter().map(read).collect()
+    crls.into_iter().map(read).collect()
 }
 
 async fn get_by_any_route(address: &Uri, web: &Web) -> Result<Vec<u8>, FetchError> {
@@ -111,7 +108,7 @@ async fn get_by_any_route(address: &Uri, web: &Web) -> Result<Vec<u8>, FetchErro
         fetched.map_err(|_| FetchError::Deadline { address: address.to_string() })?
     };
     match in_time(web.clone()).await {
-        // A proxy reports a host that it does not reach as it would report the host's own answer.
+        // A proxy's report of an unreachable host cannot be told from the host's own response.
         Err(error) if web.proxy.is_optional() && web.proxy.for_address(address).is_some() => {
             in_time(web.direct()).await.map_err(|_| error)
         }
@@ -120,14 +117,18 @@ async fn get_by_any_route(address: &Uri, web: &Web) -> Result<Vec<u8>, FetchErro
 }
 
 async fn get(address: &Uri, web: Web) -> Result<Vec<u8>, FetchError> {
-    let unreachable = |reason: String| FetchError::Unreachable { address: address.to_string(), reason };
+    let unreachable = |reason: String| {
+        // The TLS error arrives as text, through the connector and the redirect layer.
+        let is_untrusted = reason.contains("UnknownIssuer");
+        FetchError::Unreachable { address: address.to_string(), reason, is_untrusted }
+    };
     let proxy = web.proxy.for_address(address).map(|via| via.uri().to_string());
-    let spoken = redirect_fn(|attempt: &Attempt<'_>| {
+    let http_only = redirect_fn(|attempt: &Attempt<'_>| {
         let is_fetched = matches!(attempt.location().scheme_str(), Some("http" | "https"));
         Ok::<_, std::io::Error>(if is_fetched { Action::Follow } else { Action::Stop })
     });
     let client = tower::service_fn(move |request| web.clone().send(request));
-    let client = FollowRedirect::with_policy(client, Limited::new(REDIRECTS_MAX).and::<_, Empty<Bytes>, _>(spoken));
+    let client = FollowRedirect::with_policy(client, Limited::new(REDIRECTS_MAX).and::<_, Empty<Bytes>, _>(http_only));
     let request = Request::get(address.clone()).body(Empty::new()).map_err(|error| unreachable(error.to_string()))?;
     let response = client.oneshot(request).await.map_err(|error| unreachable(warifu_client::error::chain(&error)))?;
     if response.status().is_redirection()
@@ -147,7 +148,7 @@ async fn get(address: &Uri, web: Web) -> Result<Vec<u8>, FetchError> {
     Ok(body.to_bytes().to_vec())
 }
 
-/// Whether this is an address, or the path on a server, that lists are fetched from.
+/// Returns true for an HTTP or HTTPS URL, or a relative one.
 fn is_fetched(address: &str) -> bool {
     let address = address.to_ascii_lowercase();
     !address.contains("://") || address.starts_with("http://") || address.starts_with("https://")
@@ -155,15 +156,15 @@ fn is_fetched(address: &str) -> bool {
 
 fn about_ldap(address: &str) -> &'static str {
     if address.to_ascii_lowercase().starts_with("ldap") {
-        ": LDAP is not spoken here; the CA's certificates name an http:// address as well"
+        ": LDAP is not supported; use the http:// URL that the CA's certificates also name"
     } else {
         ""
     }
 }
 
-/// A list moves once in some years.
+/// A CRL's URL rarely changes.
 const REDIRECTS_MAX: usize = 10;
-/// A list of the largest size over a slow line; a timer tries again.
+/// Enough for the largest CRL over a slow link. A scheduled run tries again later.
 const FETCH_DEADLINE: Duration = Duration::from_secs(60);
 /// The largest CRL as PEM.
 const FILE_BYTES_MAX: usize = 2 * CRL_BYTES_MAX as usize;
@@ -178,7 +179,7 @@ mod tests {
 
     use super::*;
 
-    /// Serves one answer to one caller.
+    /// Serves one response to one client.
     async fn must_serve(answer: Vec<u8>) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address");
@@ -257,8 +258,8 @@ mod tests {
                 let _ = stream.read(&mut [0; 1024]).and_then(|_| stream.write_all(&response("200 OK", &list())));
             }
         });
-        let said = fetch_crls(&source).await.err().expect("no public CA knows it").to_string();
-        assert!(said.contains("--source-ca"), "{said}");
+        let error = fetch_crls(&source).await.err().expect("no public CA knows it");
+        assert!(matches!(error, FetchError::Unreachable { is_untrusted: true, .. }), "{error}");
         super::fetch_crls(&source, &Web::new(None, &[ca]).expect("a CA")).await.expect("a list");
     }
 
@@ -267,7 +268,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_list_comes_over_http_or_from_a_file_as_der_or_pem() {
+    async fn a_crl_comes_over_http_or_from_a_file_as_der_or_pem() {
         let der = list();
         let text = pem::encode(&pem::Pem::new(PEM_LABEL, der.clone()));
         let directory = tempfile::tempdir().expect("a temporary directory");
@@ -278,13 +279,13 @@ mod tests {
             [must_serve(response("200 OK", &der)).await, must_serve(response("200 OK", text.as_bytes())).await, file]
         {
             let fetched = fetch_crls(&source).await.expect("a list");
-            let [FetchedCrl { der: found, crl }] = &fetched[..] else { panic!("{} lists", fetched.len()) };
+            let [FetchedCrl { der: found, crl }] = &fetched[..] else { panic!("{} CRLs", fetched.len()) };
             assert_eq!((found, crl.number()), (&der, 7.into()), "{source}");
         }
     }
 
     #[tokio::test]
-    async fn a_list_that_moved_is_found() {
+    async fn a_crl_that_moved_is_found() {
         let moved = |to: &str| {
             format!("HTTP/1.1 301 Moved\r\nLocation: {to}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
                 .into_bytes()
@@ -303,12 +304,15 @@ mod tests {
             }
         });
         for (source, said) in [
-            (address, "leads to /list.crl, and on and on"),
+            (address, "redirects to /list.crl, and there are too many redirects"),
             (
                 must_serve(moved("LDAP://ca.example/cn=list")).await,
-                "ca.example/cn=list, which is no http:// or https:// address: LDAP",
+                "ca.example/cn=list, which is not an http:// or https:// URL: LDAP",
             ),
-            (must_serve(moved("file:///etc/list.crl")).await, "leads to file:///etc/list.crl, which is no http"),
+            (
+                must_serve(moved("file:///etc/list.crl")).await,
+                "redirects to file:///etc/list.crl, which is not an http",
+            ),
         ] {
             let error = fetch_crls(&source).await.err().expect(said).to_string();
             assert!(error.contains(said), "{error}");
@@ -316,12 +320,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whatever_is_no_list_is_refused_with_its_reason() {
+    async fn whatever_is_no_crl_is_refused_with_its_reason() {
         type Refused = fn(&FetchError) -> bool;
         let mut cut = response("200 OK", &list());
         cut.truncate(cut.len() - 9);
         let cases: [(String, Refused); 8] = [
-            ("LDAP://ca.example/cn=list".to_owned(), |error| error.to_string().contains("LDAP is not spoken")),
+            ("LDAP://ca.example/cn=list".to_owned(), |error| error.to_string().contains("LDAP is not supported")),
             ("ftp://ca.example/list.crl".to_owned(), |error| matches!(error, FetchError::Address { .. })),
             ("http://".to_owned(), |error| matches!(error, FetchError::Address { .. })),
             ("/nowhere/list.crl".to_owned(), |error| matches!(error, FetchError::File(_))),

@@ -1,4 +1,4 @@
-//! CRLs on their way from their CAs into the cluster.
+//! Fetching CRLs from their CAs, and the requests that upload them to the cluster.
 
 mod fetch;
 mod request;

@@ -19,7 +19,7 @@ pub fn crl_command(der: &[u8], issuer: Option<Blob>) -> Result<OrderCommand, Unr
     })
 }
 
-/// The request for one CRL, in an order that nodes of every version know.
+/// The request for one CRL, in an order that nodes of every version accept.
 pub fn one_crl(der: &[u8], issuer: Option<&Certificate>) -> Result<Request, UnreadableCrl> {
     Ok(Request::Crls { command: crl_command(der, issuer.map(|issuer| Blob::from(issuer.der())))?, der: der.to_vec() })
 }

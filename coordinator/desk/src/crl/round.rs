@@ -1,4 +1,4 @@
-//! One round over all sources of CRLs. A source that fails holds no other back.
+//! One round over all sources of CRLs. A source that fails does not block the others.
 
 use std::collections::BTreeSet;
 
@@ -56,7 +56,7 @@ pub async fn stale_crls(client: &ApiClient, policy: &Policy) -> Result<Vec<Strin
     Ok(stale.map(|crl| if crl.points.is_empty() { crl.issuer } else { crl.points.join(", ") }).collect())
 }
 
-/// What tells a CRL from every other: its CA, what it is for, its number and its date.
+/// The identity of a CRL: its issuer, distribution points, number and date.
 type Identity = (String, Vec<String>, String, UnixMillis);
 
 fn identity(crl: &Crl) -> Identity {
@@ -66,7 +66,7 @@ fn identity(crl: &Crl) -> Identity {
 async fn active(client: &ApiClient) -> Result<BTreeSet<Identity>, ApiError> {
     match client.crl_details().await {
         Ok(all) => Ok(all.into_iter().map(|crl| (crl.issuer, crl.points, crl.number, crl.this_update)).collect()),
-        // An older coordinator, or older sites: their CAs have few.
+        // Older coordinators and nodes have only this listing, and their CAs have few CRLs.
         Err(ApiError::Problem(_)) => Ok(client
             .crls()
             .await?
@@ -78,5 +78,5 @@ async fn active(client: &ApiClient) -> Result<BTreeSet<Identity>, ApiError> {
     }
 }
 
-/// Sources that are asked at once: a CA's server has others to serve.
+/// The number of concurrent fetches, kept low to spare the CAs' servers.
 const FETCHES_MAX: usize = 8;

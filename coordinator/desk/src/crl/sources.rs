@@ -7,10 +7,10 @@ use warifu_client::files::{self, END_OF_FILE, FileError};
 /// Reads a file with one URL or path on each line, or a table with a URL in each row.
 pub fn read_sources(path: &Path) -> Result<Vec<String>, FileError> {
     let found = sources_in(&files::read_text(path, "list of sources", SOURCES_BYTES_MAX)?);
-    if found.is_empty() { Err(files::malformed(path, "list of sources", "no line of it names one")) } else { Ok(found) }
+    if found.is_empty() { Err(files::malformed(path, "list of sources", "it contains no source")) } else { Ok(found) }
 }
 
-/// The source that each line names. Of a table, as a spreadsheet saves it, that is the address in the row.
+/// Returns the source on each line. In a table that a spreadsheet saved, this is the URL in the row.
 fn sources_in(text: &str) -> Vec<String> {
     let lines = text.split(['\r', '\n', END_OF_FILE]).map(str::trim);
     let mut lines: Vec<&str> = lines.filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
@@ -24,7 +24,8 @@ fn sources_in(text: &str) -> Vec<String> {
     lines.into_iter().map(|line| source_in(line, separator).to_owned()).collect()
 }
 
-/// An address may have a comma in it. Only what stands beside it in the row, or above, says that one ends it.
+/// Extracts the source from a line. A URL may contain a comma, so a separator ends it only if the header or an earlier
+/// cell of the row uses that separator.
 fn source_in(line: &str, separator: Option<char>) -> &str {
     let Some(colon) = line.find("://") else { return line.trim_end_matches(SEPARATORS) };
     let (before, address) =
@@ -34,7 +35,7 @@ fn source_in(line: &str, separator: Option<char>) -> &str {
     address[..end.unwrap_or(address.len())].trim_end_matches(SEPARATORS).trim_end()
 }
 
-/// Of spreadsheets.
+/// The separators that spreadsheets write.
 const SEPARATORS: [char; 3] = [',', ';', '\t'];
 /// Ten thousand addresses of a hundred characters.
 const SOURCES_BYTES_MAX: usize = 1024 * 1024;

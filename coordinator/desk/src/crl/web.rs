@@ -19,7 +19,7 @@ use warifu_api::Proxy;
 use warifu_client::error::chain;
 use warifu_client::files::{self, FileError};
 
-/// How sources of CRLs are reached.
+/// The proxy and TLS configuration for fetching CRLs.
 #[derive(Clone, Debug)]
 pub struct Web {
     pub(super) proxy: Proxy,
@@ -51,7 +51,7 @@ impl Web {
         Self { proxy: Proxy::none(), tls: self.tls.clone() }
     }
 
-    /// Sends one request; redirects are the caller's.
+    /// Sends one request; the caller follows redirects.
     pub(super) async fn send(self, request: Request<Empty<Bytes>>) -> io::Result<Response<Incoming>> {
         // Proxies allow tunnels to the ports of TLS only.
         if let Some(via) = self.proxy.for_address(request.uri()).filter(|_| request.uri().scheme_str() == Some("http"))
@@ -68,14 +68,14 @@ impl Web {
     }
 }
 
-/// Hands a request with its whole address to a proxy (RFC 9112 section 3.2.2).
+/// Sends a request to a proxy, with the URL in absolute form (RFC 9112 section 3.2.2).
 async fn forward(via: &Intercept, mut request: Request<Empty<Bytes>>) -> io::Result<Response<Incoming>> {
     let host = request.uri().authority().map(|authority| HeaderValue::from_str(authority.as_str()));
     request.headers_mut().extend(host.and_then(Result::ok).map(|host| (HOST, host)));
     request.headers_mut().extend(via.basic_auth().map(|credentials| (PROXY_AUTHORIZATION, credentials.clone())));
     let stream = Proxy::none().connect(via.uri().clone()).await?;
     let (mut sender, connection) = hyper::client::conn::http1::handshake(stream).await.map_err(io::Error::other)?;
-    // It ends when the answer has been read or dropped.
+    // The task ends when the response has been read or dropped.
     tokio::spawn(connection);
     sender.send_request(request).await.map_err(io::Error::other)
 }

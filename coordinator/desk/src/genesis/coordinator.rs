@@ -9,7 +9,7 @@ use warifu_protocol::{CoordinatorEntry, Name};
 
 use super::error::FoundingError;
 
-/// Makes `identity.pem` and `identity.key` in a directory and returns what the genesis says of the coordinator.
+/// Creates `identity.pem` and `identity.key` in a directory, and returns the coordinator's entry for the genesis.
 ///
 /// # Errors
 /// [`FoundingError::File`] or [`FoundingError::Identity`], also when the files exist.
@@ -17,7 +17,7 @@ pub fn new_coordinator(directory: &Path, id: Name) -> Result<CoordinatorEntry, F
     files::make_directory(directory)?;
     let tls = TlsIdentity::generate()?;
     tls.save(&directory.join("identity.pem"), &directory.join("identity.key"))?;
-    // Nothing that a coordinator says is signed, so nobody needs the private half: it is known by its TLS key.
+    // A coordinator signs nothing, so the private key is discarded. Its TLS key identifies it.
     let identity = LocalKey::generate(KeyKind::Ed25519)?.public();
     Ok(CoordinatorEntry { id, tls_spki: tls.spki_hash(), identity })
 }

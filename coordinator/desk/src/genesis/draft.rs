@@ -1,4 +1,4 @@
-//! Putting a genesis together.
+//! Drafting a genesis.
 
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -12,18 +12,16 @@ use warifu_protocol::{
 
 use super::error::FoundingError;
 
-/// All that founders decide.
+/// The parameters that the founders choose.
 #[derive(Clone, Debug)]
 pub struct Draft {
-    /// Name for people.
+    /// The cluster's display name.
     pub name: Name,
-    /// When it is written.
     pub created: UnixMillis,
     pub threshold: Threshold,
     pub liars: u8,
-    /// Whether t may be less than a majority.
+    /// Allows t to be less than a majority.
     pub minority_threshold: bool,
-    /// Terms.
     pub policy: Policy,
     pub nodes: Vec<NodeEntry>,
     pub coordinators: Vec<CoordinatorEntry>,
@@ -33,7 +31,7 @@ pub struct Draft {
 }
 
 impl Draft {
-    /// Makes the unsigned genesis, with the nodes in the order of their identifiers.
+    /// Creates the unsigned genesis, with the nodes in the order of their identifiers.
     ///
     /// # Errors
     /// [`FoundingError::Draft`] names the first rule that is broken.
@@ -57,7 +55,7 @@ impl Draft {
     }
 }
 
-/// f when nobody says otherwise: one site may lie from five sites on.
+/// Returns the default for f, the number of Byzantine nodes to tolerate: 1 with five nodes or more, otherwise 0.
 #[must_use]
 pub const fn liars_default(nodes: usize) -> u8 {
     if nodes >= 5 { 1 } else { 0 }
@@ -89,7 +87,7 @@ impl FromStr for AnchorArgument {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let form =
-            || "KIND:POLICY[+POLICY]:FILE is needed, such as hpki-signing:1.2.392.100495.1.5.1.1.3.1:ca.pem".to_owned();
+            || "expected KIND:POLICY[+POLICY]:FILE, such as hpki-signing:1.2.392.100495.1.5.1.1.3.1:ca.pem".to_owned();
         let mut parts = text.splitn(3, ':');
         let (Some(kind), Some(policies), Some(file)) = (parts.next(), parts.next(), parts.next()) else {
             return Err(form());
@@ -100,13 +98,13 @@ impl FromStr for AnchorArgument {
             "jpki-user-authentication" => AnchorKind::JpkiUserAuthentication,
             other => {
                 return Err(format!(
-                    "`{other}` is none of hpki-signing, hpki-authentication and jpki-user-authentication"
+                    "`{other}` is not one of hpki-signing, hpki-authentication and jpki-user-authentication"
                 ));
             }
         };
         let policies: Vec<String> = policies.split('+').map(str::to_owned).collect();
         if let Some(wrong) = policies.iter().find(|policy| const_oid::ObjectIdentifier::new(policy).is_err()) {
-            return Err(format!("`{wrong}` is no policy OID such as 1.2.392.100495.1.5.1.1.3.1"));
+            return Err(format!("`{wrong}` is not a policy OID such as 1.2.392.100495.1.5.1.1.3.1"));
         }
         if file.is_empty() { Err(form()) } else { Ok(Self { kind, policies, file: PathBuf::from(file) }) }
     }

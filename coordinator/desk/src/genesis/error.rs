@@ -1,4 +1,4 @@
-//! What can go wrong while a cluster is founded.
+//! The errors of founding a cluster.
 
 use std::path::PathBuf;
 
@@ -8,13 +8,13 @@ use warifu_client::keys::LocalKeyError;
 use warifu_protocol::transport::IdentityError;
 use warifu_protocol::{GenesisError, Name};
 
-/// Why a genesis cannot be written or signed.
+/// An error in writing or signing a genesis.
 #[derive(Debug, thiserror::Error)]
 pub enum FoundingError {
     #[error(transparent)]
     File(#[from] FileError),
-    /// What the founders put together cannot be a cluster.
-    #[error("the founding members and terms cannot be a cluster")]
+    /// The draft breaks a rule of the genesis.
+    #[error("the founding members and policy do not form a valid cluster")]
     Draft {
         #[source]
         source: GenesisError,
@@ -26,7 +26,6 @@ pub enum FoundingError {
         #[source]
         source: GenesisError,
     },
-    /// A CA's certificate that is no anchor.
     #[error("`{}` cannot be a trust anchor", path.display())]
     Anchor {
         path: PathBuf,
@@ -39,11 +38,9 @@ pub enum FoundingError {
     /// The officer has signed it already.
     #[error("officer {officer} has signed this genesis already")]
     SignedAlready { officer: Name },
-    /// A coordinator's TLS identity.
     #[cfg(feature = "coordinator-identity")]
-    #[error("the coordinator's identity cannot be made")]
+    #[error("cannot create the coordinator's TLS identity")]
     Identity(#[from] IdentityError),
-    /// Signing.
     #[error(transparent)]
     Key(#[from] LocalKeyError),
 }

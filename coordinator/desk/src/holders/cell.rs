@@ -1,12 +1,11 @@
-//! What a cell says, and whether a spreadsheet has damaged it.
+//! Normalization of cells, and detection of values that a spreadsheet has damaged.
 
 use std::ops::RangeInclusive;
 
 use warifu_client::text::half_width;
 
-/// The value without what spreadsheets and keyboards add: full-width letters, digits and spaces become ASCII, spaces at
-/// the ends and invisible characters go, `="0123"` is `0123`. Line breaks stay, and are refused by whoever takes the
-/// value.
+/// Normalizes a cell. Full-width letters, digits and spaces become ASCII, outer spaces and invisible characters are
+/// removed, and `="0123"` becomes `0123`. Line breaks remain, and the caller refuses them.
 pub(super) fn plain(cell: &str) -> String {
     let cell = cell.trim();
     let cell = cell.strip_prefix("=\"").and_then(|rest| rest.strip_suffix('"')).unwrap_or(cell);
@@ -24,8 +23,8 @@ pub(super) fn plain(cell: &str) -> String {
     text.split(' ').filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
-/// What a spreadsheet has made of an identifier or a number that it took for something to calculate with, if it has. In
-/// some countries points group its thousands.
+/// Describes the damage if a spreadsheet has reformatted an identifier or serial number as a number or date. With
+/// `points_group`, points separate thousands.
 pub(super) fn damage(value: &str, points_group: bool) -> Option<&'static str> {
     let digits = |text: &str| is_digits(text, 1..=usize::MAX);
     if let Some((number, exponent)) = value.split_once(['E', 'e']) {
@@ -39,12 +38,12 @@ pub(super) fn damage(value: &str, points_group: bool) -> Option<&'static str> {
         .split_once('.')
         .is_some_and(|(whole, part)| digits(whole) && part.bytes().all(|byte| byte == b'0') && !part.is_empty())
     {
-        return Some("has decimals that a program has added");
+        return Some("has decimal places that a program has added");
     }
     if is_grouped(value, ',') || (points_group && is_grouped(value, '.')) {
-        return Some("is written with separators of thousands");
+        return Some("contains thousands separators");
     }
-    is_date(value).then_some("is a number that a spreadsheet has taken for a date")
+    is_date(value).then_some("is a number that a spreadsheet has converted to a date")
 }
 
 fn is_digits(text: &str, lengths: RangeInclusive<usize>) -> bool {
@@ -57,13 +56,13 @@ fn is_grouped(value: &str, separator: char) -> bool {
     })
 }
 
-/// Whether this stands where there is no value: a spreadsheet's error, or what people and programs write for nothing.
+/// Returns true for a placeholder: a spreadsheet error, or a common way to write "no value".
 pub(super) fn is_nothing(value: &str) -> bool {
     const WORDS: [&str; 9] = ["n/a", "na", "nan", "null", "none", "inf", "infinity", "-", "--"];
     is_error(value) || WORDS.contains(&value.to_ascii_lowercase().as_str())
 }
 
-/// Whether a spreadsheet shows this in the place of a value.
+/// Returns true for an error that a spreadsheet shows instead of a value.
 pub(super) fn is_error(value: &str) -> bool {
     const ERRORS: [&str; 8] = ["#N/A", "#REF!", "#VALUE!", "#NAME?", "#DIV/0!", "#NULL!", "#NUM!", "#SPILL!"];
     ERRORS.contains(&value) || (value.len() > 1 && value.bytes().all(|byte| byte == b'#'))
@@ -83,10 +82,11 @@ fn is_date(value: &str) -> bool {
     }
 }
 
-/// Numbers of one column that have lost digits, as the others show: their places, and what happened.
+/// Finds the numbers of a column that have lost digits, by comparison with the others. Returns the index and a
+/// description of each.
 pub(super) fn damaged_among(values: &[&str]) -> Vec<(usize, &'static str)> {
     let numbers = || values.iter().enumerate().filter(|(_, value)| is_digits(value, 1..=usize::MAX));
-    // Where the zeros in front have survived, they say how long every number is.
+    // Numbers that kept their leading zeros show the length of all numbers.
     let kept: Vec<usize> = numbers()
         .filter(|(_, value)| value.starts_with('0') && value.len() > 1)
         .map(|(_, value)| value.len())
@@ -96,7 +96,7 @@ pub(super) fn damaged_among(values: &[&str]) -> Vec<(usize, &'static str)> {
     {
         return numbers()
             .filter(|(_, value)| value.len() < length)
-            .map(|(place, _)| (place, "has lost the zeros in front"))
+            .map(|(place, _)| (place, "has lost its leading zeros"))
             .collect();
     }
     // Excel keeps 15 digits and writes zeros for the rest. That all end so by chance is unlikely from three zeros on.
@@ -105,13 +105,13 @@ pub(super) fn damaged_among(values: &[&str]) -> Vec<(usize, &'static str)> {
     let zeros: usize = long().map(|(_, value)| rest(value).len()).sum();
     if zeros >= 3 && long().all(|(_, value)| rest(value).bytes().all(|byte| byte == b'0')) {
         return long()
-            .map(|(place, _)| (place, "ends in zeros, as Excel writes for every digit after the 15th"))
+            .map(|(place, _)| (place, "ends in zeros, which Excel writes for every digit after the 15th"))
             .collect();
     }
     Vec::new()
 }
 
-/// Spaces at which no line is broken.
+/// Non-breaking spaces.
 const FIXED_SPACES: [char; 2] = ['\u{a0}', '\u{202f}'];
 /// Digits of a number that Excel keeps.
 const EXCEL_DIGITS: usize = 15;

@@ -1,10 +1,10 @@
-//! Which column of a list is what, by the words of its header.
+//! Identification of a holder list's columns by their header.
 
 use super::cell::plain;
 use super::error::ListError;
 use super::table::Row;
 
-/// Places of the columns in a row.
+/// The indices of the columns in a row.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Columns {
     pub(super) holder: usize,
@@ -18,8 +18,8 @@ pub(super) struct Columns {
 pub(super) const WITHOUT_HEADER: Columns =
     Columns { holder: 0, common_name: 1, serial_number: 2, organization: Some(3), country: Some(4) };
 
-/// Names of a column, as people write them: the first is the one that the help names. Of the columns of a header the
-/// one with a plain name counts, and one with a vague name only where there is no other.
+/// The names that people give a column; the help shows the first. A column with a plain name takes precedence over one
+/// with a vague name.
 struct Field {
     plain: &'static [&'static str],
     vague: &'static [&'static str],
@@ -81,7 +81,7 @@ const PASSPHRASE: Field =
 
 /// A header with columns for the holder and a passphrase.
 pub(super) struct PassphraseHeader {
-    /// Its place among the rows.
+    /// Its index among the rows.
     pub(super) row: usize,
     pub(super) holder: usize,
     pub(super) passphrase: usize,
@@ -97,8 +97,8 @@ pub(super) fn find_passphrase_header(rows: &[Row]) -> Option<PassphraseHeader> {
     })
 }
 
-/// Finds the header: the first row that names at least two of the three columns that every list has. What stands above
-/// it is a title.
+/// Finds the header: the first row that names at least two of the three required columns. The rows above it are a
+/// title.
 ///
 /// # Errors
 /// [`ListError::ColumnMissing`] and [`ListError::ColumnsAlike`].
@@ -121,20 +121,20 @@ pub(super) fn find_header(rows: &[Row]) -> Result<Option<(usize, Columns)>, List
     Ok(None)
 }
 
-/// Whether the column of the serial numbers may as well count the lines, by its name.
+/// Returns true if the name of the serial number column could also be that of a row counter.
 pub(super) fn may_count_lines(header: &Row, columns: &Columns) -> bool {
     let name = header.cells.get(columns.serial_number).map(|cell| key(cell)).unwrap_or_default();
     SERIAL_NUMBER.plain.iter().all(|word| key(word) != name)
 }
 
-/// Whether any cell is a word of a header.
+/// Returns true if any cell is the name of a required column.
 pub(super) fn has_header_word(row: &Row) -> bool {
     let names: Vec<String> = row.cells.iter().map(|cell| key(cell)).collect();
     [&HOLDER, &COMMON_NAME, &SERIAL_NUMBER].into_iter().any(|field| !field.places(&names).is_empty())
 }
 
-/// The cells of a row as a person reads them in a message.
-pub(super) fn in_words(row: &Row) -> String {
+/// Formats the cells of a row for a message.
+pub(super) fn quoted_cells(row: &Row) -> String {
     row.cells
         .iter()
         .map(|cell| plain(cell))
@@ -168,7 +168,7 @@ fn needed(field: &Field, names: &[String], row: &Row) -> Result<usize, ListError
     only(field, names, row)?.ok_or_else(|| ListError::ColumnMissing {
         line: row.line,
         missing: field.name(),
-        found: in_words(row),
+        found: quoted_cells(row),
     })
 }
 
@@ -188,7 +188,7 @@ fn only(field: &Field, names: &[String], row: &Row) -> Result<Option<usize>, Lis
     }
 }
 
-/// A name without what does not tell names apart: case, spaces, underscores, brackets.
+/// Normalizes a column name: case, spaces, underscores and brackets are ignored.
 fn key(cell: &str) -> String {
     plain(cell).chars().filter(|character| character.is_alphanumeric()).flat_map(char::to_lowercase).collect()
 }

@@ -1,74 +1,67 @@
-//! Why a list of holders is refused.
+//! The errors of holder lists.
 
 use std::fmt;
 
-/// Why a list is refused as a whole, before any of its lines counts.
+use crate::Remedy;
+
+/// An error that makes the whole holder list unreadable.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ListError {
-    /// A program's own file, not text.
-    #[error("it is {kind}, not a list in text: save the sheet as `CSV UTF-8` and give that file")]
+    /// A binary file.
+    #[error("it is {kind}, not a text file: save the sheet as `CSV UTF-8` and use that file")]
     NotText {
-        /// What it is, with its article.
+        /// The kind of file, with its article.
         kind: &'static str,
     },
-    /// Bytes that are no text in any encoding that spreadsheets use here.
-    #[error("its text is neither UTF-8, UTF-16 nor Shift_JIS: save it as `CSV UTF-8`")]
+    /// The file is not in a supported encoding.
+    #[error("its encoding is not UTF-8, UTF-16 or Shift_JIS: save it as `CSV UTF-8`")]
     Encoding,
     /// A quotation mark swallows the lines after it.
-    #[error("a quotation mark in line {line} is never closed, or one is missing there: what follows would be lost")]
+    #[error("line {line} has an unmatched quotation mark, so the following lines would be lost")]
     Quotation {
-        /// Where its row begins.
+        /// The line where its row begins.
         line: usize,
     },
-    /// A header that does not name everything.
-    #[error("the header in line {line} has no column for {missing}; it has {found}. Call it `{missing}`")]
+    /// The header lacks a required column.
+    #[error("the header in line {line} has no column for {missing}; it has {found}. Name that column `{missing}`")]
     ColumnMissing {
-        /// The header.
         line: usize,
-        /// What is not there.
+        /// The name of the missing column.
         missing: &'static str,
-        /// Its columns.
+        /// The header's columns.
         found: String,
     },
-    /// A header of which two columns may be meant.
+    /// Several columns match the same field.
     #[error(
-        "the header in line {line} has several columns that may be the {field}: {found}. Call the right one `{field}`"
+        "the header in line {line} has several columns that may be the {field}: {found}. Name the correct one `{field}`"
     )]
-    ColumnsAlike {
-        /// The header.
-        line: usize,
-        /// What they may be.
-        field: &'static str,
-        found: String,
-    },
-    /// A column of numbers that are no serial numbers, by all appearances.
+    ColumnsAlike { line: usize, field: &'static str, found: String },
+    /// The serial number column appears to be a row counter.
     #[error(
-        "the column `{name}` only counts the lines. Call the column of the serial numbers `serial_number`, also if it is this one"
+        "the column `{name}` looks like a row counter. Name the column with the serial numbers `serial_number`, \
+         even if it is this one"
     )]
-    Counter {
-        /// What it is called.
-        name: String,
-    },
-    /// A first line that is no holder, by all appearances.
+    Counter { name: String },
+    /// The first line appears to be a header with unknown column names.
     #[error(
-        "line {line} looks like a header of unknown words ({found}): call its columns `holder`, `common_name` and `serial_number`; if it is a \
-         holder, put such a header above it"
+        "line {line} looks like a header with unknown column names ({found}): name its columns `holder`, \
+         `common_name` and `serial_number`; if the line is a holder, add such a header above it"
     )]
     HeaderUnknown {
-        /// Which line.
         line: usize,
-        /// What it says.
+        /// The line's cells.
         found: String,
     },
 }
 
-/// A line that is wrong.
+/// An invalid line of a holder list.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LineFault {
-    /// Which, from 1, as a spreadsheet numbers its rows.
+    /// The row number as a spreadsheet shows it, from 1.
     pub line: usize,
-    /// What is wrong, and what to do.
+    /// The cause and the remedy.
     pub reason: String,
+    pub remedy: Option<Remedy>,
 }
 
 impl fmt::Display for LineFault {

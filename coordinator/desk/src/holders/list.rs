@@ -1,28 +1,29 @@
-//! The holders of a list, and every line that is wrong.
+//! Parsing of a holder list into holders and faults.
 
 use warifu_protocol::{Name, SubjectField, SubjectFields, SubjectFieldsError};
 
 use super::cell::{damage, damaged_among, is_error, is_nothing, plain};
-use super::columns::{Columns, WITHOUT_HEADER, find_header, has_header_word, in_words, may_count_lines};
+use super::columns::{Columns, WITHOUT_HEADER, find_header, has_header_word, may_count_lines, quoted_cells};
 use super::error::{LineFault, ListError};
 use super::table::{Row, rows};
 use super::text::decode;
+use crate::Remedy;
 
-/// A list as it was read.
+/// A parsed holder list.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct HolderList {
-    /// Those whose lines are right, in order.
+    /// The holders of the valid lines, in order.
     pub holders: Vec<ListedHolder>,
-    /// The other lines.
+    /// The invalid lines.
     pub faults: Vec<LineFault>,
-    /// How it was read, for whoever approves what comes of it.
+    /// A description of the encoding, separator and columns, for the approving officer.
     pub reading: String,
 }
 
 /// One holder of a list.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ListedHolder {
-    /// Where, from 1, as a spreadsheet numbers its rows.
+    /// The row number as a spreadsheet shows it, from 1.
     pub line: usize,
     /// The CA's identifier of the holder.
     pub holder: Name,
@@ -34,7 +35,7 @@ pub struct ListedHolder {
 /// without one as `holder,common_name,serial_number[,organization[,country]]`. Separators are commas, semicolons or
 /// tabs.
 ///
-/// With `as_written`, numbers that a spreadsheet seems to have damaged are taken as they stand.
+/// With `as_written`, numbers that a spreadsheet seems to have damaged are accepted unchanged.
 ///
 /// # Errors
 /// [`ListError`] when the list as a whole cannot be read without a guess. Lines that are wrong are in
@@ -47,7 +48,7 @@ pub fn read_holders(bytes: &[u8], as_written: bool) -> Result<HolderList, ListEr
         None => (None, WITHOUT_HEADER),
     };
     let below = rows.iter().skip(header.map_or(0, |(place, _)| place + 1));
-    // A list that was put together of several has its header several times.
+    // A list that was concatenated from several repeats its header.
     let listed: Vec<&Row> = below.filter(|row| title.is_none_or(|title| title.cells != row.cells)).collect();
     if title.is_none() {
         refuse_unknown_header(&listed)?;
@@ -68,10 +69,10 @@ pub fn read_holders(bytes: &[u8], as_written: bool) -> Result<HolderList, ListEr
     for line in lines {
         match line.holder() {
             Ok(holder) => holders.push(holder),
-            Err(reason) => faults.push(LineFault { line: line.number, reason }),
+            Err(reason) => faults.push(LineFault { line: line.number, reason, remedy: line.remedy }),
         }
     }
-    Ok(HolderList { holders, faults, reading: in_what_way(encoding.name(), separator, title, &columns) })
+    Ok(HolderList { holders, faults, reading: describe_format(encoding.name(), separator, title, &columns) })
 }
 
 struct Table {
@@ -81,8 +82,8 @@ struct Table {
 }
 
 impl Table {
-    /// Splits a text at the separator under which it looks most like a list. Excel takes that of its country, and
-    /// writes `sep=;` in a line of its own, which is no row, when it is asked to say which.
+    /// Splits a text at the separator that makes it look most like a holder list. Excel uses the separator of its
+    /// locale, and may declare it in a first line such as `sep=;`, which is not a row.
     fn of(text: &str) -> Result<Self, ListError> {
         if let Some((first, rest)) = text.split_once('\n')
             && let Some(separator) = first.trim_matches('"').strip_prefix("sep=").and_then(|said| said.chars().next())
@@ -90,7 +91,7 @@ impl Table {
             return Self::split(rest, separator);
         }
         let tables = SEPARATORS.map(|separator| Self::split(text, separator));
-        // Of equals the last is taken, which is the first separator.
+        // In a tie `max_by_key` returns the last, which is the first separator after `rev`.
         tables.into_iter().rev().max_by_key(Self::likeness).unwrap_or(Err(ListError::Encoding))
     }
 
@@ -100,7 +101,8 @@ impl Table {
         Ok(Self { separator, rows, header })
     }
 
-    /// A header counts more than holders, and these more than a fault, which may only be that of a wrong separator.
+    /// Scores a table. A header ranks above holders, and holders above an error, which a wrong separator may have
+    /// caused.
     fn likeness(table: &Result<Self, ListError>) -> (u8, usize) {
         let Ok(Self { rows, header, .. }) = table else { return (1, 0) };
         let begins_as_a_holder = |row: &&Row| {
@@ -114,7 +116,7 @@ impl Table {
     }
 }
 
-/// What the columns of one row say.
+/// The values of one row.
 struct Line {
     number: usize,
     holder: String,
@@ -122,8 +124,9 @@ struct Line {
     serial_number: String,
     organization: String,
     country: String,
-    /// Why it counts for nothing, whatever they say.
+    /// A fault that invalidates the row regardless of its values.
     fault: Option<String>,
+    remedy: Option<Remedy>,
 }
 
 impl Line {
@@ -133,10 +136,15 @@ impl Line {
         };
         let filled = row.cells.iter().rposition(|cell| !cell.trim().is_empty()).map_or(0, |last| last + 1);
         let fault = if *columns == WITHOUT_HEADER && !(3..=width).contains(&filled) {
-            Some("holder,common_name,serial_number[,organization[,country]] is needed, or a header that names the columns".to_owned())
+            Some(
+                "expected holder,common_name,serial_number[,organization[,country]], or a header that names the \
+                 columns"
+                    .to_owned(),
+            )
         } else if filled > width {
             Some(format!(
-                "it has {filled} values under {width} columns: a value with a separator in it must stand in quotation marks"
+                "it has {filled} values under {width} columns: put quotation marks around a value that contains the \
+                 separator"
             ))
         } else {
             None
@@ -149,6 +157,15 @@ impl Line {
             organization: value(columns.organization),
             country: value(columns.country),
             fault,
+            remedy: None,
+        }
+    }
+
+    /// Records a value that seems damaged, unless the line has a fault already.
+    fn mark_damaged(&mut self, fault: String) {
+        if self.fault.is_none() {
+            self.fault = Some(fault);
+            self.remedy = Some(Remedy::AcceptAsWritten);
         }
     }
 
@@ -181,7 +198,7 @@ impl Line {
             SubjectField::SerialNumber => &self.serial_number,
         };
         let is_name = matches!(field, SubjectField::CommonName | SubjectField::Organization);
-        let latin = if is_name && !value.is_ascii() { "; a certificate has it in plain Latin letters" } else { "" };
+        let latin = if is_name && !value.is_ascii() { "; a certificate needs it in plain Latin letters" } else { "" };
         if value.is_empty() {
             format!("the {field} is missing")
         } else {
@@ -190,13 +207,13 @@ impl Line {
     }
 }
 
-/// What a line has in one column.
+/// An accessor for one column of a line.
 type Column = fn(&Line) -> &str;
 
-/// Marks the lines with values that a spreadsheet has changed. Where commas are for decimals, semicolons separate and
-/// points group.
+/// Marks the lines with values that a spreadsheet has changed. Locales with a decimal comma use semicolons as
+/// separators and points to group thousands.
 fn find_damage(lines: &mut [Line], separator: char) {
-    const AS_WRITTEN: &str = "--as-written takes it as it stands";
+    const AS_WRITTEN: &str = "if it is correct, accept it as written";
     let columns: [(&str, Column); 2] = [("holder", |line| &line.holder), ("serial number", |line| &line.serial_number)];
     for (name, value) in columns {
         let values: Vec<&str> = lines.iter().map(value).collect();
@@ -206,24 +223,28 @@ fn find_damage(lines: &mut [Line], separator: char) {
         for (place, what) in found {
             let line = &mut lines[place];
             let fault = format!(
-                "{name} `{}` {what}: format the column as text, enter it again and save the list anew; {AS_WRITTEN}",
+                "{name} `{}` {what}: format the column as text, enter it again and save the list; {AS_WRITTEN}",
                 value(line)
             );
-            line.fault = line.fault.take().or(Some(fault));
+            line.mark_damaged(fault);
         }
     }
     for line in lines {
         let values = [&line.holder, &line.common_name, &line.serial_number, &line.organization, &line.country];
         let nothing = values.into_iter().find(|value| is_nothing(value));
         let fault = nothing.map(|nothing| {
-            format!("`{nothing}` is no value: enter it, or leave the cell empty where it may be; {AS_WRITTEN}")
+            format!(
+                "`{nothing}` is not a value: enter the value, or leave the cell empty if it is optional; {AS_WRITTEN}"
+            )
         });
-        line.fault = line.fault.take().or(fault);
+        if let Some(fault) = fault {
+            line.mark_damaged(fault);
+        }
     }
 }
 
-/// A header in other words than those that are known would otherwise be a person: its serial number has no digit, while
-/// those below have.
+/// Refuses a header with unknown column names, which would otherwise be enrolled as a holder. It is recognized by a
+/// serial number without a digit, above serial numbers with digits.
 fn refuse_unknown_header(listed: &[&Row]) -> Result<(), ListError> {
     let Some((first, others)) = listed.split_first() else { return Ok(()) };
     let number = |row: &Row| {
@@ -237,7 +258,7 @@ fn refuse_unknown_header(listed: &[&Row]) -> Result<(), ListError> {
     let differs =
         !number(first).is_empty() && !has_digit(first) && !others.is_empty() && others.iter().all(|row| has_digit(row));
     if differs || has_header_word(first) {
-        return Err(ListError::HeaderUnknown { line: first.line, found: in_words(first) });
+        return Err(ListError::HeaderUnknown { line: first.line, found: quoted_cells(first) });
     }
     Ok(())
 }
@@ -257,12 +278,12 @@ fn without_comments(text: &str, separator: char) -> String {
     text.split('\n').map(kept).collect::<Vec<_>>().join("\n")
 }
 
-fn in_what_way(encoding: &str, separator: char, title: Option<&Row>, columns: &Columns) -> String {
+fn describe_format(encoding: &str, separator: char, title: Option<&Row>, columns: &Columns) -> String {
     let separator = match separator {
         ',' => "commas",
         ';' => "semicolons",
         '\t' => "tabs",
-        _ => "a separator of its own",
+        _ => "a custom separator",
     };
     let Some(title) = title else {
         return format!(
@@ -284,7 +305,7 @@ fn in_what_way(encoding: &str, separator: char, title: Option<&Row>, columns: &C
 
 /// Country of HPKI subjects.
 pub const COUNTRY: &str = "JP";
-/// So many numbers in a row from 1 on are a count, and no chance.
+/// The number of consecutive values from 1 that marks a column as a row counter.
 const COUNTED_MIN: usize = 3;
 pub(super) const SEPARATORS: [char; 3] = [',', ';', '\t'];
 const WITHOUT_HEADER_WIDTH: usize = 5;
@@ -406,10 +427,10 @@ mod tests {
         let expected = [
             (2, "`1.23457E+11` is a long number that a spreadsheet has shortened: format the column as text"),
             (3, "holder `H 2`"),
-            (4, "`山田`; a certificate has it in plain Latin letters"),
+            (4, "`山田`; a certificate needs it in plain Latin letters"),
             (5, "the common name is missing"),
             (7, "4 values under 3 columns"),
-            (8, "`#N/A` is no value"),
+            (8, "`#N/A` is not a value"),
             (9, "`1_2`"),
         ];
         assert_eq!(read.faults.iter().map(|fault| fault.line).collect::<Vec<_>>(), expected.map(|(line, _)| line));
@@ -417,6 +438,8 @@ mod tests {
             assert!(fault.reason.contains(says), "{fault}");
         }
         assert_eq!(read.holders.iter().map(|one| one.line).collect::<Vec<_>>(), [6], "the others are right");
+        let damaged = read.faults.iter().filter(|fault| fault.remedy == Some(Remedy::AcceptAsWritten));
+        assert_eq!(damaged.map(|fault| fault.line).collect::<Vec<_>>(), [2, 8]);
         let taken = read_holders(b"h-1,A,1.23457E+11", true).expect("a list");
         assert_eq!((taken.holders.len(), taken.faults.len()), (1, 0), "as it is written, when that is asked for");
     }
@@ -428,7 +451,7 @@ mod tests {
             ("\nh-1,A,1,O,JP,x", 2, "holder,common_name"),
             ("h-1,,1", 1, "common name"),
             ("h-1,A,1,O,JPN", 1, "country"),
-            ("h-1,A,0012\nh-2,B,13", 2, "has lost the zeros in front"),
+            ("h-1,A,0012\nh-2,B,13", 2, "has lost its leading zeros"),
         ] {
             let read = read_holders(text.as_bytes(), false).expect("a list");
             let [fault] = &read.faults[..] else { panic!("{text}: {:?}", read.faults) };

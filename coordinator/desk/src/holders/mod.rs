@@ -1,7 +1,7 @@
-//! Lists of holders, as spreadsheets write them: bytes to text, text to rows, rows to holders.
+//! Holder lists, as spreadsheets write them: bytes to text, text to rows, rows to holders.
 //!
-//! What stands in a list becomes somebody's certificate, so nothing is guessed: whatever can be read in two ways, or
-//! was damaged by a spreadsheet, is refused with its line.
+//! The values of a list end up in certificates, so nothing is guessed. A value that is ambiguous, or that a spreadsheet
+//! has damaged, is refused with its line number.
 
 mod cell;
 mod columns;

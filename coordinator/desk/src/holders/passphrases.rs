@@ -12,14 +12,14 @@ use super::text::decode;
 
 /// Passphrases by holder.
 pub struct PassphraseList {
-    /// The cells exactly as they stand; empty ones are left out.
+    /// The cells, unchanged; empty ones are omitted.
     pub by_holder: BTreeMap<String, Zeroizing<String>>,
-    /// Whether the list also has columns for names or serial numbers.
+    /// True if the list also has columns for names or serial numbers.
     pub has_subjects: bool,
 }
 
-/// Reads the passphrases of a list whose header has such a column. What else is wrong with the list is for
-/// [`read_holders`](super::read_holders) to say.
+/// Reads the passphrases of a list whose header has such a column. [`read_holders`](super::read_holders) reports any
+/// other problem with the list.
 pub fn read_passphrases(bytes: &[u8]) -> Option<PassphraseList> {
     let (text, _) = decode(bytes).ok()?;
     SEPARATORS.into_iter().find_map(|separator| {

@@ -9,13 +9,13 @@ use super::error::ListError;
 pub(super) struct Row {
     /// Its number in a spreadsheet, from 1.
     pub(super) line: usize,
-    /// As they stand.
+    /// The cells, unchanged.
     pub(super) cells: Vec<String>,
 }
 
 /// Splits a text into rows and leaves out the empty ones.
 pub(super) fn rows(text: &str, separator: char) -> Result<Vec<Row>, ListError> {
-    // A quotation mark that is never closed takes everything after it into its cell, and the mark of the end with it.
+    // An unclosed quotation mark pulls the rest of the text into its cell, including the end marker.
     let text = format!("{text}\n{END}\n");
     let mut reader = ReaderBuilder::new()
         .has_headers(false)
@@ -44,7 +44,7 @@ pub(super) fn rows(text: &str, separator: char) -> Result<Vec<Row>, ListError> {
     Ok(rows)
 }
 
-/// What no text has that was decoded.
+/// The end marker. Decoded text never contains it.
 const END: &str = "\0";
 
 #[cfg(test)]

@@ -1,27 +1,28 @@
-//! Which text the bytes of a list are.
+//! Detection of a holder list's encoding.
 
 use encoding_rs::{Encoding, SHIFT_JIS, UTF_8, UTF_16BE, UTF_16LE};
 use warifu_client::files::END_OF_FILE;
 
 use super::error::ListError;
 
-/// Reads text as Excel saves it: UTF-8 or UTF-16 with or without its mark, else Shift_JIS. Line ends become `\n`.
+/// Reads text as Excel saves it: UTF-8 or UTF-16 with or without a byte order mark, else Shift_JIS. Line ends become
+/// `\n`.
 ///
-/// Whatever becomes part of a certificate is ASCII, which a wrong guess between these encodings cannot change into
-/// other ASCII.
+/// All values that enter a certificate are ASCII, and a wrong guess between these encodings cannot turn them into other
+/// ASCII.
 pub(super) fn decode(bytes: &[u8]) -> Result<(String, &'static Encoding), ListError> {
-    if let Some((_, kind)) = FILES_OF_PROGRAMS.iter().find(|(start, _)| bytes.starts_with(start)) {
+    if let Some((_, kind)) = BINARY_FORMATS.iter().find(|(start, _)| bytes.starts_with(start)) {
         return Err(ListError::NotText { kind });
     }
-    let (encoding, mark) = Encoding::for_bom(bytes).unwrap_or_else(|| (without_mark(bytes), 0));
+    let (encoding, mark) = Encoding::for_bom(bytes).unwrap_or_else(|| (guess_encoding(bytes), 0));
     let text = encoding.decode_without_bom_handling_and_without_replacement(bytes.get(mark..).unwrap_or_default());
     let text = text.filter(|text| !text.contains('\0')).ok_or(ListError::Encoding)?;
     let text = text.trim_end_matches(END_OF_FILE);
     Ok((text.replace("\r\n", "\n").replace('\r', "\n"), encoding))
 }
 
-/// Every list has much ASCII in it, of which UTF-16 makes a zero byte before or after each character.
-fn without_mark(bytes: &[u8]) -> &'static Encoding {
+/// Guesses the encoding. A list has many ASCII characters, and UTF-16 puts a zero byte before or after each.
+fn guess_encoding(bytes: &[u8]) -> &'static Encoding {
     let has_zeros =
         |from: usize| bytes.iter().skip(from).step_by(2).filter(|byte| **byte == 0).count() * 8 >= bytes.len().max(1);
     match (has_zeros(0), has_zeros(1)) {
@@ -32,10 +33,10 @@ fn without_mark(bytes: &[u8]) -> &'static Encoding {
     }
 }
 
-/// How the files begin that are handed in in the place of a list.
-const FILES_OF_PROGRAMS: [(&[u8], &str); 3] = [
-    (b"PK\x03\x04", "a workbook of Excel or LibreOffice"),
-    (b"\xd0\xcf\x11\xe0", "a workbook of an older Excel"),
+/// The magic bytes of files that are submitted by mistake instead of a CSV file.
+const BINARY_FORMATS: [(&[u8], &str); 3] = [
+    (b"PK\x03\x04", "an Excel or LibreOffice workbook"),
+    (b"\xd0\xcf\x11\xe0", "a legacy Excel workbook"),
     (b"%PDF", "a PDF"),
 ];
 
@@ -74,8 +75,8 @@ mod tests {
     #[test]
     fn what_is_no_text_is_refused_by_its_name() {
         for (bytes, expected) in [
-            (&b"PK\x03\x04\x14\0"[..], ListError::NotText { kind: "a workbook of Excel or LibreOffice" }),
-            (b"\xd0\xcf\x11\xe0\xa1", ListError::NotText { kind: "a workbook of an older Excel" }),
+            (&b"PK\x03\x04\x14\0"[..], ListError::NotText { kind: "an Excel or LibreOffice workbook" }),
+            (b"\xd0\xcf\x11\xe0\xa1", ListError::NotText { kind: "a legacy Excel workbook" }),
             (b"h-1,Jos\xe9 Aoki,1", ListError::Encoding),
             (b"h-1,Hanako Iryo\0,1", ListError::Encoding),
         ] {

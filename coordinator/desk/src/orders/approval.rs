@@ -16,7 +16,7 @@ use super::plan::Plan;
 pub struct Review {
     /// The order itself.
     pub description: Vec<String>,
-    /// Its changes to the roster, policy or anchors known here.
+    /// Its changes to the roster, policy or anchors, compared with the local roster.
     pub changes: Vec<String>,
     /// Roles that it leaves without a spare officer.
     pub warnings: Vec<String>,
@@ -54,8 +54,8 @@ impl Desk {
     }
 }
 
-/// Refuses what every node would refuse: an officer whom the roster does not name, or one of the wrong role, whose
-/// approval would spoil the order.
+/// Refuses an officer who is not in the roster or has the wrong role. Every node would refuse an order with such an
+/// approval.
 fn check_officer(cluster: &ClusterRecord, key: &OfficerKey, order: &OrderFile) -> Result<(), OrderError> {
     order.check_cluster(cluster)?;
     let officer = key.officer();
@@ -71,7 +71,7 @@ fn check_officer(cluster: &ClusterRecord, key: &OfficerKey, order: &OrderFile) -
     }
 }
 
-/// How many approvals an order has and needs, in words.
+/// Describes how many approvals an order has and needs.
 #[must_use]
 pub fn approvals_text(cluster: &ClusterRecord, order: &OrderFile) -> String {
     let of_role = |role: OfficerRole| {

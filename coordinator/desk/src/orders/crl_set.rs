@@ -14,15 +14,15 @@ use super::error::OrderError;
 use super::file::OrderFile;
 use super::send::{other_crls, submit_again};
 
-/// Submits an order that announces CRLs, and the CRLs, one after the other in `der`. May be repeated: it goes on where
+/// Submits an order that announces CRLs, then the CRLs, which are concatenated in `der`. A repeated call resumes where
 /// the log is.
 ///
 /// # Errors
 /// [`OrderError::Unfit`] for other CRLs than the order names, before anything is sent; [`OrderError::CrlsRefused`] when
-/// some are not taken.
+/// some are refused.
 pub(super) async fn submit_set(client: &ApiClient, order: &OrderFile, der: &[u8]) -> Result<OrderAnswer, OrderError> {
-    let lists = CrlSet::objects(der).unwrap_or_default();
-    let set = CrlSet::pack(lists.iter().copied());
+    let ders = CrlSet::objects(der).unwrap_or_default();
+    let set = CrlSet::pack(ders.iter().copied());
     if !is_announced(&order.0.body.command, &set) {
         return Err(other_crls());
     }
@@ -30,9 +30,9 @@ pub(super) async fn submit_set(client: &ApiClient, order: &OrderFile, der: &[u8]
     let (mut piece, mut index, mut refused) = (0, None, Vec::new());
     while let Some(bytes) = set.pieces().get(piece as usize) {
         let answer = match upload(client, order.0.body.id, piece, bytes).await {
-            // Whoever sends a set again that is there wants to hear that it is.
+            // Resubmitting a set that is already active succeeds.
             Err(ApiError::Problem(problem))
-                if piece == 0 && problem.code() == UNEXPECTED && are_active(client, &lists).await? =>
+                if piece == 0 && problem.code() == UNEXPECTED && are_active(client, &ders).await? =>
             {
                 break;
             }
@@ -45,23 +45,23 @@ pub(super) async fn submit_set(client: &ApiClient, order: &OrderFile, der: &[u8]
             None => break,
         }
     }
-    let taken = lists.len().saturating_sub(refused.len());
-    forgive_older(&lists, &mut refused);
+    let taken = ders.len().saturating_sub(refused.len());
+    drop_superseded(&ders, &mut refused);
     if refused.is_empty() {
         return Ok(OrderAnswer { index, applied: Applied::CrlActive, stop: None });
     }
-    let said = refused.into_iter().map(|one| format!("{}: {}", named(&lists, one.hash), one.problem.detail));
-    Err(OrderError::CrlsRefused { taken, refused: said.collect() })
+    let reasons = refused.into_iter().map(|one| format!("{}: {}", named(&ders, one.hash), one.problem.detail));
+    Err(OrderError::CrlsRefused { taken, refused: reasons.collect() })
 }
 
-/// Takes out those that are only older than another of the set: a directory where lists are kept has both, and the sites
-/// take them in any order.
-fn forgive_older(lists: &[&[u8]], refused: &mut Vec<RefusedCrl>) {
+/// Drops the refusals of CRLs that a newer CRL of the same set supersedes. A directory of CRLs often has both, and the
+/// nodes process them in any order.
+fn drop_superseded(ders: &[&[u8]], refused: &mut Vec<RefusedCrl>) {
     if refused.iter().all(|one| one.problem.code() != OLDER) {
         return;
     }
     let crls: BTreeMap<Sha256, Crl> =
-        lists.iter().filter_map(|der| Crl::parse(der).ok()).map(|crl| (crl.hash(), crl)).collect();
+        ders.iter().filter_map(|der| Crl::parse(der).ok()).map(|crl| (crl.hash(), crl)).collect();
     let failed: BTreeSet<Sha256> = refused.iter().map(|one| one.hash).collect();
     let mut newest = BTreeMap::new();
     for (_, crl) in crls.iter().filter(|(hash, _)| !failed.contains(hash)) {
@@ -78,7 +78,7 @@ fn is_announced(command: &OrderCommand, set: &CrlSet) -> bool {
     matches!((command, set.announce(Vec::new())), (OrderCommand::UpdateCrls { pieces, .. }, OrderCommand::UpdateCrls { pieces: found, .. }) if *pieces == found)
 }
 
-/// Sends a piece until the cluster has it: an election, or a busy log, ends by itself.
+/// Sends a piece until the cluster has it. Elections and a busy log are temporary.
 async fn upload(client: &ApiClient, order: OrderId, piece: u32, bytes: &[u8]) -> Result<CrlPieceAnswer, ApiError> {
     let until = Instant::now() + PIECE_DEADLINE;
     loop {
@@ -91,21 +91,21 @@ async fn upload(client: &ApiClient, order: OrderId, piece: u32, bytes: &[u8]) ->
     }
 }
 
-async fn are_active(client: &ApiClient, lists: &[&[u8]]) -> Result<bool, ApiError> {
+async fn are_active(client: &ApiClient, ders: &[&[u8]]) -> Result<bool, ApiError> {
     let active: BTreeSet<Sha256> = client.crl_details().await?.into_iter().map(|crl| crl.hash).collect();
-    Ok(lists.iter().all(|der| active.contains(&Sha256::new(sha256(der)))))
+    Ok(ders.iter().all(|der| active.contains(&Sha256::new(sha256(der)))))
 }
 
-/// Which list it is, as people know it.
-fn named(lists: &[&[u8]], hash: Sha256) -> String {
-    match lists.iter().find(|der| Sha256::new(sha256(der)) == hash).map(|der| Crl::parse(der)) {
+/// Names the CRL with this hash for a message.
+fn named(ders: &[&[u8]], hash: Sha256) -> String {
+    match ders.iter().find(|der| Sha256::new(sha256(der)) == hash).map(|der| Crl::parse(der)) {
         Some(Ok(crl)) => crl_name(&crl),
         Some(Err(error)) => format!("CRL {hash} ({})", chain(&error)),
         None => format!("CRL {hash}"),
     }
 }
 
-/// A list as people know it: its number, its CA and, if it is one of several, for what.
+/// Names a CRL by its number, its issuer and, if it is partitioned, its distribution points.
 #[must_use]
 pub fn crl_name(crl: &Crl) -> String {
     let points = crl.scope().points();
@@ -113,9 +113,9 @@ pub fn crl_name(crl: &Crl) -> String {
     format!("number {} of {}{of}", crl.number(), crl.issuer())
 }
 
-/// The log's refusal of a list whose number is not above the active one's.
+/// The log's refusal of a CRL whose number is not above the active one's.
 const OLDER: &str = "crl-older";
-/// The log's refusal of a piece that it does not wait for.
+/// The log's refusal of a piece that it does not expect.
 const UNEXPECTED: &str = "crl-chunk-unexpected";
 /// Longer than an election takes.
 const PIECE_DEADLINE: Duration = Duration::from_secs(60);
@@ -130,12 +130,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_older_list_beside_a_newer_one_is_no_fault_unless_the_newer_one_is_refused() {
+    fn an_older_crl_beside_a_newer_one_is_no_fault_unless_the_newer_one_is_refused() {
         let jpki = Ca::new(AnchorKind::JpkiUserAuthentication, "Card CA");
         let of_jpki = |number| jpki.crl(number, NOW, &[]);
         let other = Ca::new(AnchorKind::HpkiSigning, "Signing CA").crl(1, NOW, &[]);
         let all = [of_jpki(1), of_jpki(2), of_jpki(3), other];
-        let lists: Vec<&[u8]> = all.iter().map(Vec::as_slice).collect();
+        let ders: Vec<&[u8]> = all.iter().map(Vec::as_slice).collect();
         let older = || Problem::from(&Refusal::CrlOlder);
         let bad = || Problem::from(&Refusal::CrlRefused { reason: "forged".to_owned() });
         for (refused, left) in [
@@ -144,10 +144,10 @@ mod tests {
             (vec![(0, older()), (2, bad())], vec![2]),
             (vec![(0, older()), (1, older()), (2, bad())], vec![0, 1, 2]),
         ] {
-            let hash = |place: usize| Sha256::new(sha256(lists[place]));
+            let hash = |place: usize| Sha256::new(sha256(ders[place]));
             let mut refused =
                 refused.into_iter().map(|(place, problem)| RefusedCrl { hash: hash(place), problem }).collect();
-            forgive_older(&lists, &mut refused);
+            drop_superseded(&ders, &mut refused);
             let found: Vec<Sha256> = refused.into_iter().map(|one| one.hash).collect();
             assert_eq!(found, left.iter().copied().map(hash).collect::<Vec<_>>());
         }

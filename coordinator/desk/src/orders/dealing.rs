@@ -1,8 +1,8 @@
-//! Dealing RSA keys: each is cut into shares here, sealed for one-time keys of the sites, and brought to them until it
-//! has signed.
+//! Dealing of RSA keys. Each key is split into shares here, the shares are sealed for the nodes' one-time keys, and
+//! they are delivered until the key has produced a signature.
 //!
-//! Keys and packets are in this process's memory only. A run that ends early leaves keys that are not in use; the
-//! cluster gives them up, and they are dealt anew.
+//! Keys and packets exist only in this process's memory. An interrupted run leaves keys that are not in use; the
+//! cluster abandons them, and they must be dealt again.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -26,8 +26,8 @@ use crate::rsa_keys::KeysInMemory;
 /// Submits an order that deals keys, and deals them. May be repeated as long as the cluster waits for them.
 ///
 /// # Errors
-/// [`OrderError::KeysMissing`] when a key of the order is not here, [`OrderError::KeysNotDealt`] for those that did not come
-/// into use, and [`OrderError::Api`] for a refusal.
+/// [`OrderError::KeysMissing`] when a key of the order was not provided, [`OrderError::KeysNotDealt`] for keys that
+/// did not become usable, and [`OrderError::Api`] for a refusal.
 pub(super) async fn submit_dealing(
     client: &ApiClient,
     order: &OrderFile,
@@ -44,11 +44,12 @@ pub(super) async fn submit_dealing(
         }
         other => other,
     })?;
-    let activity = Activity::start(progress, "the sites make one-time keys");
+    let activity = Activity::start(progress, "the nodes are generating one-time keys");
     let until = Instant::now() + Duration::from_millis(DEALING_MILLIS_MAX);
-    let sites = Sites::await_all(client, body, cluster, until).await?;
-    let dealt =
-        stream::iter(wanted.iter().map(|(to_deal, key)| sites.deal(client, to_deal.enrolment.credential, key, until)));
+    let recipients = Recipients::await_all(client, body, cluster, until).await?;
+    let dealt = stream::iter(
+        wanted.iter().map(|(to_deal, key)| recipients.deal(client, to_deal.enrolment.credential, key, until)),
+    );
     let mut dealt = dealt.buffer_unordered(AT_ONCE);
     let (mut done, mut faults) = (0, Vec::new());
     while let Some((credential, outcome)) = dealt.next().await {
@@ -65,7 +66,8 @@ pub(super) async fn submit_dealing(
     if faults.is_empty() { Ok(submitted) } else { Err(OrderError::KeysNotDealt { done, faults }) }
 }
 
-/// The sites vouch for the roster that the order names, so the one-time keys must be checked by that very roster.
+/// Checks that the order names the local roster. The nodes attest to the roster that the order names, so the one-time
+/// keys must be verified against the same one.
 fn check_roster(order: &OrderFile, cluster: &ClusterRecord, progress: &dyn Progress) -> Result<(), OrderError> {
     order.check_cluster(cluster)?;
     let known = cluster.roster_version;
@@ -74,13 +76,13 @@ fn check_roster(order: &OrderFile, cluster: &ClusterRecord, progress: &dyn Progr
         Some(written) if written > known => return Err(OrderError::RosterUnknown { written, known }),
         Some(_) => {}
         None => progress.warn(&format!(
-            "an earlier release wrote this order, so the sites do not check that roster version {known} is current"
+            "an earlier release wrote this order, so the nodes do not check that roster version {known} is current"
         )),
     }
     Ok(())
 }
 
-/// The keys that an order deals, or what is missing: before the order is in the log.
+/// Finds the keys that an order deals. It runs before the order enters the log.
 fn keys_of<'a>(
     order: &'a OrderFile,
     keys: &'a KeysInMemory,
@@ -101,15 +103,15 @@ fn keys_of<'a>(
     Err(OrderError::KeysMissing { holders: names })
 }
 
-/// The sites of a dealing, each with the key that its packets are sealed for.
-struct Sites<'a> {
+/// The nodes of a dealing, each with the one-time key that its packets are sealed for.
+struct Recipients<'a> {
     cluster: &'a ClusterRecord,
     dealing: DealingView,
     members: Members,
 }
 
-impl<'a> Sites<'a> {
-    /// Waits until every site of the roster known here has a one-time key for this order.
+impl<'a> Recipients<'a> {
+    /// Waits until every node of the local roster has a one-time key for this order.
     async fn await_all(
         client: &ApiClient,
         order: &OrderBody,
@@ -119,11 +121,14 @@ impl<'a> Sites<'a> {
         let dealing = loop {
             let (faults, has_ended) = match client.dealing(order.id).await {
                 Ok(view) => {
-                    let missing = sites_without_key(&view, order, cluster)?;
+                    let missing = nodes_without_key(&view, order, cluster)?;
                     if missing.is_empty() {
                         break view;
                     }
-                    (missing.iter().map(|node| format!("node {node} has made no one-time key")).collect(), view.ended)
+                    (
+                        missing.iter().map(|node| format!("node {node} has not generated a one-time key")).collect(),
+                        view.ended,
+                    )
                 }
                 Err(error) => (vec![chain(&error)], false),
             };
@@ -139,7 +144,7 @@ impl<'a> Sites<'a> {
         Ok(Self { cluster, dealing, members })
     }
 
-    /// Cuts one key, and has it dealt until it is in use.
+    /// Splits one key, and delivers its shares until it is in use.
     async fn deal(
         &self,
         client: &ApiClient,
@@ -162,13 +167,14 @@ impl<'a> Sites<'a> {
             Some(known) if known.state.is_some() => {
                 let minutes = DEALING_MILLIS_MAX.div_ceil(60_000);
                 let reason = format!(
-                    "another run has dealt this key and did not end; the cluster gives it up within {minutes} minutes, then deal it anew"
+                    "another run started dealing this key and did not finish; the cluster abandons it within \
+                     {minutes} minutes, and you can then deal it again"
                 );
                 return Err(OrderError::Unfit { reason });
             }
             Some(_) | None => {}
         }
-        let body = self.cut(credential, key)?;
+        let body = self.split(credential, key)?;
         loop {
             match client.deal_key(self.dealing.order, &body).await {
                 Ok(_) => return Ok(()),
@@ -178,12 +184,13 @@ impl<'a> Sites<'a> {
         }
     }
 
-    fn cut(&self, credential: CredentialId, key: &SecretKey) -> Result<DealKeyBody, OrderError> {
+    fn split(&self, credential: CredentialId, key: &SecretKey) -> Result<DealKeyBody, OrderError> {
         let dealt = key.deal(self.members, &mut OsRng);
         let order = self.dealing.order;
         let seal = |one_time_key: &warifu_protocol::NodeSigned<warifu_protocol::OneTimeKey>| {
             let node = one_time_key.node;
-            let packet = dealt.packets.get(&node.get()).ok_or_else(|| format!("node {node} does not take part"))?;
+            let packet =
+                dealt.packets.get(&node.get()).ok_or_else(|| format!("node {node} is not part of the dealing"))?;
             let context = KeyPacket::context(self.cluster.cluster, order, credential, node);
             let sealed = seal_packet(one_time_key.body.public.as_slice(), &context, &packet.encode())
                 .map_err(|error| chain(&error))?;
@@ -195,19 +202,19 @@ impl<'a> Sites<'a> {
     }
 }
 
-/// The sites of the roster that have no one-time key yet. Nothing in the coordinator's view is believed: whoever could
-/// put in another key, or one of an earlier dealing, would read the packets.
-fn sites_without_key(
+/// Returns the roster's nodes that have no one-time key yet. The coordinator's view is untrusted: an attacker who
+/// substituted another key, or one from an earlier dealing, could read the packets.
+fn nodes_without_key(
     view: &DealingView,
     order: &OrderBody,
     cluster: &ClusterRecord,
 ) -> Result<BTreeSet<NodeId>, OrderError> {
     let refused = |reason: String| Err(OrderError::OneTimeKeysRefused { reason });
     if view.order != order.id {
-        return refused(format!("the coordinator shows the dealing of order {}", view.order));
+        return refused(format!("the coordinator returned the dealing of order {}", view.order));
     }
     if view.nodes != cluster.node_ids() {
-        return refused("the coordinator names other nodes than the roster does".to_owned());
+        return refused("the coordinator lists different nodes than the roster".to_owned());
     }
     let (mut missing, digest) = (BTreeSet::from_iter(cluster.node_ids()), order.digest());
     for key in &view.one_time_keys {
@@ -216,7 +223,7 @@ fn sites_without_key(
             return refused(format!("a one-time key is not signed by node {node} of the roster"));
         }
         if key.body.order != digest {
-            return refused(format!("the one-time key of node {node} was made for another order"));
+            return refused(format!("the one-time key of node {node} was generated for another order"));
         }
         if !missing.remove(&node) {
             return refused(format!("node {node} has two one-time keys"));
@@ -225,7 +232,7 @@ fn sites_without_key(
     Ok(missing)
 }
 
-/// Whatever asks to be tried again, and a coordinator that is not there for a while.
+/// Returns true for a response that asks for a retry, and for a coordinator that did not respond properly.
 fn may_be_repeated(error: &ApiError) -> bool {
     match error {
         ApiError::Problem(problem) => problem.retry_after_seconds.is_some(),
@@ -233,12 +240,12 @@ fn may_be_repeated(error: &ApiError) -> bool {
     }
 }
 
-/// The sites' refusal of a dealing for another roster than theirs.
+/// The nodes' refusal of a dealing that names another roster version.
 const ROSTER_MOVED: &str = "object-version-moved";
-/// Keys that are dealt at once: the sites work on one while this process cuts another. With more of them documents that
-/// are signed meanwhile would wait.
+/// The number of keys that are dealt concurrently: the nodes work on one while this process splits another. More would
+/// delay signatures in the meantime.
 const AT_ONCE: usize = 2;
-/// Before a site or a coordinator is asked again.
+/// The pause before a request is repeated.
 const PAUSE: Duration = Duration::from_millis(300);
 
 #[cfg(test)]
@@ -261,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn only_one_key_of_each_site_of_the_roster_for_this_very_order_is_taken() {
+    fn only_one_key_of_each_node_of_the_roster_for_this_very_order_is_taken() {
         let cluster = cluster();
         let (order, earlier) = (draft(&cluster).0.body, draft(&cluster).0.body);
         let missing = |edit: &dyn Fn(&mut DealingView)| {
@@ -274,7 +281,7 @@ mod tests {
                 ended: false,
             };
             edit(&mut view);
-            sites_without_key(&view, &order, &cluster).map_err(|error| error.to_string())
+            nodes_without_key(&view, &order, &cluster).map_err(|error| error.to_string())
         };
         assert_eq!(missing(&|_| {}), Ok(BTreeSet::new()));
         let ended_early = |view: &mut DealingView| {
@@ -282,17 +289,17 @@ mod tests {
             view.ended = true;
         };
         assert_eq!(missing(&ended_early), Ok([node(4), node(5)].into()));
-        type Lie<'a> = &'a dyn Fn(&mut DealingView);
-        let lies: [(Lie<'_>, &str); 6] = [
-            (&|view| view.one_time_keys[2] = key(&earlier, 3), "node 3 was made for another order"),
+        type Tamper<'a> = &'a dyn Fn(&mut DealingView);
+        let cases: [(Tamper<'_>, &str); 6] = [
+            (&|view| view.one_time_keys[2] = key(&earlier, 3), "node 3 was generated for another order"),
             (&|view| view.one_time_keys[4] = key(&order, 1), "node 1 has two"),
             (&|view| view.one_time_keys[4] = key(&order, 6), "not signed by node 6"),
             (&|view| view.one_time_keys[1].body.public = Blob(vec![9]), "not signed by node 2"),
-            (&|view| view.nodes.truncate(4), "other nodes"),
+            (&|view| view.nodes.truncate(4), "different nodes"),
             (&|view| view.order = earlier.id, "the dealing of order"),
         ];
-        for (lie, expected) in lies {
-            let said = missing(lie).expect_err(expected);
+        for (tamper, expected) in cases {
+            let said = missing(tamper).expect_err(expected);
             assert!(said.contains(expected), "{said}");
         }
     }

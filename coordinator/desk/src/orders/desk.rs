@@ -20,9 +20,9 @@ use crate::rsa_keys::KeysInMemory;
 #[derive(Clone, Debug)]
 pub struct Desk {
     pub genesis: Genesis,
-    /// The cluster's state, as far as the roster known here leads.
+    /// The cluster's state according to the local roster.
     pub cluster: ClusterRecord,
-    /// It is used only where a step needs a coordinator.
+    /// The connection, which is used only by steps that need a coordinator.
     pub connection: Connection,
     /// The validity of new orders; the policy may shorten it.
     pub order_life_millis: u64,

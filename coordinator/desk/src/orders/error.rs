@@ -10,11 +10,11 @@ use warifu_protocol::{CeremonyId, ClusterId, Name, ObjectVersion, OfficerRole, U
 
 use crate::rsa_keys::RsaKeyError;
 
-/// Why an order cannot be written, approved or submitted.
+/// An error in planning, approving or submitting an order.
 #[derive(Debug, thiserror::Error)]
 pub enum OrderError {
-    /// The order is for another cluster than the genesis.
-    #[error("the order is for cluster {found}, the genesis names cluster {expected}")]
+    /// The order and the genesis name different clusters.
+    #[error("the order is for cluster {found}, but the genesis names cluster {expected}")]
     WrongCluster {
         /// Cluster of the order.
         found: ClusterId,
@@ -22,41 +22,29 @@ pub enum OrderError {
         expected: ClusterId,
     },
     /// Neither genesis nor roster names this officer with this key.
-    #[error("the roster known here does not name officer {officer} with this key and role")]
+    #[error("the local roster does not list officer {officer} with this key and role")]
     OfficerUnknown { officer: Name },
-    /// The officer's role does not approve such an order: an approval of the wrong role makes the nodes refuse the
-    /// whole order.
-    #[error("officer {officer} has the role {role}; this order needs approvals by officers of the role {needed}")]
-    OfficerRole {
-        officer: Name,
-        /// Their role.
-        role: OfficerRole,
-        /// The role that approves it.
-        needed: OfficerRole,
-    },
-    /// The officer has approved it already.
-    #[error("officer {officer} has approved this order already; another officer must")]
+    /// The officer's role cannot approve this order. One approval from the wrong role makes the nodes refuse the order.
+    #[error("officer {officer} has the role {role}, but this order needs approvals by officers of the role {needed}")]
+    OfficerRole { officer: Name, role: OfficerRole, needed: OfficerRole },
+    #[error("officer {officer} has approved this order already; the next approval must come from another officer")]
     ApprovedAlready { officer: Name },
-    /// The sites have another roster than the one that a dealing was written for.
+    /// The roster has changed since the dealing was planned.
     #[error("no key was dealt: the order is for roster version {written}, and the cluster's roster has changed")]
     RosterOutdated { written: ObjectVersion },
-    /// A coordinator shows one-time keys that are not those of the roster's sites for this dealing.
+    /// The coordinator returned one-time keys that the roster's nodes did not create for this dealing.
     #[error(
-        "no key was dealt: {reason}; if the roster known here is current, the coordinator is lying: \
-         tell the security officers and use another coordinator"
+        "no key was dealt: {reason}; if the local roster is current, the coordinator is misbehaving: report it to \
+         the security officers and use another coordinator"
     )]
     OneTimeKeysRefused { reason: String },
-    /// The order is past its end.
-    #[error("the order was valid until {not_after}; write it again")]
-    Expired {
-        /// Its end.
-        not_after: UnixMillis,
-    },
+    #[error("the order expired at {not_after}; write a new order")]
+    Expired { not_after: UnixMillis },
     /// An order may not be changed once it is approved.
-    #[error("the order has approvals; it cannot be changed any more")]
+    #[error("the order has approvals and can no longer be changed")]
     Approved,
-    /// The order was written for a later roster than the one known here.
-    #[error("the order is for roster version {written}, and only version {known} is known here")]
+    /// The order was written for a later roster than the local one.
+    #[error("the order is for roster version {written}, but the local roster is version {known}")]
     RosterUnknown { written: ObjectVersion, known: ObjectVersion },
     /// The order needs an attachment.
     #[error("the order cannot be submitted without its {0}")]
@@ -65,68 +53,79 @@ pub enum OrderError {
     #[error("the order takes no {0}")]
     AttachmentUnexpected(AttachmentKind),
     /// CRLs or packets were attached to several orders.
-    #[error("the {0} belong to one order: submit it alone")]
+    #[error("the {0} belong to a single order: submit that order separately")]
     AttachmentShared(AttachmentKind),
-    /// Some keys of a dealing are not among those that were given.
-    #[error("the order deals keys that are not here, of {holders}")]
+    /// Some keys of a dealing were not provided.
+    #[error("the order deals keys that were not provided, for these holders: {holders}")]
     KeysMissing { holders: String },
     /// The request cannot be made into an order, or its attachment does not match it.
     #[error("{reason}")]
     Unfit {
-        /// What is wrong and what to do.
+        /// The cause and the remedy.
         reason: String,
     },
-    /// Signing.
     #[error(transparent)]
     Key(#[from] LocalKeyError),
-    /// The connection's arguments.
     #[error(transparent)]
     Connection(#[from] ConnectionError),
-    /// Nodes did not give their receipts in time.
-    #[error("the stop is not complete: {}; it is pursued, and the log has it or will: look again with the same command", missing.join("; "))]
+    /// Some nodes did not return their receipts in time.
+    #[error(
+        "the stop is not complete: {}; it is or will be in the log, and the cluster keeps working on it: run the \
+         same command again to check",
+        missing.join("; ")
+    )]
     StopIncomplete {
-        /// Which nodes, and why.
+        /// The missing nodes, each with the reason.
         missing: Vec<String>,
         /// The last response, with the receipts so far.
         answer: Box<OrderAnswer>,
     },
-    /// The cluster has given an import up.
-    #[error("the import has come to nothing ({}): its credential is forgotten and its shares are deleted; make it anew", reasons.join("; "))]
+    /// The cluster has abandoned an import.
+    #[error(
+        "the import failed ({}): the cluster has removed its credential and deleted its shares; start a new import",
+        reasons.join("; ")
+    )]
     ImportFailed {
-        /// What nodes said.
+        /// The reasons that the nodes reported.
         reasons: Vec<String>,
     },
-    /// Keys that were dealt, and did not come into use.
-    #[error("{done} keys are in use; {} are not:\n  {}\nThe same command goes on with them", faults.len(), faults.join("\n  "))]
+    /// Some keys of a dealing did not become usable.
+    #[error(
+        "{done} keys are in use; {} are not:\n  {}\nRun the same command again to continue with the remaining keys",
+        faults.len(), faults.join("\n  ")
+    )]
     KeysNotDealt {
-        /// How many came into use.
+        /// The number of keys that are in use.
         done: usize,
-        /// Why the others did not.
+        /// The reasons for the other keys.
         faults: Vec<String>,
     },
-    /// RSA keys that an order deals.
     #[error(transparent)]
     RsaKeys(#[from] RsaKeyError),
-    /// The sites have given up making the keys of an order.
+    /// The nodes have abandoned the key generation of an order.
     #[error(
-        "the sites could not make the keys of ceremony {ceremony}: its holders are not enrolled. See that all sites are up, and enrol them again"
+        "the nodes could not generate the keys of ceremony {ceremony}, so its holders are not enrolled. Check that \
+         all nodes are up, then enrol these holders again"
     )]
     KeysNotMade {
-        /// The ceremony, which is named as its order is.
+        /// The ceremony, which has the identifier of its order.
         ceremony: CeremonyId,
     },
     /// Not all nodes have confirmed an import in time.
-    #[error("the import is not complete: {}; submit the same files again, or wait until the cluster gives it up", missing.join("; "))]
+    #[error(
+        "the import is not complete: {}; submit the same files again, or wait until the cluster abandons the import",
+        missing.join("; ")
+    )]
     ImportIncomplete {
-        /// Which nodes, and why.
+        /// The missing nodes, each with the reason.
         missing: Vec<String>,
     },
-    /// Some CRLs of a set.
+    /// The cluster refused some CRLs of a set.
     #[error("{taken} CRLs are active; {} are refused:\n  {}", refused.len(), shortened(refused))]
     CrlsRefused {
-        /// How many are not.
+        /// The number of CRLs that it accepted.
         taken: usize,
-        /// Which, and why.
+        /// The refused CRLs, each with the reason.
         refused: Vec<String>,
     },
     #[error(transparent)]
@@ -171,7 +170,7 @@ impl fmt::Display for AttachmentKind {
     }
 }
 
-/// As many lines as a screen takes.
+/// Joins as many lines as fit on a screen, and counts the rest.
 fn shortened(texts: &[String]) -> String {
     let shown = texts.iter().take(REFUSED_SHOWN_MAX).map(String::as_str).collect::<Vec<_>>().join("\n  ");
     match texts.len().saturating_sub(REFUSED_SHOWN_MAX) {

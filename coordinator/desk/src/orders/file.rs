@@ -10,12 +10,12 @@ use warifu_protocol::{
 
 use super::error::OrderError;
 
-/// An order with the rules of its file.
+/// An order that can be stored in a file and approved.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct OrderFile(pub Order);
 
 impl OrderFile {
-    /// Writes a new order, not approved yet, valid for `life_millis` from `now`.
+    /// Creates an order without approvals, valid for `life_millis` from `now`.
     #[must_use]
     pub fn draft(
         cluster: ClusterId,
@@ -27,7 +27,7 @@ impl OrderFile {
         Self::draft_as(OrderId::new(rand::random()), cluster, command, object_version, now, life_millis)
     }
 
-    /// As [`Self::draft`], with an identifier that was drawn before.
+    /// As [`Self::draft`], with an identifier that the caller chose.
     #[must_use]
     pub fn draft_as(
         id: OrderId,
@@ -41,14 +41,14 @@ impl OrderFile {
         Self(Order { body, approvals: Vec::new(), consents: Vec::new() })
     }
 
-    /// As [`Self::draft`], for an order that deals keys to the sites of this roster.
+    /// As [`Self::draft`], for an order that deals keys to the nodes of this roster.
     #[must_use]
     pub fn draft_dealing(cluster: &ClusterRecord, keys: Vec<KeyToDeal>, now: UnixMillis, life_millis: u64) -> Self {
         let id = OrderId::of_dealing(cluster.roster_version, rand::random());
         Self::draft_as(id, cluster.cluster, OrderCommand::DealKeys { keys }, ObjectVersion(0), now, life_millis)
     }
 
-    /// The keys that it deals; none for an order of another kind.
+    /// Returns the keys that the order deals; none for other kinds of order.
     #[must_use]
     pub fn keys_to_deal(&self) -> &[KeyToDeal] {
         if let OrderCommand::DealKeys { keys } = &self.0.body.command { keys } else { &[] }
@@ -61,9 +61,6 @@ impl OrderFile {
     }
 
     /// Reads an order.
-    ///
-    /// # Errors
-    /// See [`FileError`].
     pub fn load(path: &Path) -> Result<Self, FileError> {
         files::read_json(path, "order", ORDER_FILE_BYTES_MAX).map(Self)
     }
@@ -76,7 +73,7 @@ impl OrderFile {
         files::write_new(path, &files::json_bytes(&self.0), MODE_PUBLIC)
     }
 
-    /// Puts the order in place of the file that it was read from.
+    /// Replaces the file that the order was read from.
     ///
     /// # Errors
     /// [`FileError::System`].
@@ -84,7 +81,7 @@ impl OrderFile {
         files::replace(path, &files::json_bytes(&self.0), MODE_PUBLIC)
     }
 
-    /// Adds an officer's approval. What the officer approves must have been shown first, in words.
+    /// Adds an officer's approval. The caller must first show the officer the order's description.
     ///
     /// # Errors
     /// [`OrderError::ApprovedAlready`], [`OrderError::Expired`] or [`OrderError::Key`].

@@ -1,9 +1,10 @@
-//! Whom an order is about. An order names credentials, sessions and terminals by identifiers; an officer knows people.
+//! Lookup of the holders that an order affects. An order names credentials, sessions and terminals only by identifier,
+//! but an officer needs to know the person.
 //!
-//! Officers sign the order and nothing beside it, so what is shown here stands with the identifier and with where it
-//! comes from. An order that enrolled a credential proves whose it is, by its officers' signatures. A coordinator
-//! proves nothing: it says what f+1 sites agree on, and could say anything else. Where nobody says anything the officer
-//! is told so, and may approve all the same: officers sign offline.
+//! Officers sign only the order, so each statement is shown with its identifier and its source. The order that enrolled
+//! a credential proves who holds it, through its officers' signatures. A coordinator's response proves nothing: it
+//! should be what f + 1 nodes agree on, but could be anything. If no source knows the holder, the officer sees a
+//! warning and can still approve, because officers sign offline.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -23,22 +24,22 @@ use warifu_protocol::{
     SessionId, TerminalId,
 };
 
-/// What can be asked whom an order is about.
+/// The sources that can identify the holders of an order.
 pub struct HolderLookup {
-    /// Where it is, or why none is asked.
+    /// The coordinator's URL and client, or the reason why there is none.
     coordinator: Result<(String, ApiClient), String>,
-    papers: Vec<(PathBuf, Paper)>,
+    source_files: Vec<(PathBuf, SourceFile)>,
 }
 
-/// What a file says of credentials or terminals.
-enum Paper {
+/// A file with statements about credentials or terminals.
+enum SourceFile {
     /// An order that its officers have signed.
     Order(Box<Order>),
-    /// What `warifu credential show --json` or `list --json` wrote, signed by nobody.
+    /// The unsigned output of `warifu credential show --json` or `list --json`.
     Views(Vec<CredentialView>),
 }
 
-/// What `warifu credential show --json` and `list --json` write, as far as it matters here.
+/// The relevant fields in the output of `warifu credential show --json` and `list --json`.
 #[derive(Deserialize)]
 struct Shown {
     credential: Option<CredentialView>,
@@ -46,7 +47,7 @@ struct Shown {
     credentials: Vec<CredentialView>,
 }
 
-/// What an order names and does not describe.
+/// An object that an order names only by its identifier.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Named {
     Credential(CredentialId),
@@ -54,24 +55,24 @@ enum Named {
     Terminal(TerminalId),
 }
 
-/// What somebody says of it.
+/// One source's statement about an object.
 struct Claim {
     named: Named,
-    /// Whose credential it is, for one.
+    /// The holder, if the object has one.
     holder: Option<Name>,
-    words: String,
-    /// How it stands.
+    summary: String,
+    /// The object's state.
     details: Vec<String>,
-    /// Whether it comes from an order that the sites would refuse.
-    is_void: bool,
+    /// True if the statement comes from an order that the nodes would refuse.
+    is_invalid: bool,
 }
 
 impl HolderLookup {
-    /// Gets ready to ask; nothing is sent. A connection that is missing or cannot be used is no error.
+    /// Prepares the lookup without sending a request. A missing or unusable connection is not an error.
     ///
     /// # Errors
-    /// [`FileError`] for a file that says nothing of credentials or terminals.
-    pub fn new(connection: &Connection, papers: &[PathBuf]) -> Result<Self, FileError> {
+    /// [`FileError`] for a file that is neither an order nor a listing of credentials.
+    pub fn new(connection: &Connection, source_files: &[PathBuf]) -> Result<Self, FileError> {
         let quick =
             Connection { timeout: connection.timeout.min(Duration::from_secs(LOOKUP_SECONDS)), ..connection.clone() };
         let coordinator = match (&quick.url, quick.client()) {
@@ -79,62 +80,65 @@ impl HolderLookup {
             (Some(_), Err(error)) => Err(chain(&error)),
             (Some(api), Ok(client)) => Ok((api.clone(), client)),
         };
-        let papers =
-            papers.iter().map(|path| Ok((path.clone(), Paper::read(path)?))).collect::<Result<_, FileError>>()?;
-        Ok(Self { coordinator, papers })
+        let source_files = source_files
+            .iter()
+            .map(|path| Ok((path.clone(), SourceFile::read(path)?)))
+            .collect::<Result<_, FileError>>()?;
+        Ok(Self { coordinator, source_files })
     }
 
-    /// Says whom an order is about; nothing for one that says so itself, or that is about nobody.
+    /// Describes the holders that an order affects. The result is empty if the order names them itself or affects none.
     pub(super) async fn describe(&self, cluster: &ClusterRecord, command: &OrderCommand) -> Vec<String> {
         let (named, mut lines) = (named(command), Vec::new());
         if named.is_empty() {
             return lines;
         }
-        lines.push("WHOSE IT IS (no part of the order, which names identifiers alone):".to_owned());
+        lines.push("AFFECTED HOLDERS (not part of the order, which contains only identifiers):".to_owned());
         let mut claims = Vec::new();
-        for (path, paper) in &self.papers {
-            let (source, found) = paper.claims(path, cluster, &named);
+        for (path, file) in &self.source_files {
+            let (source, found) = file.claims(path, cluster, &named);
             claims.extend(push_claims(&source, found, &mut lines));
         }
-        let silence = match &self.coordinator {
+        let reason = match &self.coordinator {
             Err(reason) => reason.clone(),
             Ok((api, client)) => {
                 let (found, failure) = ask(client, &named).await;
                 claims.extend(push_claims(
-                    &format!("as the coordinator at {api} answers; nobody has signed this"),
+                    &format!("according to the coordinator at {api}; nobody has signed this"),
                     found,
                     &mut lines,
                 ));
-                failure.unwrap_or_else(|| "the coordinator does not say".to_owned())
+                failure.unwrap_or_else(|| "the coordinator returned no information".to_owned())
             }
         };
         for one in named {
             let about_it: Vec<&Claim> = claims.iter().filter(|claim| claim.named == one).collect();
             let holders: BTreeSet<_> = about_it.iter().map(|claim| &claim.holder).collect();
             if holders.len() > 1 {
-                lines.push(format!("  THEY NAME DIFFERENT HOLDERS OF {one}: do not approve before you know why"));
-            } else if about_it.iter().all(|claim| claim.is_void) {
+                lines.push(format!("  THE SOURCES NAME DIFFERENT HOLDERS OF {one}: do not approve until you know why"));
+            } else if about_it.iter().all(|claim| claim.is_invalid) {
                 lines.push(format!(
-                    "  NOT CHECKED: NOBODY SAYS WHOSE {one} IS ({silence}). Before you approve, look it up in the CA's own register"
-));
+                    "  NOT CHECKED: NO SOURCE IDENTIFIES {one} ({reason}). Look it up in the CA's own register \
+                     before you approve"
+                ));
             }
         }
         lines
     }
 }
 
-impl Paper {
+impl SourceFile {
     fn read(path: &Path) -> Result<Self, FileError> {
         let bytes = files::read(path, WHAT, FILE_BYTES_MAX)?;
         let views = |_| {
             let Shown { credential, credentials } = files::from_json(&bytes)?;
             Ok(Self::Views(credential.into_iter().chain(credentials).collect()))
         };
-        let paper = files::from_json(&bytes).map(Self::Order).or_else(views);
-        paper.map_err(|reason: String| files::malformed(path, WHAT, &reason))
+        let file = files::from_json(&bytes).map(Self::Order).or_else(views);
+        file.map_err(|reason: String| files::malformed(path, WHAT, &reason))
     }
 
-    /// What it says of what is named, and who says so.
+    /// Returns a description of this source, and its statements about the named objects.
     fn claims(&self, path: &Path, cluster: &ClusterRecord, named: &[Named]) -> (String, Vec<Claim>) {
         let (source, claims) = match self {
             Self::Views(views) => ("nobody has signed this".to_owned(), views.iter().map(credential_claim).collect()),
@@ -153,15 +157,16 @@ impl Paper {
                         (source, order_claims(&order.body.command))
                     }
                     Err(refusal) => {
-                        let claims =
-                            order_claims(&order.body.command).into_iter().map(|claim| Claim { is_void: true, ..claim });
-                        (format!("it is an order that DOES NOT HOLD here: {refusal}"), claims.collect::<Vec<_>>())
+                        let claims = order_claims(&order.body.command)
+                            .into_iter()
+                            .map(|claim| Claim { is_invalid: true, ..claim });
+                        (format!("it is an order that IS NOT VALID here: {refusal}"), claims.collect::<Vec<_>>())
                     }
                 }
             }
         };
         let claims = claims.into_iter().filter(|claim| named.contains(&claim.named)).collect();
-        (format!("as {} says; {source}", path.display()), claims)
+        (format!("according to {}; {source}", path.display()), claims)
     }
 }
 
@@ -179,7 +184,7 @@ impl fmt::Display for Named {
     }
 }
 
-/// What an order names without saying whose it is.
+/// Returns the objects that an order names without their holder.
 fn named(command: &OrderCommand) -> Vec<Named> {
     match command {
         OrderCommand::Refresh { credentials } => credentials.iter().copied().map(Named::Credential).collect(),
@@ -190,31 +195,32 @@ fn named(command: &OrderCommand) -> Vec<Named> {
     }
 }
 
-/// Says what one source claims. Of a single object each detail has its own line; of many each object has one.
+/// Appends the statements of one source. A single object gets one line for each detail; several objects get one line
+/// each.
 fn push_claims(source: &str, claims: Vec<Claim>, lines: &mut Vec<String>) -> Vec<Claim> {
     if claims.is_empty() {
         return claims;
     }
     lines.push(format!("  {source}:"));
-    for Claim { named, words, details, .. } in &claims {
+    for Claim { named, summary, details, .. } in &claims {
         if claims.len() == 1 {
-            lines.push(format!("    {named} is {words}"));
+            lines.push(format!("    {named} is {summary}"));
             details.iter().for_each(|detail| lines.push(format!("      {detail}")));
         } else {
             let details: String = details.iter().map(|detail| format!("; {detail}")).collect();
-            lines.push(format!("    {named} is {words}{details}"));
+            lines.push(format!("    {named} is {summary}{details}"));
         }
     }
     claims
 }
 
-/// Asks for everything that is named, and says why what is missing is.
+/// Queries the coordinator for every named object. Also returns the reason if some are missing.
 async fn ask(client: &ApiClient, named: &[Named]) -> (Vec<Claim>, Option<String>) {
     let answers = stream::iter(named).map(|one| look_up(client, *one));
     let until = tokio::time::sleep(LOOKUPS_DEADLINE);
     let answers: Vec<_> = answers.buffered(LOOKUPS_AT_ONCE).take_until(until).collect().await;
     let late =
-        (answers.len() < named.len()).then(|| format!("the coordinator has not answered in {LOOKUPS_DEADLINE:?}"));
+        (answers.len() < named.len()).then(|| format!("the coordinator did not respond within {LOOKUPS_DEADLINE:?}"));
     let (mut claims, mut failure) = (Vec::new(), late);
     for answer in answers {
         match answer {
@@ -244,16 +250,22 @@ fn order_claims(command: &OrderCommand) -> Vec<Claim> {
     let enrolled = |one: &Enrolment| Claim {
         named: Named::Credential(one.credential),
         holder: Some(one.holder.clone()),
-        words: format!("of holder {}, {}", one.holder, one.subject),
+        summary: format!("of holder {}, {}", one.holder, one.subject),
         details: Vec::new(),
-        is_void: false,
+        is_invalid: false,
     };
     match command {
         OrderCommand::Enrol { enrolments } => enrolments.iter().map(enrolled).collect(),
         OrderCommand::Import { import } => vec![enrolled(&import.enrolment)],
         OrderCommand::EnrolTerminal { terminal, facility, .. } => {
-            let words = format!("at facility {facility}");
-            vec![Claim { named: Named::Terminal(*terminal), holder: None, words, details: Vec::new(), is_void: false }]
+            let summary = format!("at facility {facility}");
+            vec![Claim {
+                named: Named::Terminal(*terminal),
+                holder: None,
+                summary,
+                details: Vec::new(),
+                is_invalid: false,
+            }]
         }
         _ => Vec::new(),
     }
@@ -285,34 +297,34 @@ fn credential_claim(view: &CredentialView) -> Claim {
     Claim {
         named: Named::Credential(view.credential),
         holder: Some(view.holder.clone()),
-        words: format!("of holder {}, {}", view.holder, view.subject),
+        summary: format!("of holder {}, {}", view.holder, view.subject),
         details: [view.state.to_string(), certificate].into_iter().chain(cards).collect(),
-        is_void: false,
+        is_invalid: false,
     }
 }
 
-/// The identifier of a session is the hash of what the card signed, so that what that says is certain; only the
-/// holder's name is not.
+/// Describes a session. Its identifier is the hash of the statement that the card signed, so the statement is
+/// authentic; only the holder's name is unverified.
 fn session_claim(id: SessionId, view: &SessionView, credential: &CredentialView) -> Option<Claim> {
     let statement = &view.statement;
     if statement.session() != id || statement.credential != credential.credential {
         return None;
     }
-    let Claim { holder, words, .. } = credential_claim(credential);
+    let Claim { holder, summary, .. } = credential_claim(credential);
     let place =
         format!("at facility {}, terminal {}, until {}", statement.facility, statement.terminal, statement.not_after);
-    let details = if view.closed { vec!["CLOSED ALREADY".to_owned()] } else { Vec::new() };
-    let words = format!("{place}, for credential {} {words}", statement.credential);
-    Some(Claim { named: Named::Session(id), holder, words, details, is_void: false })
+    let details = if view.closed { vec!["ALREADY CLOSED".to_owned()] } else { Vec::new() };
+    let summary = format!("{place}, for credential {} {summary}", statement.credential);
+    Some(Claim { named: Named::Session(id), holder, summary, details, is_invalid: false })
 }
 
-/// What the files hold, in messages.
-const WHAT: &str = "order, or output of `warifu credential show --json`";
+/// The name of these files in messages.
+const WHAT: &str = "order, or JSON output of `warifu credential show`";
 /// Largest such file: a full page of credentials with their certificates.
 const FILE_BYTES_MAX: usize = 32 * 1024 * 1024;
-/// Time for one answer: an approval does not wait for long for what it can do without.
+/// The timeout of one lookup. It is short, because an approval does not depend on it.
 pub const LOOKUP_SECONDS: u64 = 5;
-/// Time for all answers: a refresh may name 256 credentials.
+/// The timeout of all lookups: a refresh may name 256 credentials.
 const LOOKUPS_DEADLINE: Duration = Duration::from_secs(10);
-/// Asked for at the same time; below what a coordinator lets one client ask for in a second.
+/// The number of concurrent lookups, below a coordinator's limit per client and second.
 const LOOKUPS_AT_ONCE: usize = 8;

@@ -16,20 +16,17 @@ use super::send::submit_again;
 use crate::progress::{Activity, Progress};
 
 /// Reads the packets of an import.
-///
-/// # Errors
-/// See [`FileError`].
 pub fn read_packets(path: &Path) -> Result<Vec<ImportPacket>, FileError> {
     let bytes = files::read_secret(path, "packets", PACKETS_FILE_BYTES_MAX)?;
     files::from_json(&bytes).map_err(|reason| files::malformed(path, "packets", &reason))
 }
 
-/// Submits the order and brings its packets to the nodes, again and again until all have confirmed that their share is
-/// on their disk. May be repeated with the same files whatever happened: an order that was applied goes on.
+/// Submits the order, then delivers its packets until every node has confirmed that its share is on disk. The call can
+/// always be repeated with the same files: an import that was applied resumes.
 ///
 /// # Errors
-/// [`OrderError::Unfit`] for packets of another order, [`OrderError::ImportFailed`] when the cluster has given the
-/// import up, [`OrderError::ImportIncomplete`] when nodes are still missing, [`OrderError::Api`] for a refusal.
+/// [`OrderError::Unfit`] for packets of another order, [`OrderError::ImportFailed`] when the cluster has abandoned
+/// the import, [`OrderError::ImportIncomplete`] when nodes are still missing, [`OrderError::Api`] for a refusal.
 pub(super) async fn submit_import(
     client: &ApiClient,
     order: &OrderFile,
@@ -40,26 +37,26 @@ pub(super) async fn submit_import(
     let submitted = submit_again(client, order).await?;
     let activity = Activity::start(progress, "sending the packets");
     let report = |confirmed| activity.update(&format!("{confirmed} of {} nodes have their share", packets.len()));
-    bring(client, order, packets, report).await?;
+    deliver(client, order, packets, report).await?;
     Ok(submitted)
 }
 
-async fn bring(
+async fn deliver(
     client: &ApiClient,
     order: &OrderFile,
     packets: &[ImportPacket],
     progress: impl Fn(usize),
 ) -> Result<(), OrderError> {
     let id = order.0.body.id;
-    let until = Instant::now() + PATIENCE;
+    let until = Instant::now() + CONFIRM_DEADLINE;
     let mut missing: Vec<(NodeId, String)> =
-        packets.iter().map(|packet| (packet.node, "it was not asked".to_owned())).collect();
+        packets.iter().map(|packet| (packet.node, "its packet was not sent".to_owned())).collect();
     loop {
         let due: Vec<ImportPacket> =
             packets.iter().filter(|packet| missing.iter().any(|(node, _)| *node == packet.node)).cloned().collect();
         let mut reasons = Vec::new();
         if !due.is_empty() {
-            // One that took its packet before has lost it if it was started anew since, so it is brought again.
+            // A node loses its packet if it restarts, so the packet is sent again until the node confirms.
             for delivery in client.bring_packets(id, due).await?.deliveries {
                 let reason = delivery
                     .problem
@@ -75,21 +72,22 @@ async fn bring(
         if done {
             return Ok(());
         }
-        let words = |reasons: &[(NodeId, String)]| {
+        let describe = |reasons: &[(NodeId, String)]| {
             reasons.iter().map(|(node, reason)| format!("node {node}: {reason}")).collect()
         };
         if failed {
-            return Err(OrderError::ImportFailed { reasons: words(&reasons) });
+            return Err(OrderError::ImportFailed { reasons: describe(&reasons) });
         }
         if Instant::now() >= until {
-            return Err(OrderError::ImportIncomplete { missing: words(&reasons) });
+            return Err(OrderError::ImportIncomplete { missing: describe(&reasons) });
         }
         missing = reasons;
         tokio::time::sleep(PAUSE).await;
     }
 }
 
-/// Packets that the order does not name would be refused by every node, which would cost the import its time.
+/// Checks that the packets are those that the order names. Every node would refuse others, and the import would time
+/// out.
 fn check_packets(order: &OrderFile, packets: &[ImportPacket]) -> Result<(), OrderError> {
     let OrderCommand::Import { import } = &order.0.body.command else {
         return Err(OrderError::AttachmentUnexpected(AttachmentKind::Packets));
@@ -99,12 +97,12 @@ fn check_packets(order: &OrderFile, packets: &[ImportPacket]) -> Result<(), Orde
     if same_order && found.eq(import.packets.iter().copied()) {
         Ok(())
     } else {
-        Err(OrderError::Unfit { reason: "the packets are not those of this order".to_owned() })
+        Err(OrderError::Unfit { reason: "the packets do not belong to this order".to_owned() })
     }
 }
 
-/// For how long nodes that do not confirm are tried: as long as the cluster waits for them by its default policy.
-const PATIENCE: Duration = Duration::from_secs(200);
+/// The time for all nodes to confirm. The cluster waits equally long under its default policy.
+const CONFIRM_DEADLINE: Duration = Duration::from_secs(200);
 /// Between two rounds.
 const PAUSE: Duration = Duration::from_millis(500);
 /// The largest packets for 15 nodes in base64, and room for indentation.

@@ -151,7 +151,7 @@ impl Plan {
     }
 }
 
-/// Waits until a ceremony has ended. That it cannot be looked at for a while does not matter.
+/// Waits until a ceremony has finished. Failed queries are retried until the deadline.
 async fn await_keys(client: &ApiClient, ceremony: CeremonyId, progress: &dyn Progress) -> Result<(), OrderError> {
     let _activity = Activity::start(progress, "the nodes are generating the keys of the previous order");
     let until = Instant::now() + KEYS_DEADLINE;
@@ -166,7 +166,7 @@ async fn await_keys(client: &ApiClient, ceremony: CeremonyId, progress: &dyn Pro
     Ok(())
 }
 
-/// Longer than an election and a restart take. A ceremony itself ends in any case: the cluster gives it up after some
-/// attempts.
+/// Longer than an election and a restart take. A ceremony always finishes, because the cluster abandons it after
+/// several attempts.
 const KEYS_DEADLINE: Duration = Duration::from_secs(120);
 const KEYS_PAUSE: Duration = Duration::from_millis(500);

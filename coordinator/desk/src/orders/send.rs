@@ -16,7 +16,7 @@ pub(super) async fn submit_crl(
     hash: Sha256,
     der: &[u8],
 ) -> Result<OrderAnswer, OrderError> {
-    // An announced CRL that does not come keeps others waiting.
+    // An announced CRL that never arrives blocks other uploads.
     if hash != Sha256::new(sha256(der)) {
         return Err(other_crls());
     }
@@ -24,8 +24,8 @@ pub(super) async fn submit_crl(
     Ok(upload_crl(client, order.0.body.id, der).await?)
 }
 
-/// Uploads an announced CRL. One of several pieces is sent again when the outcome is unknown, and goes on where the log
-/// is: on slow links the leader may change on the way.
+/// Uploads an announced CRL. If it has several chunks and the outcome is unknown, the upload is repeated and resumes
+/// where the log is: on a slow link the leader may change during the upload.
 async fn upload_crl(client: &ApiClient, order: OrderId, der: &[u8]) -> Result<OrderAnswer, ApiError> {
     let has_code = |answer: &Result<_, ApiError>, code: &str| matches!(answer, Err(ApiError::Problem(problem)) if problem.code() == code);
     let mut answer = client.upload_crl(order, der.to_vec()).await;
@@ -34,7 +34,7 @@ async fn upload_crl(client: &ApiClient, order: OrderId, der: &[u8]) -> Result<Or
             break;
         }
         let again = client.upload_crl(order, der.to_vec()).await;
-        // The last piece may be the one that was applied without an answer; the outcome is then still unknown.
+        // The last piece may be the one that was applied without a response; the outcome is then still unknown.
         if has_code(&again, "crl-chunk-unexpected") {
             break;
         }
@@ -43,13 +43,13 @@ async fn upload_crl(client: &ApiClient, order: OrderId, der: &[u8]) -> Result<Or
     answer
 }
 
-/// Other CRLs than the order announces.
+/// Returns the error for CRLs that differ from those that the order announces.
 pub(super) fn other_crls() -> OrderError {
-    let reason = "this is not what the order announces: give the same files as when it was written";
+    let reason = "these are not the CRLs that the order announces: provide the files that the order was written with";
     OrderError::Unfit { reason: reason.to_owned() }
 }
 
-/// Submits an order that may have been applied before, since something is to follow it.
+/// Submits an order that has an attachment, and accepts that it may have been applied before.
 pub(super) async fn submit_again(client: &ApiClient, order: &OrderFile) -> Result<OrderAnswer, OrderError> {
     match client.order(&order.0).await {
         Err(ApiError::Problem(problem)) if problem.code() == REPLAYED => Ok(applied_before(order)),
@@ -57,7 +57,7 @@ pub(super) async fn submit_again(client: &ApiClient, order: &OrderFile) -> Resul
     }
 }
 
-/// What the log answered to an order when it was applied, as far as that follows from the order.
+/// Reconstructs the response to an order that was applied before, as far as the order determines it.
 pub(super) fn applied_before(OrderFile(order): &OrderFile) -> OrderAnswer {
     let applied = match order.body.command {
         OrderCommand::Enrol { .. } | OrderCommand::Import { .. } | OrderCommand::DealKeys { .. } => {
@@ -68,7 +68,7 @@ pub(super) fn applied_before(OrderFile(order): &OrderFile) -> OrderAnswer {
     OrderAnswer { index: None, applied, stop: None }
 }
 
-/// How often the upload of a CRL is repeated. Each try outlasts an election.
+/// The maximum number of retries of a CRL upload. Each attempt outlasts an election.
 const CRL_REPEATS_MAX: u32 = 3;
 /// The log's refusal of an order that was applied before.
 pub(super) const REPLAYED: &str = "order-replayed";

@@ -30,7 +30,7 @@ pub(super) async fn follow(
     let Some(report) = answer.stop.as_mut() else { return Ok(answer) };
     let activity = Activity::start(progress, &stop_text(report));
     let until = Instant::now() + FOLLOW_DEADLINE;
-    // A destruction is over when nothing is left at any node.
+    // A destruction is complete when every node has reported that its shares are gone.
     let is_over = |report: &StopReport| {
         let nodes = report.receipts.len() + report.missing.len();
         report.state == StopReportState::Done && (report.kind != StopKind::Destroy || report.gone.len() == nodes)
@@ -55,9 +55,9 @@ pub(super) async fn follow(
 pub fn stop_text(report: &StopReport) -> String {
     let given = format!("{} of {} receipts (f = {})", report.receipts.len(), report.needed, report.liars);
     match (report.state, report.until) {
-        (StopReportState::Done, _) => format!("done: {} cannot sign any more; {given}", report.object),
+        (StopReportState::Done, _) => format!("done: {} can no longer sign; {given}", report.object),
         (StopReportState::Draining, Some(until)) => {
-            format!("draining until {until}: no signature of {} begins; {given}", report.object)
+            format!("draining until {until}: {} cannot start a new signature; {given}", report.object)
         }
         (StopReportState::Draining | StopReportState::Incomplete, _) => {
             let missing = report.missing.iter().map(|missing| missing.node.to_string()).collect::<Vec<_>>().join(", ");
@@ -66,6 +66,6 @@ pub fn stop_text(report: &StopReport) -> String {
     }
 }
 
-/// Longer than a nonce lives, with time for nodes that are slow to answer.
+/// Longer than a nonce lives, with time for nodes that are slow to respond.
 const FOLLOW_DEADLINE: Duration = Duration::from_secs(60);
 const FOLLOW_PAUSE: Duration = Duration::from_secs(1);

@@ -1,4 +1,4 @@
-//! Receipts of what was stopped: in a file, completed from the cluster, and checked without it.
+//! Receipts of a stop: stored in a file, completed from the cluster, and verified offline.
 
 mod proof;
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! What receipts prove, from the roster alone.
+//! Verification of receipts against the roster alone.
 
 use std::collections::BTreeSet;
 
@@ -13,60 +13,61 @@ use warifu_protocol::{
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReceiptsFile {
-    /// What was ordered, and by whom.
+    /// The stop, with its signatures.
     pub stop: StopCommand,
-    /// Which nodes obey.
+    /// The receipts of the nodes that enforce the stop.
     pub receipts: Vec<NodeSigned<Receipt>>,
-    /// For what led to a destruction: which nodes say that nothing is left.
+    /// For a destruction: the nodes' attestations that no share is left.
     #[serde(default)]
     pub gone: Vec<NodeSigned<DestructionReceipt>>,
 }
 
-/// How much receipts prove; each level says what those before it say, but for f nodes that may lie.
+/// The strength of a proof. Each level includes those before it, assuming at most f Byzantine nodes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProofLevel {
-    /// t nodes without a receipt, or lying, could still sign.
+    /// t nodes that are Byzantine or have no receipt could still sign.
     Nothing,
-    /// No t nodes are left that would start a signature.
+    /// Fewer than t nodes would start a signature.
     CannotSign,
-    /// All nodes say that no share of the key is left in a form that can be read.
+    /// All nodes attest that no readable share of the key is left.
     Gone,
-    /// And that the key-encryption keys which the shares were sealed under were destroyed where no copy can be kept.
+    /// All nodes also attest that the keys which sealed the shares were destroyed, under key-encryption keys (KEKs)
+    /// that keep no copy.
     GoneProvably,
 }
 
-/// What receipts prove.
+/// The result of verifying receipts.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Proof {
-    /// What was stopped, in words.
+    /// A description of the stop.
     pub what: String,
-    /// The orders since the genesis that make the roster which was counted by.
+    /// The roster that was used, as the number of orders since the genesis.
     pub revision: u64,
-    /// The nodes that obey, ascending.
+    /// The nodes that enforce the stop, ascending.
     pub nodes: Vec<NodeId>,
-    /// n−t+1+f
+    /// The number of receipts that are needed: n − t + 1 + f.
     pub needed: usize,
     pub liars: u8,
-    /// How much is proved.
     pub level: ProofLevel,
-    /// When, by the nodes' clocks, the last nonce of before was dead; absent while receipts are missing.
+    /// The time, by the nodes' clocks, when the last nonce from before the stop expired; absent while receipts are
+    /// missing.
     pub over_at: Option<UnixMillis>,
-    /// For a destruction: the nodes that say that nothing is left, ascending.
+    /// For a destruction: the nodes that attest that no share is left, ascending.
     pub gone: Vec<NodeId>,
-    /// The nodes of the roster that do not say so, ascending.
+    /// The nodes of the roster that have not attested it, ascending.
     pub not_gone: Vec<NodeId>,
 }
 
-/// Checks receipts against a roster, without any cluster. Each must be of a node in it, under the key that it has
-/// there, for this very stop.
+/// Verifies receipts offline. Each must be for this stop, and signed by a node of the roster with its key in that
+/// roster.
 ///
 /// # Errors
-/// The first receipt that does not count.
+/// The first invalid receipt.
 ///
 /// # Security
-/// Receipts prove what they prove under the roster of the time when they were given: with an older or a later one the
-/// count may be another.
+/// Receipts must be verified against the roster that was in force when they were issued. An older or newer roster may
+/// give a different count.
 pub fn prove(cluster: &ClusterRecord, file: &ReceiptsFile) -> Result<Proof, ReceiptError> {
     let (object, kind) = file.stop.target().ok_or(ReceiptError::NotStopping)?;
     let nodes = check_receipts(cluster.cluster, &cluster.nodes, &file.stop, &file.receipts)?;
@@ -77,15 +78,16 @@ pub fn prove(cluster: &ClusterRecord, file: &ReceiptsFile) -> Result<Proof, Rece
     let over_at =
         needed.checked_sub(1).and_then(|last| since.get(last)).map(|since| since.plus(limits::NONCE_LIFE_MILLIS));
     let mut gone = BTreeSet::new();
-    for said in &file.gone {
-        check_gone(cluster.cluster, &cluster.nodes, &file.stop, said)?;
-        if !gone.insert(said.node) {
-            return Err(ReceiptError::Duplicate { node: said.node });
+    for receipt in &file.gone {
+        check_gone(cluster.cluster, &cluster.nodes, &file.stop, receipt)?;
+        if !gone.insert(receipt.node) {
+            return Err(ReceiptError::Duplicate { node: receipt.node });
         }
     }
     let not_gone: Vec<NodeId> = cluster.node_ids().into_iter().filter(|node| !gone.contains(node)).collect();
     let level = if not_gone.is_empty() {
-        let proved = file.gone.iter().all(|said| said.body.proves_destruction && !said.body.destroyed.is_empty());
+        let proved =
+            file.gone.iter().all(|receipt| receipt.body.proves_destruction && !receipt.body.destroyed.is_empty());
         if proved { ProofLevel::GoneProvably } else { ProofLevel::Gone }
     } else if nodes.len() >= needed {
         ProofLevel::CannotSign
@@ -106,33 +108,37 @@ pub fn prove(cluster: &ClusterRecord, file: &ReceiptsFile) -> Result<Proof, Rece
 }
 
 impl Proof {
-    /// In words, for people.
+    /// Describes the proof for a reader.
     #[must_use]
     pub fn words(&self) -> String {
         let list = |nodes: &[NodeId]| nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         let Self { what, revision, nodes, needed, liars, level, over_at, gone, not_gone } = self;
         let mut lines = vec![
             what.clone(),
-            format!("by the roster after {revision} orders since the genesis"),
+            format!("verified against the roster after {revision} orders since the genesis"),
             format!("receipts of nodes {}: {} of {needed} needed (f = {liars})", list(nodes), nodes.len()),
         ];
-        lines.extend(over_at.map(|at| format!("what was given before was dead from {at} on, by the nodes' clocks")));
+        lines
+            .extend(over_at.map(|at| {
+                format!("all nonces issued before the stop expired by {at}, according to the nodes' clocks")
+            }));
         if !gone.is_empty() && !not_gone.is_empty() {
             lines.push(format!(
-                "nodes {} say that nothing is left; nodes {} have not said so",
+                "nodes {} attest that no share is left; nodes {} have not attested it",
                 list(gone),
                 list(not_gone)
             ));
         }
         lines.push(
             match level {
-                ProofLevel::Nothing => "NOT PROVED: t nodes without a receipt, or lying, could still sign",
-                ProofLevel::CannotSign => "CANNOT SIGN: no t nodes are left that would start a signature",
+                ProofLevel::Nothing => "NOT PROVED: t nodes that are faulty or have no receipt could still sign",
+                ProofLevel::CannotSign => "CANNOT SIGN: fewer than t nodes would start a signature",
                 ProofLevel::Gone => {
-                    "GONE, as all nodes say: no share is left in a form that can be read; the KEK of at least one of them cannot prove it"
+                    "GONE, as all nodes attest: no readable share is left, but the KEK of at least one node cannot \
+                     prove it"
                 }
                 ProofLevel::GoneProvably => {
-                    "GONE: all nodes destroyed the keys that its shares were sealed under, and their KEKs keep no copy"
+                    "GONE: all nodes destroyed the keys that sealed the shares, and their KEKs keep no copy"
                 }
             }
             .to_owned(),

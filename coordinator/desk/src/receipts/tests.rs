@@ -13,7 +13,7 @@ use super::{Proof, ProofLevel, ReceiptsFile, prove};
 const CREDENTIAL: CredentialId = CredentialId::new([9; 16]);
 const HELD: UnixMillis = UnixMillis(5_000_000);
 
-/// 3 of 5, one of which may lie.
+/// 3 of 5, one of which may be Byzantine.
 fn genesis() -> Genesis {
     Officers::default().found(|_| {})
 }
@@ -84,7 +84,7 @@ fn numbers(nodes: &[NodeId]) -> Vec<u8> {
 }
 
 #[test]
-fn receipts_prove_that_nobody_can_sign_and_the_words_of_all_nodes_that_it_is_gone() {
+fn receipts_prove_that_nobody_can_sign_and_the_attestations_of_all_nodes_that_it_is_gone() {
     let founded = ClusterRecord::founded(&genesis());
     let destroy = Case::new(&founded, OrderCommand::Destroy { credential: CREDENTIAL });
     let all = [1, 2, 3, 4, 5];

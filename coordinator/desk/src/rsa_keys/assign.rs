@@ -1,4 +1,4 @@
-//! Whose a key is: by the list of holders, by what was said of the one key, or by the name of its file.
+//! Assignment of keys to holders: by the holder list, by the holder that the caller specified, or by the file name.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::iter;
@@ -13,25 +13,26 @@ use super::KeyToImport;
 use super::certificates::{Authorities, Given, of_key};
 use super::error::KeyFault;
 use super::files::{CheckedKey, KeyFile, stem};
+use crate::Remedy;
 use crate::holders::ListedHolder;
 
-/// What is known of the holders, beside certificates.
+/// The source of the holders, apart from certificates.
 pub(super) enum Holders<'a> {
-    /// Where a list stands, and the lines of each holder in it.
+    /// The path of a holder list, and the lines of each holder in it.
     Listed(&'a Path, BTreeMap<String, Vec<ListedHolder>>),
-    /// What was said of the one key, if anything.
-    Said(Option<&'a Name>, Option<&'a SubjectFields>),
+    /// The holder and subject that the caller specified for a single key, if any.
+    Specified(Option<&'a Name>, Option<&'a SubjectFields>),
 }
 
 /// A holder as claimed, before a certificate confirms it.
 struct Claim {
     holder: Name,
     subject: Option<SubjectFields>,
-    /// Where the subject stands.
-    said_in: String,
+    /// The origin of the subject, for messages.
+    origin: String,
 }
 
-/// Keys that came before: nobody has two keys, and no key or prime comes twice.
+/// The keys seen so far, to detect a repeated holder, key or prime.
 #[derive(Default)]
 struct Earlier<'a> {
     keys: HashMap<[u8; 32], &'a Path>,
@@ -39,7 +40,7 @@ struct Earlier<'a> {
     holders: HashMap<Name, &'a Path>,
 }
 
-/// Gives each key its holder and its certificate, or says of every one what is in the way.
+/// Assigns each key its holder and certificate, or records its faults.
 ///
 /// `given` are certificates that were named for all keys.
 pub(super) fn assign(
@@ -52,7 +53,7 @@ pub(super) fn assign(
     files.iter().chain(given).for_each(|file| authorities.add(&file.certificates));
     faults.extend(given.iter().flat_map(|file| file.faults.clone()));
     let (mut keys, mut certificates) = (Vec::new(), HashMap::<(PathBuf, String), Vec<_>>::new());
-    // A file that was refused was named already, so its holder's line is not without a key.
+    // A refused file already has a fault, so its holder's line is not also reported as lacking a key.
     let mut stems = HashSet::new();
     // A file that cannot be read may have the certificate of the key beside it.
     let mut unread = HashMap::new();
@@ -74,19 +75,22 @@ pub(super) fn assign(
     for ((path, place, key), source) in keys.into_iter().zip(&sources) {
         let claim = holders.of(&place.1);
         faults.extend(earlier.check(source, &key, claim.as_ref().ok().map(|claim| &claim.holder)));
-        let mut refuse = |reason: String| faults.push(KeyFault::file(source, reason));
+        let mut refuse =
+            |reason: String, remedy: Option<Remedy>| faults.push(KeyFault::file(source, reason).with(remedy));
         let named = given.iter().find(|file| !file.faults.is_empty()).map(|file| &file.path);
         if let Some(other) = unread.get(&place).or(named) {
-            refuse(format!("`{}` may belong to it, and cannot be read", other.display()));
+            refuse(format!("`{}` may belong to it, but cannot be read", other.display()), None);
         }
         let beside = certificates.get(&place).map(Vec::as_slice).unwrap_or_default();
         let given: Vec<&Given> =
             iter::once(beside).chain(given.iter().map(|file| file.certificates.as_slice())).collect();
-        let claim = claim.map_err(&mut refuse).ok();
-        let chosen = of_key(&key.public, &given, now()).map_err(&mut refuse).ok();
+        let remedy = matches!(holders, Holders::Specified(..)).then_some(Remedy::SpecifyHolder);
+        let claim = claim.map_err(|reason| refuse(reason, remedy)).ok();
+        let chosen = of_key(&key.public, &given, now()).map_err(|reason| refuse(reason, None)).ok();
         let (Some(claim), Some(chosen)) = (claim, chosen) else { continue };
         let certificate = chosen.map(|chosen| chosen.certificate);
-        let Ok(subject) = claim.subject(certificate).map_err(&mut refuse) else { continue };
+        let remedy = certificate.is_none().then_some(Remedy::ProvideCertificate);
+        let Ok(subject) = claim.subject(certificate).map_err(|reason| refuse(reason, remedy)) else { continue };
         let blob = |certificate: &Certificate| Blob::from(certificate.der());
         let intermediates = certificate.map(|one| authorities.above(one).into_iter().map(blob).collect());
         assigned.push(KeyToImport {
@@ -103,7 +107,7 @@ pub(super) fn assign(
     if let Holders::Listed(list, listed) = holders {
         let without_key = listed.iter().filter(|(holder, _)| !stems.contains(*holder));
         for ListedHolder { holder, line, .. } in without_key.filter_map(|(_, lines)| lines.first()) {
-            let reason = format!("there is no key of holder {holder}: no file is called `{holder}` before its ending");
+            let reason = format!("holder {holder} has no key file: no file is named `{holder}` plus an extension");
             faults.push(KeyFault::line(list, *line, reason));
         }
     }
@@ -116,56 +120,58 @@ impl Holders<'_> {
             Self::Listed(list, listed) => {
                 let Some([found, others @ ..]) = listed.get(stem).map(Vec::as_slice) else {
                     return Err(format!(
-                        "no line of `{}` that can be read has the holder `{stem}`, as the file is called: add one, \
-                         rename the file, or take it away",
+                        "the file is named after holder `{stem}`, but no valid line of `{}` has that holder: add a \
+                         line, rename the file, or remove it",
                         list.display()
                     ));
                 };
                 if others.iter().any(|other| other.subject != found.subject) {
-                    return Err("the list has its holder more than once, with different names or numbers".to_owned());
+                    return Err(
+                        "the holder list has its holder more than once, with different names or numbers".to_owned()
+                    );
                 }
-                let said_in = format!("line {} of the list", found.line);
-                Ok(Claim { holder: found.holder.clone(), subject: Some(found.subject.clone()), said_in })
+                let origin = format!("line {} of the holder list", found.line);
+                Ok(Claim { holder: found.holder.clone(), subject: Some(found.subject.clone()), origin })
             }
-            Self::Said(holder, subject) => {
+            Self::Specified(holder, subject) => {
                 let holder = match holder {
                     Some(holder) => (*holder).clone(),
                     None => stem.parse().map_err(|error| {
                         format!(
-                            "the file is not called by its holder's identifier: {error}. Rename it, or say whose the \
-                             key is by `--holder` or a list"
+                            "the file name is not a holder identifier: {error}. Rename the file, specify the \
+                             holder, or use a holder list"
                         )
                     })?,
                 };
-                Ok(Claim { holder, subject: subject.cloned(), said_in: "the command".to_owned() })
+                Ok(Claim { holder, subject: subject.cloned(), origin: "the request".to_owned() })
             }
         }
     }
 }
 
 impl Claim {
-    /// The subject in the certificate, which must be the one that was claimed: else the file of one holder may have
-    /// got the name of another.
+    /// Returns the certificate's subject, which must match the claimed one. Otherwise one holder's file may have been
+    /// given another holder's name.
     fn subject(&self, certificate: Option<&Certificate>) -> Result<SubjectFields, String> {
         let Some(certificate) = certificate else {
             return self.subject.clone().ok_or_else(|| {
-                "there is no certificate of this key to say whom it names: put it beside the key under the same name \
-                 with the ending `.crt`, or give `--certificate`; if there is none, say it by `--common-name` and \
-                 `--serial-number` or by a list"
+                "no certificate was found for this key, so its subject is unknown: put the certificate beside the \
+                 key, with the same name and the extension `.crt`; if there is none, specify the subject or use a \
+                 holder list"
                     .to_owned()
             });
         };
         let subject = certificate.subject().to_subject_fields();
         let subject = subject
-            .map_err(|error| format!("its certificate does not name a holder as HPKI does: {}", chain(&error)))?;
+            .map_err(|error| format!("its certificate does not have an HPKI holder's subject: {}", chain(&error)))?;
         let is_same = |claimed: &SubjectFields| {
             claimed.common_name().eq_ignore_ascii_case(subject.common_name())
                 && claimed.serial_number() == subject.serial_number()
         };
         match &self.subject {
             Some(claimed) if !is_same(claimed) => Err(format!(
-                "its certificate names `{subject}`, and {} `{claimed}`: correct the one that is wrong, or the name of the file",
-                self.said_in
+                "its certificate names `{subject}`, but {} has `{claimed}`: correct the wrong one, or the file name",
+                self.origin
             )),
             _ => Ok(subject),
         }
@@ -173,7 +179,7 @@ impl Claim {
 }
 
 impl<'a> Earlier<'a> {
-    /// Refuses both files of a pair: nothing says which of them is the right one.
+    /// Refuses both files of a conflicting pair, because either could be the wrong one.
     fn check(&mut self, path: &'a Path, key: &CheckedKey, holder: Option<&Name>) -> Vec<KeyFault> {
         let both = |first: &Path, fault: &str, advice: &str| {
             let pair = [(path, first), (first, path)];
@@ -184,15 +190,15 @@ impl<'a> Earlier<'a> {
         let same_holder = holder.and_then(|holder| self.holders.insert(holder.clone(), path));
         match (same_key, same_prime, same_holder) {
             (Some(first), ..) => {
-                both(first, "it has the same key as", ": take one of the files away, if they are of one holder")
+                both(first, "it has the same key as", ": if both belong to the same holder, remove one file")
             }
             (None, Some(first), _) => both(
                 first,
-                "its key has a prime in common with that of",
-                ", so that anybody can compute both: have both replaced at once",
+                "its key shares a prime factor with the key in",
+                ", so anybody can compute both private keys: replace both immediately",
             ),
             (None, None, Some(first)) => {
-                both(first, "there is another key of this holder in", ": take the one away that is not in use")
+                both(first, "there is another key of this holder in", ": remove the key that is not in use")
             }
             (None, None, None) => Vec::new(),
         }

@@ -32,11 +32,11 @@ pub struct KeyFiles {
 }
 
 impl KeyFiles {
-    /// Checks every key file, and finds its holder and certificate. `holder` and `subject` are what was said of a
-    /// single key; `moduli` are those of keys with which none may have a prime in common.
+    /// Checks every key file, and finds its holder and certificate. `holder` and `subject` describe a single key. No
+    /// key may share a prime factor with one of `moduli`.
     ///
     /// # Errors
-    /// What keeps all files from being read. Faults of single files are in the batch.
+    /// A problem with the whole batch. Faults of single files are in the batch.
     pub fn read(
         &self,
         holder: Option<&Name>,
@@ -53,7 +53,7 @@ impl KeyFiles {
             Some((path, bytes)) => {
                 Holders::Listed(path, holders_in(path, &bytes, self.as_written, progress, &mut faults)?)
             }
-            None => Holders::Said(holder, subject),
+            None => Holders::Specified(holder, subject),
         };
         let (sources, named) = (find(&self.keys)?, find(&self.certificates)?);
         let (passphrases, activity) =
@@ -64,7 +64,7 @@ impl KeyFiles {
         let is_other = |file: &&KeyFile| file.is_other && Some(&file.path) != self.list.as_ref();
         let others: Vec<String> = files.iter().filter(is_other).map(|file| file.path.display().to_string()).collect();
         if !others.is_empty() {
-            progress.note(&format!("left out, having no key or certificate: {}", others.join(", ")));
+            progress.note(&format!("skipped files without a key or certificate: {}", others.join(", ")));
         }
         let keys = files.iter().filter(|file| file.key.is_some()).count();
         let has_list = self.list.is_some();
@@ -81,13 +81,12 @@ impl KeyFiles {
     }
 }
 
-/// What the files of an import hold.
+/// The contents of the files of an import.
 pub struct KeyBatch {
     /// The keys whose holders are known, also those with a fault.
     pub keys: Vec<KeyToImport>,
-    /// Everything that is wrong.
     pub faults: Vec<KeyFault>,
-    /// Where the keys are read again.
+    /// The store from which the keys are read again for the dealing.
     pub store: KeyStore,
 }
 
@@ -120,11 +119,11 @@ impl KeyStore {
 type List = (BTreeMap<String, Zeroizing<String>>, Option<Zeroizing<Vec<u8>>>);
 
 fn read_list(path: &Path, progress: &dyn Progress) -> Result<List, RsaKeyError> {
-    let bytes = Zeroizing::new(files::read(path, "list of holders", LIST_BYTES_MAX)?);
+    let bytes = Zeroizing::new(files::read(path, "holder list", LIST_BYTES_MAX)?);
     let Some(list) = read_passphrases(&bytes) else { return Ok((BTreeMap::new(), Some(bytes))) };
     if let Ok(Some(mode)) = File::open(path).and_then(|file| owner_only::exposed(&file)) {
         progress.warn(&format!(
-            "`{}` holds passphrases and others can read it (mode {mode:04o}): `chmod 600` it",
+            "`{}` holds passphrases and others can read it (mode {mode:04o}): run `chmod 600` on it",
             path.display()
         ));
     }
@@ -141,12 +140,12 @@ fn holders_in(
 ) -> Result<BTreeMap<String, Vec<ListedHolder>>, RsaKeyError> {
     let list = read_holders(bytes, as_written).map_err(|source| RsaKeyError::List { path: path.to_owned(), source })?;
     progress.note(&format!("{}: {}", path.display(), list.reading));
-    faults.extend(list.faults.iter().map(|fault| KeyFault::line(path, fault.line, &fault.reason)));
+    faults.extend(list.faults.iter().map(|fault| KeyFault::line(path, fault.line, &fault.reason).with(fault.remedy)));
     let mut holders = BTreeMap::<String, Vec<ListedHolder>>::new();
     for one in list.holders {
         let lines = holders.entry(one.holder.to_string()).or_default();
         if let Some(first) = lines.first() {
-            let reason = format!("holder {} stands in line {} already", one.holder, first.line);
+            let reason = format!("holder {} is already listed in line {}", one.holder, first.line);
             faults.push(KeyFault::line(path, one.line, reason));
         }
         lines.push(one);
@@ -155,5 +154,5 @@ fn holders_in(
 }
 
 const READING: &str = "reading the keys";
-/// Largest list: some ten thousand holders with everything else that a spreadsheet knows of them, in UTF-16.
+/// Largest list: some ten thousand holders with all the other columns of a spreadsheet, in UTF-16.
 const LIST_BYTES_MAX: usize = 16 * 1024 * 1024;

@@ -1,6 +1,6 @@
 //! BER into DER.
 //!
-//! Programs on Bouncy Castle, which many CAs run on, write PKCS#12 with open lengths and byte strings in pieces.
+//! Bouncy Castle, which many CAs use, writes PKCS#12 with indefinite lengths and constructed octet strings.
 
 use der::asn1::OctetStringRef;
 use der::{Decode as _, Encode as _, Header, Length, Reader as _, SliceReader, Tag};
@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 
 /// Deepest nesting that is read; containers have about ten levels between two encryptions.
 const DEPTH_MAX: usize = 32;
-/// Both bytes of the mark that ends an element of open length.
+/// The end-of-contents marker of an element of indefinite length.
 const END: [u8; 2] = [0, 0];
 const CONSTRUCTED: u8 = 0x20;
 const OCTET_STRING: u8 = 0x04;
@@ -31,8 +31,9 @@ pub(super) fn join(pieces: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
     Some(joined)
 }
 
-/// Room for whatever comes of so many bytes: a buffer that grew would leave copies of a key behind. A length that is
-/// written out takes no more bytes than one that was open, and at most three more than one that was not.
+/// Allocates a buffer for the DER of `length` input bytes. It must never grow, because that would leave copies of a key
+/// behind. A definite length takes no more bytes than an indefinite one, and at most three more than another definite
+/// one.
 fn buffer(length: usize) -> Zeroizing<Vec<u8>> {
     Zeroizing::new(Vec::with_capacity(4 * length + 8))
 }

@@ -1,4 +1,4 @@
-//! Which certificate is of a key, and which lead up from it.
+//! Selection of a key's certificate and its chain.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use warifu_protocol::limits::INTERMEDIATES_MAX;
 use warifu_protocol::{CertificateHash, UnixMillis};
 use warifu_threshold::rsa::PublicKey;
 
-/// CA certificates from all files. In a directory one file with them does for every key.
+/// CA certificates from all files. In a directory one file with them serves every key.
 #[derive(Default)]
 pub(super) struct Authorities(BTreeMap<CertificateHash, Certificate>);
 
@@ -18,7 +18,7 @@ pub(super) struct Authorities(BTreeMap<CertificateHash, Certificate>);
 pub(super) type Given = [Result<Certificate, CertificateError>];
 
 impl Authorities {
-    /// Keeps the CA certificates among these. A root is none of them: it leads nowhere, and is pinned or worth nothing.
+    /// Keeps the intermediate CA certificates. Roots are dropped, because a root counts only if it is pinned.
     pub(super) fn add(&mut self, certificates: &Given) {
         let issuers = certificates.iter().flatten().filter(|one| one.is_ca() && one.subject() != one.issuer());
         self.0.extend(issuers.map(|one| (one.hash(), one.clone())));
@@ -38,11 +38,11 @@ impl Authorities {
 #[derive(Clone, Copy)]
 pub(super) struct Chosen<'a> {
     pub(super) certificate: &'a Certificate,
-    /// When another one of the key begins, which is not in force yet.
+    /// The start of validity of another certificate for the key that is not valid yet.
     pub(super) renewal: Option<UnixMillis>,
 }
 
-/// Finds the certificate of a key. A key may have been certified anew: of those in force it is the one that ends last.
+/// Finds the certificate of a key. If several are currently valid, it returns the one that expires last.
 ///
 /// `None` if there are only certificates of CAs, or none.
 pub(super) fn of_key<'a>(key: &PublicKey, given: &[&'a Given], now: UnixMillis) -> Result<Option<Chosen<'a>>, String> {
@@ -66,7 +66,8 @@ pub(super) fn of_key<'a>(key: &PublicKey, given: &[&'a Given], now: UnixMillis) 
     }
     match read().flatten().find(|one| !one.is_ca()) {
         Some(other) => Err(format!(
-            "the certificate beside the key is of another key: it names `{}`. Put the right one there, or take it away",
+            "the certificate beside the key belongs to another key: it names `{}`. Replace it with the correct one, \
+             or remove it",
             other.subject()
         )),
         None => Ok(None),

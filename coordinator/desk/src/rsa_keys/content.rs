@@ -1,4 +1,4 @@
-//! What one file holds: keys and certificates, in whichever form.
+//! Parsing of the keys and certificates in one file, in any supported format.
 
 use cms::content_info::ContentInfo;
 use const_oid::ObjectIdentifier;
@@ -19,10 +19,10 @@ use super::pkcs12::Container;
 use super::sealed::{self, Sealed};
 use super::{ber, old_ciphers};
 
-/// How a keystore of Java begins that is no PKCS#12.
+/// The magic bytes of a legacy Java keystore (JKS).
 const JAVA_KEYSTORE: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
 const DER_SEQUENCE: u8 = 0x30;
-/// How DER of 256 bytes to 64 KiB begins, as every key here has.
+/// The first bytes of a DER sequence of 256 bytes to 64 KiB, which covers every supported key.
 const LONG_DER: [u8; 2] = [DER_SEQUENCE, 0x82];
 
 /// Keys and certificates of one file.
@@ -33,7 +33,7 @@ pub(super) struct Content {
     pub(super) certificates: Vec<Vec<u8>>,
 }
 
-/// A key that can be held.
+/// An RSA key that the cluster supports.
 pub(super) struct RsaKey {
     pub(super) secret: SecretKey,
     /// Digests of its primes, by which a prime in two keys is found without comparing each key with each other.
@@ -69,7 +69,7 @@ impl Content {
                 }
                 "PRIVATE KEY" | "ENCRYPTED PRIVATE KEY" | "RSA PRIVATE KEY" | "PKCS12" => {
                     found.add_object(&der, passphrase).map_err(|error| match error {
-                        KeyFileError::Nothing => KeyFileError::Damaged { what: format!("part `{}`", block.label) },
+                        KeyFileError::Nothing => KeyFileError::Damaged { what: format!("PEM block `{}`", block.label) },
                         error => error,
                     })?;
                 }
@@ -83,7 +83,7 @@ impl Content {
         if found.keys.is_empty() && found.certificates.is_empty() { Err(KeyFileError::Nothing) } else { Ok(found) }
     }
 
-    /// Adds what one DER object is or holds.
+    /// Adds the keys and certificates of one DER object.
     fn add_object(&mut self, der: &[u8], passphrase: Option<&Passphrase>) -> Result<(), KeyFileError> {
         if let Ok(key) = PrivateKeyInfo::from_der(der) {
             self.add_key(&key)
@@ -96,7 +96,7 @@ impl Content {
         } else if Certificate::from_der(der).is_ok() || ContentInfo::from_der(der).is_ok() {
             self.add_certificates(der)
         } else if is_sec1(der) {
-            Err(KeyFileError::OtherKey { kind: kind(ID_EC_PUBLIC_KEY) })
+            Err(other_key(ID_EC_PUBLIC_KEY))
         } else {
             Err(KeyFileError::Nothing)
         }
@@ -121,7 +121,7 @@ impl Content {
     pub(super) fn add_key(&mut self, key: &PrivateKeyInfo<'_>) -> Result<(), KeyFileError> {
         match key.algorithm.oid {
             RSA_ENCRYPTION => self.add_rsa(key.private_key),
-            other => Err(KeyFileError::OtherKey { kind: kind(other) }),
+            other => Err(other_key(other)),
         }
     }
 
@@ -135,7 +135,7 @@ impl Content {
     }
 }
 
-/// Whether this is `ECPrivateKey` of RFC 5915.
+/// Returns true if this is `ECPrivateKey` of RFC 5915.
 fn is_sec1(der: &[u8]) -> bool {
     let begins = |any: AnyRef<'_>| {
         any.sequence(|reader| {
@@ -147,13 +147,14 @@ fn is_sec1(der: &[u8]) -> bool {
     AnyRef::from_der(der).and_then(begins).unwrap_or(false)
 }
 
-/// What a key is called that is not RSA.
-fn kind(algorithm: ObjectIdentifier) -> String {
-    match algorithm {
-        ID_ED_25519 => "an Ed25519 key, whose seed is imported with `--seed`".to_owned(),
-        ID_EC_PUBLIC_KEY => "a key on an elliptic curve".to_owned(),
-        ID_RSASSA_PSS => "an RSA key for PSS signatures alone".to_owned(),
+/// Returns the error for a key of another algorithm.
+fn other_key(algorithm: ObjectIdentifier) -> KeyFileError {
+    let kind = match algorithm {
+        ID_ED_25519 => return KeyFileError::Ed25519Key,
+        ID_EC_PUBLIC_KEY => "an elliptic-curve key".to_owned(),
+        ID_RSASSA_PSS => "an RSA key that is restricted to PSS signatures".to_owned(),
         ID_DSA => "a DSA key".to_owned(),
         other => format!("a key of the algorithm {other}"),
-    }
+    };
+    KeyFileError::OtherKey { kind }
 }

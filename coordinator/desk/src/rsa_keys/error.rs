@@ -1,4 +1,4 @@
-//! Why keys are not imported.
+//! The errors of RSA key files.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -11,94 +11,99 @@ use warifu_core::printable;
 use warifu_threshold::rsa::SecretKeyError;
 
 use super::files::FILES_MAX;
+use crate::Remedy;
 use crate::holders::ListError;
 
-/// Why there are no keys to import.
+/// An error that prevents the import of RSA keys.
 #[derive(Debug, thiserror::Error)]
 pub enum RsaKeyError {
-    /// Files, lines of the list, or what they say together.
-    #[error("{} fault(s) in the keys or their list, and none is imported:\n  {}", faults.len(), in_lines(faults))]
-    Refused {
-        /// All of them.
-        faults: Vec<KeyFault>,
-    },
-    /// A directory or the list.
+    /// Faults in the key files, in the holder list, or between them.
+    #[error("{} fault(s) in the keys or the holder list, so no key is imported:\n  {}", faults.len(), in_lines(faults))]
+    Refused { faults: Vec<KeyFault> },
+    /// A directory or the holder list cannot be read.
     #[error(transparent)]
     File(#[from] FileError),
-    /// The list as a whole.
-    #[error("the list `{}` is refused", path.display())]
+    #[error("the holder list `{}` is refused", path.display())]
     List {
         path: PathBuf,
         #[source]
         source: ListError,
     },
-    /// Nothing in the directory.
     #[error(
-        "no RSA key was found: give files with keys, or a directory that has them itself, not in further directories"
+        "no RSA key was found: provide key files, or a directory that contains them directly (subdirectories are \
+         not searched)"
     )]
     NoKeys,
-    /// One holder for several keys.
+    /// A holder or subject was specified for several keys, or together with a holder list.
     #[error(
-        "`--holder` and the name of a holder are for one key without a list, and {keys} keys were found{}: leave them \
-         out. The list says whose a key is, or the name of its file",
-        if *has_list { " beside a list" } else { "" }
+        "a holder or subject can be specified only for a single key without a holder list, but {keys} keys were \
+         found{}. The holder list or the file name identifies the holder of each key",
+        if *has_list { " together with a holder list" } else { "" }
     )]
     OneHolder {
-        /// How many there are.
+        /// The number of keys that were found.
         keys: usize,
-        /// Whether a list says whose they are.
         has_list: bool,
     },
     /// More files than are read at once.
-    #[error("there are more than {FILES_MAX} files: import them in parts, each with a directory of its own")]
+    #[error("there are more than {FILES_MAX} files: split them into several directories and import each separately")]
     TooManyFiles,
 }
 
-/// One thing that is wrong.
+/// A fault in a key file or in a line of the holder list.
 #[derive(Clone, PartialEq, Eq, Debug, serde::Serialize)]
 pub struct KeyFault {
     /// The file, or the line of the list.
     pub place: String,
-    /// What is wrong, and what to do.
+    /// The cause and the remedy.
     pub reason: String,
     /// The file at fault; `None` for a line of the list.
     #[serde(skip)]
     pub file: Option<PathBuf>,
+    #[serde(skip)]
+    pub remedy: Option<Remedy>,
 }
 
-/// Why one file is refused. Its name stands before it.
+/// An error in one key file. Messages put the file name before it.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum KeyFileError {
     #[error(transparent)]
     File(#[from] FileError),
     #[error(
-        "others can read the key (mode {mode:04o}): `chmod 600` it, and have it replaced if somebody may have read it"
+        "others can read the key (mode {mode:04o}): run `chmod 600` on the file, and replace the key if somebody \
+         may have read it"
     )]
     Exposed { mode: u32 },
-    #[error("no key or certificate is found in it; PKCS#1, PKCS#8, PKCS#12 and X.509 are read, as PEM or DER")]
+    #[error(
+        "no key or certificate was found in it; the supported formats are PKCS#1, PKCS#8, PKCS#12 and X.509, in PEM \
+         or DER"
+    )]
     Nothing,
-    #[error("its part `{label}` has no end: the file was cut off, so copy it again")]
+    #[error("its PEM block `{label}` is truncated: copy the file again")]
     CutOff { label: String },
     #[error("its {what} is damaged: copy the file again, or use a backup")]
     Damaged { what: String },
-    #[error("it holds {kind}, and only RSA keys are imported with `--rsa-key`")]
+    #[error("it holds {kind}, which cannot be imported as an RSA signing key")]
     OtherKey { kind: String },
-    #[error("it holds {count} keys: write each into a file of its own")]
+    #[error("it holds an Ed25519 key, not an RSA key: import it as a seed")]
+    Ed25519Key,
+    #[error("it holds {count} keys: put each key in a separate file")]
     SeveralKeys { count: usize },
     #[error(
-        "it is a keystore of Java's old kind: `keytool -importkeystore -srckeystore OLD -destkeystore NEW.p12 \
-         -deststoretype pkcs12` writes it in one that is read here"
+        "it is a legacy Java keystore (JKS): convert it with `keytool -importkeystore -srckeystore OLD \
+         -destkeystore NEW.p12 -deststoretype pkcs12`"
     )]
     JavaKeystore,
     #[error(
-        "it is protected by {algorithm}, which is not read here: `openssl pkcs8 -topk8 -in OLD -out NEW` writes a key anew, and \
-         `openssl pkcs12 -legacy -in OLD -out NEW.pem` a PKCS#12"
+        "it is protected by {algorithm}, which is not supported: convert a key with `openssl pkcs8 -topk8 -in OLD \
+         -out NEW`, or a PKCS#12 file with `openssl pkcs12 -legacy -in OLD -out NEW.pem`"
     )]
     Cipher { algorithm: String },
-    #[error("its passphrase would take too long to try: encrypt it anew with fewer rounds, or less memory")]
+    #[error("its key derivation is too expensive: encrypt the key again with fewer rounds or less memory")]
     TooSlow,
     #[error(
-        "the passphrase does not open it: give that of this file, by `--key-passphrase-file` or in a column `passphrase` of `--key-list`"
+        "the passphrase does not open it: provide this file's passphrase, directly or in a `passphrase` column of \
+         the holder list"
     )]
     WrongPassphrase,
     #[error("it is encrypted")]
@@ -113,17 +118,30 @@ impl From<PemFault> for KeyFileError {
     fn from(fault: PemFault) -> Self {
         match fault {
             PemFault::CutOff { label } => Self::CutOff { label },
-            PemFault::Damaged { label } => Self::Damaged { what: format!("part `{label}`") },
+            PemFault::Damaged { label } => Self::Damaged { what: format!("PEM block `{label}`") },
         }
     }
 }
 
 impl KeyFault {
     pub(crate) fn file(path: &Path, reason: impl fmt::Display) -> Self {
-        Self { place: Self::place_of(path), reason: printable::line(&reason.to_string()), file: Some(path.to_owned()) }
+        let reason = printable::line(&reason.to_string());
+        Self { place: Self::place_of(path), reason, file: Some(path.to_owned()), remedy: None }
     }
 
-    /// A file as faults name it.
+    pub(super) fn unreadable(path: &Path, error: &KeyFileError) -> Self {
+        Self::file(path, error).with(match error {
+            KeyFileError::Ed25519Key => Some(Remedy::ImportAsSeed),
+            KeyFileError::WrongPassphrase => Some(Remedy::ProvidePassphrase),
+            _ => None,
+        })
+    }
+
+    pub(crate) fn with(self, remedy: Option<Remedy>) -> Self {
+        Self { remedy, ..self }
+    }
+
+    /// Formats a path for a fault.
     pub(crate) fn place_of(path: &Path) -> String {
         format!("`{}`", printable::line(&path.to_string_lossy()))
     }
@@ -133,6 +151,7 @@ impl KeyFault {
             place: format!("{} line {line}", Self::place_of(list)),
             reason: printable::line(&reason.to_string()),
             file: None,
+            remedy: None,
         }
     }
 }
@@ -145,7 +164,7 @@ impl KeyFileError {
     }
 }
 
-/// One line of text for each reason, with the places that it is for.
+/// Formats one line for each reason, with the places that it applies to.
 fn in_lines(faults: &[KeyFault]) -> String {
     let mut reasons: Vec<(&str, Vec<&str>)> = Vec::new();
     let mut places = std::collections::HashMap::new();
@@ -164,7 +183,7 @@ fn in_lines(faults: &[KeyFault]) -> String {
     reasons.iter().map(line).collect::<Vec<_>>().join("\n  ")
 }
 
-/// Places that are named for one reason: whoever forgot a `chmod` forgot it for thousands of files.
+/// The maximum number of places shown for one reason. A missing `chmod` can affect thousands of files.
 const PLACES_MAX: usize = 50;
 
 #[cfg(test)]
@@ -173,8 +192,12 @@ mod tests {
 
     #[test]
     fn places_with_the_same_fault_are_named_together() {
-        let fault =
-            |place: &str, reason: &str| KeyFault { file: None, place: place.to_owned(), reason: reason.to_owned() };
+        let fault = |place: &str, reason: &str| KeyFault {
+            file: None,
+            remedy: None,
+            place: place.to_owned(),
+            reason: reason.to_owned(),
+        };
         assert_eq!(in_lines(&[fault("1", "a"), fault("2", "b"), fault("3", "a")]), "1, 3: a\n  2: b");
         let many = vec![fault("1", "a"); PLACES_MAX + 2];
         assert!(in_lines(&many).ends_with("1, 1 and 2 more: a"));

@@ -12,42 +12,42 @@ use super::content::{Content, RsaKey};
 use super::error::{KeyFault, KeyFileError, RsaKeyError};
 use super::passphrase::Passphrases;
 
-/// Most files that are read at once: a key and a certificate for each of some ten thousand holders.
+/// The maximum number of files in one import: a key and a certificate each for tens of thousands of holders.
 pub(super) const FILES_MAX: usize = 50_000;
 /// Largest file: a key with its certificates and their text has some 20 KiB.
 const FILE_BYTES_MAX: usize = 128 * 1024;
-/// Endings by which people tell files with keys and certificates; others in a directory may be anything.
-const ENDINGS: [&str; 13] =
+/// The usual extensions of key and certificate files. Other files in a directory may contain anything.
+const EXTENSIONS: [&str; 13] =
     ["pem", "key", "der", "p8", "pk8", "pkcs8", "p12", "pfx", "crt", "cer", "p7b", "p7c", "jks"];
 
 /// A file to read.
 pub(super) struct Source {
     path: PathBuf,
-    /// Whether it may hold something else, as it was not named but stood in a directory.
+    /// True if the file may contain something else, because it was only found in a directory.
     may_be_other: bool,
 }
 
-/// What a file had, without its faults.
+/// The contents and faults of one file.
 pub(super) struct KeyFile {
     pub(super) path: PathBuf,
     /// Its key, unless there was something wrong with it.
     pub(super) key: Option<CheckedKey>,
     pub(super) certificates: Vec<Result<Certificate, CertificateError>>,
     pub(super) faults: Vec<KeyFault>,
-    /// Whether it was left out, being something else.
+    /// True if the file was skipped because it contains something else.
     pub(super) is_other: bool,
 }
 
-/// What is kept of a key that has passed its checks.
+/// The public data of a key that has passed its checks.
 pub(super) struct CheckedKey {
     pub(super) public: PublicKey,
     /// As [`RsaKey::primes`].
     pub(super) primes: [[u8; 32]; 2],
-    /// Which of the known moduli has a prime in common with it.
+    /// The index of a known modulus that shares a prime factor with this key.
     pub(super) shares_prime_with: Option<usize>,
 }
 
-/// Lists these files, and those in these directories but for hidden ones.
+/// Lists these files, and those in these directories except hidden ones.
 pub(super) fn find(paths: &[PathBuf]) -> Result<Vec<Source>, RsaKeyError> {
     let mut found = Vec::new();
     for path in paths {
@@ -60,7 +60,7 @@ pub(super) fn find(paths: &[PathBuf]) -> Result<Vec<Source>, RsaKeyError> {
             let entry = entry.map_err(list)?;
             let path = entry.path();
             if !entry.file_name().as_encoded_bytes().starts_with(b".") && path.is_file() {
-                let has_ending = |ending: &str| ENDINGS.iter().any(|known| known.eq_ignore_ascii_case(ending));
+                let has_ending = |ending: &str| EXTENSIONS.iter().any(|known| known.eq_ignore_ascii_case(ending));
                 let may_be_other = !path.extension().and_then(|ending| ending.to_str()).is_some_and(has_ending);
                 found.push(Source { path, may_be_other });
             }
@@ -74,19 +74,19 @@ pub(super) fn find(paths: &[PathBuf]) -> Result<Vec<Source>, RsaKeyError> {
     Ok(found)
 }
 
-/// Reads and checks all of them, and compares their keys with these moduli. Each key is wiped as soon as it is checked.
+/// Reads and checks all files, and compares their keys with these moduli. Each key is zeroized once it is checked.
 pub(super) fn read(sources: &[Source], passphrases: &Passphrases, moduli: &[Vec<u8>]) -> Vec<KeyFile> {
     in_parallel(sources, |source| source.read(passphrases, moduli))
 }
 
-/// Reads the whole key of a file that has passed [`read`].
+/// Reads the private key of a file that has passed [`read`].
 pub(super) fn read_key(path: &Path, passphrases: &Passphrases) -> Result<SecretKey, KeyFileError> {
     let (bytes, _) = bytes(path)?;
     let mut content = passphrases.open(&stem(path), |passphrase| Content::read(&bytes, passphrase))?;
     Ok(content.keys.pop().ok_or(KeyFileError::Nothing)?.secret)
 }
 
-/// Works on every processor: a passphrase takes time for each file, and so does the look for weak keys.
+/// Runs `work` on all processors. Key derivation and the checks for weak keys are slow for each file.
 pub(super) fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let threads = thread::available_parallelism().map_or(1, usize::from);
     let (part, work) = (items.len().div_ceil(threads).max(1), &work);
@@ -97,7 +97,8 @@ pub(super) fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R 
     })
 }
 
-/// A file's name without its ending. Identifiers have small letters only, and Windows may have made them large.
+/// Returns the file name without its extension, in lower case. Identifiers are lower case, and Windows may have changed
+/// the case of a name.
 pub(super) fn stem(path: &Path) -> String {
     path.file_stem().unwrap_or_default().to_string_lossy().to_ascii_lowercase()
 }
@@ -132,7 +133,7 @@ impl Source {
             Err(error) => (Some(error), true),
         };
         let exposed = exposed.filter(|_| has_secret).map(|mode| KeyFileError::Exposed { mode });
-        file.faults.extend(exposed.into_iter().chain(error).map(|error| KeyFault::file(path, error)));
+        file.faults.extend(exposed.into_iter().chain(error).map(|error| KeyFault::unreadable(path, &error)));
         file
     }
 }

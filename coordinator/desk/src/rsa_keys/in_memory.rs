@@ -16,7 +16,7 @@ impl FromIterator<SecretKey> for KeysInMemory {
 }
 
 impl KeysInMemory {
-    /// Takes a key, and says how an order names it.
+    /// Stores a key, and returns its entry for an order.
     pub fn add(&mut self, enrolment: Enrolment, key: SecretKey, made: KeyMaking) -> KeyToDeal {
         let to_deal = key_to_deal(enrolment, key.public_key(), made);
         self.0.insert(to_deal.key, key);
@@ -28,7 +28,7 @@ impl KeysInMemory {
     }
 }
 
-/// How an order names a key, without a certificate.
+/// Returns a key's entry for an order, without a certificate.
 pub(crate) fn key_to_deal(enrolment: Enrolment, public: &PublicKey, made: KeyMaking) -> KeyToDeal {
     let (key, bits) = (Sha256::new(public.id().0), public.bits() as u16);
     KeyToDeal { enrolment, key, bits, made, certificate: None, intermediates: Vec::new() }

@@ -1,12 +1,13 @@
-//! RSA keys as CAs have them, read to be dealt to the sites: from PKCS#1, PKCS#8 and PKCS#12, each with its holder
-//! and, where there is one, its certificate.
+//! Reading of existing RSA keys for import: from PKCS#1, PKCS#8 and PKCS#12, each with its holder and, if there is one,
+//! its certificate.
 //!
 //! Files are read twice. The first pass checks every key and keeps only what is public, so that every fault is named
 //! at once; the [`KeyStore`] reads the keys of one order again when it is dealt.
 //!
 //! # Security
-//! What a key stood in is wiped: the file, its text and its decrypted form. What the ciphers and derivations of old
-//! containers leave on the stack is not, so the process should end soon after it has held a key.
+//! Every buffer that held a key is zeroized: the file's bytes, its text and its decrypted form. The ciphers and key
+//! derivations of legacy containers may leave data on the stack, so the process should exit soon after it has held a
+//! key.
 
 mod assign;
 mod batch;
@@ -35,21 +36,21 @@ pub use store::KeyStore;
 use warifu_protocol::{Blob, Name, SubjectFields, UnixMillis};
 use warifu_threshold::rsa::PublicKey;
 
-/// A key to deal, and whose it is.
+/// A key to deal, and its holder.
 pub struct KeyToImport {
     /// The CA's identifier of the holder.
     pub holder: Name,
-    /// Whom the certificate names, or is to name.
+    /// The subject of the existing or future certificate.
     pub subject: SubjectFields,
-    /// The public half. The whole key has passed every check that needs no other key.
+    /// The public key. The private key has passed every check that needs no other key.
     pub key: PublicKey,
-    /// Which of the known moduli has a prime in common with it.
+    /// The index of a known modulus that shares a prime factor with this key.
     pub shares_prime_with: Option<usize>,
-    /// When another certificate of it in these files begins, which is not in force yet.
+    /// The start of validity of a renewed certificate in these files that is not valid yet.
     pub renewal: Option<UnixMillis>,
     /// The certificate of this key, DER.
     pub certificate: Option<Blob>,
-    /// CA certificates that lead up from it, the issuer's first; without a root.
+    /// The certificate's chain, the issuer's first; without a root.
     pub intermediates: Vec<Blob>,
     /// The file that the key was in, for messages.
     pub source: PathBuf,

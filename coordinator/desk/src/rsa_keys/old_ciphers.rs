@@ -21,7 +21,7 @@ use super::error::KeyFileError;
 use super::passphrase::Encoded;
 use super::sealed::{OLD_BLOCK_BYTES, checked_rounds, damaged};
 
-/// Decrypts in place with a key and a vector, and returns the length.
+/// Decrypts in place with a key and an IV, and returns the length.
 type Cipher = fn(&[u8], &[u8], &mut [u8]) -> Result<usize, KeyFileError>;
 
 /// `pkcs-12PbeParams` of RFC 7292, appendix C, and `PBEParameter` of RFC 8018, appendix A.3.

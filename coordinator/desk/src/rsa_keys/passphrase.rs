@@ -16,7 +16,7 @@ const PASSPHRASE_BYTES_MAX: usize = 1024;
 /// The longest in UTF-16, with some empty lines.
 const PASSPHRASE_FILE_BYTES_MAX: usize = 3 * PASSPHRASE_BYTES_MAX;
 
-/// What a CA has encrypted keys with. It may be as short as the CA took it.
+/// The passphrase of a CA's key files. It has no minimum length.
 pub(super) struct Passphrase(pub(super) Zeroizing<String>);
 
 /// The source of the passphrase for keys that have none of their own in the holder list.
@@ -28,19 +28,17 @@ pub enum KeyPassphrase {
     Prompt(fn() -> io::Result<Zeroizing<String>>),
 }
 
-/// Why there is no passphrase.
+/// An error in obtaining the common passphrase.
 #[derive(Debug, thiserror::Error)]
 enum KeyPassphraseError {
-    /// Its file.
     #[error(transparent)]
     File(#[from] FileError),
-    /// Its file has something else.
     #[error(
-        "the passphrase of the keys has at most {PASSPHRASE_BYTES_MAX} bytes of UTF-8 and no control characters: write \
-         it alone into its file"
+        "the passphrase of the keys must be at most {PASSPHRASE_BYTES_MAX} bytes of UTF-8 without control \
+         characters, and its file must contain nothing else"
     )]
     Malformed,
-    /// The terminal failed, or the person gave up.
+    /// The terminal failed, or the user cancelled.
     #[error(transparent)]
     Prompt(io::Error),
 }

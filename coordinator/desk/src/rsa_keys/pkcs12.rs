@@ -24,7 +24,7 @@ use super::passphrase::{Encoded, Passphrase};
 use super::sealed::{self, Pbkdf2, Sealed};
 
 /// `PFX` of RFC 7292, section 4. The crate `pkcs12` has these types too, and copies keys into buffers that are not
-/// wiped.
+/// zeroized.
 #[derive(Sequence)]
 pub(super) struct Container<'a> {
     version: u8,
@@ -141,7 +141,7 @@ fn read_bags(bags: &[u8], passphrase: Option<&Passphrase>, found: &mut Content) 
                     found.certificates.push(value.as_bytes().to_vec());
                 }
             }
-            // Revocation lists and passwords.
+            // CRLs and passwords.
             _ => {}
         }
     }
@@ -163,7 +163,7 @@ impl EncryptedContent<'_> {
 }
 
 impl Mac<'_> {
-    /// Tells a wrong passphrase, and a damaged container, from a right one.
+    /// Verifies the MAC, which fails for a wrong passphrase or a damaged container.
     fn check(&self, data: &[u8], passphrase: &Encoded) -> Result<(), KeyFileError> {
         let key = match self.digest.algorithm {
             AlgorithmIdentifierRef { oid: PBMAC1, parameters: Some(parameters) } => {

@@ -10,9 +10,9 @@ use super::error::KeyFileError;
 use super::passphrase::{Encoded, Passphrase};
 use super::{ber, old_ciphers};
 
-/// Most rounds that a file may ask for: some seconds. Programs write 2,048 to 1,000,000.
+/// The maximum iteration count, which takes several seconds. Common tools write 2,048 to 1,000,000.
 pub(super) const ROUNDS_MAX: u32 = 10_000_000;
-/// Most memory that scrypt may take. OpenSSL lets it have 32 MiB.
+/// The maximum memory for scrypt. OpenSSL allows 32 MiB.
 const SCRYPT_BYTES_MAX: u64 = 256 * 1024 * 1024;
 /// Bytes of a block of RC2 and of Triple DES.
 pub(super) const OLD_BLOCK_BYTES: usize = 8;
@@ -57,7 +57,7 @@ impl<'a> Pbkdf2<'a> {
     }
 }
 
-/// Decrypts a key or the bags of a container, and gives them as DER.
+/// Decrypts a key or the bags of a container, and returns them as DER.
 pub(super) fn open(
     algorithm: &AlgorithmIdentifierRef<'_>,
     data: &[u8],
@@ -80,14 +80,14 @@ pub(super) fn decrypt(
         let mut buffer = Zeroizing::new(data.to_vec());
         let length = cipher(&mut buffer, passphrase)?;
         buffer.truncate(length);
-        // One wrong passphrase in 256 gives a right padding.
+        // One wrong passphrase in 256 yields valid padding.
         ber::to_der(&buffer).ok_or(KeyFileError::WrongPassphrase)
     })
 }
 
 fn open_pbes2(parameters: AnyRef<'_>, buffer: &mut [u8], passphrase: &Encoded) -> Result<usize, KeyFileError> {
     let Pbes2 { derivation, encryption } = parameters.decode_as().map_err(|_| damaged())?;
-    // The library takes the first bytes of it without looking how many there are.
+    // The library slices the IV without checking its length.
     if [pbes2::DES_EDE3_CBC_OID, DES_CBC].contains(&encryption.oid) {
         let vector = encryption.parameters.and_then(|vector| vector.decode_as::<OctetStringRef<'_>>().ok());
         vector.filter(|vector| vector.as_bytes().len() == OLD_BLOCK_BYTES).ok_or_else(damaged)?;

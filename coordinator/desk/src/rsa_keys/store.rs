@@ -11,7 +11,7 @@ use super::files::{KeyFile, in_parallel, read_key};
 use super::in_memory::KeysInMemory;
 use super::passphrase::Passphrases;
 
-/// Where each key is, and the passphrases that open the files. It holds no key.
+/// The path of each key, and the passphrases that open the files. It holds no key.
 pub struct KeyStore {
     paths: BTreeMap<Sha256, PathBuf>,
     passphrases: Passphrases,
@@ -30,14 +30,15 @@ impl KeyStore {
         self.paths.get(&key).map(PathBuf::as_path)
     }
 
-    /// Reads those of the wanted keys that it has files of. They are wiped when the result is dropped.
+    /// Reads the wanted keys for which it has files. They are zeroized when the result is dropped.
     ///
     /// # Errors
     /// [`RsaKeyError::Refused`] for files that can no longer be read.
     pub fn load(&self, wanted: &[KeyToDeal]) -> Result<KeysInMemory, RsaKeyError> {
         let paths: Vec<&Path> = wanted.iter().filter_map(|one| self.path(one.key)).collect();
-        let read =
-            in_parallel(&paths, |path| read_key(path, &self.passphrases).map_err(|error| KeyFault::file(path, error)));
+        let read = in_parallel(&paths, |path| {
+            read_key(path, &self.passphrases).map_err(|error| KeyFault::unreadable(path, &error))
+        });
         let faults: Vec<KeyFault> = read.iter().filter_map(|key| key.as_ref().err().cloned()).collect();
         if faults.is_empty() { Ok(read.into_iter().flatten().collect()) } else { Err(RsaKeyError::Refused { faults }) }
     }

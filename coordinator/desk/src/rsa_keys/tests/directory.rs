@@ -1,4 +1,4 @@
-//! Many keys at once: whose they are, and everything that is in the way.
+//! Batches of keys: their holders and their faults.
 
 use der::Encode as _;
 use der::asn1::UintRef;
@@ -6,6 +6,7 @@ use pkcs1::RsaPrivateKey;
 use warifu_protocol::{CredentialId, Enrolment, KeyMaking};
 
 use super::*;
+use crate::Remedy;
 use crate::rsa_keys::{KeyStore, key_to_deal};
 
 /// Holder and whether the certificate is theirs, for each key.
@@ -38,7 +39,7 @@ fn a_directory_gives_each_holder_the_key_that_is_called_so() {
 fn a_list_names_holders_whose_keys_have_no_certificate() {
     let desk = Desk::new();
     desk.put("dr-0.key", &KEYS[0].pkcs8);
-    assert!(desk.refusal("dr-0.key").contains("there is no certificate of this key"));
+    assert!(desk.refusal("dr-0.key").contains("no certificate was found for this key"));
     desk.put("holders.csv", "dr-0,Hanako Iryo 0,123450\n");
     let read = desk.read("dr-0.key holders.csv").unwrap_or_else(|error| panic!("{error}"));
     assert_eq!((read[0].holder.as_str(), &read[0].subject), ("dr-0", &subject(0)));
@@ -60,18 +61,35 @@ fn all_that_is_wrong_is_named_at_once() {
     );
     let refusal = desk.refusal("./ list.csv");
     for says in [
-        "`dr-0.key`: the certificate beside the key is of another key",
-        "`dr-1.key`: its certificate names `C=JP, CN=Hanako Iryo 1, serialNumber=123451`, and line 2 of the list `C=JP, CN=Taro Yaku",
+        "`dr-0.key`: the certificate beside the key belongs to another key",
+        "`dr-1.key`: its certificate names `C=JP, CN=Hanako Iryo 1, serialNumber=123451`, \
+         but line 2 of the holder list has `C=JP, CN=Taro Yaku",
         "`dr-2.key`: its DER is damaged",
         "`dr-3.p8`: it has the same key as `dr-1.key`",
-        "`dr-4.key`: no line of `list.csv` that can be read has the holder `dr-4`",
-        "`list.csv` line 5: holder dr-3 stands in line 4 already",
-        "`list.csv` line 6: there is no key of holder dr-5",
+        "`dr-4.key`: the file is named after holder `dr-4`, but no valid line of `list.csv` has that holder",
+        "`list.csv` line 5: holder dr-3 is already listed in line 4",
+        "`list.csv` line 6: holder dr-5 has no key file",
         "`list.csv` line 7: ",
         "`dr-1.key`: it has the same key as `dr-3.p8`",
         "9 fault(s) in the keys",
     ] {
         assert!(refusal.contains(says), "{says}\n{refusal}");
+    }
+}
+
+#[test]
+fn a_fault_carries_its_remedy() {
+    let desk = Desk::new();
+    desk.put("dr-0.key", &KEYS[0].pkcs8);
+    desk.put("Key 7.pem", &KEYS[1].pkcs8);
+    desk.put("dr-2.p12", KEPT[0].0);
+    for (file, remedy) in [
+        ("dr-0.key", Remedy::ProvideCertificate),
+        ("Key 7.pem", Remedy::SpecifyHolder),
+        ("dr-2.p12", Remedy::ProvidePassphrase),
+    ] {
+        let faults = desk.files(vec![desk.path(file)]).read(None, None, &[], &Silent).expect("read").faults;
+        assert_eq!(faults.iter().map(|fault| fault.remedy).collect::<Vec<_>>(), [Some(remedy)], "{file}");
     }
 }
 
@@ -86,8 +104,8 @@ fn two_keys_with_one_prime_are_refused() {
     desk.put("dr-1.key", weak.to_der().expect("DER"));
     desk.put("list.csv", "dr-0,A,1\ndr-1,B,2\n");
     let refusal = desk.refusal("./ list.csv");
-    assert!(refusal.contains("`dr-1.key`: its key has a prime in common with that of `dr-0.key`"), "{refusal}");
-    assert!(refusal.contains("`dr-0.key`: its key has a prime in common with that of `dr-1.key`"), "{refusal}");
+    assert!(refusal.contains("`dr-1.key`: its key shares a prime factor with the key in `dr-0.key`"), "{refusal}");
+    assert!(refusal.contains("`dr-0.key`: its key shares a prime factor with the key in `dr-1.key`"), "{refusal}");
 
     // The other key is in the cluster.
     let moduli = [first.modulus.as_bytes().to_vec()];
@@ -114,7 +132,7 @@ fn a_holder_is_said_for_one_key_alone() {
     let (desk, holder) = (Desk::new(), "dr-0".parse().expect("a name"));
     let read = || desk.files(vec![desk.path("")]).read(Some(&holder), None, &[], &Silent).and_then(faultless);
     desk.put("Key 7.pem", [pem("PRIVATE KEY", &KEYS[0].pkcs8), pem("CERTIFICATE", &KEYS[0].certificate)].concat());
-    assert!(desk.refusal("./").contains("`Key 7.pem`: the file is not called by its holder's identifier"));
+    assert!(desk.refusal("./").contains("`Key 7.pem`: the file name is not a holder identifier"));
     assert_eq!(read().unwrap_or_else(|error| panic!("{error}"))[0].holder, holder);
     desk.put("dr-1.key", &KEYS[1].pkcs8);
     assert!(matches!(read(), Err(RsaKeyError::OneHolder { keys: 2, has_list: false })));
@@ -131,7 +149,7 @@ fn a_key_whose_certificate_or_line_is_in_doubt_has_a_fault_of_its_own() {
     let refusal = desk.refusal("./ list.csv");
     for says in [
         "`dr-0.key`: `dr-0.crt` may belong to it",
-        "`dr-1.key`: the list has its holder more than once",
+        "`dr-1.key`: the holder list has its holder more than once",
         "`a\\u{a}b.key`",
     ] {
         assert!(refusal.contains(says), "{says}\n{refusal}");

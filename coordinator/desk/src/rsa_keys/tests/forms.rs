@@ -1,4 +1,4 @@
-//! Keys that are not encrypted, in every form in which people save them, and what is no key to import.
+//! Unencrypted keys in every common format, and files that cannot be imported.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
@@ -64,16 +64,16 @@ fn what_is_no_key_to_import_is_refused_by_its_name() {
         ("empty", Vec::new(), "no key or certificate"),
         ("a text", "dr-0,Hanako Iryo,1\n".into(), "no key or certificate"),
         ("a certificate alone", key.certificate.clone(), "no RSA key was found"),
-        ("Ed25519", other(&PKCS_ED25519).into(), "`--seed`"),
-        ("P-256", other(&PKCS_ECDSA_P256_SHA256).into(), "elliptic curve"),
-        ("P-256 in SEC 1", [&[0x30, 0x25, 2, 1, 1, 4, 0x20][..], &[7; 32]].concat(), "elliptic curve"),
-        ("cut off", pkcs8[..900].into(), "has no end"),
+        ("Ed25519", other(&PKCS_ED25519).into(), "import it as a seed"),
+        ("P-256", other(&PKCS_ECDSA_P256_SHA256).into(), "elliptic-curve"),
+        ("P-256 in SEC 1", [&[0x30, 0x25, 2, 1, 1, 4, 0x20][..], &[7; 32]].concat(), "elliptic-curve"),
+        ("cut off", pkcs8[..900].into(), "is truncated"),
         ("DER that is cut off", key.pkcs8[..900].into(), "its DER is damaged"),
         ("two keys", format!("{pkcs8}{}", pem("PRIVATE KEY", &KEYS[1].pkcs8)).into(), "2 keys"),
         ("of OpenSSH", pem("OPENSSH PRIVATE KEY", b"openssh-key-v1\0").into(), "`OPENSSH PRIVATE KEY`"),
         ("of Java", [0xfe, 0xed, 0xfe, 0xed, 0, 0, 0, 2].into(), "keytool -importkeystore"),
         ("another exponent", changed(|key| key.public_exponent = UintRef::new(&[3]).expect("a number")), "65537"),
-        ("one prime twice", changed(|key| key.prime2 = key.prime1), "replace this key at once"),
+        ("one prime twice", changed(|key| key.prime2 = key.prime1), "replace this key immediately"),
     ];
     for (form, bytes, says) in cases {
         desk.put("dr-0.key", bytes);

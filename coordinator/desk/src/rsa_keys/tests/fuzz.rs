@@ -1,5 +1,5 @@
-//! Fuzz targets for the parsers of BER and PKCS#12. Each run draws some inputs at random; `cargo bolero test -p warifu
-//! credential::rsa_keys::tests::fuzz::container` searches by coverage.
+//! Fuzz targets for the parsers of BER and PKCS#12. Each run draws some inputs at random; `cargo bolero test -p
+//! warifu-desk rsa_keys::tests::fuzz::container` searches by coverage.
 
 use der::asn1::AnyRef;
 use der::{Decode as _, Encode as _};

@@ -1,4 +1,4 @@
-//! Which certificate is taken, and what is said of it before an order is written.
+//! The choice of a key's certificate, and its checks before an order is written.
 
 use warifu_client::clock::now;
 use warifu_pki::TrustAnchor;
@@ -24,7 +24,7 @@ fn the_certificate_in_force_is_taken_and_every_fault_of_another_is_named() {
         (read.renewal.is_some(), check.faults.into_iter().chain(check.foreign).collect::<Vec<_>>().join("\n"))
     };
     assert_eq!(judge(issue(&ca, 1, 50) + &issue(&ca, 119, 900) + &issue(&ca, 50, 120)), (true, String::new()));
-    assert!(matches!(judge(issue(&ca, 119, 900)), (false, said) if said.contains("valid only from")));
+    assert!(matches!(judge(issue(&ca, 119, 900)), (false, said) if said.contains("not valid before")));
     let (_, said) = judge(issue(&foreign, 1, 50));
-    assert!(said.contains("ended at") && said.contains("not pinned"), "{said}");
+    assert!(said.contains("expired at") && said.contains("not pinned"), "{said}");
 }

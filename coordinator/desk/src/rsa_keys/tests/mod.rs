@@ -1,4 +1,4 @@
-//! What the tests have in common: keys that are drawn when they run, a CA, and files as a CA hands them over.
+//! Fixtures: keys that are generated at run time, a CA, and files as a CA delivers them.
 
 mod directory;
 mod forms;
@@ -23,7 +23,7 @@ use warifu_testkit::{Ca, RawKey, signing_params};
 use super::{KeyBatch, KeyFiles, KeyPassphrase, KeyToImport, RsaKeyError};
 use crate::Silent;
 
-/// Of no kind that is asked of new passphrases.
+/// It does not meet the rules for new passphrases.
 const PASSPHRASE: &str = "é 1";
 
 /// Containers of trial keys that the OpenSSL of today's systems cannot write, with their passphrases: one of version
@@ -56,7 +56,7 @@ impl Made {
         PrivateKeyInfo::try_from(self.pkcs8.as_slice()).expect("PKCS#8").private_key
     }
 
-    /// Whether this is the key that was read.
+    /// Returns true if this is the key that was read.
     fn is(&self, read: &KeyToImport) -> bool {
         let own = warifu_threshold::rsa::SecretKey::from_der(&self.pkcs8).expect("a key");
         *own.public_key() == read.key
@@ -71,7 +71,7 @@ fn pem(label: &str, der: &[u8]) -> String {
     pem::encode(&Pem::new(label, der))
 }
 
-/// The desk on which a CA's files lie.
+/// A directory with a CA's files.
 struct Desk(TempDir);
 
 impl Desk {
@@ -109,7 +109,7 @@ impl Desk {
         KeyFiles { keys, list: None, as_written: false, certificates: Vec::new(), passphrase }
     }
 
-    /// What is said of arguments that are refused, with the names of files alone.
+    /// Returns the error for refused arguments, with file names instead of paths.
     fn refusal(&self, arguments: &str) -> String {
         let error = self.read(arguments).err().unwrap_or_else(|| panic!("{arguments} was taken"));
         warifu_client::error::chain(&error).replace(&format!("{}/", self.0.path().display()), "")
@@ -131,7 +131,7 @@ fn faultless(KeyBatch { keys, faults, .. }: KeyBatch) -> Result<Vec<KeyToImport>
     if faults.is_empty() { Ok(keys) } else { Err(RsaKeyError::Refused { faults }) }
 }
 
-/// Whether it has the certificate of this key, and the CA's above it.
+/// Returns true if the import has this key's certificate and that of its CA.
 fn is_certified(read: &KeyToImport, key: &Made) -> bool {
     let issuer = Certificate::parse(CA.der.as_slice()).expect("a certificate");
     let intermediates: Vec<&[u8]> = read.intermediates.iter().map(|one| one.as_slice()).collect();

@@ -1,4 +1,4 @@
-//! Encrypted keys and containers, as the programs write them that CAs use.
+//! Encrypted keys and containers, as written by the tools that CAs use.
 
 use std::process::Command;
 
@@ -25,7 +25,7 @@ fn prepared(key: &Made) -> Desk {
     desk
 }
 
-/// What was written, as a file that its owner alone can read.
+/// Copies the tool's output to a file that only its owner can read.
 fn written(desk: &Desk) -> PathBuf {
     let bytes = std::fs::read(desk.path("dr-0.out")).expect("written");
     desk.put("dr-0.key", bytes)
@@ -58,10 +58,13 @@ fn encrypted_keys_of_openssl_are_read() {
     }
     for (how, says) in [
         ("pkcs8 -topk8 -in plain.key -out dr-0.out -passout pass:another", "the passphrase does not open it"),
-        ("pkcs8 -topk8 -in plain.key -out dr-0.out -passout file:.passphrase -iter 10000001", "too long to try"),
+        (
+            "pkcs8 -topk8 -in plain.key -out dr-0.out -passout file:.passphrase -iter 10000001",
+            "key derivation is too expensive",
+        ),
         (
             "pkcs8 -topk8 -in plain.key -out dr-0.out -passout file:.passphrase -v2 camellia-256-cbc",
-            "which is not read here",
+            "which is not supported",
         ),
         (
             "rsa -traditional -aes256 -in plain.key -out dr-0.out -passout pass:another",
@@ -69,7 +72,7 @@ fn encrypted_keys_of_openssl_are_read() {
         ),
         (
             "rsa -traditional -camellia128 -in plain.key -out dr-0.out -passout pass:1234",
-            "`CAMELLIA-128-CBC`, which is not read",
+            "`CAMELLIA-128-CBC`, which is not supported",
         ),
     ] {
         run(&desk, "openssl", how);
@@ -85,7 +88,7 @@ fn keys_of_other_shapes_are_refused() {
     let desk = Desk::new();
     for (how, says) in [
         ("-primes 3 -out dr-0.out 2048", "more than two primes"),
-        ("-traditional -out dr-0.out 1024", "a key of 1024 bits"),
+        ("-traditional -out dr-0.out 1024", "keys of 1024 bits"),
     ] {
         run(&desk, "openssl", &format!("genrsa {how}"));
         written(&desk);
@@ -108,7 +111,7 @@ fn containers_of_openssl_are_read_with_their_certificates() {
         "-keypbe PBE-SHA1-3DES -certpbe PBE-SHA1-3DES -macalg sha1",
         "-keypbe PBE-SHA1-2DES -certpbe NONE -macalg sha384 -nomaciter",
         "-keypbe NONE -certpbe NONE -nomac",
-        // What OpenSSL 1.1, Java 8 and Windows export unless they are told otherwise.
+        // The default export of OpenSSL 1.1, Java 8 and Windows.
         "-legacy",
         "-legacy -certpbe PBE-SHA1-RC2-128",
     ] {
@@ -126,7 +129,7 @@ fn containers_of_openssl_are_read_with_their_certificates() {
 fn containers_with_open_lengths_are_read() {
     let key = &KEYS[0];
     let desk = prepared(key);
-    // What is inside may only change where no code protects it.
+    // The inner structure may change only if no MAC protects it.
     for (how, is_deep) in [("", false), ("-nomac", true)] {
         run(&desk, "openssl", &format!("{EXPORT} -passout file:.passphrase {how}"));
         let der = std::fs::read(desk.path("dr-0.out")).expect("written");
