@@ -1,7 +1,6 @@
 //! The agent's state, and how it is reported.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -15,11 +14,11 @@ use warifu_client::terminal::{clock_ahead, trust_anchors};
 use warifu_protocol::{ClusterRecord, Name};
 
 use crate::activity::{FolderState, Refusals};
+use crate::closings::Closings;
 use crate::config::{AgentConfig, FolderConfig};
 use crate::coordinators::Coordinators;
 use crate::error::AgentError;
 use crate::kept::{Kept, Reference};
-use crate::logout::Closings;
 use crate::messages::{CardReport, ClusterReport, FolderReport, SessionAnswer, StatusAnswer};
 use crate::seat::Seat;
 use crate::trouble::{Code, Trouble};
@@ -114,29 +113,6 @@ impl Agent {
     /// The holder's session, if it can sign.
     pub(crate) fn session(&self, holder: &Name) -> Result<SessionAnswer, Trouble> {
         self.seat(holder)?.report().filter(|session| session.remaining > 0).ok_or_else(|| self.login_needed(holder))
-    }
-
-    /// What is due by itself: sessions and documents past their end go, and holders are asked for their card before a
-    /// session ends.
-    pub(crate) async fn keep_up(&self) {
-        let now = now();
-        self.kept.forget_past(now);
-        for seat in self.seats.values() {
-            seat.discard(|session| session.is_over(now));
-            let is_due = || seat.report().is_some_and(|session| session.renew);
-            // Asked again after the card, which takes long enough for a logout.
-            if !is_due() || seat.was_asked.load(Ordering::Relaxed) || !self.card(seat).present || !is_due() {
-                continue;
-            }
-            seat.was_asked.store(true, Ordering::Relaxed);
-            tracing::info!(holder = %seat.settings.name, "the session is due for renewal");
-            if seat.settings.trial_pin_file.is_none() {
-                self.open_pin_page(seat);
-            } else {
-                // A failure is logged, and the page goes on asking for the renewal.
-                let _ = self.log_in_unattended(seat, self.hours_of_next_login(seat)).await;
-            }
-        }
     }
 
     /// Whether a holder's card is there; uses no try of its PIN.

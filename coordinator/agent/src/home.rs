@@ -9,7 +9,7 @@ use warifu_client::clock::now;
 use warifu_protocol::{DocumentId, DocumentKind, Name, UnixMillis};
 
 use crate::activity::Wait;
-use crate::http::App;
+use crate::app::App;
 use crate::kept::Head;
 use crate::messages::StatusAnswer;
 use crate::pages::{HOME, PageQuery, certificate, home_address, label, page, said};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::{DefaultBodyLimit, Path, State};
-use axum::response::{IntoResponse, Response};
+use axum::response::IntoResponse as _;
 use axum::routing::{get, post};
 use axum::{Json, Router, middleware};
 use http::StatusCode;
@@ -18,32 +18,17 @@ use warifu_client::verify::{Report, VerifyOptions, verify};
 use warifu_pki::Certificate;
 use warifu_protocol::{AnchorKind, Name};
 
+use crate::app::{App, finish};
 use crate::body::{BODY_BYTES_MAX, Bodies, SMALL_BYTES_MAX};
 use crate::desk::Agent;
+use crate::forms::Forms;
 use crate::guard::{Guard, guard};
 use crate::home::home;
 use crate::messages::{
     BatchAnswer, DocumentCall, HOURS_DEFAULT, LoginCall, SessionAnswer, SignedAnswer, StatusAnswer, VerifyCall,
 };
-use crate::pages::{self, Forms};
+use crate::pages;
 use crate::trouble::{Code, Trouble};
-
-/// What handlers share.
-pub(crate) struct App {
-    pub(crate) agent: Arc<Agent>,
-    pub(crate) guard: Arc<Guard>,
-    pub(crate) forms: Forms,
-    bodies: Bodies,
-    /// Places of calls that wait for a login.
-    waits: Semaphore,
-}
-
-impl App {
-    /// Reports a call for signatures that could not be read.
-    fn unread(&self, trouble: &Trouble) {
-        self.agent.refusals.add(None, None, trouble, now());
-    }
-}
 
 /// All paths.
 pub(crate) fn router(agent: Arc<Agent>, own: Guard) -> Router {
@@ -83,13 +68,6 @@ pub(crate) fn router(agent: Arc<Agent>, own: Guard) -> Router {
         }))
 }
 
-impl IntoResponse for Trouble {
-    fn into_response(self) -> Response {
-        let status = StatusCode::from_u16(self.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        (status, Json(self)).into_response()
-    }
-}
-
 async fn status(State(app): State<Arc<App>>) -> Json<StatusAnswer> {
     Json(app.agent.status().await)
 }
@@ -113,14 +91,6 @@ async fn session(State(app): State<Arc<App>>, Path(holder): Path<String>) -> Res
 async fn log_out(State(app): State<Arc<App>>, Path(holder): Path<String>) -> Result<StatusCode, Trouble> {
     let holder = holder_of(&holder)?;
     finish(async move { app.agent.log_out(&holder).await }).await.map(|()| StatusCode::NO_CONTENT)
-}
-
-/// Does work to its end, also when the caller does not wait for it. A document that has been sent is signed, and its
-/// answer has to be there when the caller asks again.
-pub(crate) async fn finish<T: Send + 'static>(
-    work: impl Future<Output = Result<T, Trouble>> + Send + 'static,
-) -> Result<T, Trouble> {
-    tokio::spawn(work).await.unwrap_or_else(|error| Err(Trouble::because(Code::Internal, error.to_string())))
 }
 
 async fn sign(State(app): State<Arc<App>>, body: Body) -> Result<Json<SignedAnswer>, Trouble> {

@@ -7,24 +7,29 @@
 //! way), `kept` (what was signed), `http`, `pages` and `folder`.
 
 mod activity;
+mod app;
 mod body;
 mod caller;
 mod causes;
+mod closings;
 mod config;
 mod coordinators;
 mod desk;
 mod error;
 mod folder;
+mod forms;
 mod guard;
 mod home;
 mod http;
 mod kept;
 mod login;
+mod login_requests;
 mod logout;
 mod messages;
 mod pages;
 mod seat;
 mod serve;
+mod session_state;
 mod signer;
 mod signing;
 mod trouble;

@@ -18,38 +18,10 @@ use warifu_protocol::{CredentialId, Name, SessionOpening};
 use crate::config::HolderConfig;
 use crate::desk::Agent;
 use crate::messages::{HOURS_DEFAULT, SessionAnswer};
-use crate::seat::{Seat, Session};
+use crate::seat::{Seat, has_happened};
+use crate::session_state::Session;
 use crate::signer::Signer;
 use crate::trouble::Trouble;
-
-/// What programs have asked of a holder's next login on the PIN page.
-#[derive(Debug, Default)]
-pub(crate) struct LoginRequests {
-    /// The hours, and until when a caller waits for them.
-    hours: Option<(u64, Instant)>,
-    page_opened: Option<Instant>,
-}
-
-impl LoginRequests {
-    /// The latest request counts, but nobody who still waits gets a longer session than they asked for.
-    fn add(&mut self, hours: u64, wait: Duration, now: Instant) {
-        self.hours = Some(match self.hours {
-            Some((earlier, until)) if now < until => (hours.min(earlier), until.max(now + wait)),
-            _ => (hours, now + wait),
-        });
-    }
-
-    fn hours(&self, now: Instant) -> Option<u64> {
-        self.hours.filter(|(_, until)| now < *until + REQUEST_LIFE).map(|(hours, _)| hours)
-    }
-
-    /// Many calls at once open one page.
-    fn should_open_page(&mut self, now: Instant) -> bool {
-        let is_due = self.page_opened.is_none_or(|opened| now >= opened + PAGE_PAUSE);
-        self.page_opened = if is_due { Some(now) } else { self.page_opened };
-        is_due
-    }
-}
 
 impl Agent {
     /// Opens a session with the holder's card, which takes the place of an open one. One PIN is one try, and somebody
@@ -194,7 +166,7 @@ impl Agent {
         sessions.push(Arc::new(session));
         drop(sessions);
         outcome?;
-        seat.requests.lock().hours = None;
+        seat.requests.lock().clear_hours();
         seat.was_asked.store(false, Ordering::Relaxed);
         seat.logins.send_replace(());
         Ok(())
@@ -258,11 +230,6 @@ struct Login {
     opening: SessionOpening,
 }
 
-/// Whether the holder has logged out since this receiver subscribed.
-pub(crate) fn has_happened(logout: &watch::Receiver<()>) -> bool {
-    logout.has_changed().unwrap_or(true)
-}
-
 fn card_of_another(credential: CredentialId, reason: &str) -> Trouble {
     Trouble::card_of_another(format!(
         "the card is of credential {credential}, and {reason}; if it is the right card, set `credential` for this holder in the agent's settings and restart the agent"
@@ -287,26 +254,10 @@ fn pin_for(settings: &HolderConfig, card: &dyn Card, typed: Option<Pin>) -> Resu
 }
 
 const HOUR_MILLIS: u64 = 60 * 60 * 1000;
-/// A program that does not wait sends its user to the PIN page, so its request counts as long as that page's form.
-const REQUEST_LIFE: Duration = super::pages::FORM_LIFE;
-/// Least time between two PIN pages of one holder that the agent opens.
-const PAGE_PAUSE: Duration = Duration::from_secs(10);
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn nobody_who_waits_gets_more_hours_than_they_asked_for() {
-        let (mut requests, start) = (LoginRequests::default(), Instant::now());
-        let (at, minute) = (|seconds| start + Duration::from_secs(seconds), Duration::from_secs(60));
-        requests.add(1, minute, at(0));
-        requests.add(10, Duration::ZERO, at(59));
-        assert_eq!(requests.hours(at(59)), Some(1));
-        requests.add(8, Duration::ZERO, at(60));
-        assert_eq!((requests.hours(at(120)), requests.hours(at(60) + REQUEST_LIFE)), (Some(8), None));
-        assert_eq!([0, 1, 9, 10].map(|second| requests.should_open_page(at(second))), [true, false, false, true]);
-    }
 
     #[test]
     fn two_names_at_one_reader_are_two_people_unless_they_have_one_label() {

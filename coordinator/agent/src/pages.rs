@@ -1,47 +1,20 @@
 //! The agent's pages for people: their frame, login and logout. They have no script.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::extract::{Form, Query, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use http::header::{CONTENT_TYPE, ORIGIN};
 use http::{HeaderMap, StatusCode};
 use maud::{DOCTYPE, Markup, html};
-use parking_lot::Mutex;
 use serde::Deserialize;
-use tokio::time::Instant;
 use warifu_client::card::{Pin, PinEntry, PinState};
 use warifu_protocol::{AuthenticatorKind, Name};
 use zeroize::Zeroizing;
 
-use crate::http::{App, finish};
+use crate::app::{App, finish};
 use crate::trouble::{Code, Trouble};
 use crate::words::Language;
-
-/// Forms that were given out and not sent back. Each is good once, so that a page which is loaded again, or a double
-/// click, tries no PIN again.
-#[derive(Debug, Default)]
-pub(crate) struct Forms(Mutex<Vec<(String, Instant)>>);
-
-impl Forms {
-    pub(crate) fn give(&self) -> String {
-        let form = hex::encode(rand::random::<[u8; 16]>());
-        let mut forms = self.0.lock();
-        forms.retain(|(_, since)| since.elapsed() < FORM_LIFE);
-        if forms.len() == FORMS_MAX {
-            forms.remove(0);
-        }
-        forms.push((form.clone(), Instant::now()));
-        form
-    }
-
-    fn take(&self, form: &str) -> bool {
-        let mut forms = self.0.lock();
-        let place = forms.iter().position(|(given, since)| given == form && since.elapsed() < FORM_LIFE);
-        place.map(|place| forms.remove(place)).is_some()
-    }
-}
 
 /// Query of the pages.
 #[derive(Deserialize)]
@@ -264,22 +237,3 @@ pub(crate) async fn style() -> impl IntoResponse {
 
 /// The status page, or what a page leads to that cannot be shown again.
 pub(crate) const HOME: (&str, &[(&str, &str)]) = ("/", &[]);
-/// Time to find the card and type the PIN.
-pub(crate) const FORM_LIFE: Duration = Duration::from_secs(60 * 60);
-/// Pages that may be open at once; one more, and the oldest form is no good any more.
-const FORMS_MAX: usize = 256;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_form_is_good_once() {
-        let forms = Forms::default();
-        let (one, two) = (forms.give(), forms.give());
-        assert!(forms.take(&one) && !forms.take(&one) && !forms.take("") && forms.take(&two));
-        let first = forms.give();
-        (0..FORMS_MAX).for_each(|_| drop(forms.give()));
-        assert!(!forms.take(&first) && forms.0.lock().len() == FORMS_MAX);
-    }
-}

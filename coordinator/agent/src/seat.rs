@@ -1,26 +1,22 @@
 //! A holder of this machine, and the holder's sessions.
 
-use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use parking_lot::Mutex;
-use tokio::sync::{OnceCell, RwLock, watch};
+use tokio::sync::{RwLock, watch};
 use warifu_client::clock::now;
 use warifu_client::files::{self, FileError};
-use warifu_client::terminal::{SessionFile, TerminalError, journal_path, trust_anchors};
-use warifu_pki::TrustAnchor;
-use warifu_protocol::{ClusterRecord, SessionId, Statement, UnixMillis};
+use warifu_protocol::{ClusterRecord, UnixMillis};
 
+use crate::closings::Closings;
 use crate::config::HolderConfig;
-use crate::kept::{Kept, Reference};
-use crate::login::LoginRequests;
-use crate::logout::Closings;
+use crate::kept::Kept;
+use crate::login_requests::LoginRequests;
 use crate::messages::SessionAnswer;
+use crate::session_state::{Session, read_sessions};
 use crate::signer::{Signer, SignerFile};
-use crate::signing::Unanswered;
 
 /// A holder of this machine.
 #[derive(Debug)]
@@ -47,21 +43,6 @@ pub(crate) struct Seat {
     pub(crate) refused_for_clock: Mutex<Option<Signer>>,
     /// When the holder's certificate ends, as the last login found it.
     pub(crate) certificate_ends: Mutex<Option<UnixMillis>>,
-}
-
-/// An open session.
-#[derive(Debug)]
-pub(crate) struct Session {
-    path: PathBuf,
-    pub(crate) id: SessionId,
-    pub(crate) statement: Statement,
-    pub(crate) file: Mutex<SessionFile>,
-    /// The CAs that answers must chain to.
-    pub(crate) anchors: Vec<TrustAnchor>,
-    /// Documents that were sent and have no definite answer.
-    pub(crate) unanswered: Mutex<BTreeMap<Reference, Unanswered>>,
-    /// Whether the sites take requests that were signed together, once a coordinator has said it.
-    pub(crate) tree_signatures: OnceCell<bool>,
 }
 
 impl Seat {
@@ -144,67 +125,10 @@ impl Seat {
     }
 }
 
-impl Session {
-    pub(crate) fn open(path: PathBuf, cluster: &ClusterRecord) -> Result<Self, TerminalError> {
-        let mut file = SessionFile::open(&path)?;
-        file.secret.follow(cluster)?;
-        file.keep_journal()?;
-        Ok(Self {
-            path,
-            id: file.secret.session(),
-            statement: file.secret.statement.clone(),
-            anchors: trust_anchors(&file.secret.anchors)?,
-            file: Mutex::new(file),
-            unanswered: Mutex::default(),
-            tree_signatures: OnceCell::new(),
-        })
-    }
-
-    pub(crate) fn is_over(&self, now: UnixMillis) -> bool {
-        self.statement.not_after < now
-    }
-
-    /// How many documents it can still sign.
-    pub(crate) fn remaining(&self) -> u32 {
-        (self.statement.max_signatures + 1).saturating_sub(self.file.lock().secret.next_seq)
-    }
-
-    pub(crate) fn is_nearly_used_up(&self) -> bool {
-        self.remaining() <= self.statement.max_signatures / RENEW_AT_ONE_IN
-    }
-
-    /// Removes its key from the disk.
-    pub(crate) fn remove(&self) -> Result<(), FileError> {
-        files::remove(&self.path)?;
-        // Neither holds a secret.
-        let _ = files::remove(&journal_path(&self.path));
-        let _ = files::remove(&self.path.with_file_name(format!(".{}.json.lock", self.id)));
-        Ok(())
-    }
-
-    /// Removes a session that has ended, whose key is worth nothing if it stays.
-    pub(crate) fn discard(&self) {
-        let _ = self.remove();
-    }
-}
-
-/// The sessions in a directory, the newest last.
-fn read_sessions(directory: &Path, cluster: &ClusterRecord) -> Vec<Session> {
-    let mut sessions = Vec::new();
-    let paths = fs::read_dir(directory).into_iter().flatten().filter_map(|entry| Some(entry.ok()?.path()));
-    for path in paths.filter(|path| path.extension().is_some_and(|extension| extension == "json")) {
-        match Session::open(path.clone(), cluster) {
-            Ok(session) => sessions.push(session),
-            Err(error) => {
-                tracing::warn!(path = %path.display(), error = warifu_client::error::chain(&error), "a session is left out")
-            }
-        }
-    }
-    sessions.sort_by_key(|session| session.statement.not_before);
-    sessions
+/// Whether the holder has logged out since this receiver subscribed.
+pub(crate) fn has_happened(logout: &watch::Receiver<()>) -> bool {
+    logout.has_changed().unwrap_or(true)
 }
 
 /// A session is renewed when less than half an hour of it is left: long enough to come by the card.
 const RENEW_BEFORE_MILLIS: u64 = 30 * 60 * 1000;
-/// Or when this share of its signatures is left: 100 of 2,000.
-const RENEW_AT_ONE_IN: u32 = 20;

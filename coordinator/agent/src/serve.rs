@@ -2,11 +2,13 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use axum::serve::ListenerExt as _;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
+use warifu_client::clock::now;
 
 use crate::config::AgentConfig;
 use crate::desk::Agent;
@@ -73,6 +75,31 @@ pub async fn start(mut config: AgentConfig) -> Result<Serving, AgentError> {
         }
     });
     Ok(Serving { address, agent, tasks })
+}
+
+impl Agent {
+    /// What is due by itself: sessions and documents past their end go, and holders are asked for their card before a
+    /// session ends.
+    async fn keep_up(&self) {
+        let now = now();
+        self.kept.forget_past(now);
+        for seat in self.seats() {
+            seat.discard(|session| session.is_over(now));
+            let is_due = || seat.report().is_some_and(|session| session.renew);
+            // Asked again after the card, which takes long enough for a logout.
+            if !is_due() || seat.was_asked.load(Ordering::Relaxed) || !self.card(seat).present || !is_due() {
+                continue;
+            }
+            seat.was_asked.store(true, Ordering::Relaxed);
+            tracing::info!(holder = %seat.settings.name, "the session is due for renewal");
+            if seat.settings.trial_pin_file.is_none() {
+                self.open_pin_page(seat);
+            } else {
+                // A failure is logged, and the page goes on asking for the renewal.
+                let _ = self.log_in_unattended(seat, self.hours_of_next_login(seat)).await;
+            }
+        }
+    }
 }
 
 /// How often logouts are sent again that the cluster has not confirmed.

@@ -17,9 +17,9 @@ use warifu_protocol::{Blob, DocumentId, DocumentKind, Name};
 
 use crate::desk::Agent;
 use crate::kept::{Head, Reference};
-use crate::login::has_happened;
 use crate::messages::{DocumentCall, SignedAnswer, SigningOutcome};
-use crate::seat::{Seat, Session};
+use crate::seat::{Seat, has_happened};
+use crate::session_state::{Session, Unanswered};
 use crate::trouble::{Code, Trouble};
 
 /// A document that is to be signed, and the place of its answer.
@@ -29,13 +29,6 @@ struct Wanted {
     /// SHA-256 of what was handed in, in hexadecimal.
     content: String,
     draft: Draft,
-}
-
-/// A document that was sent and has no definite answer.
-#[derive(Debug)]
-pub(crate) struct Unanswered {
-    content: String,
-    prepared: Prepared,
 }
 
 type Outcome = Result<SignedAnswer, Trouble>;

@@ -1,5 +1,8 @@
 //! What the clinic's software and its people are told when something does not go.
 
+use axum::Json;
+use axum::response::{IntoResponse, Response};
+use http::StatusCode;
 use serde::{Deserialize, Serialize};
 use warifu_api::{ApiError, Problem};
 use warifu_client::card::{CardError, PinShape, TriesLeft};
@@ -362,6 +365,13 @@ impl Trouble {
     /// The HTTP status that goes with the code.
     pub(crate) fn status(&self) -> u16 {
         Code::ALL.iter().map(|code| code.row()).find(|row| row.code == self.code).map_or(500, |row| row.status)
+    }
+}
+
+impl IntoResponse for Trouble {
+    fn into_response(self) -> Response {
+        let status = StatusCode::from_u16(self.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+        (status, Json(self)).into_response()
     }
 }
 

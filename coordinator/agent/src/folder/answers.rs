@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use tempfile::NamedTempFile;
 use warifu_client::files;
 
+use super::error::{FolderError, cannot};
 use super::requests::extension;
-use super::{FolderError, cannot};
 use crate::messages::SignedAnswer;
 use crate::trouble::Trouble;
 

@@ -1,6 +1,7 @@
 //! Folders whose files are signed: `req/NAME.csv` or `req/NAME.xml` becomes `res/NAME.xml` or `res/NAME.err.json`.
 
 mod answers;
+mod error;
 mod requests;
 mod writers;
 
@@ -16,26 +17,14 @@ use warifu_document::DOCUMENT_FILE_BYTES_MAX;
 use warifu_protocol::{Blob, DocumentId};
 
 use self::answers::Answers;
+use self::error::{FolderError, cannot};
 use self::requests::{Look, Requests, Stage, extension, list};
 use self::writers::Writers;
-use super::activity::{FolderState, Wait};
-use super::config::FolderConfig;
-use super::desk::Agent;
-use super::messages::{DocumentCall, SignedAnswer};
-use super::trouble::{Code, Retry, Trouble};
-
-/// Why a folder cannot be used. It names no file, because a file's name may be a patient's.
-#[derive(Debug, thiserror::Error)]
-#[error("cannot {action} `{}`: {reason}", directory.display())]
-struct FolderError {
-    action: &'static str,
-    directory: PathBuf,
-    reason: String,
-}
-
-fn cannot(action: &'static str, directory: &Path) -> impl Fn(io::Error) -> FolderError {
-    move |error| FolderError { action, directory: directory.to_owned(), reason: error.to_string() }
-}
+use crate::activity::{FolderState, Wait};
+use crate::config::FolderConfig;
+use crate::desk::Agent;
+use crate::messages::{DocumentCall, SignedAnswer};
+use crate::trouble::{Code, Retry, Trouble};
 
 /// Signs what is put into a folder, as long as the agent lives. Folders of other machines announce nothing, so it
 /// polls.

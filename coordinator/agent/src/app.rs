@@ -1,0 +1,37 @@
+//! State and helpers that all HTTP handlers share.
+
+use std::sync::Arc;
+
+use tokio::sync::Semaphore;
+use warifu_client::clock::now;
+
+use crate::body::Bodies;
+use crate::desk::Agent;
+use crate::forms::Forms;
+use crate::guard::Guard;
+use crate::trouble::{Code, Trouble};
+
+/// What handlers share.
+pub(crate) struct App {
+    pub(crate) agent: Arc<Agent>,
+    pub(crate) guard: Arc<Guard>,
+    pub(crate) forms: Forms,
+    pub(crate) bodies: Bodies,
+    /// Places of calls that wait for a login.
+    pub(crate) waits: Semaphore,
+}
+
+impl App {
+    /// Reports a call for signatures that could not be read.
+    pub(crate) fn unread(&self, trouble: &Trouble) {
+        self.agent.refusals.add(None, None, trouble, now());
+    }
+}
+
+/// Does work to its end, also when the caller does not wait for it. A document that has been sent is signed, and its
+/// answer has to be there when the caller asks again.
+pub(crate) async fn finish<T: Send + 'static>(
+    work: impl Future<Output = Result<T, Trouble>> + Send + 'static,
+) -> Result<T, Trouble> {
+    tokio::spawn(work).await.unwrap_or_else(|error| Err(Trouble::because(Code::Internal, error.to_string())))
+}

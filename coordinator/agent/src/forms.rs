@@ -1,0 +1,48 @@
+//! Single-use tokens for the forms on the agent's pages.
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use crate::login_requests::FORM_LIFE;
+
+/// Forms that were given out and not sent back. Each is good once, so that a page which is loaded again, or a double
+/// click, tries no PIN again.
+#[derive(Debug, Default)]
+pub(crate) struct Forms(Mutex<Vec<(String, Instant)>>);
+
+impl Forms {
+    pub(crate) fn give(&self) -> String {
+        let form = hex::encode(rand::random::<[u8; 16]>());
+        let mut forms = self.0.lock();
+        forms.retain(|(_, since)| since.elapsed() < FORM_LIFE);
+        if forms.len() == FORMS_MAX {
+            forms.remove(0);
+        }
+        forms.push((form.clone(), Instant::now()));
+        form
+    }
+
+    pub(crate) fn take(&self, form: &str) -> bool {
+        let mut forms = self.0.lock();
+        let place = forms.iter().position(|(given, since)| given == form && since.elapsed() < FORM_LIFE);
+        place.map(|place| forms.remove(place)).is_some()
+    }
+}
+
+/// Pages that may be open at once; one more, and the oldest form is no good any more.
+const FORMS_MAX: usize = 256;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_form_is_good_once() {
+        let forms = Forms::default();
+        let (one, two) = (forms.give(), forms.give());
+        assert!(forms.take(&one) && !forms.take(&one) && !forms.take("") && forms.take(&two));
+        let first = forms.give();
+        (0..FORMS_MAX).for_each(|_| drop(forms.give()));
+        assert!(!forms.take(&first) && forms.0.lock().len() == FORMS_MAX);
+    }
+}

@@ -1,0 +1,59 @@
+//! Applications' requests for a holder's next login on the PIN page.
+
+use std::time::{Duration, Instant};
+
+/// What programs have asked of a holder's next login on the PIN page.
+#[derive(Debug, Default)]
+pub(crate) struct LoginRequests {
+    /// The hours, and until when a caller waits for them.
+    hours: Option<(u64, Instant)>,
+    page_opened: Option<Instant>,
+}
+
+impl LoginRequests {
+    /// The latest request counts, but nobody who still waits gets a longer session than they asked for.
+    pub(crate) fn add(&mut self, hours: u64, wait: Duration, now: Instant) {
+        self.hours = Some(match self.hours {
+            Some((earlier, until)) if now < until => (hours.min(earlier), until.max(now + wait)),
+            _ => (hours, now + wait),
+        });
+    }
+
+    pub(crate) fn hours(&self, now: Instant) -> Option<u64> {
+        self.hours.filter(|(_, until)| now < *until + FORM_LIFE).map(|(hours, _)| hours)
+    }
+
+    pub(crate) const fn clear_hours(&mut self) {
+        self.hours = None;
+    }
+
+    /// Many calls at once open one page.
+    pub(crate) fn should_open_page(&mut self, now: Instant) -> bool {
+        let is_due = self.page_opened.is_none_or(|opened| now >= opened + PAGE_PAUSE);
+        self.page_opened = if is_due { Some(now) } else { self.page_opened };
+        is_due
+    }
+}
+
+/// How long the form of a PIN page is valid. A request is valid as long, because an application that does not wait
+/// sends its user to that page.
+pub(crate) const FORM_LIFE: Duration = Duration::from_secs(60 * 60);
+/// Least time between two PIN pages of one holder that the agent opens.
+const PAGE_PAUSE: Duration = Duration::from_secs(10);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nobody_who_waits_gets_more_hours_than_they_asked_for() {
+        let (mut requests, start) = (LoginRequests::default(), Instant::now());
+        let (at, minute) = (|seconds| start + Duration::from_secs(seconds), Duration::from_secs(60));
+        requests.add(1, minute, at(0));
+        requests.add(10, Duration::ZERO, at(59));
+        assert_eq!(requests.hours(at(59)), Some(1));
+        requests.add(8, Duration::ZERO, at(60));
+        assert_eq!((requests.hours(at(120)), requests.hours(at(60) + FORM_LIFE)), (Some(8), None));
+        assert_eq!([0, 1, 9, 10].map(|second| requests.should_open_page(at(second))), [true, false, false, true]);
+    }
+}
