@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use warifu_protocol::{DocumentId, Name, UnixMillis};
 
-use crate::kept::is_same_day;
-use crate::trouble::{Code, Trouble};
+use crate::error_body::{Code, ErrorBody};
+use crate::result_cache::is_same_day;
 
 /// The latest documents that were not signed.
 #[derive(Debug, Default)]
@@ -21,7 +21,7 @@ pub(crate) struct Refusal {
     pub(crate) at: UnixMillis,
     pub(crate) holder: Option<Name>,
     pub(crate) id: Option<DocumentId>,
-    pub(crate) trouble: Trouble,
+    pub(crate) failure: ErrorBody,
 }
 
 impl Refusal {
@@ -32,22 +32,22 @@ impl Refusal {
 
 impl Refusals {
     /// Lists a refusal in the place of the document's earlier one, and logs it unless it is the same again.
-    pub(crate) fn add(&self, holder: Option<&Name>, id: Option<&DocumentId>, trouble: &Trouble, at: UnixMillis) {
+    pub(crate) fn add(&self, holder: Option<&Name>, id: Option<&DocumentId>, failure: &ErrorBody, at: UnixMillis) {
         let mut all = self.0.lock();
-        let earlier = all.iter().position(|earlier| earlier.is_of(holder, id)).and_then(|place| all.remove(place));
+        let earlier = all.iter().position(|earlier| earlier.is_of(holder, id)).and_then(|index| all.remove(index));
         all.truncate(REFUSALS_MAX - 1);
-        all.push_front(Refusal { at, holder: holder.cloned(), id: id.cloned(), trouble: trouble.clone() });
+        all.push_front(Refusal { at, holder: holder.cloned(), id: id.cloned(), failure: failure.clone() });
         drop(all);
-        if earlier.is_none_or(|earlier| earlier.trouble.code != trouble.code) {
+        if earlier.is_none_or(|earlier| earlier.failure.code != failure.code) {
             let (holder, id) = (holder.map(Name::as_str), id.map(DocumentId::as_str));
-            let detail = trouble.detail_for_log();
-            tracing::warn!(holder, id, code = trouble.code, detail, "a document was not signed");
+            let detail = failure.detail_for_log();
+            tracing::warn!(holder, id, code = failure.code, detail, "a document was not signed");
         }
     }
 
     /// Takes a document off the list now that it is signed. Another content under its id is still unsigned.
     pub(crate) fn signed(&self, holder: &Name, id: &DocumentId) {
-        self.0.lock().retain(|refusal| !refusal.is_of(Some(holder), Some(id)) || refusal.trouble.is(Code::IdInUse));
+        self.0.lock().retain(|refusal| !refusal.is_of(Some(holder), Some(id)) || refusal.failure.is(Code::IdInUse));
     }
 
     /// Those of the day of `now`, the latest first.
@@ -95,8 +95,8 @@ mod tests {
     fn a_document_is_listed_once_until_it_is_signed() {
         let (refusals, holder, now) = (Refusals::default(), "dr-1".parse().expect("a name"), UnixMillis(0));
         let id = |id: &str| id.parse::<DocumentId>().expect("an id");
-        let refuse = |name: &str, code| refusals.add(Some(&holder), Some(&id(name)), &Trouble::new(code), now);
-        let codes = || refusals.today(now).into_iter().map(|refusal| refusal.trouble.code).collect::<Vec<_>>();
+        let refuse = |name: &str, code| refusals.add(Some(&holder), Some(&id(name)), &ErrorBody::new(code), now);
+        let codes = || refusals.today(now).into_iter().map(|refusal| refusal.failure.code).collect::<Vec<_>>();
         refuse("a", Code::LoginNeeded);
         refuse("a", Code::OutcomeUnknown);
         refuse("b", Code::IdInUse);

@@ -6,10 +6,10 @@ use tokio::sync::Semaphore;
 use warifu_client::clock::now;
 
 use crate::body::Bodies;
-use crate::desk::Agent;
+use crate::error_body::{Code, ErrorBody};
 use crate::forms::Forms;
 use crate::guard::Guard;
-use crate::trouble::{Code, Trouble};
+use crate::sessions::Agent;
 
 /// What handlers share.
 pub(crate) struct App {
@@ -23,15 +23,15 @@ pub(crate) struct App {
 
 impl App {
     /// Reports a call for signatures that could not be read.
-    pub(crate) fn unread(&self, trouble: &Trouble) {
-        self.agent.refusals.add(None, None, trouble, now());
+    pub(crate) fn record_unreadable(&self, failure: &ErrorBody) {
+        self.agent.refusals.add(None, None, failure, now());
     }
 }
 
 /// Does work to its end, also when the caller does not wait for it. A document that has been sent is signed, and its
 /// answer has to be there when the caller asks again.
-pub(crate) async fn finish<T: Send + 'static>(
-    work: impl Future<Output = Result<T, Trouble>> + Send + 'static,
-) -> Result<T, Trouble> {
-    tokio::spawn(work).await.unwrap_or_else(|error| Err(Trouble::because(Code::Internal, error.to_string())))
+pub(crate) async fn run_to_completion<T: Send + 'static>(
+    work: impl Future<Output = Result<T, ErrorBody>> + Send + 'static,
+) -> Result<T, ErrorBody> {
+    tokio::spawn(work).await.unwrap_or_else(|error| Err(ErrorBody::with_detail(Code::Internal, error.to_string())))
 }

@@ -13,8 +13,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use warifu_protocol::limits::SIGN_BATCH_MAX;
 use warifu_protocol::text;
 
-use crate::messages::DocumentCall;
-use crate::trouble::{Code, Trouble};
+use crate::error_body::{Code, ErrorBody};
+use crate::messages::DocumentRequest;
 
 /// Receives bodies. Only a few large ones are in memory at once, and the others wait unread.
 #[derive(Debug)]
@@ -23,7 +23,7 @@ pub(crate) struct Bodies(Arc<Semaphore>);
 /// A body. A large one holds its place until this is dropped.
 pub(crate) struct Received {
     bytes: Vec<u8>,
-    place: Option<OwnedSemaphorePermit>,
+    permit: Option<OwnedSemaphorePermit>,
 }
 
 impl Bodies {
@@ -33,30 +33,30 @@ impl Bodies {
 
     /// Reads a body of at most `limit` bytes. A longer one is read to its end and dropped, because most clients see no
     /// answer until they have sent all of it.
-    pub(crate) async fn receive(&self, mut body: Body, limit: usize) -> Result<Received, Trouble> {
+    pub(crate) async fn receive(&self, mut body: Body, limit: usize) -> Result<Received, ErrorBody> {
         let declared = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
-        let (mut received, mut length) = (Received { bytes: Vec::new(), place: None }, 0);
+        let (mut received, mut length) = (Received { bytes: Vec::new(), permit: None }, 0);
         while length <= DROPPED_BYTES_MAX {
             let frame = match tokio::time::timeout(PAUSE_MAX, body.frame()).await {
                 Ok(None) => break,
                 Ok(Some(Ok(frame))) => frame,
                 _ if length.max(declared) > limit => break,
-                _ => return Err(Trouble::because(Code::Malformed, "the body of the call did not arrive whole")),
+                _ => return Err(ErrorBody::with_detail(Code::Malformed, "the body of the call did not arrive whole")),
             };
             let data = frame.into_data().unwrap_or_default();
             length += data.len();
             if length.max(declared) > limit {
-                received = Received { bytes: Vec::new(), place: None };
+                received = Received { bytes: Vec::new(), permit: None };
                 continue;
             }
-            if length > SMALL_BYTES_MAX && received.place.is_none() {
-                received.place = Arc::clone(&self.0).acquire_owned().await.ok();
+            if length > SMALL_BYTES_MAX && received.permit.is_none() {
+                received.permit = Arc::clone(&self.0).acquire_owned().await.ok();
                 received.bytes.reserve_exact(declared.saturating_sub(received.bytes.len()));
             }
             received.bytes.extend_from_slice(&data);
         }
         if length.max(declared) > limit {
-            return Err(Trouble::because(Code::TooLarge, format!("at most {limit} bytes in this call")));
+            return Err(ErrorBody::with_detail(Code::TooLarge, format!("at most {limit} bytes in this call")));
         }
         Ok(received)
     }
@@ -64,32 +64,32 @@ impl Bodies {
 
 impl Received {
     /// Reads a call. Its content type does not matter: whoever has a token means JSON.
-    pub(crate) fn json<T: DeserializeOwned>(&mut self) -> Result<T, Trouble> {
+    pub(crate) fn json<T: DeserializeOwned>(&mut self) -> Result<T, ErrorBody> {
         let bytes = std::mem::take(&mut self.bytes);
         serde_json::from_str(&decode(&bytes)?).map_err(|error| malformed("", &error))
     }
 
     /// Reads the documents of a batch, each by itself, so that a bad one fails alone.
-    pub(crate) fn batch(&mut self) -> Result<Vec<Result<DocumentCall, Trouble>>, Trouble> {
+    pub(crate) fn batch(&mut self) -> Result<Vec<Result<DocumentRequest, ErrorBody>>, ErrorBody> {
         let bytes = std::mem::take(&mut self.bytes);
         let text = decode(&bytes)?;
         let batch: Batch<'_> = serde_json::from_str(&text).map_err(|error| malformed("", &error))?;
-        let read = |(place, document): (usize, &RawValue)| {
-            serde_json::from_str(document.get()).map_err(|error| malformed(&format!("documents[{place}]: "), &error))
+        let read = |(index, document): (usize, &RawValue)| {
+            serde_json::from_str(document.get()).map_err(|error| malformed(&format!("documents[{index}]: "), &error))
         };
-        Ok(batch.documents.ok_or_else(Trouble::too_many_documents)?.into_iter().enumerate().map(read).collect())
+        Ok(batch.documents.ok_or_else(ErrorBody::too_many_documents)?.into_iter().enumerate().map(read).collect())
     }
 }
 
 /// .NET and PowerShell put a byte order mark before JSON.
-fn decode(bytes: &[u8]) -> Result<std::borrow::Cow<'_, str>, Trouble> {
-    text::decode(bytes).ok_or_else(|| Trouble::because(Code::Malformed, "the call is not JSON in UTF-8"))
+fn decode(bytes: &[u8]) -> Result<std::borrow::Cow<'_, str>, ErrorBody> {
+    text::decode(bytes).ok_or_else(|| ErrorBody::with_detail(Code::Malformed, "the call is not JSON in UTF-8"))
 }
 
-fn malformed(place: &str, error: &serde_json::Error) -> Trouble {
+fn malformed(prefix: &str, error: &serde_json::Error) -> ErrorBody {
     // The parser quotes what it did not expect, however long that is.
     let reason: String = error.to_string().chars().take(REASON_CHARACTERS_MAX).collect();
-    Trouble::because(Code::Malformed, format!("{place}{reason}"))
+    ErrorBody::with_detail(Code::Malformed, format!("{prefix}{reason}"))
 }
 
 #[derive(Deserialize)]
@@ -144,13 +144,13 @@ mod tests {
     use super::*;
 
     fn received(text: impl Into<Vec<u8>>) -> Received {
-        Received { bytes: text.into(), place: None }
+        Received { bytes: text.into(), permit: None }
     }
 
     #[test]
     fn a_call_is_read_as_ordinary_clients_write_it() {
         let plain = r#"{"holder":"dr-1","csv":"U0oxCjEsMgo="}"#;
-        let expected: DocumentCall = received(plain).json().expect("a call");
+        let expected: DocumentRequest = received(plain).json().expect("a call");
         assert_eq!((expected.kind, expected.csv.as_ref().map(|csv| csv.len())), (DocumentKind::Prescription, Some(8)));
         let nulls = r#""kind":null,"id":null,"xml":null,"prescription":null,"accept_unverified_prescription":null,"#;
         let forms: [Vec<u8>; 5] = [
@@ -165,8 +165,9 @@ mod tests {
         }
         // A space is what URL decoding makes of a plus sign, and missing padding what a cut leaves.
         for damaged in ["U0ox CjEsMgo=", "U0oxCjEsMg"] {
-            let trouble = received(plain.replace("U0oxCjEsMgo=", damaged)).json::<DocumentCall>().expect_err(damaged);
-            assert!(trouble.is(Code::Malformed) && trouble.to_string().contains("base64"), "{trouble}");
+            let failure =
+                received(plain.replace("U0oxCjEsMgo=", damaged)).json::<DocumentRequest>().expect_err(damaged);
+            assert!(failure.is(Code::Malformed) && failure.to_string().contains("base64"), "{failure}");
         }
     }
 
@@ -176,8 +177,8 @@ mod tests {
         let (good, long) = (r#"{"holder":"dr-1"}"#, format!(r#"{{"{}":1}}"#, "x".repeat(100_000)));
         let read = batch(&[good, r#"{"holder":"dr-1","id":"外来-2"}"#, "null", &long, good]).expect("a batch");
         assert_eq!(read.iter().map(Result::is_ok).collect::<Vec<_>>(), [true, false, false, false, true]);
-        let said = |place: usize| read[place].as_ref().expect_err("bad").to_string();
-        assert!(said(1).contains("documents[1]: a document's id") && said(3).len() < 500, "{}", said(1));
+        let message = |index: usize| read[index].as_ref().expect_err("bad").to_string();
+        assert!(message(1).contains("documents[1]: a document's id") && message(3).len() < 500, "{}", message(1));
         assert_eq!(batch(&[good; SIGN_BATCH_MAX]).expect("a full batch").len(), SIGN_BATCH_MAX);
         for count in [SIGN_BATCH_MAX + 1, 10_000] {
             assert_eq!(batch(&vec![good; count]).expect_err("too many").status(), 413);
@@ -191,7 +192,7 @@ mod tests {
         let held: Vec<_> = (0..LARGE_BODIES_MAX).map(|_| receive(SMALL_BYTES_MAX + 1)).collect();
         assert!(held.iter().all(|body| matches!(body, Some(Ok(_)))) && receive(SMALL_BYTES_MAX + 1).is_none());
         assert!(matches!(receive(SMALL_BYTES_MAX), Some(Ok(_))));
-        assert!(matches!(receive(2 * SMALL_BYTES_MAX + 1), Some(Err(trouble)) if trouble.is(Code::TooLarge)));
+        assert!(matches!(receive(2 * SMALL_BYTES_MAX + 1), Some(Err(failure)) if failure.is(Code::TooLarge)));
         drop(held);
         assert!(matches!(receive(SMALL_BYTES_MAX + 1), Some(Ok(_))));
     }

@@ -103,23 +103,23 @@ impl AgentConfig {
     /// See [`AgentError`].
     pub fn load(path: &Path) -> Result<Self, AgentError> {
         let text = files::read_text(path, WHAT, CONFIG_BYTES_MAX)?;
-        if let Some(place) = text.lines().position(has_single_backslashes) {
+        if let Some(index) = text.lines().position(has_single_backslashes) {
             let reason = format!(
                 "line {} has a path with single backslashes, which mean something else here: write it with `/`, or between single quotes",
-                place + 1
+                index + 1
             );
             return Err(files::malformed(path, WHAT, &reason).into());
         }
         let mut config: Self =
             toml::from_str(&text).map_err(|error| files::malformed(path, WHAT, &error.to_string()))?;
-        config.place(path.parent().unwrap_or_else(|| Path::new(".")));
+        config.resolve_paths(path.parent().unwrap_or_else(|| Path::new(".")));
         config.origins = config.origins.iter().map(|address| origin_of(address)).collect::<Result<_, _>>()?;
         config.check()?;
         Ok(config)
     }
 
     /// Takes relative paths from `directory`.
-    fn place(&mut self, directory: &Path) {
+    fn resolve_paths(&mut self, directory: &Path) {
         let CoordinatorsConfig { ca, certificate, key, .. } = &mut self.coordinators;
         let own = [&mut self.state, &mut self.terminal_key, &mut self.genesis, ca, certificate, key];
         for path in
@@ -144,7 +144,7 @@ impl AgentConfig {
             [("coordinator", self.coordinators.urls.is_empty()), ("holder", self.holders.is_empty())]
         {
             if is_empty {
-                return Err(AgentError::Nothing { what });
+                return Err(AgentError::Missing { what });
             }
         }
         let mut names = BTreeSet::new();
@@ -177,8 +177,8 @@ impl AgentConfig {
     fn check_folders(&self) -> Result<(), AgentError> {
         let mut holders = BTreeMap::new();
         for FolderConfig { path, holder, marker, .. } in &self.folders {
-            let place = path.canonicalize().or_else(|_| std::path::absolute(path)).unwrap_or_else(|_| path.clone());
-            if let Some(other) = holders.insert(place, holder).filter(|other| *other != holder) {
+            let resolved = path.canonicalize().or_else(|_| std::path::absolute(path)).unwrap_or_else(|_| path.clone());
+            if let Some(other) = holders.insert(resolved, holder).filter(|other| *other != holder) {
                 let path = path.display();
                 let problem = format!("has the folder `{path}` for both {other} and {holder}: give each their own");
                 return Err(AgentError::Inconsistent { problem });
@@ -327,8 +327,8 @@ card = "mnc"
             (GOOD.replace("\"agent\"", "\"C:\\temp\""), "line 2 has a path with single backslashes"),
         ];
         for (text, expected) in rows {
-            let said = warifu_client::error::chain(&load(&text).expect_err(expected));
-            assert!(said.contains(expected), "{said}");
+            let message = warifu_client::error::chain(&load(&text).expect_err(expected));
+            assert!(message.contains(expected), "{message}");
         }
         assert!(load(&format!("{}trial_pin_file = \"pin\"", GOOD.replace("\"mnc\"", "\"trial.json\""))).is_ok());
     }

@@ -28,7 +28,7 @@ impl Coordinators {
         let client = |base: &String| {
             let (ca_pem, certificate_pem, key_pem) = (ca_pem.clone(), certificate_pem.clone(), key_pem.to_vec());
             Coordinator::new(
-                ApiClientConfig { base: base.clone(), ca_pem, certificate_pem, key_pem, deadline: CALL_DEADLINE },
+                ApiClientConfig { base: base.clone(), ca_pem, certificate_pem, key_pem, deadline: REQUEST_DEADLINE },
                 proxy.clone(),
             )
         };
@@ -51,15 +51,15 @@ impl Coordinators {
     {
         let (first, count) = (self.first.load(Ordering::Relaxed), self.clients.len());
         let mut worst: Option<ApiError> = None;
-        for place in (0..count).map(|step| (first + step) % count) {
-            match self.clients[place].call(SILENCE + work, &call).await {
-                Err(error) if may_pass(&error) => {
+        for index in (0..count).map(|step| (first + step) % count) {
+            match self.clients[index].call(RECONNECT_AFTER + work, &call).await {
+                Err(error) if is_transient(&error) => {
                     if worst.as_ref().is_none_or(ApiError::was_never_sent) {
                         worst = Some(error);
                     }
                 }
                 outcome => {
-                    self.first.store(place, Ordering::Relaxed);
+                    self.first.store(index, Ordering::Relaxed);
                     return outcome;
                 }
             }
@@ -83,15 +83,15 @@ impl Coordinator {
 
     /// Makes a call. Kept connections die unnoticed when the machine sleeps or changes networks: the next call on one is
     /// reset, or never answered. In both cases they are given up, and the call is also made on a new one.
-    async fn call<T, F>(&self, patience: Duration, call: &impl Fn(ApiClient) -> F) -> Result<T, ApiError>
+    async fn call<T, F>(&self, timeout: Duration, call: &impl Fn(ApiClient) -> F) -> Result<T, ApiError>
     where
         F: Future<Output = Result<T, ApiError>>,
     {
-        let kept = self.client.lock().clone();
-        let mut first = std::pin::pin!(call(kept));
-        match tokio::time::timeout(patience, &mut first).await {
+        let pooled = self.client.lock().clone();
+        let mut first = std::pin::pin!(call(pooled));
+        match tokio::time::timeout(timeout, &mut first).await {
             Ok(Err(lost @ ApiError::Unreachable { .. })) if !lost.was_never_sent() => {
-                return call(self.reconnect()).await.map_err(|error| more_telling(lost, error));
+                return call(self.reconnect()).await.map_err(|error| more_informative(lost, error));
             }
             Ok(outcome) => return outcome,
             Err(_) => {}
@@ -101,11 +101,11 @@ impl Coordinator {
         tokio::select! {
             outcome = &mut first => match outcome {
                 Err(ApiError::Deadline { .. }) | Ok(_) => outcome,
-                Err(earlier) => second.await.map_err(|error| more_telling(earlier, error)),
+                Err(earlier) => second.await.map_err(|error| more_informative(earlier, error)),
             },
             outcome = &mut second => match outcome {
                 Ok(_) => outcome,
-                Err(error) => first.await.map_err(|earlier| more_telling(earlier, error)),
+                Err(error) => first.await.map_err(|earlier| more_informative(earlier, error)),
             },
         }
     }
@@ -122,18 +122,18 @@ impl Coordinator {
 }
 
 /// Of the errors of a call and of its repetition: a definite refusal, or else the first, which may have been carried out.
-fn more_telling(first: ApiError, second: ApiError) -> ApiError {
-    if !may_pass(&second) || first.was_never_sent() { second } else { first }
+fn more_informative(first: ApiError, second: ApiError) -> ApiError {
+    if !is_transient(&second) || first.was_never_sent() { second } else { first }
 }
 
 /// Whether another coordinator, or the same one later, may do what this one did not.
-fn may_pass(error: &ApiError) -> bool {
+fn is_transient(error: &ApiError) -> bool {
     error.problem().is_none_or(|problem| problem.status >= 500 || problem.status == 429)
 }
 
 /// Longer than a coordinator tries to have a document signed.
-const CALL_DEADLINE: Duration = Duration::from_secs(15);
+const REQUEST_DEADLINE: Duration = Duration::from_secs(15);
 /// A healthy coordinator answers in a fraction of this, and the status page waits longer.
-const SILENCE: Duration = Duration::from_secs(3);
+const RECONNECT_AFTER: Duration = Duration::from_secs(3);
 /// Largest PEM file; a chain of real certificates has under 10 KiB.
 const PEM_BYTES_MAX: usize = 256 * 1024;

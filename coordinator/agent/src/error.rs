@@ -30,7 +30,7 @@ pub enum AgentError {
     NotLoopback { address: SocketAddr },
     /// A list in the configuration that must have something in it has nothing.
     #[error("the agent's configuration names no {what}")]
-    Nothing { what: &'static str },
+    Missing { what: &'static str },
     /// Two entries of one name, or one that names an entry that there is not.
     #[error("the agent's configuration {problem}")]
     Inconsistent { problem: String },

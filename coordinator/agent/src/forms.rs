@@ -11,7 +11,7 @@ use crate::login_requests::FORM_LIFE;
 pub(crate) struct Forms(Mutex<Vec<(String, Instant)>>);
 
 impl Forms {
-    pub(crate) fn give(&self) -> String {
+    pub(crate) fn issue(&self) -> String {
         let form = hex::encode(rand::random::<[u8; 16]>());
         let mut forms = self.0.lock();
         forms.retain(|(_, since)| since.elapsed() < FORM_LIFE);
@@ -24,8 +24,8 @@ impl Forms {
 
     pub(crate) fn take(&self, form: &str) -> bool {
         let mut forms = self.0.lock();
-        let place = forms.iter().position(|(given, since)| given == form && since.elapsed() < FORM_LIFE);
-        place.map(|place| forms.remove(place)).is_some()
+        let index = forms.iter().position(|(given, since)| given == form && since.elapsed() < FORM_LIFE);
+        index.map(|index| forms.remove(index)).is_some()
     }
 }
 
@@ -39,10 +39,10 @@ mod tests {
     #[test]
     fn a_form_is_good_once() {
         let forms = Forms::default();
-        let (one, two) = (forms.give(), forms.give());
+        let (one, two) = (forms.issue(), forms.issue());
         assert!(forms.take(&one) && !forms.take(&one) && !forms.take("") && forms.take(&two));
-        let first = forms.give();
-        (0..FORMS_MAX).for_each(|_| drop(forms.give()));
+        let first = forms.issue();
+        (0..FORMS_MAX).for_each(|_| drop(forms.issue()));
         assert!(!forms.take(&first) && forms.0.lock().len() == FORMS_MAX);
     }
 }

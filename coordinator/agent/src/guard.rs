@@ -19,7 +19,7 @@ use warifu_protocol::Name;
 use warifu_protocol::canonical::sha256;
 
 use crate::config::AgentConfig;
-use crate::trouble::{Code, Trouble};
+use crate::error_body::{Code, ErrorBody};
 
 /// Whom the agent listens to.
 #[derive(Debug)]
@@ -61,29 +61,29 @@ impl Guard {
     /// Whether a page of this origin may make calls to this path, and read their answers.
     fn allows(&self, origin: &HeaderValue, path: &str) -> bool {
         let is_own = self.hosts.iter().any(|own| origin.as_bytes().strip_prefix(b"http://") == Some(own.as_bytes()));
-        is_own || (path.starts_with(PROGRAMS) && self.origins.iter().any(|allowed| allowed == origin))
+        is_own || (path.starts_with(API_PREFIX) && self.origins.iter().any(|allowed| allowed == origin))
     }
 
-    fn log_refusal(&self, trouble: &Trouble, origin: Option<&HeaderValue>) {
+    fn log_refusal(&self, failure: &ErrorBody, origin: Option<&HeaderValue>) {
         let mut logged = self.logged.lock();
         if logged.is_none_or(|at| at.elapsed() >= LOG_PAUSE) {
             *logged = Some(Instant::now());
             let origin = origin.and_then(|origin| origin.to_str().ok());
-            tracing::warn!(code = trouble.code, origin, "a caller was refused");
+            tracing::warn!(code = failure.code, origin, "a caller was refused");
         }
     }
 
-    fn check(&self, method: &Method, path: &str, headers: &HeaderMap) -> Result<(), Trouble> {
+    fn check(&self, method: &Method, path: &str, headers: &HeaderMap) -> Result<(), ErrorBody> {
         let value = |name| headers.get(name).and_then(|value: &HeaderValue| value.to_str().ok());
         if !value(HOST).is_some_and(|host| self.hosts.iter().any(|own| own.eq_ignore_ascii_case(host))) {
-            return Err(Trouble::new(Code::PageRefused));
+            return Err(ErrorBody::new(Code::PageRefused));
         }
-        let is_for_programs = path.starts_with(PROGRAMS);
+        let is_api = path.starts_with(API_PREFIX);
         if headers.get(ORIGIN).is_some_and(|origin| !self.allows(origin, path)) {
-            return Err(Trouble::new(Code::PageRefused));
+            return Err(ErrorBody::new(Code::PageRefused));
         }
         // A browser asks first, without the token.
-        if !is_for_programs || method == Method::OPTIONS {
+        if !is_api || method == Method::OPTIONS {
             return Ok(());
         }
         let token = value(AUTHORIZATION)
@@ -93,7 +93,7 @@ impl Guard {
         if token.is_some_and(|token| self.tokens.contains(&token)) {
             Ok(())
         } else {
-            Err(Trouble::new(Code::ApplicationUnknown))
+            Err(ErrorBody::new(Code::ApplicationUnknown))
         }
     }
 
@@ -122,21 +122,21 @@ pub(crate) fn read_token(path: &Path) -> Result<String, FileError> {
 /// used for.
 pub(crate) async fn guard(State(guard): State<Arc<Guard>>, request: Request, next: Next) -> Response {
     let (method, origin) = (request.method().clone(), request.headers().get(ORIGIN).cloned());
-    let is_for_programs = request.uri().path().starts_with(PROGRAMS);
+    let is_api = request.uri().path().starts_with(API_PREFIX);
     let reader = origin.clone().filter(|origin| guard.allows(origin, request.uri().path()));
     let mut response = match guard.check(&method, request.uri().path(), request.headers()) {
-        Err(trouble) => {
-            guard.log_refusal(&trouble, origin.as_ref());
-            trouble.into_response()
+        Err(failure) => {
+            guard.log_refusal(&failure, origin.as_ref());
+            failure.into_response()
         }
-        Ok(()) if is_for_programs && method == Method::OPTIONS => StatusCode::NO_CONTENT.into_response(),
+        Ok(()) if is_api && method == Method::OPTIONS => StatusCode::NO_CONTENT.into_response(),
         Ok(()) => next.run(request).await,
     };
     let headers = response.headers_mut();
     let mut set = |name, value: &'static str| headers.insert(name, HeaderValue::from_static(value));
     set(CACHE_CONTROL, "no-store");
     set(http::header::X_CONTENT_TYPE_OPTIONS, "nosniff");
-    if is_for_programs {
+    if is_api {
         set(ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, DELETE");
         set(ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type");
         set(VARY, "origin");
@@ -163,7 +163,7 @@ const ALLOW_PRIVATE_NETWORK: HeaderName = HeaderName::from_static("access-contro
 /// Any web page can cause refusals, and must not fill the log with them.
 const LOG_PAUSE: Duration = Duration::from_secs(10);
 /// What begins the paths for programs.
-const PROGRAMS: &str = "/v1/";
+const API_PREFIX: &str = "/v1/";
 /// Directory of the tokens, in the state directory.
 pub const TOKENS_DIRECTORY: &str = "tokens";
 /// The application that `warifu terminal sign` is.
@@ -184,7 +184,7 @@ mod tests {
         };
         let check = |path: &str, headers: &[(HeaderName, &'static str)]| {
             let headers = headers.iter().map(|(name, value)| (name.clone(), HeaderValue::from_static(value))).collect();
-            guard.check(&Method::POST, path, &headers).map_err(|trouble| trouble.code)
+            guard.check(&Method::POST, path, &headers).map_err(|failure| failure.code)
         };
         let (here, good) = ((HOST, "127.0.0.1:1"), (AUTHORIZATION, "Bearer good"));
         assert_eq!(check("/v1/sign", &[here.clone(), good.clone()]), Ok(()));

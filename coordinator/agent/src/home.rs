@@ -10,11 +10,11 @@ use warifu_protocol::{DocumentId, DocumentKind, Name, UnixMillis};
 
 use crate::activity::Wait;
 use crate::app::App;
-use crate::kept::Head;
-use crate::messages::StatusAnswer;
-use crate::pages::{HOME, PageQuery, certificate, home_address, label, page, said};
-use crate::trouble::Trouble;
-use crate::words::Language;
+use crate::error_body::ErrorBody;
+use crate::messages::StatusResponse;
+use crate::page_texts::Language;
+use crate::pages::{HOME, PageQuery, certificate, home_address, label, localized, page};
+use crate::result_cache::Metadata;
 
 /// Hours and minutes in Japan.
 fn clock_time(at: UnixMillis) -> String {
@@ -29,7 +29,7 @@ fn day(at: UnixMillis) -> String {
 
 pub(crate) async fn home(State(app): State<Arc<App>>, Query(query): Query<PageQuery>, headers: HeaderMap) -> Markup {
     let language = Language::of(query.lang.as_deref(), &headers);
-    let (status, signed) = (app.agent.status().await, app.agent.kept.signed_today(now()));
+    let (status, signed) = (app.agent.status().await, app.agent.results.signed_today(now()));
     let mut waiting = Vec::new();
     for (folder, state) in &app.agent.folders {
         let file = |(id, wait): &(Option<DocumentId>, Wait)| (&folder.holder, id.clone(), *wait);
@@ -49,31 +49,31 @@ pub(crate) async fn home(State(app): State<Arc<App>>, Query(query): Query<PageQu
 type Waiting<'a> = (&'a Name, Option<DocumentId>, Wait);
 
 /// Everything that keeps documents from being signed, or soon will. All is well only if there is nothing.
-fn banners(app: &App, status: &StatusAnswer, waiting: &[Waiting<'_>], language: Language) -> Markup {
-    let words = language.words();
-    let for_support = |detail: &str| html! { details { summary { (words.for_support) } (detail) } };
+fn banners(app: &App, status: &StatusResponse, waiting: &[Waiting<'_>], language: Language) -> Markup {
+    let texts = language.texts();
+    let for_support = |detail: &str| html! { details { summary { (texts.for_support) } (detail) } };
     let mut problems = Vec::new();
     if !status.cluster.reachable {
-        problems.push(html! { (words.unreachable) });
+        problems.push(html! { (texts.unreachable) });
     } else if !status.cluster.reasons.is_empty() {
-        problems.push(html! { (words.cluster_trouble) (for_support(&status.cluster.reasons.join("; "))) });
+        problems.push(html! { (texts.cluster_problem) (for_support(&status.cluster.reasons.join("; "))) });
     }
     if status.clock_wrong {
-        problems.push(html! { (words.clock) });
+        problems.push(html! { (texts.clock) });
     }
     for folder in &status.folders {
         if let Some(problem) = &folder.problem {
-            problems.push(html! { (words.folder_unusable) (folder.path) (for_support(problem)) });
+            problems.push(html! { (texts.folder_unusable) (folder.path) (for_support(problem)) });
         }
     }
-    for seat in app.agent.seats() {
-        let holder = &seat.settings.name;
-        let session = seat.session();
+    for state in app.agent.holders() {
+        let holder = &state.config.name;
+        let session = state.session();
         let problem = match session.filter(|session| session.is_nearly_used_up()).map(|session| session.remaining()) {
-            Some(0) => said(language, &Trouble::session_used_up()),
-            Some(remaining) => format!("{}{remaining}{}", words.few_left[0], words.few_left[1]),
+            Some(0) => localized(language, &ErrorBody::session_used_up()),
+            Some(remaining) => format!("{}{remaining}{}", texts.few_left[0], texts.few_left[1]),
             None if waiting.iter().any(|(whose, _, wait)| *whose == holder && *wait == Wait::Login) => {
-                words.files_wait.to_owned()
+                texts.files_wait.to_owned()
             }
             None => continue,
         };
@@ -82,34 +82,34 @@ fn banners(app: &App, status: &StatusAnswer, waiting: &[Waiting<'_>], language: 
     html! {
         @for problem in &problems { div.banner.bad role="status" { (problem) } }
         @if problems.is_empty() {
-            p.banner.good role="status" { @if status.sessions.is_empty() { (words.nobody) } @else { (words.all_well) } }
+            p.banner.good role="status" { @if status.sessions.is_empty() { (texts.nobody) } @else { (texts.all_well) } }
         }
     }
 }
 
-fn signers(app: &App, status: &StatusAnswer, language: Language) -> Markup {
-    let words = language.words();
+fn signers(app: &App, status: &StatusResponse, language: Language) -> Markup {
+    let texts = language.texts();
     // One for all: the page loads itself again and again, and must not use up the forms of PIN pages.
-    let form = app.forms.give();
+    let form = app.forms.issue();
     html! {
-        h2 { (words.signers) }
-        @for seat in app.agent.seats() {
-            @let holder = &seat.settings.name;
+        h2 { (texts.signers) }
+        @for state in app.agent.holders() {
+            @let holder = &state.config.name;
             @let session = status.sessions.iter().find(|session| session.holder == *holder);
-            @let no_card = status.cards.iter().find(|card| card.holder == *holder).and_then(|card| card.trouble.as_ref());
+            @let no_card = status.cards.iter().find(|card| card.holder == *holder).and_then(|card| card.failure.as_ref());
             section.card {
                 div {
                     p { strong { (label(app, holder)) } }
                     p.quiet {
                         @if let Some(session) = session {
-                            (words.logged_in_until[0]) (clock_time(session.not_after)) (words.logged_in_until[1])
-                            @if session.renew { " " strong { (words.ends_soon) } }
-                        } @else { (words.not_logged_in) }
+                            (texts.logged_in_until[0]) (clock_time(session.not_after)) (texts.logged_in_until[1])
+                            @if session.renew { " " strong { (texts.ends_soon) } }
+                        } @else { (texts.not_logged_in) }
                         @if let Some(ends) = session.and_then(|session| session.certificate_ends).filter(|ends| *ends < now().plus(CERTIFICATE_NOTICE_MILLIS)) {
-                            " · " strong { (words.certificate_ends) (day(ends)) }
+                            " · " strong { (texts.certificate_ends) (day(ends)) }
                         }
-                        @if let Some(trouble) = no_card.filter(|_| session.is_none_or(|session| session.renew)) {
-                            " · " (said(language, trouble))
+                        @if let Some(failure) = no_card.filter(|_| session.is_none_or(|session| session.renew)) {
+                            " · " (localized(language, failure))
                         }
                     }
                     (certificate(app, holder, language))
@@ -117,15 +117,15 @@ fn signers(app: &App, status: &StatusAnswer, language: Language) -> Markup {
                 div.actions {
                     @if session.is_none_or(|session| session.renew) {
                         a.button href=(format!("/login?holder={holder}&lang={}", language.code())) {
-                            @if session.is_some() { (words.renew) } @else { (words.log_in) }
+                            @if session.is_some() { (texts.renew) } @else { (texts.log_in) }
                         }
                     }
-                    @if seat.session().is_some() {
+                    @if state.session().is_some() {
                         form method="post" action="/logout" {
                             input type="hidden" name="holder" value=(holder);
                             input type="hidden" name="lang" value=(language.code());
                             input type="hidden" name="form" value=(form);
-                            button.plain { (words.log_out) }
+                            button.plain { (texts.log_out) }
                         }
                     }
                 }
@@ -135,22 +135,22 @@ fn signers(app: &App, status: &StatusAnswer, language: Language) -> Markup {
 }
 
 fn waiting_files(app: &App, waiting: &[Waiting<'_>], language: Language) -> Markup {
-    let words = language.words();
+    let texts = language.texts();
     html! {
         @if !waiting.is_empty() {
-            h2 { (words.waiting) }
+            h2 { (texts.waiting) }
             table {
-                thead { tr { th { (words.signer) } th { (words.reference) } th { (words.reason) } } }
+                thead { tr { th { (texts.signer) } th { (texts.reference) } th { (texts.reason) } } }
                 tbody {
                     @for (holder, id, wait) in waiting.iter().take(ROWS_MAX) {
                         tr {
                             td { (label(app, holder)) }
                             td.id { (id.as_ref().map_or(UNKNOWN, DocumentId::as_str)) }
                             td { @match wait {
-                                Wait::Writer => (words.waits_for_writer),
-                                Wait::Marker => (words.waits_for_marker),
-                                Wait::Login => (words.waits_for_login),
-                                Wait::Retry => (words.waits_for_retry),
+                                Wait::Writer => (texts.waits_for_writer),
+                                Wait::Marker => (texts.waits_for_marker),
+                                Wait::Login => (texts.waits_for_login),
+                                Wait::Retry => (texts.waits_for_retry),
                             } }
                         }
                     }
@@ -161,7 +161,7 @@ fn waiting_files(app: &App, waiting: &[Waiting<'_>], language: Language) -> Mark
 }
 
 fn not_signed(app: &App, waiting: &[Waiting<'_>], language: Language) -> Markup {
-    let words = language.words();
+    let texts = language.texts();
     let mut refusals = app.agent.refusals.today(now());
     refusals.retain(|refusal| {
         !waiting
@@ -170,16 +170,16 @@ fn not_signed(app: &App, waiting: &[Waiting<'_>], language: Language) -> Markup 
     });
     html! {
         @if !refusals.is_empty() {
-            h2 { (words.not_signed_today) }
+            h2 { (texts.not_signed_today) }
             table {
-                thead { tr { th { (words.time) } th { (words.signer) } th { (words.reference) } th { (words.reason) } } }
+                thead { tr { th { (texts.time) } th { (texts.signer) } th { (texts.reference) } th { (texts.reason) } } }
                 tbody {
                     @for refusal in &refusals {
                         tr {
                             td { (clock_time(refusal.at)) }
                             td { @if let Some(holder) = &refusal.holder { (label(app, holder)) } @else { (UNKNOWN) } }
                             td.id { (refusal.id.as_ref().map_or(UNKNOWN, DocumentId::as_str)) }
-                            td { (said(language, &refusal.trouble)) " " span.quiet { (refusal.trouble.code) } }
+                            td { (localized(language, &refusal.failure)) " " span.quiet { (refusal.failure.code) } }
                         }
                     }
                 }
@@ -188,30 +188,30 @@ fn not_signed(app: &App, waiting: &[Waiting<'_>], language: Language) -> Markup 
     }
 }
 
-fn today(app: &App, signed: &[Head], language: Language) -> Markup {
-    let words = language.words();
+fn today(app: &App, signed: &[Metadata], language: Language) -> Markup {
+    let texts = language.texts();
     html! {
-        h2 { (words.signed_today) }
+        h2 { (texts.signed_today) }
         @if signed.is_empty() {
-            p.quiet { (words.none_today) }
+            p.quiet { (texts.none_today) }
         } @else {
             table {
-                thead { tr { th { (words.time) } th { (words.document) } th { (words.signer) } th { (words.reference) } } }
+                thead { tr { th { (texts.time) } th { (texts.document) } th { (texts.signer) } th { (texts.reference) } } }
                 tbody {
-                    @for head in signed.iter().take(ROWS_MAX) {
+                    @for metadata in signed.iter().take(ROWS_MAX) {
                         tr {
-                            td { (clock_time(head.signing_time)) }
-                            td { @match head.reference.kind {
-                                DocumentKind::Prescription => (words.prescription),
-                                DocumentKind::Dispensing => (words.dispensing),
+                            td { (clock_time(metadata.signing_time)) }
+                            td { @match metadata.reference.kind {
+                                DocumentKind::Prescription => (texts.prescription),
+                                DocumentKind::Dispensing => (texts.dispensing),
                             } }
-                            td { (label(app, &head.reference.holder)) }
-                            td { (head.reference.id) }
+                            td { (label(app, &metadata.reference.holder)) }
+                            td { (metadata.reference.id) }
                         }
                     }
                 }
             }
-            p.quiet { (words.in_all[0]) (signed.len()) (words.in_all[1]) }
+            p.quiet { (texts.in_all[0]) (signed.len()) (texts.in_all[1]) }
         }
     }
 }

@@ -18,23 +18,24 @@ use warifu_client::verify::{Report, VerifyOptions, verify};
 use warifu_pki::Certificate;
 use warifu_protocol::{AnchorKind, Name};
 
-use crate::app::{App, finish};
+use crate::app::{App, run_to_completion};
 use crate::body::{BODY_BYTES_MAX, Bodies, SMALL_BYTES_MAX};
-use crate::desk::Agent;
+use crate::error_body::{Code, ErrorBody};
 use crate::forms::Forms;
 use crate::guard::{Guard, guard};
 use crate::home::home;
 use crate::messages::{
-    BatchAnswer, DocumentCall, HOURS_DEFAULT, LoginCall, SessionAnswer, SignedAnswer, StatusAnswer, VerifyCall,
+    BatchResponse, DocumentRequest, HOURS_DEFAULT, SessionRequest, SessionResponse, SignedResponse, StatusResponse,
+    VerifyRequest,
 };
 use crate::pages;
-use crate::trouble::{Code, Trouble};
+use crate::sessions::Agent;
 
 /// All paths.
 pub(crate) fn router(agent: Arc<Agent>, own: Guard) -> Router {
     let own = Arc::new(own);
     // Each group has its own places, so that calls which hang in one keep nobody from the PIN page or from logging out.
-    let limited = |routes: Router<Arc<App>>| routes.route_layer(GlobalConcurrencyLimitLayer::new(CALLS_MAX));
+    let limited = |routes: Router<Arc<App>>| routes.route_layer(GlobalConcurrencyLimitLayer::new(REQUESTS_MAX));
     let documents = Router::new()
         .route("/v1/sign", post(sign))
         .route("/v1/sign-batch", post(sign_batch))
@@ -52,10 +53,11 @@ pub(crate) fn router(agent: Arc<Agent>, own: Guard) -> Router {
         .route("/v1/sessions", post(log_in))
         .route("/style.css", get(pages::style))
         .fallback(async || {
-            (StatusCode::NOT_FOUND, Trouble::because(Code::Malformed, "nothing is served at this path")).into_response()
+            (StatusCode::NOT_FOUND, ErrorBody::with_detail(Code::Malformed, "nothing is served at this path"))
+                .into_response()
         })
         .method_not_allowed_fallback(async || {
-            Trouble::because(Code::Malformed, "this path does not take this method").into_response()
+            ErrorBody::with_detail(Code::Malformed, "this path does not take this method").into_response()
         })
         .layer(DefaultBodyLimit::max(SMALL_BYTES_MAX))
         .layer(middleware::from_fn_with_state(Arc::clone(&own), guard))
@@ -68,54 +70,56 @@ pub(crate) fn router(agent: Arc<Agent>, own: Guard) -> Router {
         }))
 }
 
-async fn status(State(app): State<Arc<App>>) -> Json<StatusAnswer> {
+async fn status(State(app): State<Arc<App>>) -> Json<StatusResponse> {
     Json(app.agent.status().await)
 }
 
-async fn log_in(State(app): State<Arc<App>>, body: Body) -> Result<Json<SessionAnswer>, Trouble> {
-    let LoginCall { holder, hours, wait_seconds } = app.bodies.receive(body, SMALL_BYTES_MAX).await?.json()?;
-    let _place =
-        app.waits.try_acquire().map_err(|_| Trouble::because(Code::Busy, "too many calls wait for a login"))?;
+async fn log_in(State(app): State<Arc<App>>, body: Body) -> Result<Json<SessionResponse>, ErrorBody> {
+    let SessionRequest { holder, hours, wait_seconds } = app.bodies.receive(body, SMALL_BYTES_MAX).await?.json()?;
+    let _permit =
+        app.waits.try_acquire().map_err(|_| ErrorBody::with_detail(Code::Busy, "too many calls wait for a login"))?;
     let wait = Duration::from_secs(wait_seconds.unwrap_or(WAIT_SECONDS_DEFAULT).min(WAIT_SECONDS_MAX));
     app.agent.wait_for_login(&holder, hours.unwrap_or(HOURS_DEFAULT), wait).await.map(Json)
 }
 
-fn holder_of(path: &str) -> Result<Name, Trouble> {
-    path.parse().map_err(|_| Trouble::new(Code::HolderUnknown))
+fn holder_of(path: &str) -> Result<Name, ErrorBody> {
+    path.parse().map_err(|_| ErrorBody::new(Code::HolderUnknown))
 }
 
-async fn session(State(app): State<Arc<App>>, Path(holder): Path<String>) -> Result<Json<SessionAnswer>, Trouble> {
+async fn session(State(app): State<Arc<App>>, Path(holder): Path<String>) -> Result<Json<SessionResponse>, ErrorBody> {
     app.agent.session(&holder_of(&holder)?).map(Json)
 }
 
-async fn log_out(State(app): State<Arc<App>>, Path(holder): Path<String>) -> Result<StatusCode, Trouble> {
+async fn log_out(State(app): State<Arc<App>>, Path(holder): Path<String>) -> Result<StatusCode, ErrorBody> {
     let holder = holder_of(&holder)?;
-    finish(async move { app.agent.log_out(&holder).await }).await.map(|()| StatusCode::NO_CONTENT)
+    run_to_completion(async move { app.agent.log_out(&holder).await }).await.map(|()| StatusCode::NO_CONTENT)
 }
 
-async fn sign(State(app): State<Arc<App>>, body: Body) -> Result<Json<SignedAnswer>, Trouble> {
-    let mut body = app.bodies.receive(body, BODY_BYTES_MAX).await.inspect_err(|trouble| app.unread(trouble))?;
-    let document: DocumentCall = body.json().inspect_err(|trouble| app.unread(trouble))?;
-    finish(async move {
-        let _place = body;
+async fn sign(State(app): State<Arc<App>>, body: Body) -> Result<Json<SignedResponse>, ErrorBody> {
+    let mut body =
+        app.bodies.receive(body, BODY_BYTES_MAX).await.inspect_err(|failure| app.record_unreadable(failure))?;
+    let document: DocumentRequest = body.json().inspect_err(|failure| app.record_unreadable(failure))?;
+    run_to_completion(async move {
+        let _permit = body;
         app.agent.sign_one(document).await.map(Json)
     })
     .await
 }
 
-async fn sign_batch(State(app): State<Arc<App>>, body: Body) -> Result<Json<BatchAnswer>, Trouble> {
-    let mut body = app.bodies.receive(body, BODY_BYTES_MAX).await.inspect_err(|trouble| app.unread(trouble))?;
-    let documents = block_in_place(|| body.batch()).inspect_err(|trouble| app.unread(trouble))?;
-    finish(async move {
-        let _place = body;
-        Ok(Json(BatchAnswer { results: app.agent.sign_batch(documents).await }))
+async fn sign_batch(State(app): State<Arc<App>>, body: Body) -> Result<Json<BatchResponse>, ErrorBody> {
+    let mut body =
+        app.bodies.receive(body, BODY_BYTES_MAX).await.inspect_err(|failure| app.record_unreadable(failure))?;
+    let documents = block_in_place(|| body.batch()).inspect_err(|failure| app.record_unreadable(failure))?;
+    run_to_completion(async move {
+        let _permit = body;
+        Ok(Json(BatchResponse { results: app.agent.sign_batch(documents).await }))
     })
     .await
 }
 
-async fn verify_document(State(app): State<Arc<App>>, body: Body) -> Result<Json<Report>, Trouble> {
+async fn verify_document(State(app): State<Arc<App>>, body: Body) -> Result<Json<Report>, ErrorBody> {
     let mut body = app.bodies.receive(body, BODY_BYTES_MAX).await?;
-    let VerifyCall { xml } = body.json()?;
+    let VerifyRequest { xml } = body.json()?;
     let pinned = app.agent.cluster.anchors.iter().filter(|anchor| anchor.kind == AnchorKind::HpkiSigning);
     let anchors = pinned.filter_map(|anchor| Certificate::parse(anchor.certificate.as_slice()).ok()).collect();
     Ok(Json(verify(xml.as_slice(), &VerifyOptions { anchors, at: None })))
@@ -124,7 +128,7 @@ async fn verify_document(State(app): State<Arc<App>>, body: Body) -> Result<Json
 /// What a vendor's support asks for: no PIN, no token, nothing of a patient.
 #[derive(Serialize)]
 struct Diagnostics {
-    status: StatusAnswer,
+    status: StatusResponse,
     system: &'static str,
     facility: Name,
     coordinators: Vec<String>,
@@ -145,14 +149,14 @@ async fn diagnostics(State(app): State<Arc<App>>) -> Json<Diagnostics> {
         coordinators: config.coordinators.urls.clone(),
         applications: config.applications.clone(),
         folders: config.folders.len(),
-        signed_today: agent.kept.signed_today(now()).len(),
+        signed_today: agent.results.signed_today(now()).len(),
         not_signed_today: agent.refusals.today(now()).len(),
         unconfirmed_logouts: agent.closings.count(),
     })
 }
 
 /// Calls of one group at once; more wait. A large clinic has some twenty rooms.
-const CALLS_MAX: usize = 64;
+const REQUESTS_MAX: usize = 64;
 /// Calls that wait for a login, such as one for each document of a batch; more get `busy`.
 const WAITS_MAX: usize = 256;
 /// Time to find the card and type the PIN.

@@ -16,77 +16,77 @@ use warifu_client::terminal::{
 use warifu_protocol::{CredentialId, Name, SessionOpening};
 
 use crate::config::HolderConfig;
-use crate::desk::Agent;
-use crate::messages::{HOURS_DEFAULT, SessionAnswer};
-use crate::seat::{Seat, has_happened};
+use crate::error_body::ErrorBody;
+use crate::holder_state::{HolderState, has_logged_out};
+use crate::messages::{HOURS_DEFAULT, SessionResponse};
 use crate::session_state::Session;
+use crate::sessions::Agent;
 use crate::signer::Signer;
-use crate::trouble::Trouble;
 
 impl Agent {
     /// Opens a session with the holder's card, which takes the place of an open one. One PIN is one try, and somebody
     /// else's card is refused before it.
     ///
     /// # Errors
-    /// [`Trouble`]; then nothing is left of it.
-    pub async fn log_in(&self, holder: &Name, hours: u64, pin: Option<Pin>) -> Result<(), Trouble> {
-        let seat = self.seat(holder)?;
-        let logout = seat.logouts.subscribe();
-        let _one = seat.login.lock().await;
-        self.log_in_locked(seat, hours, pin, logout).await
+    /// [`ErrorBody`]; then nothing is left of it.
+    pub async fn log_in(&self, holder: &Name, hours: u64, pin: Option<Pin>) -> Result<(), ErrorBody> {
+        let state = self.holder(holder)?;
+        let logout = state.logouts.subscribe();
+        let _one = state.login.lock().await;
+        self.log_in_locked(state, hours, pin, logout).await
     }
 
     /// Logs a trial card in with the PIN in its file, unless another call has done so meanwhile.
-    pub(crate) async fn log_in_unattended(&self, seat: &Seat, hours: u64) -> Result<(), Trouble> {
-        let logout = seat.logouts.subscribe();
-        let _one = seat.login.lock().await;
-        if seat.report().is_some_and(|session| !session.renew) {
+    pub(crate) async fn log_in_unattended(&self, state: &HolderState, hours: u64) -> Result<(), ErrorBody> {
+        let logout = state.logouts.subscribe();
+        let _one = state.login.lock().await;
+        if state.report().is_some_and(|session| !session.renew) {
             return Ok(());
         }
-        self.log_in_locked(seat, hours, None, logout).await
+        self.log_in_locked(state, hours, None, logout).await
     }
 
     async fn log_in_locked(
         &self,
-        seat: &Seat,
+        state: &HolderState,
         hours: u64,
         pin: Option<Pin>,
         logout: watch::Receiver<()>,
-    ) -> Result<(), Trouble> {
-        let outcome = match self.prepare_login(seat, hours, pin).await {
-            Ok(login) => self.take_effect(seat, login, logout).await,
-            Err(trouble) => Err(trouble),
+    ) -> Result<(), ErrorBody> {
+        let outcome = match self.prepare_login(state, hours, pin).await {
+            Ok(login) => self.activate(state, login, logout).await,
+            Err(failure) => Err(failure),
         };
-        let holder = &seat.settings.name;
+        let holder = &state.config.name;
         match &outcome {
             Ok(()) => {
-                let credential = seat.signer.current().map(|signer| signer.credential.to_string());
+                let credential = state.signer.current().map(|signer| signer.credential.to_string());
                 tracing::info!(%holder, credential, hours, "logged in");
             }
-            Err(trouble) => {
-                tracing::warn!(%holder, code = trouble.code, detail = trouble.detail_for_log(), "a login failed");
+            Err(failure) => {
+                tracing::warn!(%holder, code = failure.code, detail = failure.detail_for_log(), "a login failed");
             }
         }
         outcome
     }
 
     /// Checks the clock and whose card it is, and only then has the card sign.
-    async fn prepare_login(&self, seat: &Seat, hours: u64, pin: Option<Pin>) -> Result<Login, Trouble> {
+    async fn prepare_login(&self, state: &HolderState, hours: u64, pin: Option<Pin>) -> Result<Login, ErrorBody> {
         let policy = &self.cluster.policy;
         let status = self.coordinators.ask(|client| async move { client.status().await });
-        let status = status.await.map_err(|error| Trouble::from(&error))?;
-        check_clock(&status, now(), policy.clock_skew_millis_max).map_err(|error| Trouble::from(&error))?;
+        let status = status.await.map_err(|error| ErrorBody::from(&error))?;
+        check_clock(&status, now(), policy.clock_skew_millis_max).map_err(|error| ErrorBody::from(&error))?;
         let ahead_millis = clock_ahead(&status, now()).unwrap_or(0);
         let (mut card, shown) = block_in_place(|| {
-            let mut card = open_card(&seat.settings.card, None)?;
+            let mut card = open_card(&state.config.card, None)?;
             let shown = show(card.as_mut(), Vec::new())?;
             Ok((card, shown))
         })
-        .map_err(|error: CardError| Trouble::from(&error))?;
-        let (signer, found) = self.identify(seat, &shown).await?;
+        .map_err(|error: CardError| ErrorBody::from(&error))?;
+        let (signer, found) = self.identify(state, &shown).await?;
         if signer.refuses_clock(ahead_millis) {
-            *seat.refused_for_clock.lock() = Some(signer);
-            return Err(Trouble::from(&TerminalError::Clock { ahead_millis }));
+            *state.refused_for_clock.lock() = Some(signer);
+            return Err(ErrorBody::from(&TerminalError::Clock { ahead_millis }));
         }
         let terms = LoginTerms {
             cluster: self.cluster.cluster,
@@ -98,32 +98,37 @@ impl Agent {
         };
         let login = block_in_place(|| {
             let key = LocalKey::generate(KeyKind::Ed25519)?;
-            let pin = pin_for(&seat.settings, card.as_ref(), pin)?;
+            let pin = pin_for(&state.config, card.as_ref(), pin)?;
             let opening = prepare(&terms, &self.terminal, &key, card.as_mut(), &pin, Vec::new())?;
             let secret = SessionSecret::new(opening.statement.clone(), key, &self.cluster);
             Ok::<_, TerminalError>(Login { signer, found, secret, opening })
         });
-        login.map_err(|error| Trouble::from(&error))
+        login.map_err(|error| ErrorBody::from(&error))
     }
 
     /// Finds the card's credential, and refuses it unless it may sign under this name.
-    async fn identify(&self, seat: &Seat, card: &CardShown) -> Result<(Signer, Option<HolderCredential>), Trouble> {
+    async fn identify(
+        &self,
+        state: &HolderState,
+        card: &CardShown,
+    ) -> Result<(Signer, Option<HolderCredential>), ErrorBody> {
         let found = self.coordinators.ask(|client| async move { client.credential_by_card(card).await }).await;
-        let (signer, found) = match (seat.signer.current(), found) {
+        let (signer, found) = match (state.signer.current(), found) {
             // A coordinator of the first release cannot tell. The sites still refuse a card of another credential.
             (Some(own), Err(error)) if error.problem().is_some_and(|problem| problem.code() == "not-found") => {
                 return Ok((own, None));
             }
-            (_, Err(error)) => return Err(Trouble::from(&error)),
+            (_, Err(error)) => return Err(ErrorBody::from(&error)),
             (Some(own), Ok(found)) if own.credential == found.credential => (own, found),
             (Some(own), Ok(found)) => {
-                let reason = format!("{} belongs to credential {}", seat.settings.name, own.credential);
+                let reason = format!("{} belongs to credential {}", state.config.name, own.credential);
                 return Err(card_of_another(found.credential, &reason));
             }
             (None, Ok(found)) => {
-                let has_it = |other: &&Seat| other.signer.current().is_some_and(|it| it.credential == found.credential);
-                let mut others = self.seats().filter(has_it).map(|other| &other.settings);
-                if let Some(other) = others.find(|other| are_colleagues(&seat.settings, other)) {
+                let has_it =
+                    |other: &&HolderState| other.signer.current().is_some_and(|it| it.credential == found.credential);
+                let mut others = self.holders().filter(has_it).map(|other| &other.config);
+                if let Some(other) = others.find(|other| are_colleagues(&state.config, other)) {
                     return Err(card_of_another(found.credential, &format!("it signs here as {}", other.name)));
                 }
                 (Signer::new(found.credential), found)
@@ -133,32 +138,32 @@ impl Agent {
     }
 
     /// Has the cluster open the session, and puts it in the place of the holder's earlier ones.
-    async fn take_effect(&self, seat: &Seat, login: Login, logout: watch::Receiver<()>) -> Result<(), Trouble> {
+    async fn activate(&self, state: &HolderState, login: Login, logout: watch::Receiver<()>) -> Result<(), ErrorBody> {
         let Login { signer, found, secret, opening } = login;
         // The new session ends the old one, so documents that are being signed get their answers first.
-        let _alone = seat.signing.write().await;
-        let earlier = seat.sessions.lock().clone();
+        let _alone = state.signing.write().await;
+        let earlier = state.sessions.lock().clone();
         for session in &earlier {
-            self.finish_unanswered(seat, session, &logout).await;
+            self.finish_unanswered(state, session, &logout).await;
         }
-        let (path, opening) = (seat.directory.join(format!("{}.json", secret.session())), &opening);
+        let (path, opening) = (state.directory.join(format!("{}.json", secret.session())), &opening);
         let call = self.coordinators.ask(|client| async move { client.open_session(opening).await });
-        let outcome = open_session(&secret, &path, call).await.map_err(|error| Trouble::from(&error));
+        let outcome = open_session(&secret, &path, call).await.map_err(|error| ErrorBody::from(&error));
         if !path.exists() {
             return outcome.map(drop);
         }
-        let session = Session::open(path, &self.cluster).map_err(|error| Trouble::from(&error))?;
-        if seat.signer.current().is_none() {
+        let session = Session::open(path, &self.cluster).map_err(|error| ErrorBody::from(&error))?;
+        if state.signer.current().is_none() {
             // Release 0.1 may have left documents under this name that another credential signed.
-            self.kept.end_except(&seat.settings.name, &[]);
+            self.results.remove_except(&state.config.name, &[]);
         }
-        seat.remember(signer);
-        *seat.certificate_ends.lock() = found.and_then(|found| found.certificate_ends);
-        let mut sessions = seat.sessions.lock();
-        if has_happened(&logout) {
+        state.remember(signer);
+        *state.certificate_ends.lock() = found.and_then(|found| found.certificate_ends);
+        let mut sessions = state.sessions.lock();
+        if has_logged_out(&logout) {
             drop(sessions);
             self.closings.end(&session)?;
-            return Err(self.logged_out(&seat.settings.name));
+            return Err(self.logged_out(&state.config.name));
         }
         if outcome.is_ok() {
             sessions.drain(..).for_each(|earlier| earlier.discard());
@@ -166,9 +171,9 @@ impl Agent {
         sessions.push(Arc::new(session));
         drop(sessions);
         outcome?;
-        seat.requests.lock().clear_hours();
-        seat.was_asked.store(false, Ordering::Relaxed);
-        seat.logins.send_replace(());
+        state.requests.lock().clear_hours();
+        state.was_asked.store(false, Ordering::Relaxed);
+        state.logins.send_replace(());
         Ok(())
     }
 
@@ -177,9 +182,9 @@ impl Agent {
     }
 
     /// The hours of the holder's next login: what a program asked for, or else those of the session that is renewed.
-    pub(crate) fn hours_of_next_login(&self, seat: &Seat) -> u64 {
-        let asked = seat.requests.lock().hours(Instant::now());
-        let millis = match (asked, seat.session()) {
+    pub(crate) fn hours_of_next_login(&self, state: &HolderState) -> u64 {
+        let asked = state.requests.lock().hours(Instant::now());
+        let millis = match (asked, state.session()) {
             (None, Some(session)) => session.statement.not_after.distance(session.statement.not_before),
             (asked, _) => self.life_millis(asked.unwrap_or(HOURS_DEFAULT)),
         };
@@ -188,9 +193,9 @@ impl Agent {
 
     /// Waits for a login that is going on, and says whether the holder needs no other one.
     pub(crate) async fn is_logged_in(&self, holder: &Name) -> bool {
-        let Ok(seat) = self.seat(holder) else { return false };
-        let _over = seat.login.lock().await;
-        seat.report().is_some_and(|session| !session.renew)
+        let Ok(state) = self.holder(holder) else { return false };
+        let _over = state.login.lock().await;
+        state.report().is_some_and(|session| !session.renew)
     }
 
     /// Waits for the holder to log in on the agent's own page, which is opened where the configuration wants it.
@@ -199,14 +204,14 @@ impl Agent {
         holder: &Name,
         hours: u64,
         wait: Duration,
-    ) -> Result<SessionAnswer, Trouble> {
-        let seat = self.seat(holder)?;
-        let mut login = seat.logins.subscribe();
-        if seat.settings.trial_pin_file.is_some() {
-            self.log_in_unattended(seat, hours).await?;
-        } else if seat.report().is_none_or(|session| session.renew) {
-            seat.requests.lock().add(hours, wait, Instant::now());
-            self.open_pin_page(seat);
+    ) -> Result<SessionResponse, ErrorBody> {
+        let state = self.holder(holder)?;
+        let mut login = state.logins.subscribe();
+        if state.config.trial_pin_file.is_some() {
+            self.log_in_unattended(state, hours).await?;
+        } else if state.report().is_none_or(|session| session.renew) {
+            state.requests.lock().add(hours, wait, Instant::now());
+            self.open_pin_page(state);
             // Whoever does not log in in time gets the page's address with the answer.
             let _ = tokio::time::timeout(wait, login.changed()).await;
         }
@@ -214,9 +219,9 @@ impl Agent {
     }
 
     /// Opens the PIN page in this machine's browser. Without one, the address is in the answer.
-    pub(crate) fn open_pin_page(&self, seat: &Seat) {
-        let is_due = self.config.browser && seat.requests.lock().should_open_page(Instant::now());
-        if is_due && let Err(error) = open::that_detached(self.login_url(&seat.settings.name)) {
+    pub(crate) fn open_pin_page(&self, state: &HolderState) {
+        let is_due = self.config.browser && state.requests.lock().should_open_page(Instant::now());
+        if is_due && let Err(error) = open::that_detached(self.login_url(&state.config.name)) {
             tracing::warn!(%error, "no browser can be opened");
         }
     }
@@ -230,8 +235,8 @@ struct Login {
     opening: SessionOpening,
 }
 
-fn card_of_another(credential: CredentialId, reason: &str) -> Trouble {
-    Trouble::card_of_another(format!(
+fn card_of_another(credential: CredentialId, reason: &str) -> ErrorBody {
+    ErrorBody::card_of_another(format!(
         "the card is of credential {credential}, and {reason}; if it is the right card, set `credential` for this holder in the agent's settings and restart the agent"
     ))
 }
@@ -244,8 +249,8 @@ fn are_colleagues(one: &HolderConfig, other: &HolderConfig) -> bool {
 }
 
 /// The PIN that was typed, or a trial card's from its file, or one that is typed on the reader.
-fn pin_for(settings: &HolderConfig, card: &dyn Card, typed: Option<Pin>) -> Result<Pin, CardError> {
-    match (typed, &settings.trial_pin_file) {
+fn pin_for(config: &HolderConfig, card: &dyn Card, typed: Option<Pin>) -> Result<Pin, CardError> {
+    match (typed, &config.trial_pin_file) {
         (Some(pin), _) => Ok(pin),
         (None, Some(path)) if card.describe().trial => Ok(Pin::from_file(path)?),
         (None, _) if card.describe().pin_entry == PinEntry::Reader => Ok(Pin::on_reader()),

@@ -8,18 +8,18 @@ use warifu_client::terminal::check_ended;
 use warifu_protocol::Name;
 
 use crate::closings::Closing;
-use crate::desk::Agent;
-use crate::trouble::{Code, Trouble};
+use crate::error_body::{Code, ErrorBody};
+use crate::sessions::Agent;
 
 impl Agent {
     /// Ends the holder's sessions and removes their keys and documents. Documents that are being signed are not given
     /// out.
-    pub(crate) async fn log_out(&self, holder: &Name) -> Result<(), Trouble> {
-        let seat = self.seat(holder)?;
+    pub(crate) async fn log_out(&self, holder: &Name) -> Result<(), ErrorBody> {
+        let state = self.holder(holder)?;
         let ended = block_in_place(|| {
-            let mut sessions = seat.sessions.lock();
-            seat.logouts.send_replace(());
-            self.kept.end_except(holder, &[]);
+            let mut sessions = state.sessions.lock();
+            state.logouts.send_replace(());
+            self.results.remove_except(holder, &[]);
             sessions.drain(..).map(|session| self.closings.end(&session)).collect::<Vec<_>>()
         });
         let _ = tokio::time::timeout(CONFIRMATION_WAIT, self.send_closings()).await;
@@ -35,7 +35,7 @@ impl Agent {
                 || match send.await {
                     Ok(answer) => check_ended(request.session, &answer).is_ok(),
                     // The cluster does not have it (any more).
-                    Err(error) => Trouble::from(&error).is(Code::LoginNeeded),
+                    Err(error) => ErrorBody::from(&error).is(Code::LoginNeeded),
                 };
             if is_closed {
                 self.closings.settle(request.session);

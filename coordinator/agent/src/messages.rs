@@ -8,13 +8,13 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use warifu_protocol::{Blob, DocumentId, DocumentKind, Name, UnixMillis};
 
+use crate::error_body::ErrorBody;
 use crate::signer::Signer;
-use crate::trouble::Trouble;
 
 /// One document to sign.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct DocumentCall {
+pub struct DocumentRequest {
     /// Who signs.
     pub holder: Name,
     #[serde(default = "prescription", deserialize_with = "kind")]
@@ -39,7 +39,7 @@ pub struct DocumentCall {
 
 /// A signed document.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct SignedAnswer {
+pub struct SignedResponse {
     pub id: DocumentId,
     /// The signed document, in base64.
     pub xml: Blob,
@@ -56,21 +56,21 @@ pub struct SignedAnswer {
 #[serde(untagged)]
 pub enum SigningOutcome {
     /// It is signed.
-    Signed(SignedAnswer),
+    Signed(SignedResponse),
     /// It is not.
-    Failed(Trouble),
+    Failed(ErrorBody),
 }
 
 /// What became of several documents, in their order.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct BatchAnswer {
+pub(crate) struct BatchResponse {
     pub(crate) results: Vec<SigningOutcome>,
 }
 
 /// Who logs in.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct LoginCall {
+pub(crate) struct SessionRequest {
     pub(crate) holder: Name,
     /// For how long; policy may allow less.
     pub(crate) hours: Option<u64>,
@@ -80,7 +80,7 @@ pub(crate) struct LoginCall {
 
 /// An open session.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct SessionAnswer {
+pub(crate) struct SessionResponse {
     pub(crate) holder: Name,
     pub(crate) not_after: UnixMillis,
     pub(crate) remaining: u32,
@@ -97,7 +97,7 @@ pub(crate) struct SessionAnswer {
 /// A document to look at.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct VerifyCall {
+pub(crate) struct VerifyRequest {
     /// In base64.
     #[serde(deserialize_with = "base64")]
     pub(crate) xml: Blob,
@@ -105,7 +105,7 @@ pub(crate) struct VerifyCall {
 
 /// How everything is.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
-pub(crate) struct StatusAnswer {
+pub(crate) struct StatusResponse {
     pub(crate) version: &'static str,
     pub(crate) cluster: ClusterReport,
     /// How many seconds this machine's clock is ahead of the sites'; negative when it is behind.
@@ -116,7 +116,7 @@ pub(crate) struct StatusAnswer {
     pub(crate) readers: BTreeSet<String>,
     pub(crate) cards: Vec<CardReport>,
     /// Those that can sign.
-    pub(crate) sessions: Vec<SessionAnswer>,
+    pub(crate) sessions: Vec<SessionResponse>,
     pub(crate) folders: Vec<FolderReport>,
 }
 
@@ -148,7 +148,7 @@ pub(crate) struct CardReport {
     pub(crate) detail: String,
     /// Why there is none, for the page.
     #[serde(skip)]
-    pub(crate) trouble: Option<Trouble>,
+    pub(crate) failure: Option<ErrorBody>,
 }
 
 const fn prescription() -> DocumentKind {

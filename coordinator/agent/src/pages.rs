@@ -12,9 +12,9 @@ use warifu_client::card::{Pin, PinEntry, PinState};
 use warifu_protocol::{AuthenticatorKind, Name};
 use zeroize::Zeroizing;
 
-use crate::app::{App, finish};
-use crate::trouble::{Code, Trouble};
-use crate::words::Language;
+use crate::app::{App, run_to_completion};
+use crate::error_body::{Code, ErrorBody};
+use crate::page_texts::Language;
 
 /// Query of the pages.
 #[derive(Deserialize)]
@@ -34,7 +34,7 @@ pub(crate) fn page(
     here: (&str, &[(&str, &str)]),
     content: &Markup,
 ) -> Markup {
-    let words = language.words();
+    let texts = language.texts();
     let (name, code) = match language {
         Language::Japanese => ("English", "en"),
         Language::English => ("日本語", "ja"),
@@ -46,12 +46,12 @@ pub(crate) fn page(
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 @if let Some((seconds, url)) = refresh { meta http-equiv="refresh" content=(format!("{seconds}; url={url}")); }
-                title { (words.title) }
+                title { (texts.title) }
                 link rel="stylesheet" href="/style.css";
             }
             body {
                 header {
-                    h1 { (words.title) }
+                    h1 { (texts.title) }
                     form action=(here.0) {
                         @for (name, value) in here.1 { input type="hidden" name=(name) value=(value); }
                         button.link name="lang" value=(code) lang=(code) { (name) }
@@ -69,14 +69,14 @@ pub(crate) fn home_address(language: Language) -> String {
 
 /// What people call a holder.
 pub(crate) fn label(app: &App, holder: &Name) -> String {
-    let settings = app.agent.seat(holder).ok().map(|seat| &seat.settings);
-    settings.and_then(|settings| settings.label.clone()).unwrap_or_else(|| holder.to_string())
+    let config = app.agent.holder(holder).ok().map(|state| &state.config);
+    config.and_then(|config| config.label.clone()).unwrap_or_else(|| holder.to_string())
 }
 
 /// Whose certificate signs under a holder's name, once that is known.
 pub(crate) fn certificate(app: &App, holder: &Name, language: Language) -> Markup {
-    let signer = app.agent.seat(holder).ok().and_then(|seat| seat.signer.current());
-    html! { @if let Some(signer) = signer { p.quiet { (language.words().certificate_of) (signer.display_name()) } } }
+    let signer = app.agent.holder(holder).ok().and_then(|state| state.signer.current());
+    html! { @if let Some(signer) = signer { p.quiet { (language.texts().certificate_of) (signer.display_name()) } } }
 }
 
 /// The page on which a PIN is typed.
@@ -91,28 +91,28 @@ pub(crate) async fn ask_for_pin(
             let back = query.back.as_deref().filter(|url| app.guard.may_return_to(url));
             pin_page(&app, &holder, back, language, None).into_response()
         }
-        Err(_) => told(language, &Trouble::new(Code::HolderUnknown)),
+        Err(_) => error_page(language, &ErrorBody::new(Code::HolderUnknown)),
     }
 }
 
-fn pin_page(app: &App, holder: &Name, back: Option<&str>, language: Language, trouble: Option<&str>) -> Markup {
-    let words = language.words();
-    let Ok(seat) = app.agent.seat(holder) else {
-        return notice(language, &said(language, &Trouble::new(Code::HolderUnknown)));
+fn pin_page(app: &App, holder: &Name, back: Option<&str>, language: Language, failure: Option<&str>) -> Markup {
+    let texts = language.texts();
+    let Ok(state) = app.agent.holder(holder) else {
+        return notice(language, &localized(language, &ErrorBody::new(Code::HolderUnknown)));
     };
-    let card = app.agent.describe_card(seat);
+    let card = app.agent.describe_card(state);
     let (on_reader, pin_state) = match &card {
         Ok(card) => (card.pin_entry == PinEntry::Reader, card.pin_state),
         Err(_) => (false, PinState::Unknown),
     };
     let is_locked = pin_state == PinState::Locked;
-    let is_mnc = seat.settings.card.as_os_str() == "mnc"
+    let is_mnc = state.config.card.as_os_str() == "mnc"
         || card.as_ref().is_ok_and(|card| card.kind == Some(AuthenticatorKind::MyNumberCard));
-    let mut banners: Vec<String> = trouble.map(str::to_owned).into_iter().collect();
+    let mut banners: Vec<String> = failure.map(str::to_owned).into_iter().collect();
     match pin_state {
-        PinState::Locked => banners.push(said(language, &Trouble::new(Code::CardLocked))),
-        PinState::FinalTry | PinState::Tries(1) => banners.push(words.last_try.to_owned()),
-        _ => banners.extend(card.as_ref().err().map(|error| said(language, &Trouble::from(error)))),
+        PinState::Locked => banners.push(localized(language, &ErrorBody::new(Code::CardLocked))),
+        PinState::FinalTry | PinState::Tries(1) => banners.push(texts.last_try.to_owned()),
+        _ => banners.extend(card.as_ref().err().map(|error| localized(language, &ErrorBody::from(error)))),
     }
     // What went wrong may be what the card says as well.
     banners.dedup();
@@ -126,23 +126,23 @@ fn pin_page(app: &App, holder: &Name, back: Option<&str>, language: Language, tr
         @if is_locked {
             form action="/login" {
                 @for (name, value) in &here { input type="hidden" name=(name) value=(value); }
-                button name="lang" value=(language.code()) { (words.other_card) }
+                button name="lang" value=(language.code()) { (texts.other_card) }
             }
         } @else {
             form.sheet method="post" action="/login" autocomplete="off" {
-                p { @if on_reader { (words.pin_on_reader) } @else if is_mnc { (words.pin_help_mnc) } @else { (words.pin_help) } }
+                p { @if on_reader { (texts.pin_on_reader) } @else if is_mnc { (texts.pin_help_mnc) } @else { (texts.pin_help) } }
                 @for (name, value) in &here { input type="hidden" name=(name) value=(value); }
                 input type="hidden" name="lang" value=(language.code());
-                input type="hidden" name="form" value=(app.forms.give());
+                input type="hidden" name="form" value=(app.forms.issue());
                 @if !on_reader {
-                    label for="pin" { (words.pin) }
-                    input #pin type="password" name="pin" inputmode="numeric" autocomplete="off" maxlength="64" required[seat.settings.trial_pin_file.is_none()] autofocus;
+                    label for="pin" { (texts.pin) }
+                    input #pin type="password" name="pin" inputmode="numeric" autocomplete="off" maxlength="64" required[state.config.trial_pin_file.is_none()] autofocus;
                 }
-                p.quiet { (words.login_hours[0]) (app.agent.hours_of_next_login(seat)) (words.login_hours[1]) }
-                button { (words.log_in) }
+                p.quiet { (texts.login_hours[0]) (app.agent.hours_of_next_login(state)) (texts.login_hours[1]) }
+                button { (texts.log_in) }
             }
         }
-        p { a href=(back.unwrap_or(&home_address(language))) { (words.go_back) } }
+        p { a href=(back.unwrap_or(&home_address(language))) { (texts.go_back) } }
     };
     page(language, None, ("/login", &here), &content)
 }
@@ -163,37 +163,40 @@ pub(crate) struct PageForm {
 /// Tries the PIN once.
 pub(crate) async fn log_in(State(app): State<Arc<App>>, headers: HeaderMap, Form(form): Form<PageForm>) -> Response {
     let language = Language::of(form.lang.as_deref(), &headers);
-    let words = language.words();
+    let texts = language.texts();
     let back = form.back.as_deref().filter(|url| app.guard.may_return_to(url));
     let again =
         |text: &str| (StatusCode::FORBIDDEN, pin_page(&app, &form.holder, back, language, Some(text))).into_response();
     if !app.forms.take(&form.form) {
         // After a double click, the first one counts.
         let is_logged_in = app.agent.is_logged_in(&form.holder).await;
-        return if is_logged_in { logged_in(&app, &form.holder, language, back) } else { again(words.form_used) };
+        return if is_logged_in { logged_in(&app, &form.holder, language, back) } else { again(texts.form_used) };
     }
     let pin = match form.pin.as_str() {
         "" => None,
         text => match Pin::new(text.to_owned()) {
             Ok(pin) => Some(pin),
-            Err(_) => return again(&said(language, &Trouble::new(Code::PinWrong))),
+            Err(_) => return again(&localized(language, &ErrorBody::new(Code::PinWrong))),
         },
     };
     let (agent, holder) = (Arc::clone(&app.agent), form.holder.clone());
-    match finish(async move { agent.log_in(&holder, agent.hours_of_next_login(agent.seat(&holder)?), pin).await }).await
+    match run_to_completion(async move {
+        agent.log_in(&holder, agent.hours_of_next_login(agent.holder(&holder)?), pin).await
+    })
+    .await
     {
         Ok(()) => logged_in(&app, &form.holder, language, back),
-        Err(trouble) => again(&said(language, &trouble)),
+        Err(failure) => again(&localized(language, &failure)),
     }
 }
 
 fn logged_in(app: &App, holder: &Name, language: Language, back: Option<&str>) -> Response {
-    let (words, home) = (language.words(), home_address(language));
+    let (texts, home) = (language.texts(), home_address(language));
     let next = back.unwrap_or(&home);
     let content = html! {
-        p.banner.good role="status" { (words.logged_in) }
+        p.banner.good role="status" { (texts.logged_in) }
         (certificate(app, holder, language))
-        p { a href=(next) { (words.go_back) } }
+        p { a href=(next) { (texts.go_back) } }
     };
     page(language, Some((1, next)), HOME, &content).into_response()
 }
@@ -203,32 +206,32 @@ pub(crate) async fn log_out(State(app): State<Arc<App>>, headers: HeaderMap, For
     let language = Language::of(form.lang.as_deref(), &headers);
     // A page from before a sleep or a restart must still log out. The guard has checked its origin, if it gave one.
     if !app.forms.take(&form.form) && !headers.contains_key(ORIGIN) {
-        return (StatusCode::FORBIDDEN, notice(language, language.words().not_logged_out)).into_response();
+        return (StatusCode::FORBIDDEN, notice(language, language.texts().not_logged_out)).into_response();
     }
-    match finish(async move { app.agent.log_out(&form.holder).await }).await {
+    match run_to_completion(async move { app.agent.log_out(&form.holder).await }).await {
         Ok(()) => Redirect::to(&home_address(language)).into_response(),
-        Err(trouble) => told(language, &trouble),
+        Err(failure) => error_page(language, &failure),
     }
 }
 
-pub(crate) fn said(language: Language, trouble: &Trouble) -> String {
+pub(crate) fn localized(language: Language, failure: &ErrorBody) -> String {
     match language {
-        Language::Japanese => trouble.ja.clone(),
-        Language::English => trouble.en.clone(),
+        Language::Japanese => failure.ja.clone(),
+        Language::English => failure.en.clone(),
     }
 }
 
 fn notice(language: Language, text: &str) -> Markup {
     let content = html! {
         p.banner.bad role="alert" { (text) }
-        p { a href=(home_address(language)) { (language.words().go_back) } }
+        p { a href=(home_address(language)) { (language.texts().go_back) } }
     };
     page(language, None, HOME, &content)
 }
 
-fn told(language: Language, trouble: &Trouble) -> Response {
-    let status = StatusCode::from_u16(trouble.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    (status, notice(language, &said(language, trouble))).into_response()
+fn error_page(language: Language, failure: &ErrorBody) -> Response {
+    let status = StatusCode::from_u16(failure.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    (status, notice(language, &localized(language, failure))).into_response()
 }
 
 pub(crate) async fn style() -> impl IntoResponse {

@@ -11,11 +11,11 @@ use tokio::task::JoinSet;
 use warifu_client::clock::now;
 
 use crate::config::AgentConfig;
-use crate::desk::Agent;
 use crate::error::AgentError;
 use crate::folder;
 use crate::guard::Guard;
 use crate::http::router;
+use crate::sessions::Agent;
 
 /// A running agent. It ends when this is dropped.
 #[derive(Debug)]
@@ -53,10 +53,10 @@ pub async fn start(mut config: AgentConfig) -> Result<Serving, AgentError> {
         // It ends only with the process.
         let _ = axum::serve(listener, router).await;
     });
-    for place in 0..agent.folders.len() {
+    for index in 0..agent.folders.len() {
         let agent = Arc::clone(&agent);
         tasks.spawn(async move {
-            let (folder, state) = &agent.folders[place];
+            let (folder, state) = &agent.folders[index];
             folder::watch(&agent, folder, state).await;
         });
     }
@@ -70,7 +70,7 @@ pub async fn start(mut config: AgentConfig) -> Result<Serving, AgentError> {
     let upkeep = Arc::clone(&agent);
     tasks.spawn(async move {
         loop {
-            upkeep.keep_up().await;
+            upkeep.run_upkeep().await;
             tokio::time::sleep(UPKEEP_PAUSE).await;
         }
     });
@@ -80,23 +80,23 @@ pub async fn start(mut config: AgentConfig) -> Result<Serving, AgentError> {
 impl Agent {
     /// What is due by itself: sessions and documents past their end go, and holders are asked for their card before a
     /// session ends.
-    async fn keep_up(&self) {
+    async fn run_upkeep(&self) {
         let now = now();
-        self.kept.forget_past(now);
-        for seat in self.seats() {
-            seat.discard(|session| session.is_over(now));
-            let is_due = || seat.report().is_some_and(|session| session.renew);
+        self.results.remove_expired(now);
+        for state in self.holders() {
+            state.discard(|session| session.is_expired(now));
+            let is_due = || state.report().is_some_and(|session| session.renew);
             // Asked again after the card, which takes long enough for a logout.
-            if !is_due() || seat.was_asked.load(Ordering::Relaxed) || !self.card(seat).present || !is_due() {
+            if !is_due() || state.was_asked.load(Ordering::Relaxed) || !self.card(state).present || !is_due() {
                 continue;
             }
-            seat.was_asked.store(true, Ordering::Relaxed);
-            tracing::info!(holder = %seat.settings.name, "the session is due for renewal");
-            if seat.settings.trial_pin_file.is_none() {
-                self.open_pin_page(seat);
+            state.was_asked.store(true, Ordering::Relaxed);
+            tracing::info!(holder = %state.config.name, "the session is due for renewal");
+            if state.config.trial_pin_file.is_none() {
+                self.open_pin_page(state);
             } else {
                 // A failure is logged, and the page goes on asking for the renewal.
-                let _ = self.log_in_unattended(seat, self.hours_of_next_login(seat)).await;
+                let _ = self.log_in_unattended(state, self.hours_of_next_login(state)).await;
             }
         }
     }

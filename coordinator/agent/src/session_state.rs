@@ -11,7 +11,7 @@ use warifu_client::terminal::{Prepared, SessionFile, TerminalError, journal_path
 use warifu_pki::TrustAnchor;
 use warifu_protocol::{ClusterRecord, SessionId, Statement, UnixMillis};
 
-use crate::kept::Reference;
+use crate::result_cache::Reference;
 
 /// An open session.
 #[derive(Debug)]
@@ -51,7 +51,7 @@ impl Session {
         })
     }
 
-    pub(crate) fn is_over(&self, now: UnixMillis) -> bool {
+    pub(crate) fn is_expired(&self, now: UnixMillis) -> bool {
         self.statement.not_after < now
     }
 

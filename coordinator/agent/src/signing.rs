@@ -15,23 +15,23 @@ use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::SIGN_BATCH_MAX;
 use warifu_protocol::{Blob, DocumentId, DocumentKind, Name};
 
-use crate::desk::Agent;
-use crate::kept::{Head, Reference};
-use crate::messages::{DocumentCall, SignedAnswer, SigningOutcome};
-use crate::seat::{Seat, has_happened};
+use crate::error_body::{Code, ErrorBody};
+use crate::holder_state::{HolderState, has_logged_out};
+use crate::messages::{DocumentRequest, SignedResponse, SigningOutcome};
+use crate::result_cache::{Metadata, Reference};
 use crate::session_state::{Session, Unanswered};
-use crate::trouble::{Code, Trouble};
+use crate::sessions::Agent;
 
 /// A document that is to be signed, and the place of its answer.
-struct Wanted {
-    place: usize,
+struct Job {
+    index: usize,
     reference: Reference,
     /// SHA-256 of what was handed in, in hexadecimal.
     content: String,
     draft: Draft,
 }
 
-type Outcome = Result<SignedAnswer, Trouble>;
+type Outcome = Result<SignedResponse, ErrorBody>;
 
 impl Agent {
     /// Has documents signed, each by its own holder. There are as many outcomes as documents, in their order.
@@ -39,54 +39,55 @@ impl Agent {
     /// A document that was signed before under its reference is not signed again. A request without a definite answer
     /// is sent again for some seconds, to each coordinator; after that, whoever hands in the same document again has
     /// the same request sent.
-    pub async fn sign(&self, documents: Vec<DocumentCall>) -> Vec<SigningOutcome> {
+    pub async fn sign(&self, documents: Vec<DocumentRequest>) -> Vec<SigningOutcome> {
         if documents.len() > SIGN_BATCH_MAX {
-            return vec![SigningOutcome::Failed(Trouble::too_many_documents()); documents.len()];
+            return vec![SigningOutcome::Failed(ErrorBody::too_many_documents()); documents.len()];
         }
         self.sign_batch(documents.into_iter().map(Ok).collect()).await
     }
 
     /// As [`Self::sign`], for a batch within the limit of which some documents could not be read.
-    pub(crate) async fn sign_batch(&self, documents: Vec<Result<DocumentCall, Trouble>>) -> Vec<SigningOutcome> {
-        let named = |call: &DocumentCall| (Some(call.holder.clone()), call.id.clone());
-        let mut names: Vec<_> = documents.iter().map(|call| call.as_ref().map(named).unwrap_or_default()).collect();
+    pub(crate) async fn sign_batch(&self, documents: Vec<Result<DocumentRequest, ErrorBody>>) -> Vec<SigningOutcome> {
+        let named = |request: &DocumentRequest| (Some(request.holder.clone()), request.id.clone());
+        let mut names: Vec<_> =
+            documents.iter().map(|request| request.as_ref().map(named).unwrap_or_default()).collect();
         let mut outcomes: Vec<Option<Outcome>> = documents.iter().map(|_| None).collect();
-        let (mut wanted, mut first, mut again) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
-        for (place, document) in documents.into_iter().enumerate() {
-            let document = document.and_then(|call| self.read(place, call));
+        let (mut jobs, mut first, mut again) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
+        for (index, document) in documents.into_iter().enumerate() {
+            let document = document.and_then(|request| self.read(index, request));
             if let Ok(document) = &document {
-                names[place].1 = Some(document.reference.id.clone());
+                names[index].1 = Some(document.reference.id.clone());
             }
             match document {
-                Err(trouble) => outcomes[place] = Some(Err(trouble)),
+                Err(failure) => outcomes[index] = Some(Err(failure)),
                 Ok(document) => match first.get(&document.reference) {
                     // Twice in one call: the second gets the answer of the first.
-                    Some((earlier, content)) if *content == document.content => again.push((place, *earlier)),
-                    Some(_) => outcomes[place] = Some(Err(Trouble::new(Code::IdInUse))),
+                    Some((earlier, content)) if *content == document.content => again.push((index, *earlier)),
+                    Some(_) => outcomes[index] = Some(Err(ErrorBody::new(Code::IdInUse))),
                     None => {
-                        first.insert(document.reference.clone(), (place, document.content.clone()));
-                        wanted.entry(document.reference.holder.clone()).or_insert_with(Vec::new).push(document);
+                        first.insert(document.reference.clone(), (index, document.content.clone()));
+                        jobs.entry(document.reference.holder.clone()).or_insert_with(Vec::new).push(document);
                     }
                 },
             }
         }
-        let _turn = self.turns.take(first.into_keys().collect::<BTreeSet<_>>()).await;
-        for signed in join_all(wanted.into_values().map(|documents| self.sign_for_one(documents))).await {
-            signed.into_iter().for_each(|(place, outcome)| outcomes[place] = Some(outcome));
+        let _guard = self.in_flight.lock(first.into_keys().collect::<BTreeSet<_>>()).await;
+        for signed in join_all(jobs.into_values().map(|documents| self.sign_for_one(documents))).await {
+            signed.into_iter().for_each(|(index, outcome)| outcomes[index] = Some(outcome));
         }
-        for (place, earlier) in again {
-            outcomes[place] = outcomes[earlier].clone();
+        for (index, earlier) in again {
+            outcomes[index] = outcomes[earlier].clone();
         }
         let report = |(outcome, (holder, id)): (Option<Outcome>, (Option<Name>, Option<DocumentId>))| match outcome
-            .unwrap_or_else(|| Err(Trouble::new(Code::Internal)))
+            .unwrap_or_else(|| Err(ErrorBody::new(Code::Internal)))
         {
             Ok(answer) => {
                 holder.iter().for_each(|holder| self.refusals.signed(holder, &answer.id));
                 SigningOutcome::Signed(answer)
             }
-            Err(trouble) => {
-                self.refusals.add(holder.as_ref(), id.as_ref(), &trouble, now());
-                SigningOutcome::Failed(trouble)
+            Err(failure) => {
+                self.refusals.add(holder.as_ref(), id.as_ref(), &failure, now());
+                SigningOutcome::Failed(failure)
             }
         };
         outcomes.into_iter().zip(names).map(report).collect()
@@ -95,20 +96,20 @@ impl Agent {
     /// Has one document signed.
     ///
     /// # Errors
-    /// [`Trouble`].
-    pub async fn sign_one(&self, document: DocumentCall) -> Result<SignedAnswer, Trouble> {
+    /// [`ErrorBody`].
+    pub async fn sign_one(&self, document: DocumentRequest) -> Result<SignedResponse, ErrorBody> {
         match self.sign(vec![document]).await.pop() {
             Some(SigningOutcome::Signed(answer)) => Ok(answer),
-            Some(SigningOutcome::Failed(trouble)) => Err(trouble),
-            None => Err(Trouble::new(Code::Internal)),
+            Some(SigningOutcome::Failed(failure)) => Err(failure),
+            None => Err(ErrorBody::new(Code::Internal)),
         }
     }
 
     /// Makes the document of what was handed in.
-    fn read(&self, place: usize, call: DocumentCall) -> Result<Wanted, Trouble> {
-        let DocumentCall { holder, kind, id, csv, xml, prescription, accept_unverified_prescription } = call;
-        self.seat(&holder)?;
-        let refused = |error| Trouble::from(&error);
+    fn read(&self, index: usize, request: DocumentRequest) -> Result<Job, ErrorBody> {
+        let DocumentRequest { holder, kind, id, csv, xml, prescription, accept_unverified_prescription } = request;
+        self.holder(&holder)?;
+        let refused = |error| ErrorBody::from(&error);
         let text = |xml: &Blob| to_utf8(xml.as_slice()).map(std::borrow::Cow::into_owned).map_err(refused);
         let xml = match (kind, csv, xml, prescription) {
             (_, None, Some(xml), None) => {
@@ -123,30 +124,30 @@ impl Agent {
                 dispensing_of_data(data.as_slice(), &text(&signed)?).map_err(refused)?
             }
             (DocumentKind::Dispensing, Some(_), None, None) => {
-                return Err(Trouble::because(
+                return Err(ErrorBody::with_detail(
                     Code::Malformed,
                     "the data of a dispensing comes with `prescription`, the signed one that it is for",
                 ));
             }
-            _ => return Err(Trouble::because(Code::Malformed, "a document is either `csv` or `xml`")),
+            _ => return Err(ErrorBody::with_detail(Code::Malformed, "a document is either `csv` or `xml`")),
         };
         let content = hex::encode(sha256(xml.as_bytes()));
         // The same content without an id is the same document.
         let id = id.unwrap_or_else(|| content[..REFERENCE_DIGITS].parse().expect("hexadecimal digits are allowed"));
         let draft = Draft { xml, kind, reference: Some(id.clone()), accept_unverified_prescription };
-        Ok(Wanted { place, reference: Reference { holder, kind, id }, content, draft })
+        Ok(Job { index, reference: Reference { holder, kind, id }, content, draft })
     }
 
     /// Has the documents of one holder signed.
-    async fn sign_for_one(&self, documents: Vec<Wanted>) -> Vec<(usize, Outcome)> {
+    async fn sign_for_one(&self, documents: Vec<Job>) -> Vec<(usize, Outcome)> {
         let (mut outcomes, mut new) = (Vec::new(), Vec::new());
         for document in documents {
-            match self.kept.find(&document.reference) {
-                Some(head) if head.content != document.content => {
-                    outcomes.push((document.place, Err(Trouble::new(Code::IdInUse))))
+            match self.results.find(&document.reference) {
+                Some(metadata) if metadata.content != document.content => {
+                    outcomes.push((document.index, Err(ErrorBody::new(Code::IdInUse))))
                 }
-                Some(head) => match self.kept.read(&head) {
-                    Ok(xml) => outcomes.push((document.place, Ok(self.answer(&head, xml)))),
+                Some(metadata) => match self.results.read(&metadata) {
+                    Ok(xml) => outcomes.push((document.index, Ok(self.answer(&metadata, xml)))),
                     // Lost with a power cut, or taken away by a person: its request is still pending, or it is signed
                     // anew.
                     Err(_) => new.push(document),
@@ -155,86 +156,90 @@ impl Agent {
             }
         }
         let Some(holder) = new.first().map(|document| document.reference.holder.clone()) else { return outcomes };
-        let signed = match self.seat(&holder) {
-            Ok(seat) => self.sign_new(seat, &new).await,
-            Err(trouble) => Err(trouble),
+        let signed = match self.holder(&holder) {
+            Ok(state) => self.sign_new(state, &new).await,
+            Err(failure) => Err(failure),
         };
         match signed {
-            Ok(signed) => outcomes.extend(new.iter().map(|document| document.place).zip(signed)),
-            Err(trouble) => outcomes.extend(new.iter().map(|document| (document.place, Err(trouble.clone())))),
+            Ok(signed) => outcomes.extend(new.iter().map(|document| document.index).zip(signed)),
+            Err(failure) => outcomes.extend(new.iter().map(|document| (document.index, Err(failure.clone())))),
         }
         outcomes
     }
 
     /// The answer for a document that is kept.
-    fn answer(&self, head: &Head, xml: Vec<u8>) -> SignedAnswer {
-        let Reference { holder, id, .. } = &head.reference;
+    fn answer(&self, metadata: &Metadata, xml: Vec<u8>) -> SignedResponse {
+        let Reference { holder, id, .. } = &metadata.reference;
         let remaining = self.session(holder).map_or(0, |session| session.remaining);
-        let signer = self.seat(holder).ok().and_then(|seat| seat.signer.current());
-        SignedAnswer { id: id.clone(), xml: Blob(xml), signing_time: head.signing_time, remaining, signer }
+        let signer = self.holder(holder).ok().and_then(|state| state.signer.current());
+        SignedResponse { id: id.clone(), xml: Blob(xml), signing_time: metadata.signing_time, remaining, signer }
     }
 
-    async fn sign_new(&self, seat: &Seat, documents: &[Wanted]) -> Result<Vec<Outcome>, Trouble> {
-        let all: Vec<&Wanted> = documents.iter().collect();
-        let (mut outcomes, too_old) = self.sign_once(seat, &all).await?;
+    async fn sign_new(&self, state: &HolderState, documents: &[Job]) -> Result<Vec<Outcome>, ErrorBody> {
+        let all: Vec<&Job> = documents.iter().collect();
+        let (mut outcomes, too_old) = self.sign_once(state, &all).await?;
         if !too_old.is_empty() {
-            let again: Vec<&Wanted> = too_old.iter().map(|place| all[*place]).collect();
-            let new = match self.sign_once(seat, &again).await {
+            let again: Vec<&Job> = too_old.iter().map(|index| all[*index]).collect();
+            let new = match self.sign_once(state, &again).await {
                 Ok((new, _)) => new,
-                Err(trouble) => vec![Err(trouble); again.len()],
+                Err(failure) => vec![Err(failure); again.len()],
             };
-            too_old.into_iter().zip(new).for_each(|(place, outcome)| outcomes[place] = outcome);
+            too_old.into_iter().zip(new).for_each(|(index, outcome)| outcomes[index] = outcome);
         }
         Ok(outcomes)
     }
 
     /// Sends documents, each under its number of before if it has one. Besides the outcomes it gives the places of those
     /// whose earlier request the cluster takes no more; the next time they get new ones.
-    async fn sign_once(&self, seat: &Seat, documents: &[&Wanted]) -> Result<(Vec<Outcome>, Vec<usize>), Trouble> {
-        let holder = &seat.settings.name;
-        let logout = seat.logouts.subscribe();
-        let _signing = seat.signing.read().await;
-        let session = &*seat.session().ok_or_else(|| self.login_needed(holder))?;
-        let together = documents.len() > 1 && self.take_tree_signatures(session).await;
+    async fn sign_once(
+        &self,
+        state: &HolderState,
+        documents: &[&Job],
+    ) -> Result<(Vec<Outcome>, Vec<usize>), ErrorBody> {
+        let holder = &state.config.name;
+        let logout = state.logouts.subscribe();
+        let _signing = state.signing.read().await;
+        let session = &*state.session().ok_or_else(|| self.login_needed(holder))?;
+        let together = documents.len() > 1 && self.accepts_tree_signatures(session).await;
         let drafts = documents.iter().map(|document| document.draft.clone());
         let prepared = block_in_place(|| session.file.lock().prepare_all(drafts, now(), together))
-            .map_err(|error| Trouble::from(&error))?;
-        let mut outcomes: Vec<Result<SignedDocument, Trouble>> = Vec::with_capacity(prepared.len());
+            .map_err(|error| ErrorBody::from(&error))?;
+        let mut outcomes: Vec<Result<SignedDocument, ErrorBody>> = Vec::with_capacity(prepared.len());
         let (mut sent, mut repeated) = (Vec::new(), BTreeSet::new());
-        for (place, prepared) in prepared.into_iter().enumerate() {
+        for (index, prepared) in prepared.into_iter().enumerate() {
             outcomes.push(Err(match prepared {
                 Ok((prepared, numbering)) => {
                     if numbering == Numbering::Again {
-                        repeated.insert(place);
+                        repeated.insert(index);
                     }
-                    sent.push((place, prepared));
-                    Trouble::new(Code::OutcomeUnknown)
+                    sent.push((index, prepared));
+                    ErrorBody::new(Code::OutcomeUnknown)
                 }
-                Err(error) => Trouble::from(&error),
+                Err(error) => ErrorBody::from(&error),
             }));
         }
-        for part in parts(&sent) {
-            let delivered = self.deliver_until(&logout, session, part).await;
-            for ((place, _), outcome) in part.iter().zip(delivered.ok_or_else(|| self.logged_out(holder))?) {
-                outcomes[*place] = outcome;
+        for chunk in chunks(&sent) {
+            let delivered = self.deliver_until(&logout, session, chunk).await;
+            for ((index, _), outcome) in chunk.iter().zip(delivered.ok_or_else(|| self.logged_out(holder))?) {
+                outcomes[*index] = outcome;
             }
         }
         let mut too_old = Vec::new();
         // Held so that no logout comes between the check and the keeping.
-        let sessions = seat.sessions.lock();
-        if has_happened(&logout) {
+        let sessions = state.sessions.lock();
+        if has_logged_out(&logout) {
             drop(sessions);
             return Err(self.logged_out(holder));
         }
         let mut file = session.file.lock();
-        for (place, prepared) in &sent {
-            let Wanted { reference, content, .. } = &documents[*place];
-            let is_kept = match &outcomes[*place] {
-                Ok(signed) => self.keep(session, (reference, content), prepared, signed),
-                Err(trouble) => !trouble.is(Code::OutcomeUnknown) && !trouble.is(Code::ClusterUnreachable),
+        for (index, prepared) in &sent {
+            let Job { reference, content, .. } = &documents[*index];
+            let is_settled = match &outcomes[*index] {
+                Ok(signed) => self.store(session, (reference, content), prepared, signed),
+                Err(failure) => !failure.is(Code::OutcomeUnknown) && !failure.is(Code::ClusterUnreachable),
             };
             let mut unanswered = session.unanswered.lock();
-            if is_kept {
+            if is_settled {
                 file.forget(&prepared.request);
                 unanswered.remove(reference);
             } else {
@@ -246,40 +251,40 @@ impl Agent {
             }
             drop(unanswered);
             // For some keys the sites take a request for a shorter time than the policy says.
-            if repeated.contains(place) && matches!(&outcomes[*place], Err(trouble) if trouble.is(Code::ClockWrong)) {
-                too_old.push(*place);
+            if repeated.contains(index) && matches!(&outcomes[*index], Err(failure) if failure.is(Code::ClockWrong)) {
+                too_old.push(*index);
             }
         }
         drop((file, sessions));
         let remaining = session.remaining();
-        let is_over = outcomes.iter().any(|outcome| matches!(outcome, Err(trouble) if trouble.is(Code::LoginNeeded)));
+        let is_over = outcomes.iter().any(|outcome| matches!(outcome, Err(failure) if failure.is(Code::LoginNeeded)));
         if is_over && remaining > 0 {
             tracing::warn!(%holder, "the cluster has ended the session");
-            seat.discard(|other| other.id == session.id);
+            state.discard(|other| other.id == session.id);
         }
-        if let Some((signer, signed)) = seat.signer.current().zip(outcomes.iter().flatten().next()) {
-            seat.remember(signer.with_certificate(&signed.certificate));
+        if let Some((signer, signed)) = state.signer.current().zip(outcomes.iter().flatten().next()) {
+            state.remember(signer.with_certificate(&signed.certificate));
         }
         let sent: BTreeMap<usize, Prepared> = sent.into_iter().collect();
         let answers =
-            outcomes.into_iter().zip(documents).enumerate().map(|(place, (outcome, document))| match outcome {
-                Ok(signed) => Ok(SignedAnswer {
+            outcomes.into_iter().zip(documents).enumerate().map(|(index, (outcome, document))| match outcome {
+                Ok(signed) => Ok(SignedResponse {
                     id: document.reference.id.clone(),
                     xml: Blob(signed.xml.into_bytes()),
-                    signing_time: sent[&place].request.request.signing_time,
+                    signing_time: sent[&index].request.request.signing_time,
                     remaining,
-                    signer: seat.signer.current(),
+                    signer: state.signer.current(),
                 }),
-                Err(trouble) if trouble.is(Code::LoginNeeded) => {
-                    Err(Trouble { detail: trouble.detail, ..self.login_needed(holder) })
+                Err(failure) if failure.is(Code::LoginNeeded) => {
+                    Err(ErrorBody { detail: failure.detail, ..self.login_needed(holder) })
                 }
-                Err(trouble) => Err(trouble),
+                Err(failure) => Err(failure),
             });
         Ok((answers.collect(), too_old))
     }
 
     /// Asks once a session. Where nobody says it, each request is signed by itself.
-    async fn take_tree_signatures(&self, session: &Session) -> bool {
+    async fn accepts_tree_signatures(&self, session: &Session) -> bool {
         let ask = || self.coordinators.ask(|client| async move { client.status().await });
         let known = session
             .tree_signatures
@@ -289,30 +294,30 @@ impl Agent {
 
     /// Sends what has no definite answer once more, before a new login ends its session: a document that is signed under
     /// the old one must not get another number under the new one.
-    pub(crate) async fn finish_unanswered(&self, seat: &Seat, session: &Session, logout: &watch::Receiver<()>) {
+    pub(crate) async fn finish_unanswered(&self, state: &HolderState, session: &Session, logout: &watch::Receiver<()>) {
         let unanswered = std::mem::take(&mut *session.unanswered.lock());
         let (documents, sent): (Vec<_>, Vec<_>) = unanswered
             .into_iter()
             .enumerate()
-            .map(|(place, (reference, one))| ((reference, one.content), (place, one.prepared)))
+            .map(|(index, (reference, one))| ((reference, one.content), (index, one.prepared)))
             .unzip();
-        for part in parts(&sent) {
-            let Some(delivered) = self.deliver_until(logout, session, part).await else { return };
-            let _sessions = seat.sessions.lock();
-            if has_happened(logout) {
+        for chunk in chunks(&sent) {
+            let Some(delivered) = self.deliver_until(logout, session, chunk).await else { return };
+            let _sessions = state.sessions.lock();
+            if has_logged_out(logout) {
                 return;
             }
-            for ((place, prepared), outcome) in part.iter().zip(delivered) {
-                let (reference, content) = &documents[*place];
+            for ((index, prepared), outcome) in chunk.iter().zip(delivered) {
+                let (reference, content) = &documents[*index];
                 match outcome {
                     Ok(signed) => {
-                        if self.keep(session, (reference, content), prepared, &signed) {
+                        if self.store(session, (reference, content), prepared, &signed) {
                             session.file.lock().forget(&prepared.request);
                         }
                     }
-                    Err(trouble) => {
+                    Err(failure) => {
                         let (holder, id) = (&reference.holder, &reference.id);
-                        tracing::warn!(%holder, %id, code = trouble.code, "a login ends a session, and it is not known whether this document was signed in it");
+                        tracing::warn!(%holder, %id, code = failure.code, "a login ends a session, and it is not known whether this document was signed in it");
                     }
                 }
             }
@@ -320,14 +325,14 @@ impl Agent {
     }
 
     /// Keeps a signed document. One that cannot be kept is given out all the same, and its request stays pending.
-    fn keep(
+    fn store(
         &self,
         session: &Session,
         (reference, content): (&Reference, &str),
         prepared: &Prepared,
         signed: &SignedDocument,
     ) -> bool {
-        let head = Head {
+        let metadata = Metadata {
             reference: reference.clone(),
             content: content.to_owned(),
             session: session.id,
@@ -336,11 +341,11 @@ impl Agent {
         };
         let Reference { holder, kind, id } = reference;
         tracing::info!(%holder, %kind, %id, seq = prepared.request.request.seq, "signed");
-        let kept = self.kept.keep(head, &signed.xml);
-        if let Err(error) = &kept {
+        let stored = self.results.store(metadata, &signed.xml);
+        if let Err(error) = &stored {
             tracing::warn!(error = warifu_client::error::chain(error), "a signed document is not kept");
         }
-        kept.is_ok()
+        stored.is_ok()
     }
 
     /// As [`Self::deliver`]; `None` as soon as the holder logs out.
@@ -349,7 +354,7 @@ impl Agent {
         logout: &watch::Receiver<()>,
         session: &Session,
         documents: &[(usize, Prepared)],
-    ) -> Option<Vec<Result<SignedDocument, Trouble>>> {
+    ) -> Option<Vec<Result<SignedDocument, ErrorBody>>> {
         // A copy, so that the caller's receiver still shows the logout.
         let mut logout = logout.clone();
         tokio::select! {
@@ -364,14 +369,14 @@ impl Agent {
         &self,
         session: &Session,
         documents: &[(usize, Prepared)],
-    ) -> Vec<Result<SignedDocument, Trouble>> {
+    ) -> Vec<Result<SignedDocument, ErrorBody>> {
         let end = Instant::now() + DELIVERY_TIME;
-        let mut outcomes: Vec<Result<SignedDocument, Trouble>> =
-            documents.iter().map(|_| Err(Trouble::new(Code::OutcomeUnknown))).collect();
+        let mut outcomes: Vec<Result<SignedDocument, ErrorBody>> =
+            documents.iter().map(|_| Err(ErrorBody::new(Code::OutcomeUnknown))).collect();
         let mut open: Vec<usize> = (0..documents.len()).collect();
         let mut was_sent = false;
         loop {
-            let batch: Vec<&Prepared> = open.iter().map(|place| &documents[*place].1).collect();
+            let batch: Vec<&Prepared> = open.iter().map(|index| &documents[*index].1).collect();
             let answered = self.coordinators.ask_for(time_for(&batch), |client| {
                 let batch = &batch;
                 async move {
@@ -384,23 +389,23 @@ impl Agent {
             match answered.await {
                 Ok(Ok(answers)) => {
                     was_sent = true;
-                    for (place, answer) in open.iter().zip(answers) {
-                        outcomes[*place] = answer.map_err(|error| Trouble::from(&error));
+                    for (index, answer) in open.iter().zip(answers) {
+                        outcomes[*index] = answer.map_err(|error| ErrorBody::from(&error));
                     }
                 }
                 Ok(Err(error)) => {
                     was_sent = true;
-                    open.iter().for_each(|place| outcomes[*place] = Err(Trouble::from(&error)));
+                    open.iter().for_each(|index| outcomes[*index] = Err(ErrorBody::from(&error)));
                 }
                 Err(error) => {
                     was_sent |= !error.was_never_sent();
-                    let trouble =
-                        if was_sent && error.was_never_sent() { unknown(&error) } else { Trouble::from(&error) };
-                    open.iter().for_each(|place| outcomes[*place] = Err(trouble.clone()));
+                    let failure =
+                        if was_sent && error.was_never_sent() { unknown(&error) } else { ErrorBody::from(&error) };
+                    open.iter().for_each(|index| outcomes[*index] = Err(failure.clone()));
                 }
             }
-            open.retain(|place| {
-                matches!(&outcomes[*place], Err(trouble) if trouble.is(Code::OutcomeUnknown) || trouble.is(Code::ClusterUnreachable))
+            open.retain(|index| {
+                matches!(&outcomes[*index], Err(failure) if failure.is(Code::OutcomeUnknown) || failure.is(Code::ClusterUnreachable))
             });
             if open.is_empty() || Instant::now() + DELIVERY_PAUSE >= end {
                 return outcomes;
@@ -416,24 +421,24 @@ fn time_for(documents: &[&Prepared]) -> Duration {
     documents.iter().map(|document| TIME_PER_DOCUMENT + TIME_PER_KIBIBYTE * kibibytes(document)).sum()
 }
 
-fn unknown(error: &ApiError) -> Trouble {
-    Trouble::because(Code::OutcomeUnknown, warifu_client::error::chain(error))
+fn unknown(error: &ApiError) -> ErrorBody {
+    ErrorBody::with_detail(Code::OutcomeUnknown, warifu_client::error::chain(error))
 }
 
 /// Cuts documents into calls that a coordinator takes.
-fn parts(documents: &[(usize, Prepared)]) -> Vec<&[(usize, Prepared)]> {
-    let (mut parts, mut start, mut bytes) = (Vec::new(), 0, 0);
-    for (place, (_, prepared)) in documents.iter().enumerate() {
-        if bytes + prepared.xml.len() > PART_BYTES_MAX && place > start {
-            parts.push(&documents[start..place]);
-            (start, bytes) = (place, 0);
+fn chunks(documents: &[(usize, Prepared)]) -> Vec<&[(usize, Prepared)]> {
+    let (mut chunks, mut start, mut bytes) = (Vec::new(), 0, 0);
+    for (index, (_, prepared)) in documents.iter().enumerate() {
+        if bytes + prepared.xml.len() > CHUNK_BYTES_MAX && index > start {
+            chunks.push(&documents[start..index]);
+            (start, bytes) = (index, 0);
         }
         bytes += prepared.xml.len();
     }
     if start < documents.len() {
-        parts.push(&documents[start..]);
+        chunks.push(&documents[start..]);
     }
-    parts
+    chunks
 }
 
 /// How long the agent tries by itself: the clinic's software waits meanwhile, and the signing time has to stay
@@ -446,6 +451,6 @@ const TIME_PER_KIBIBYTE: Duration = Duration::from_millis(16);
 /// Between two rounds.
 const DELIVERY_PAUSE: Duration = Duration::from_millis(500);
 /// Half of what a coordinator takes, since JSON needs room for escapes.
-const PART_BYTES_MAX: usize = warifu_api::limits::BODY_BYTES_MAX / 2;
+const CHUNK_BYTES_MAX: usize = warifu_api::limits::BODY_BYTES_MAX / 2;
 /// As many as a UUID has.
 const REFERENCE_DIGITS: usize = 32;

@@ -1,8 +1,8 @@
 //! Folders whose files are signed: `req/NAME.csv` or `req/NAME.xml` becomes `res/NAME.xml` or `res/NAME.err.json`.
 
-mod answers;
 mod error;
 mod requests;
+mod responses;
 mod writers;
 
 use std::io;
@@ -16,15 +16,15 @@ use warifu_client::files::{self, FileError};
 use warifu_document::DOCUMENT_FILE_BYTES_MAX;
 use warifu_protocol::{Blob, DocumentId};
 
-use self::answers::Answers;
 use self::error::{FolderError, cannot};
-use self::requests::{Look, Requests, Stage, extension, list};
+use self::requests::{FileStamp, Requests, Stage, extension, list};
+use self::responses::Responses;
 use self::writers::Writers;
 use crate::activity::{FolderState, Wait};
 use crate::config::FolderConfig;
-use crate::desk::Agent;
-use crate::messages::{DocumentCall, SignedAnswer};
-use crate::trouble::{Code, Retry, Trouble};
+use crate::error_body::{Code, ErrorBody, Retry};
+use crate::messages::{DocumentRequest, SignedResponse};
+use crate::sessions::Agent;
 
 /// Signs what is put into a folder, as long as the agent lives. Folders of other machines announce nothing, so it
 /// polls.
@@ -33,18 +33,18 @@ pub(super) async fn watch(agent: &Agent, folder: &FolderConfig, state: &Mutex<Fo
         agent,
         folder,
         directory: folder.path.join("req"),
-        answers: Answers::new(folder.path.join("res")),
+        responses: Responses::new(folder.path.join("res")),
         requests: Requests::default(),
         writers: Writers::default(),
     };
     loop {
         state.lock().listing_since = Some(Instant::now());
-        let listed = block_in_place(|| watcher.look());
+        let listed = block_in_place(|| watcher.scan());
         state.lock().listing_since = None;
         let is_logged_in = agent.session(&folder.holder).is_ok();
         let due = watcher.requests.next_due(Instant::now(), is_logged_in).filter(|_| listed.is_ok());
-        if let Some((request, look)) = &due {
-            let stage = watcher.process(request, look).await.unwrap_or_else(|error| Stage::Failed(error.to_string()));
+        if let Some((request, stamp)) = &due {
+            let stage = watcher.process(request, stamp).await.unwrap_or_else(|error| Stage::Failed(error.to_string()));
             watcher.requests.set(request, stage, Instant::now());
         }
         let error = listed.err().map(|error| error.to_string()).or_else(|| watcher.requests.failure());
@@ -57,7 +57,7 @@ pub(super) async fn watch(agent: &Agent, folder: &FolderConfig, state: &Mutex<Fo
             _ => {}
         }
         if due.is_none() {
-            tokio::time::sleep(LOOK_PAUSE).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }
@@ -67,20 +67,20 @@ struct Watcher<'a> {
     folder: &'a FolderConfig,
     /// Where the requests are.
     directory: PathBuf,
-    answers: Answers,
+    responses: Responses,
     requests: Requests,
     writers: Writers,
 }
 
 impl Watcher<'_> {
     /// Lists the requests, and clears the earlier answers of new ones at once.
-    fn look(&mut self) -> Result<(), FolderError> {
-        answers::make_shared_directory(&self.directory)?;
-        self.answers.make_directory()?;
+    fn scan(&mut self) -> Result<(), FolderError> {
+        responses::make_shared_directory(&self.directory)?;
+        self.responses.make_directory()?;
         self.writers.follow(&self.directory);
         let found = list(&self.directory, self.folder.marker.as_deref()).map_err(cannot("list", &self.directory))?;
         for request in self.requests.update(found, Instant::now()) {
-            if let Err(error) = self.answers.clear(&request) {
+            if let Err(error) = self.responses.clear(&request) {
                 self.requests.set(&request, Stage::Failed(error.to_string()), Instant::now());
             }
         }
@@ -88,9 +88,9 @@ impl Watcher<'_> {
     }
 
     /// Signs one file and puts its answer in place, unless the file changes meanwhile.
-    async fn process(&mut self, request: &Path, look: &Look) -> Result<Stage, FolderError> {
+    async fn process(&mut self, request: &Path, stamp: &FileStamp) -> Result<Stage, FolderError> {
         let marker = self.folder.marker.as_deref();
-        let is_unchanged = || Look::at(request, marker).as_ref() == Some(look);
+        let is_unchanged = || FileStamp::at(request, marker).as_ref() == Some(stamp);
         let read = block_in_place(|| {
             let call = read(self.folder, request);
             // After the read, so that a writer who opened the file during it is seen too.
@@ -99,20 +99,20 @@ impl Watcher<'_> {
         let outcome = match read {
             None => return Ok(Stage::Waiting(Wait::Writer)),
             Some(Ok(call)) => self.agent.sign_one(call).await,
-            Some(Err(trouble)) => {
-                self.agent.refusals.add(Some(&self.folder.holder), id_of(request).as_ref(), &trouble, now());
-                Err(trouble)
+            Some(Err(failure)) => {
+                self.agent.refusals.add(Some(&self.folder.holder), id_of(request).as_ref(), &failure, now());
+                Err(failure)
             }
         };
         block_in_place(|| {
             // A file that took this one's name during the signing must neither get its answer nor be removed.
-            if !self.answers.publish(request, &outcome, is_unchanged)? || !is_unchanged() {
+            if !self.responses.publish(request, &outcome, is_unchanged)? || !is_unchanged() {
                 return Ok(Stage::Waiting(Wait::Writer));
             }
             if let Some(wait) = wait_after(&outcome) {
                 return Ok(Stage::Waiting(wait));
             }
-            if let Err(error) = self.take_away(request, outcome.is_ok()) {
+            if let Err(error) = self.remove_request(request, outcome.is_ok()) {
                 let folder = self.directory.display();
                 tracing::warn!(%folder, %error, "a file is answered and cannot be taken away");
             }
@@ -121,35 +121,41 @@ impl Watcher<'_> {
     }
 
     /// Removes an answered request. A refused one goes to its answer, so that it can be put back.
-    fn take_away(&self, request: &Path, is_signed: bool) -> io::Result<()> {
+    fn remove_request(&self, request: &Path, is_signed: bool) -> io::Result<()> {
         // First the marker: left behind, it would vouch for the next file of this name.
         if let Some(marker) = &self.folder.marker {
             std::fs::remove_file(request.with_extension(marker))?;
         }
-        if is_signed { std::fs::remove_file(request) } else { std::fs::rename(request, self.answers.refused(request)) }
+        if is_signed {
+            std::fs::remove_file(request)
+        } else {
+            std::fs::rename(request, self.responses.refused(request))
+        }
     }
 }
 
 /// What a request waits for after this outcome; `None` if the outcome is final.
-fn wait_after(outcome: &Result<SignedAnswer, Trouble>) -> Option<Wait> {
-    let trouble = outcome.as_ref().err()?;
-    match trouble.retry {
-        Retry::Login if trouble.is(Code::LoginNeeded) => Some(Wait::Login),
+fn wait_after(outcome: &Result<SignedResponse, ErrorBody>) -> Option<Wait> {
+    let failure = outcome.as_ref().err()?;
+    match failure.retry {
+        Retry::Login if failure.is(Code::LoginNeeded) => Some(Wait::Login),
         // A wrong clock waits for a person, and each try would use up a number of the session.
-        Retry::Same if !trouble.is(Code::ClockWrong) => Some(Wait::Retry),
+        Retry::Same if !failure.is(Code::ClockWrong) => Some(Wait::Retry),
         _ => None,
     }
 }
 
-fn read(folder: &FolderConfig, request: &Path) -> Result<DocumentCall, Trouble> {
+fn read(folder: &FolderConfig, request: &Path) -> Result<DocumentRequest, ErrorBody> {
     let content = files::read(request, "document", DOCUMENT_FILE_BYTES_MAX).map_err(|error| match &error {
-        FileError::System { source, .. } => Trouble::because(Code::Internal, format!("cannot read the file: {source}")),
-        _ => Trouble::too_large(&error).unwrap_or_else(|| Trouble::new(Code::Internal)),
+        FileError::System { source, .. } => {
+            ErrorBody::with_detail(Code::Internal, format!("cannot read the file: {source}"))
+        }
+        _ => ErrorBody::too_large(&error).unwrap_or_else(|| ErrorBody::new(Code::Internal)),
     })?;
     let is_csv = extension(request).as_deref() == Some("csv");
     let (csv, xml) = if is_csv { (Some(Blob(content)), None) } else { (None, Some(Blob(content))) };
     let (holder, kind, id) = (folder.holder.clone(), folder.kind, id_of(request));
-    Ok(DocumentCall { holder, kind, id, csv, xml, prescription: None, accept_unverified_prescription: false })
+    Ok(DocumentRequest { holder, kind, id, csv, xml, prescription: None, accept_unverified_prescription: false })
 }
 
 /// A name that is no id leaves it to the content to make one.
@@ -158,4 +164,4 @@ fn id_of(request: &Path) -> Option<DocumentId> {
 }
 
 /// How often the folder is listed; short beside a person's patience.
-const LOOK_PAUSE: Duration = Duration::from_millis(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);

@@ -9,7 +9,7 @@ use crate::activity::Wait;
 
 /// What shows that a file has changed, or that another one has taken its name.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Look {
+pub(super) struct FileStamp {
     bytes: u64,
     modified: SystemTime,
     /// Inode and time of its last change, which a copy cannot preserve. Zero on Windows.
@@ -17,7 +17,7 @@ pub(super) struct Look {
     lacks_marker: bool,
 }
 
-impl Look {
+impl FileStamp {
     /// `None` unless there is a plain file.
     pub(super) fn at(path: &Path, marker: Option<&str>) -> Option<Self> {
         // Not from the directory's entry: Windows leaves that stale while the file is open.
@@ -38,9 +38,9 @@ impl Look {
 }
 
 /// The documents in a directory.
-pub(super) fn list(directory: &Path, marker: Option<&str>) -> io::Result<BTreeMap<PathBuf, Look>> {
+pub(super) fn list(directory: &Path, marker: Option<&str>) -> io::Result<BTreeMap<PathBuf, FileStamp>> {
     let paths = fs::read_dir(directory)?.flatten().map(|entry| entry.path()).filter(|path| is_document(path));
-    Ok(paths.filter_map(|path| Look::at(&path, marker).map(|look| (path, look))).take(FILES_MAX).collect())
+    Ok(paths.filter_map(|path| FileStamp::at(&path, marker).map(|stamp| (path, stamp))).take(FILES_MAX).collect())
 }
 
 /// Other names are those of files to come, and of what editors and other systems leave beside a file.
@@ -58,7 +58,7 @@ pub(super) fn extension(path: &Path) -> Option<String> {
 pub(super) struct Requests(BTreeMap<PathBuf, Seen>);
 
 struct Seen {
-    look: Look,
+    stamp: FileStamp,
     /// When it last changed or was tried.
     since: Instant,
     stage: Stage,
@@ -77,24 +77,24 @@ pub(super) enum Stage {
 
 impl Requests {
     /// Takes a new listing, and returns the files that are new or have changed.
-    pub(super) fn update(&mut self, mut found: BTreeMap<PathBuf, Look>, now: Instant) -> Vec<PathBuf> {
-        self.0.retain(|path, seen| found.get(path) == Some(&seen.look));
+    pub(super) fn update(&mut self, mut found: BTreeMap<PathBuf, FileStamp>, now: Instant) -> Vec<PathBuf> {
+        self.0.retain(|path, seen| found.get(path) == Some(&seen.stamp));
         found.retain(|path, _| !self.0.contains_key(path));
         let new = found.keys().cloned().collect();
-        self.0.extend(found.into_iter().map(|(path, look)| (path, Seen { look, since: now, stage: Stage::New })));
+        self.0.extend(found.into_iter().map(|(path, stamp)| (path, Seen { stamp, since: now, stage: Stage::New })));
         new
     }
 
     /// The file whose turn it is. A file that changes is not whole, and half a prescription must not be signed.
-    pub(super) fn next_due(&self, now: Instant, is_logged_in: bool) -> Option<(PathBuf, Look)> {
+    pub(super) fn next_due(&self, now: Instant, is_logged_in: bool) -> Option<(PathBuf, FileStamp)> {
         let is_due = |seen: &Seen| {
             let can_go_on =
                 seen.stage != Stage::Answered && (is_logged_in || seen.stage != Stage::Waiting(Wait::Login));
-            can_go_on && !seen.look.lacks_marker && now.duration_since(seen.since) >= QUIET
+            can_go_on && !seen.stamp.lacks_marker && now.duration_since(seen.since) >= QUIET
         };
         let due = self.0.iter().filter(|(_, seen)| is_due(seen));
-        let (path, seen) = due.min_by_key(|(_, seen)| (seen.since, seen.look.modified))?;
-        Some((path.clone(), seen.look.clone()))
+        let (path, seen) = due.min_by_key(|(_, seen)| (seen.since, seen.stamp.modified))?;
+        Some((path.clone(), seen.stamp.clone()))
     }
 
     pub(super) fn set(&mut self, path: &Path, stage: Stage, now: Instant) {
@@ -105,7 +105,7 @@ impl Requests {
 
     pub(super) fn waiting(&self) -> impl Iterator<Item = (&Path, Wait)> {
         self.0.iter().filter_map(|(path, seen)| match seen.stage {
-            Stage::New => seen.look.lacks_marker.then_some((path.as_path(), Wait::Marker)),
+            Stage::New => seen.stamp.lacks_marker.then_some((path.as_path(), Wait::Marker)),
             Stage::Waiting(wait) => Some((path.as_path(), wait)),
             Stage::Failed(_) => Some((path.as_path(), Wait::Retry)),
             Stage::Answered => None,
@@ -136,8 +136,8 @@ mod tests {
         let at = |millis| start + Duration::from_millis(millis);
         let mut requests = Requests::default();
         let is_due = |requests: &mut Requests, bytes, millis| {
-            let look = Look { bytes, modified: SystemTime::UNIX_EPOCH, inode: (0, 0, 0), lacks_marker: false };
-            requests.update(BTreeMap::from([(path.clone(), look)]), at(millis));
+            let stamp = FileStamp { bytes, modified: SystemTime::UNIX_EPOCH, inode: (0, 0, 0), lacks_marker: false };
+            requests.update(BTreeMap::from([(path.clone(), stamp)]), at(millis));
             requests.next_due(at(millis), true).is_some()
         };
         // A record each 1.5 s.

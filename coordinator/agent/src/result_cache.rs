@@ -25,7 +25,7 @@ pub(crate) struct Reference {
 
 /// What is known of a signed document.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct Head {
+pub(crate) struct Metadata {
     #[serde(flatten)]
     pub(crate) reference: Reference,
     /// SHA-256 of what was handed in, in hexadecimal.
@@ -40,37 +40,37 @@ pub(crate) struct Head {
 #[derive(Serialize, Deserialize)]
 struct Line {
     #[serde(flatten)]
-    head: Head,
+    metadata: Metadata,
     /// Length of the document.
     bytes: u64,
 }
 
 /// The signed documents of all sessions.
 #[derive(Debug)]
-pub(crate) struct Kept {
+pub(crate) struct ResultCache {
     directory: PathBuf,
-    all: Mutex<All>,
+    index: Mutex<Index>,
 }
 
 #[derive(Debug, Default)]
-struct All {
-    documents: BTreeMap<Reference, Place>,
-    sessions: BTreeMap<SessionId, Volume>,
+struct Index {
+    documents: BTreeMap<Reference, Location>,
+    sessions: BTreeMap<SessionId, SessionLog>,
     /// What was signed today, also after a logout.
-    today: Vec<Head>,
+    today: Vec<Metadata>,
 }
 
 /// Where a document is in its session's file.
 #[derive(Debug)]
-struct Place {
-    head: Head,
+struct Location {
+    metadata: Metadata,
     start: u64,
     bytes: u64,
 }
 
 /// The file of a session.
 #[derive(Debug)]
-struct Volume {
+struct SessionLog {
     path: PathBuf,
     file: File,
     /// Where the next document goes.
@@ -79,18 +79,18 @@ struct Volume {
     not_after: UnixMillis,
 }
 
-impl Kept {
+impl ResultCache {
     /// Reads what is there. What cannot be read is left out: its document is signed again when it is asked for.
     pub(crate) fn open(directory: PathBuf, now: UnixMillis) -> Result<Self, FileError> {
         files::make_directory(&directory)?;
-        let mut all = All::default();
+        let mut index = Index::default();
         let entries = fs::read_dir(&directory).map_err(|source| files::system("read", &directory, source))?;
         let paths = entries.filter_map(|entry| Some(entry.ok()?.path()));
         for path in paths.filter(|path| path.extension().is_some_and(|extension| extension == EXTENSION)) {
-            match Volume::open(&path) {
-                Ok(Some((session, volume, places))) => {
-                    all.sessions.insert(session, volume);
-                    places.into_iter().for_each(|place| all.take(place));
+            match SessionLog::open(&path) {
+                Ok(Some((session, log, locations))) => {
+                    index.sessions.insert(session, log);
+                    locations.into_iter().for_each(|location| index.insert(location));
                 }
                 // Nobody can say whose it was, or until when it may stay.
                 Ok(None) => _ = fs::remove_file(&path),
@@ -99,59 +99,59 @@ impl Kept {
                 }
             }
         }
-        let heads = all.documents.values().map(|place| &place.head);
-        all.today = heads.filter(|head| is_same_day(head.signing_time, now)).cloned().collect();
-        let kept = Self { directory, all: Mutex::new(all) };
-        kept.forget_past(now);
-        Ok(kept)
+        let documents = index.documents.values().map(|location| &location.metadata);
+        index.today = documents.filter(|metadata| is_same_day(metadata.signing_time, now)).cloned().collect();
+        let cache = Self { directory, index: Mutex::new(index) };
+        cache.remove_expired(now);
+        Ok(cache)
     }
 
-    pub(crate) fn find(&self, reference: &Reference) -> Option<Head> {
-        self.all.lock().documents.get(reference).map(|place| place.head.clone())
+    pub(crate) fn find(&self, reference: &Reference) -> Option<Metadata> {
+        self.index.lock().documents.get(reference).map(|location| location.metadata.clone())
     }
 
-    pub(crate) fn read(&self, head: &Head) -> Result<Vec<u8>, FileError> {
-        let mut all = self.all.lock();
-        let All { documents, sessions, .. } = &mut *all;
-        let found = documents.get(&head.reference).zip(sessions.get_mut(&head.session));
-        let read = found.ok_or_else(|| io::ErrorKind::NotFound.into()).and_then(|(place, volume)| volume.read(place));
-        read.map_err(|source| files::system("read", &self.path(head.session), source))
+    pub(crate) fn read(&self, metadata: &Metadata) -> Result<Vec<u8>, FileError> {
+        let mut index = self.index.lock();
+        let Index { documents, sessions, .. } = &mut *index;
+        let found = documents.get(&metadata.reference).zip(sessions.get_mut(&metadata.session));
+        let read = found.ok_or_else(|| io::ErrorKind::NotFound.into()).and_then(|(location, log)| log.read(location));
+        read.map_err(|source| files::system("read", &self.path(metadata.session), source))
     }
 
-    pub(crate) fn keep(&self, head: Head, xml: &str) -> Result<(), FileError> {
-        let path = self.path(head.session);
-        let mut all = self.all.lock();
-        let volume = match all.sessions.entry(head.session) {
+    pub(crate) fn store(&self, metadata: Metadata, xml: &str) -> Result<(), FileError> {
+        let path = self.path(metadata.session);
+        let mut index = self.index.lock();
+        let log = match index.sessions.entry(metadata.session) {
             Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(new) => new.insert(Volume::create(path.clone(), &head)?),
+            Entry::Vacant(new) => new.insert(SessionLog::create(path.clone(), &metadata)?),
         };
-        let place = volume.add(head, xml).map_err(|source| files::system("write", &path, source))?;
-        let head = place.head.clone();
+        let location = log.add(metadata, xml).map_err(|source| files::system("write", &path, source))?;
+        let metadata = location.metadata.clone();
         // All in there are of one day.
-        if all.today.last().is_some_and(|earlier| !is_same_day(earlier.signing_time, head.signing_time)) {
-            all.today.clear();
+        if index.today.last().is_some_and(|earlier| !is_same_day(earlier.signing_time, metadata.signing_time)) {
+            index.today.clear();
         }
-        all.today.push(head);
-        all.take(place);
+        index.today.push(metadata);
+        index.insert(location);
         Ok(())
     }
 
     /// Removes the documents of all of a holder's sessions but these, those of logins that were renewed too.
-    pub(crate) fn end_except(&self, holder: &Name, sessions: &[SessionId]) {
-        self.remove(|session, volume| volume.holder == *holder && !sessions.contains(session));
+    pub(crate) fn remove_except(&self, holder: &Name, sessions: &[SessionId]) {
+        self.remove(|session, log| log.holder == *holder && !sessions.contains(session));
     }
 
     /// Removes the documents whose sessions are past their ends.
-    pub(crate) fn forget_past(&self, now: UnixMillis) {
-        self.remove(|_, volume| volume.not_after < now);
+    pub(crate) fn remove_expired(&self, now: UnixMillis) {
+        self.remove(|_, log| log.not_after < now);
     }
 
-    fn remove(&self, is_over: impl Fn(&SessionId, &Volume) -> bool) {
-        let mut all = self.all.lock();
-        let over: BTreeMap<SessionId, Volume> =
-            all.sessions.extract_if(.., |session, volume| is_over(session, volume)).collect();
-        all.documents.retain(|_, place| !over.contains_key(&place.head.session));
-        for Volume { path, file, .. } in over.into_values() {
+    fn remove(&self, is_over: impl Fn(&SessionId, &SessionLog) -> bool) {
+        let mut index = self.index.lock();
+        let over: BTreeMap<SessionId, SessionLog> =
+            index.sessions.extract_if(.., |session, log| is_over(session, log)).collect();
+        index.documents.retain(|_, location| !over.contains_key(&location.metadata.session));
+        for SessionLog { path, file, .. } in over.into_values() {
             drop(file);
             // What cannot be removed now is found again at the next start.
             let _ = fs::remove_file(path);
@@ -159,8 +159,15 @@ impl Kept {
     }
 
     /// What was signed on the day of `now`, the latest first.
-    pub(crate) fn signed_today(&self, now: UnixMillis) -> Vec<Head> {
-        self.all.lock().today.iter().rev().filter(|head| is_same_day(head.signing_time, now)).cloned().collect()
+    pub(crate) fn signed_today(&self, now: UnixMillis) -> Vec<Metadata> {
+        self.index
+            .lock()
+            .today
+            .iter()
+            .rev()
+            .filter(|metadata| is_same_day(metadata.signing_time, now))
+            .cloned()
+            .collect()
     }
 
     fn path(&self, session: SessionId) -> PathBuf {
@@ -168,69 +175,71 @@ impl Kept {
     }
 }
 
-impl All {
+impl Index {
     /// Takes a document in, unless the one of this name was signed later.
-    fn take(&mut self, place: Place) {
-        let earlier = self.documents.get(&place.head.reference);
-        if earlier.is_none_or(|earlier| earlier.head.signing_time <= place.head.signing_time) {
-            self.documents.insert(place.head.reference.clone(), place);
+    fn insert(&mut self, location: Location) {
+        let earlier = self.documents.get(&location.metadata.reference);
+        if earlier.is_none_or(|earlier| earlier.metadata.signing_time <= location.metadata.signing_time) {
+            self.documents.insert(location.metadata.reference.clone(), location);
         }
     }
 }
 
-impl Volume {
+impl SessionLog {
     /// Starts the file of the session that this document was signed in.
-    fn create(path: PathBuf, first: &Head) -> Result<Self, FileError> {
+    fn create(path: PathBuf, first: &Metadata) -> Result<Self, FileError> {
         files::write_new(&path, b"", MODE_SECRET)?;
         let file = open(&path).map_err(|source| files::system("open", &path, source))?;
         Ok(Self { path, file, end: 0, holder: first.reference.holder.clone(), not_after: first.not_after })
     }
 
     /// Finds the documents in a file, and cuts off what a crash left of another one. `None` if there is no document.
-    fn open(path: &Path) -> io::Result<Option<(SessionId, Self, Vec<Place>)>> {
+    fn open(path: &Path) -> io::Result<Option<(SessionId, Self, Vec<Location>)>> {
         let file = open(path)?;
         let size = file.metadata()?.len();
-        let (mut reader, mut places, mut end) = (BufReader::new(&file), Vec::new(), 0);
+        let (mut reader, mut locations, mut end) = (BufReader::new(&file), Vec::new(), 0);
         loop {
             let mut line = Vec::new();
-            reader.by_ref().take(HEAD_BYTES_MAX).read_until(b'\n', &mut line)?;
-            let Ok(Line { head, bytes }) = serde_json::from_slice(&line) else { break };
+            reader.by_ref().take(METADATA_BYTES_MAX).read_until(b'\n', &mut line)?;
+            let Ok(Line { metadata, bytes }) = serde_json::from_slice(&line) else { break };
             let start = end + line.len() as u64;
             if bytes > size.saturating_sub(start) {
                 break;
             }
             end = start + bytes;
             reader.seek(SeekFrom::Start(end))?;
-            places.push(Place { head, start, bytes });
+            locations.push(Location { metadata, start, bytes });
         }
-        let Some(Head { session, not_after, reference, .. }) = places.first().map(|place| place.head.clone()) else {
+        let Some(Metadata { session, not_after, reference, .. }) =
+            locations.first().map(|location| location.metadata.clone())
+        else {
             return Ok(None);
         };
         file.set_len(end)?;
-        Ok(Some((session, Self { path: path.to_owned(), file, end, holder: reference.holder, not_after }, places)))
+        Ok(Some((session, Self { path: path.to_owned(), file, end, holder: reference.holder, not_after }, locations)))
     }
 
-    fn add(&mut self, head: Head, xml: &str) -> io::Result<Place> {
-        let line = Line { head, bytes: xml.len() as u64 };
+    fn add(&mut self, metadata: Metadata, xml: &str) -> io::Result<Location> {
+        let line = Line { metadata, bytes: xml.len() as u64 };
         let mut content = serde_json::to_vec(&line).expect("a head serializes to JSON");
         content.push(b'\n');
-        let Line { head, bytes } = line;
-        let place = Place { head, start: self.end + content.len() as u64, bytes };
+        let Line { metadata, bytes } = line;
+        let location = Location { metadata, start: self.end + content.len() as u64, bytes };
         content.extend_from_slice(xml.as_bytes());
         let written = self.file.seek(SeekFrom::Start(self.end)).and_then(|_| self.file.write_all(&content));
         if written.is_err() {
             let _ = self.file.set_len(self.end);
         }
         written?;
-        self.end = place.start + place.bytes;
-        Ok(place)
+        self.end = location.start + location.bytes;
+        Ok(location)
     }
 
-    fn read(&mut self, place: &Place) -> io::Result<Vec<u8>> {
-        self.file.seek(SeekFrom::Start(place.start))?;
+    fn read(&mut self, location: &Location) -> io::Result<Vec<u8>> {
+        self.file.seek(SeekFrom::Start(location.start))?;
         let mut document = Vec::new();
-        (&self.file).take(place.bytes).read_to_end(&mut document)?;
-        if document.len() as u64 == place.bytes { Ok(document) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
+        (&self.file).take(location.bytes).read_to_end(&mut document)?;
+        if document.len() as u64 == location.bytes { Ok(document) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
     }
 }
 
@@ -250,13 +259,13 @@ pub(crate) fn is_same_day(one: UnixMillis, other: UnixMillis) -> bool {
 /// Of a session's file.
 const EXTENSION: &str = "signed";
 /// Names, numbers and two identifiers.
-const HEAD_BYTES_MAX: u64 = 4 * 1024;
+const METADATA_BYTES_MAX: u64 = 4 * 1024;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn head(id: &str, session: u8, signing_time: u64) -> Head {
+    fn metadata(id: &str, session: u8, signing_time: u64) -> Metadata {
         let reference = Reference {
             holder: "dr-1".parse().expect("a name"),
             kind: DocumentKind::Prescription,
@@ -264,29 +273,29 @@ mod tests {
         };
         let session = SessionId::new([session; 32]);
         let (not_after, signing_time) = (UnixMillis(signing_time + 1000), UnixMillis(signing_time));
-        Head { reference, content: "ab".to_owned(), session, not_after, signing_time }
+        Metadata { reference, content: "ab".to_owned(), session, not_after, signing_time }
     }
 
     #[test]
     fn documents_are_there_after_a_restart_until_their_session_ends() {
         let directory = tempfile::tempdir().expect("a temporary directory");
-        let open = |now| Kept::open(directory.path().join("documents"), UnixMillis(now)).expect("opens");
-        let kept = open(0);
-        let (one, mut two) = (head("one", 1, 5), head("two", 2, 6));
+        let open = |now| ResultCache::open(directory.path().join("documents"), UnixMillis(now)).expect("opens");
+        let cache = open(0);
+        let (one, mut two) = (metadata("one", 1, 5), metadata("two", 2, 6));
         two.reference.holder = "dr-2".parse().expect("a name");
-        kept.keep(one.clone(), "<a>\n</a>").expect("keeps");
-        kept.keep(two.clone(), "<b/>").expect("keeps");
+        cache.store(one.clone(), "<a>\n</a>").expect("keeps");
+        cache.store(two.clone(), "<b/>").expect("keeps");
         // Windows keeps a removed file for as long as somebody has it open.
-        drop(kept);
-        let kept = open(10);
-        assert_eq!(kept.find(&one.reference), Some(one.clone()));
-        assert_eq!(kept.read(&one).expect("is there"), b"<a>\n</a>");
-        assert_eq!(kept.signed_today(UnixMillis(10)).len(), 2);
-        kept.end_except(&two.reference.holder, &[]);
-        assert_eq!((kept.find(&two.reference), kept.signed_today(UnixMillis(10)).len()), (None, 2));
+        drop(cache);
+        let cache = open(10);
+        assert_eq!(cache.find(&one.reference), Some(one.clone()));
+        assert_eq!(cache.read(&one).expect("is there"), b"<a>\n</a>");
+        assert_eq!(cache.signed_today(UnixMillis(10)).len(), 2);
+        cache.remove_except(&two.reference.holder, &[]);
+        assert_eq!((cache.find(&two.reference), cache.signed_today(UnixMillis(10)).len()), (None, 2));
         let files = || fs::read_dir(directory.path().join("documents")).expect("is there").count();
-        assert!(kept.read(&two).is_err() && files() == 1, "nothing of it is left");
-        drop(kept);
+        assert!(cache.read(&two).is_err() && files() == 1, "nothing of it is left");
+        drop(cache);
         assert!(open(1005).find(&one.reference).is_some());
         assert!(open(1006).find(&one.reference).is_none() && files() == 0);
     }
@@ -294,21 +303,21 @@ mod tests {
     #[test]
     fn a_document_that_a_power_cut_left_half_is_not_there_and_those_before_it_are() {
         let directory = tempfile::tempdir().expect("a temporary directory");
-        let open = || Kept::open(directory.path().to_owned(), UnixMillis(0)).expect("opens");
-        let heads = ["one", "two", "three"].map(|id| head(id, 1, 5));
-        let path = open().path(heads[0].session);
-        let ends = heads.clone().map(|head| {
-            open().keep(head, "<a>\n</a>").expect("keeps");
+        let open = || ResultCache::open(directory.path().to_owned(), UnixMillis(0)).expect("opens");
+        let documents = ["one", "two", "three"].map(|id| metadata(id, 1, 5));
+        let path = open().path(documents[0].session);
+        let ends = documents.clone().map(|metadata| {
+            open().store(metadata, "<a>\n</a>").expect("keeps");
             fs::metadata(&path).expect("is there").len()
         });
         let whole = fs::read(&path).expect("is there");
-        let found = |kept: &Kept| heads.iter().filter(|head| kept.read(head).is_ok()).count();
+        let found = |cache: &ResultCache| documents.iter().filter(|metadata| cache.read(metadata).is_ok()).count();
         for length in 0..=whole.len() {
             fs::write(&path, &whole[..length]).expect("writes");
-            let (kept, expected) = (open(), ends.iter().filter(|end| **end <= length as u64).count());
-            assert_eq!(found(&kept), expected, "{length} bytes");
-            kept.keep(heads[2].clone(), "<b/>").expect("keeps");
-            assert_eq!(open().read(&heads[2]).expect("is there"), b"<b/>", "{length} bytes");
+            let (cache, expected) = (open(), ends.iter().filter(|end| **end <= length as u64).count());
+            assert_eq!(found(&cache), expected, "{length} bytes");
+            cache.store(documents[2].clone(), "<b/>").expect("keeps");
+            assert_eq!(open().read(&documents[2]).expect("is there"), b"<b/>", "{length} bytes");
         }
         fs::write(&path, [whole.as_slice(), &[0; 9000]].concat()).expect("writes");
         assert_eq!(found(&open()), 3, "a file may end in zeros");
@@ -317,16 +326,16 @@ mod tests {
     #[test]
     fn at_midnight_the_days_list_begins_anew_and_no_document_goes() {
         let directory = tempfile::tempdir().expect("a temporary directory");
-        let kept = Kept::open(directory.path().join("documents"), UnixMillis(0)).expect("opens");
+        let cache = ResultCache::open(directory.path().join("documents"), UnixMillis(0)).expect("opens");
         // 2026-12-31T15:00Z is the new year in Japan.
         let midnight = 1_798_729_200_000;
         let [before, after] = [midnight - 1, midnight].map(|at| {
-            let head = head(&at.to_string(), 1, at);
-            kept.keep(head.clone(), "<a/>").expect("keeps");
-            head
+            let metadata = metadata(&at.to_string(), 1, at);
+            cache.store(metadata.clone(), "<a/>").expect("keeps");
+            metadata
         });
-        assert_eq!(kept.signed_today(UnixMillis(midnight)), [after]);
-        assert_eq!(kept.find(&before.reference), Some(before));
+        assert_eq!(cache.signed_today(UnixMillis(midnight)), [after]);
+        assert_eq!(cache.find(&before.reference), Some(before));
     }
 
     #[test]

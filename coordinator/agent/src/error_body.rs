@@ -13,7 +13,7 @@ use warifu_document::{DataError, DocumentError};
 use warifu_protocol::Fault;
 use warifu_protocol::limits::SIGN_BATCH_MAX;
 
-use crate::causes::{self, Sentences};
+use crate::error_texts::{self, Message};
 
 /// What to do with the document.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -32,7 +32,7 @@ pub enum Retry {
 /// Why something was not done, in a sentence for whoever sits at the machine.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, thiserror::Error)]
 #[error("{en}{}", .detail.as_ref().map(|detail| format!(" ({detail})")).unwrap_or_default())]
-pub struct Trouble {
+pub struct ErrorBody {
     /// A stable code.
     pub code: String,
     /// The sentence in Japanese.
@@ -297,32 +297,32 @@ impl Code {
     }
 }
 
-impl Trouble {
+impl ErrorBody {
     pub(crate) fn new(code: Code) -> Self {
         let Row { code, retry, ja, en, .. } = code.row();
         let plain = |text: &str| text.replace("{n}", "").trim_end().to_owned();
         Self { code: code.to_owned(), ja: plain(ja), en: plain(en), retry, detail: None, login_url: None }
     }
 
-    pub(crate) fn because(code: Code, detail: impl Into<String>) -> Self {
+    pub(crate) fn with_detail(code: Code, detail: impl Into<String>) -> Self {
         Self { detail: Some(detail.into()), ..Self::new(code) }
     }
 
     /// One cause among those of a code, in its own words. Programs go by the code.
-    fn saying(self, (ja, en): Sentences) -> Self {
+    fn with_message(self, (ja, en): Message) -> Self {
         Self { ja: ja.to_owned(), en: en.to_owned(), ..self }
     }
 
     pub(crate) fn session_used_up() -> Self {
-        Self::new(Code::LoginNeeded).saying(causes::SESSION_USED_UP)
+        Self::new(Code::LoginNeeded).with_message(error_texts::SESSION_USED_UP)
     }
 
     pub(crate) fn card_of_another(detail: String) -> Self {
-        Self::because(Code::CardRefused, detail).saying(causes::CARD_OF_ANOTHER)
+        Self::with_detail(Code::CardRefused, detail).with_message(error_texts::CARD_OF_ANOTHER)
     }
 
     pub(crate) fn too_many_documents() -> Self {
-        Self::because(Code::TooLarge, format!("at most {SIGN_BATCH_MAX} documents in a call"))
+        Self::with_detail(Code::TooLarge, format!("at most {SIGN_BATCH_MAX} documents in a call"))
     }
 
     /// The detail, unless it is about a document or a call, which it may quote.
@@ -332,7 +332,7 @@ impl Trouble {
 
     /// A document's file that is too large to be one. Any other failure to read it is the machine's.
     pub fn too_large(error: &FileError) -> Option<Self> {
-        matches!(error, FileError::TooLarge { .. }).then(|| Self::because(Code::CsvTooLarge, chain(error)))
+        matches!(error, FileError::TooLarge { .. }).then(|| Self::with_detail(Code::CsvTooLarge, chain(error)))
     }
 
     fn wrong_pin(tries: TriesLeft) -> Self {
@@ -368,14 +368,14 @@ impl Trouble {
     }
 }
 
-impl IntoResponse for Trouble {
+impl IntoResponse for ErrorBody {
     fn into_response(self) -> Response {
         let status = StatusCode::from_u16(self.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         (status, Json(self)).into_response()
     }
 }
 
-impl From<&CardError> for Trouble {
+impl From<&CardError> for ErrorBody {
     fn from(error: &CardError) -> Self {
         let code = match error {
             CardError::WrongPin { tries } => return Self { detail: Some(chain(error)), ..Self::wrong_pin(*tries) },
@@ -401,15 +401,15 @@ impl From<&CardError> for Trouble {
             CardError::PinLength { .. } | CardError::Pin(_) => Code::PinWrong,
             _ => Code::CardRefused,
         };
-        let trouble = Self::because(code, chain(error));
-        match causes::of_card(error) {
-            Some(sentences) => trouble.saying(sentences),
-            None => trouble,
+        let failure = Self::with_detail(code, chain(error));
+        match error_texts::of_card(error) {
+            Some(message) => failure.with_message(message),
+            None => failure,
         }
     }
 }
 
-impl From<&DocumentError> for Trouble {
+impl From<&DocumentError> for ErrorBody {
     fn from(error: &DocumentError) -> Self {
         let code = match error {
             DocumentError::Data(data) => match data {
@@ -423,11 +423,11 @@ impl From<&DocumentError> for Trouble {
             },
             _ => Code::DocumentRefused,
         };
-        Self::because(code, chain(error))
+        Self::with_detail(code, chain(error))
     }
 }
 
-impl From<&Problem> for Trouble {
+impl From<&Problem> for ErrorBody {
     fn from(problem: &Problem) -> Self {
         let code = match problem.code() {
             "signing-time-skew" | "statement-times" => Code::ClockWrong,
@@ -444,24 +444,24 @@ impl From<&Problem> for Trouble {
                 Fault::Coordinator | Fault::Node | Fault::Cluster => Code::OutcomeUnknown,
             },
         };
-        Self::because(code, problem.detail.clone())
+        Self::with_detail(code, problem.detail.clone())
     }
 }
 
-impl From<&ApiError> for Trouble {
+impl From<&ApiError> for ErrorBody {
     fn from(error: &ApiError) -> Self {
         match error {
             ApiError::Problem(problem) => Self::from(&**problem),
-            error if error.was_never_sent() => Self::because(Code::ClusterUnreachable, chain(error)),
+            error if error.was_never_sent() => Self::with_detail(Code::ClusterUnreachable, chain(error)),
             ApiError::Unreachable { .. } | ApiError::Deadline { .. } | ApiError::Unexpected { .. } => {
-                Self::because(Code::OutcomeUnknown, chain(error))
+                Self::with_detail(Code::OutcomeUnknown, chain(error))
             }
-            ApiError::Url { .. } | ApiError::Tls { .. } => Self::because(Code::Internal, chain(error)),
+            ApiError::Url { .. } | ApiError::Tls { .. } => Self::with_detail(Code::Internal, chain(error)),
         }
     }
 }
 
-impl From<&TerminalError> for Trouble {
+impl From<&TerminalError> for ErrorBody {
     fn from(error: &TerminalError) -> Self {
         let code = match error {
             TerminalError::Card(card) => return Self::from(card),
@@ -477,13 +477,13 @@ impl From<&TerminalError> for Trouble {
             | TerminalError::SessionNotClosed { .. } => Code::OutcomeUnknown,
             _ => Code::Internal,
         };
-        Self::because(code, chain(error))
+        Self::with_detail(code, chain(error))
     }
 }
 
-impl From<FileError> for Trouble {
+impl From<FileError> for ErrorBody {
     fn from(error: FileError) -> Self {
-        Self::because(Code::Internal, chain(&error))
+        Self::with_detail(Code::Internal, chain(&error))
     }
 }
 
@@ -500,10 +500,10 @@ mod tests {
         let codes: BTreeSet<&str> = Code::ALL.iter().map(|code| code.row().code).collect();
         assert_eq!(codes.len(), Code::ALL.len());
         for code in Code::ALL {
-            let trouble = Trouble::new(code);
-            assert!(trouble.ja.ends_with('。') && trouble.en.ends_with('.'), "{trouble:?}");
-            assert!(!trouble.ja.is_ascii() && trouble.en.is_ascii(), "{trouble:?}");
-            assert!(trouble.is(code) && (400..600).contains(&trouble.status()));
+            let failure = ErrorBody::new(code);
+            assert!(failure.ja.ends_with('。') && failure.en.ends_with('.'), "{failure:?}");
+            assert!(!failure.ja.is_ascii() && failure.en.is_ascii(), "{failure:?}");
+            assert!(failure.is(code) && (400..600).contains(&failure.status()));
         }
     }
 
@@ -512,14 +512,14 @@ mod tests {
     fn the_guide_for_vendors_has_every_code() {
         const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../api/errors.md");
         let rows = Code::ALL.iter().map(|code| {
-            let (trouble, retry) = (Trouble::new(*code), serde_json::to_value(code.row().retry).expect("a word"));
+            let (failure, retry) = (ErrorBody::new(*code), serde_json::to_value(code.row().retry).expect("a word"));
             format!(
                 "| `{}` | {} | `{}` | {} {} |\n",
-                trouble.code,
-                trouble.status(),
+                failure.code,
+                failure.status(),
                 retry.as_str().unwrap_or_default(),
-                trouble.ja,
-                trouble.en
+                failure.ja,
+                failure.en
             )
         });
         let table = format!("| code | status | `retry` | sentence |\n|---|---|---|---|\n{}", rows.collect::<String>());
@@ -536,26 +536,26 @@ mod tests {
 
     #[test]
     fn a_wrong_pin_says_how_many_tries_are_left_if_the_card_does() {
-        let said = |tries| {
-            let trouble = Trouble::from(&CardError::WrongPin { tries });
-            (trouble.ja, trouble.en)
+        let message = |tries| {
+            let failure = ErrorBody::from(&CardError::WrongPin { tries });
+            (failure.ja, failure.en)
         };
         let texts = |ja: &str, en: &str| (ja.to_owned(), en.to_owned());
         assert_eq!(
-            said(TriesLeft::Exactly(2)),
+            message(TriesLeft::Exactly(2)),
             texts("暗証番号が違います。残り2回です。", "The PIN is wrong. 2 tries are left.")
         );
         assert_eq!(
-            said(TriesLeft::Last),
+            message(TriesLeft::Last),
             texts("暗証番号が違います。残り1回です。", "The PIN is wrong. One try is left.")
         );
-        assert_eq!(said(TriesLeft::Unknown), texts("暗証番号が違います。", "The PIN is wrong."));
-        assert_eq!(Trouble::from(&CardError::Locked { remedy: Remedy::Issuer }).retry, Retry::Paper);
+        assert_eq!(message(TriesLeft::Unknown), texts("暗証番号が違います。", "The PIN is wrong."));
+        assert_eq!(ErrorBody::from(&CardError::Locked { remedy: Remedy::Issuer }).retry, Retry::Paper);
     }
 
     #[test]
     fn what_the_cluster_says_leads_to_the_right_next_step() {
-        let problem = |status, code, fault| Trouble::from(&Problem::new(status, code, fault, "detail"));
+        let problem = |status, code, fault| ErrorBody::from(&Problem::new(status, code, fault, "detail"));
         let rows = [
             (problem(400, "signing-time-skew", Fault::Request), "clock-wrong", Retry::Same),
             (problem(403, "role-missing", Fault::Request), "wrong-role", Retry::No),
@@ -565,8 +565,8 @@ mod tests {
             (problem(503, "signers-unavailable", Fault::Cluster), "outcome-unknown", Retry::Same),
             (problem(400, "already-signed", Fault::Request), "document-refused", Retry::No),
         ];
-        for (trouble, code, retry) in rows {
-            assert_eq!((trouble.code.as_str(), trouble.retry), (code, retry));
+        for (failure, code, retry) in rows {
+            assert_eq!((failure.code.as_str(), failure.retry), (code, retry));
         }
     }
 }

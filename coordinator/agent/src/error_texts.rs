@@ -3,19 +3,19 @@
 use warifu_client::card::CardError;
 
 /// In Japanese and in English.
-pub(crate) type Sentences = (&'static str, &'static str);
+pub(crate) type Message = (&'static str, &'static str);
 
-pub(crate) const SESSION_USED_UP: Sentences = (
+pub(crate) const SESSION_USED_UP: Message = (
     "1回のログインで署名できる件数に達しました。カードを置いて、もう一度ログインしてください。",
     "This login has no signatures left. Put the card on the reader and log in again.",
 );
 
-pub(crate) const CARD_OF_ANOTHER: Sentences = (
+pub(crate) const CARD_OF_ANOTHER: Message = (
     "このカードは別の方のものです。暗証番号は送信されていません。この署名者のカードを置いてください。",
     "This card is somebody else's. No PIN was tried. Put this signer's own card on the reader.",
 );
 
-pub(crate) const fn of_card(error: &CardError) -> Option<Sentences> {
+pub(crate) const fn of_card(error: &CardError) -> Option<Message> {
     Some(match error {
         CardError::NoModule { .. } => (
             "カード用のソフトウェア（PKCS#11モジュール）を読み込めません。インストールされているか確認してください。",
@@ -49,13 +49,13 @@ pub(crate) const fn of_card(error: &CardError) -> Option<Sentences> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Trouble;
+    use crate::ErrorBody;
 
     #[test]
     fn a_missing_module_is_not_called_a_missing_card_and_keeps_its_code() {
         let source = cryptoki::error::Error::NotSupported;
-        let module = Trouble::from(&CardError::NoModule { path: "missing.so".into(), source });
-        let card = Trouble::from(&CardError::NoToken { wanted: String::new(), present: String::new() });
+        let module = ErrorBody::from(&CardError::NoModule { path: "missing.so".into(), source });
+        let card = ErrorBody::from(&CardError::NoToken { wanted: String::new(), present: String::new() });
         assert_eq!((&module.code, module.retry), (&card.code, card.retry));
         assert!(module.en.contains("PKCS#11 module") && module.ja.contains("ソフトウェア"), "{module:?}");
         assert!(card.en.starts_with("No card is found"), "{card:?}");

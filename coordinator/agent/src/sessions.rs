@@ -18,11 +18,11 @@ use crate::closings::Closings;
 use crate::config::{AgentConfig, FolderConfig};
 use crate::coordinators::Coordinators;
 use crate::error::AgentError;
-use crate::kept::{Kept, Reference};
-use crate::messages::{CardReport, ClusterReport, FolderReport, SessionAnswer, StatusAnswer};
-use crate::seat::Seat;
-use crate::trouble::{Code, Trouble};
-use crate::turns::Turns;
+use crate::error_body::{Code, ErrorBody};
+use crate::holder_state::HolderState;
+use crate::keyed_lock::KeyedLock;
+use crate::messages::{CardReport, ClusterReport, FolderReport, SessionResponse, StatusResponse};
+use crate::result_cache::{Reference, ResultCache};
 
 /// All that the agent has and does. The process needs a runtime with several threads: cards and files are waited for in
 /// place.
@@ -32,13 +32,13 @@ pub struct Agent {
     pub(crate) cluster: ClusterRecord,
     pub(crate) terminal: TerminalKey,
     pub(crate) coordinators: Coordinators,
-    pub(crate) kept: Kept,
+    pub(crate) results: ResultCache,
     /// Documents that are being signed.
-    pub(crate) turns: Turns<Reference>,
+    pub(crate) in_flight: KeyedLock<Reference>,
     pub(crate) closings: Closings,
     pub(crate) refusals: Refusals,
     pub(crate) folders: Vec<(FolderConfig, Mutex<FolderState>)>,
-    seats: BTreeMap<Name, Seat>,
+    holders: BTreeMap<Name, HolderState>,
     /// Held as long as the agent lives.
     _lock: files::FileLock,
 }
@@ -62,35 +62,36 @@ impl Agent {
             );
         }
         let lock = files::try_lock_beside(&config.state.join("agent"))?.ok_or(AgentError::Running)?;
-        let kept = Kept::open(config.state.join("documents"), now())?;
+        let results = ResultCache::open(config.state.join("documents"), now())?;
         let closings = Closings::open(config.state.join("logouts"))?;
-        let mut seats = BTreeMap::new();
-        for settings in &config.holders {
-            seats.insert(settings.name.clone(), Seat::open(settings, &config.state, &cluster, &kept, &closings)?);
+        let mut holders = BTreeMap::new();
+        for holder in &config.holders {
+            holders
+                .insert(holder.name.clone(), HolderState::open(holder, &config.state, &cluster, &results, &closings)?);
         }
         let folders = config.folders.iter().map(|folder| (folder.clone(), Mutex::default())).collect();
-        let (turns, refusals) = (Turns::new(), Refusals::default());
+        let (in_flight, refusals) = (KeyedLock::new(), Refusals::default());
         Ok(Self {
             config,
             cluster,
             terminal,
             coordinators,
-            kept,
-            turns,
+            results,
+            in_flight,
             closings,
             refusals,
             folders,
-            seats,
+            holders,
             _lock: lock,
         })
     }
 
-    pub(crate) fn seat(&self, holder: &Name) -> Result<&Seat, Trouble> {
-        self.seats.get(holder).ok_or_else(|| Trouble::new(Code::HolderUnknown))
+    pub(crate) fn holder(&self, holder: &Name) -> Result<&HolderState, ErrorBody> {
+        self.holders.get(holder).ok_or_else(|| ErrorBody::new(Code::HolderUnknown))
     }
 
-    pub(crate) fn seats(&self) -> impl Iterator<Item = &Seat> {
-        self.seats.values()
+    pub(crate) fn holders(&self) -> impl Iterator<Item = &HolderState> {
+        self.holders.values()
     }
 
     /// Where a holder logs in.
@@ -99,37 +100,38 @@ impl Agent {
     }
 
     /// Why the holder has to log in: there is no session, or it has no signatures left.
-    pub(crate) fn login_needed(&self, holder: &Name) -> Trouble {
-        let is_used_up = self.seat(holder).ok().and_then(Seat::session).is_some_and(|session| session.remaining() == 0);
-        let trouble = if is_used_up { Trouble::session_used_up() } else { Trouble::new(Code::LoginNeeded) };
-        Trouble { login_url: Some(self.login_url(holder).into()), ..trouble }
+    pub(crate) fn login_needed(&self, holder: &Name) -> ErrorBody {
+        let is_used_up =
+            self.holder(holder).ok().and_then(HolderState::session).is_some_and(|session| session.remaining() == 0);
+        let failure = if is_used_up { ErrorBody::session_used_up() } else { ErrorBody::new(Code::LoginNeeded) };
+        ErrorBody { login_url: Some(self.login_url(holder).into()), ..failure }
     }
 
     /// The outcome of work that a logout has interrupted.
-    pub(crate) fn logged_out(&self, holder: &Name) -> Trouble {
-        Trouble { detail: Some("the holder logged out meanwhile".to_owned()), ..self.login_needed(holder) }
+    pub(crate) fn logged_out(&self, holder: &Name) -> ErrorBody {
+        ErrorBody { detail: Some("the holder logged out meanwhile".to_owned()), ..self.login_needed(holder) }
     }
 
     /// The holder's session, if it can sign.
-    pub(crate) fn session(&self, holder: &Name) -> Result<SessionAnswer, Trouble> {
-        self.seat(holder)?.report().filter(|session| session.remaining > 0).ok_or_else(|| self.login_needed(holder))
+    pub(crate) fn session(&self, holder: &Name) -> Result<SessionResponse, ErrorBody> {
+        self.holder(holder)?.report().filter(|session| session.remaining > 0).ok_or_else(|| self.login_needed(holder))
     }
 
     /// Whether a holder's card is there; uses no try of its PIN.
-    pub(crate) fn card(&self, seat: &Seat) -> CardReport {
-        let (detail, trouble) = match self.describe_card(seat) {
+    pub(crate) fn card(&self, state: &HolderState) -> CardReport {
+        let (detail, failure) = match self.describe_card(state) {
             Ok(card) => (card.to_string(), None),
-            Err(error) => (warifu_client::error::chain(&error), Some(Trouble::from(&error))),
+            Err(error) => (warifu_client::error::chain(&error), Some(ErrorBody::from(&error))),
         };
-        CardReport { holder: seat.settings.name.clone(), present: trouble.is_none(), detail, trouble }
+        CardReport { holder: state.config.name.clone(), present: failure.is_none(), detail, failure }
     }
 
-    pub(crate) fn describe_card(&self, seat: &Seat) -> Result<CardDescription, CardError> {
-        block_in_place(|| open_card(&seat.settings.card, None).map(|card| card.describe()))
+    pub(crate) fn describe_card(&self, state: &HolderState) -> Result<CardDescription, CardError> {
+        block_in_place(|| open_card(&state.config.card, None).map(|card| card.describe()))
     }
 
     /// How everything is.
-    pub(crate) async fn status(&self) -> StatusAnswer {
+    pub(crate) async fn status(&self) -> StatusResponse {
         let status = self.coordinators.ask(|client| async move { client.status().await });
         let status = match tokio::time::timeout(STATUS_WAIT, status).await {
             Ok(answer) => answer.map_err(|error| warifu_client::error::chain(&error)),
@@ -143,15 +145,15 @@ impl Agent {
             },
             Err(reason) => ClusterReport { reachable: false, reasons: vec![reason] },
         };
-        let sessions = self.seats.keys().filter_map(|holder| self.session(holder).ok()).collect();
-        let cards = self.seats.values().map(|seat| self.card(seat)).collect();
+        let sessions = self.holders.keys().filter_map(|holder| self.session(holder).ok()).collect();
+        let cards = self.holders.values().map(|state| self.card(state)).collect();
         let readers =
-            block_in_place(|| self.seats.values().flat_map(|seat| readers_for(&seat.settings.card)).collect());
+            block_in_place(|| self.holders.values().flat_map(|state| readers_for(&state.config.card)).collect());
         let folder = |(folder, state): &(FolderConfig, Mutex<FolderState>)| {
             let (path, state) = (folder.path.display().to_string(), state.lock());
             FolderReport { path, holder: folder.holder.clone(), problem: state.problem(), waiting: state.waiting.len() }
         };
-        StatusAnswer {
+        StatusResponse {
             version: env!("CARGO_PKG_VERSION"),
             cluster,
             clock_ahead_seconds: ahead_millis.map(|millis| millis / 1000),
@@ -165,9 +167,9 @@ impl Agent {
 
     /// Whether the sites refuse the documents of some holder here from a clock that is so far ahead.
     fn is_clock_wrong(&self, ahead_millis: i64) -> bool {
-        let signer = |seat: &Seat| seat.signer.current().or_else(|| seat.refused_for_clock.lock().clone());
+        let signer = |state: &HolderState| state.signer.current().or_else(|| state.refused_for_clock.lock().clone());
         ahead_millis.unsigned_abs() / 1000 > self.cluster.policy.clock_skew_millis_max / 1000
-            || self.seats().filter_map(signer).any(|signer| signer.refuses_clock(ahead_millis))
+            || self.holders().filter_map(signer).any(|signer| signer.refuses_clock(ahead_millis))
     }
 }
 

@@ -14,12 +14,12 @@ use warifu_client::error::ErrorKind;
 
 use crate::config::AgentConfig;
 use crate::error::AgentError;
+use crate::error_body::ErrorBody;
 use crate::guard::{COMMAND, TOKENS_DIRECTORY, read_token};
-use crate::messages::{DocumentCall, SignedAnswer};
-use crate::trouble::Trouble;
+use crate::messages::{DocumentRequest, SignedResponse};
 
 /// The agent of this machine, and the token for it.
-pub struct AgentCaller {
+pub struct AgentClient {
     address: SocketAddr,
     token: String,
     client: Client<HttpConnector, Full<Bytes>>,
@@ -27,7 +27,7 @@ pub struct AgentCaller {
 
 /// Why the agent signed nothing.
 #[derive(Debug, thiserror::Error)]
-pub enum CallerError {
+pub enum AgentClientError {
     /// The agent's configuration or the token.
     #[error(transparent)]
     Agent(#[from] AgentError),
@@ -38,28 +38,28 @@ pub enum CallerError {
     )]
     Unreachable { address: SocketAddr, reason: String },
     /// The agent says why not.
-    #[error("{} {trouble}", trouble.ja)]
-    Trouble { trouble: Box<Trouble> },
+    #[error("{} {body}", body.ja)]
+    ErrorBody { body: Box<ErrorBody> },
 }
 
-impl CallerError {
+impl AgentClientError {
     /// Classifies the error.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
             Self::Unreachable { .. } => ErrorKind::Unknown,
-            Self::Trouble { trouble } if matches!(trouble.retry, crate::trouble::Retry::Same) => ErrorKind::Unknown,
+            Self::ErrorBody { body } if matches!(body.retry, crate::error_body::Retry::Same) => ErrorKind::Unknown,
             _ => ErrorKind::Refused,
         }
     }
 }
 
-impl AgentCaller {
+impl AgentClient {
     /// Reads where the agent is, and the token that it made for this command or the one in `token`.
     ///
     /// # Errors
-    /// [`CallerError::Agent`].
-    pub fn new(config: &Path, token: Option<PathBuf>) -> Result<Self, CallerError> {
+    /// [`AgentClientError::Agent`].
+    pub fn new(config: &Path, token: Option<PathBuf>) -> Result<Self, AgentClientError> {
         let config = AgentConfig::load(config)?;
         let token = token.unwrap_or_else(|| config.state.join(TOKENS_DIRECTORY).join(format!("{COMMAND}.token")));
         let token = read_token(&token).map_err(AgentError::from)?;
@@ -71,20 +71,20 @@ impl AgentCaller {
     /// Has a document signed.
     ///
     /// # Errors
-    /// See [`CallerError`].
-    pub async fn sign(&self, call: &DocumentCall) -> Result<SignedAnswer, CallerError> {
-        let lost = |reason: String| CallerError::Unreachable { address: self.address, reason };
+    /// See [`AgentClientError`].
+    pub async fn sign(&self, document: &DocumentRequest) -> Result<SignedResponse, AgentClientError> {
+        let lost = |reason: String| AgentClientError::Unreachable { address: self.address, reason };
         let request = http::Request::post(format!("http://{}/v1/sign", self.address))
             .header(AUTHORIZATION, format!("Bearer {}", self.token))
             .header(CONTENT_TYPE, "application/json")
-            .body(Full::new(Bytes::from(serde_json::to_vec(call).expect("a call serializes to JSON"))))
+            .body(Full::new(Bytes::from(serde_json::to_vec(document).expect("a call serializes to JSON"))))
             .map_err(|error| lost(error.to_string()))?;
         let exchange = async {
-            let answer =
+            let response =
                 self.client.request(request).await.map_err(|error| lost(warifu_client::error::chain(&error)))?;
-            let is_signed = answer.status().is_success();
-            let body = Limited::new(answer.into_body(), warifu_api::limits::ANSWER_BYTES_MAX).collect().await;
-            Ok::<_, CallerError>((is_signed, body.map_err(|error| lost(error.to_string()))?.to_bytes()))
+            let is_signed = response.status().is_success();
+            let body = Limited::new(response.into_body(), warifu_api::limits::ANSWER_BYTES_MAX).collect().await;
+            Ok::<_, AgentClientError>((is_signed, body.map_err(|error| lost(error.to_string()))?.to_bytes()))
         };
         let (is_signed, body) =
             tokio::time::timeout(DEADLINE, exchange).await.map_err(|_| lost("no answer in time".to_owned()))??;
@@ -92,7 +92,7 @@ impl AgentCaller {
         if is_signed {
             serde_json::from_slice(&body).map_err(not_ours)
         } else {
-            Err(CallerError::Trouble { trouble: Box::new(serde_json::from_slice(&body).map_err(not_ours)?) })
+            Err(AgentClientError::ErrorBody { body: Box::new(serde_json::from_slice(&body).map_err(not_ours)?) })
         }
     }
 }

@@ -9,13 +9,13 @@ use warifu_client::files;
 
 use super::error::{FolderError, cannot};
 use super::requests::extension;
-use crate::messages::SignedAnswer;
-use crate::trouble::Trouble;
+use crate::error_body::ErrorBody;
+use crate::messages::SignedResponse;
 
 /// The directory of the answers.
-pub(super) struct Answers(PathBuf);
+pub(super) struct Responses(PathBuf);
 
-impl Answers {
+impl Responses {
     pub(super) const fn new(directory: PathBuf) -> Self {
         Self(directory)
     }
@@ -46,13 +46,13 @@ impl Answers {
     pub(super) fn publish(
         &self,
         request: &Path,
-        outcome: &Result<SignedAnswer, Trouble>,
+        outcome: &Result<SignedResponse, ErrorBody>,
         is_wanted: impl Fn() -> bool,
     ) -> Result<bool, FolderError> {
         let failed = cannot("write an answer into", &self.0);
         let (ending, file) = match outcome {
-            Ok(answer) => (SIGNED, self.write(answer.xml.as_slice())),
-            Err(trouble) => (ERROR, self.write(&files::json_bytes(trouble))),
+            Ok(response) => (SIGNED, self.write(response.xml.as_slice())),
+            Err(body) => (ERROR, self.write(&files::json_bytes(body))),
         };
         let file = file.map_err(&failed)?;
         if !is_wanted() {
@@ -127,9 +127,9 @@ mod tests {
     use super::*;
     use crate::Code;
 
-    fn signed(xml: &str) -> Result<SignedAnswer, Trouble> {
+    fn signed(xml: &str) -> Result<SignedResponse, ErrorBody> {
         let (id, xml) = ("a".parse().expect("an id"), Blob::from(xml.as_bytes()));
-        Ok(SignedAnswer { id, xml, signing_time: UnixMillis(0), remaining: 1, signer: None })
+        Ok(SignedResponse { id, xml, signing_time: UnixMillis(0), remaining: 1, signer: None })
     }
 
     fn names(directory: &Path) -> Vec<String> {
@@ -142,16 +142,16 @@ mod tests {
     #[test]
     fn an_answer_is_that_of_the_last_request_of_its_name() {
         let directory = tempfile::tempdir().expect("a temporary directory");
-        let (answers, names) = (Answers::new(directory.path().to_owned()), || names(directory.path()));
-        let publish = |name: &str, outcome| answers.publish(Path::new(name), &outcome, || true).expect("writes");
+        let (responses, names) = (Responses::new(directory.path().to_owned()), || names(directory.path()));
+        let publish = |name: &str, outcome| responses.publish(Path::new(name), &outcome, || true).expect("writes");
         publish("a.csv", signed("first"));
-        publish("a.xml", Err(Trouble::new(Code::IdInUse)));
-        fs::write(answers.refused(Path::new("a.xml")), "unsigned").expect("writes");
+        publish("a.xml", Err(ErrorBody::new(Code::IdInUse)));
+        fs::write(responses.refused(Path::new("a.xml")), "unsigned").expect("writes");
         assert_eq!(names(), ["a.err.json", "a.xml.old", "a.xml.refused"]);
         publish("a.CSV", signed("third"));
         assert_eq!(names(), ["a.xml", "a.xml.old", "a.xml.refused.old"]);
-        answers.clear(Path::new("a.csv")).expect("clears");
-        assert!(!answers.publish(Path::new("a.csv"), &signed("overtaken"), || false).expect("writes"));
+        responses.clear(Path::new("a.csv")).expect("clears");
+        assert!(!responses.publish(Path::new("a.csv"), &signed("overtaken"), || false).expect("writes"));
         assert_eq!(names(), ["a.xml.old", "a.xml.refused.old"]);
     }
 
@@ -163,15 +163,15 @@ mod tests {
 
         let directory = tempfile::tempdir().expect("a temporary directory");
         fs::set_permissions(directory.path(), fs::Permissions::from_mode(0o2770)).expect("shares it");
-        let answers = Answers::new(directory.path().join("res"));
-        answers.make_directory().expect("creates");
+        let responses = Responses::new(directory.path().join("res"));
+        responses.make_directory().expect("creates");
         let longest = [b'x'; 251];
         for stem in [&b"\x8d\xb2\x93\xa1"[..], b"\x89\xc1\x93\xa1", &longest, &longest] {
             let name = |ending: &[u8]| PathBuf::from(std::ffi::OsStr::from_bytes(&[stem, ending].concat()));
-            answers.publish(&name(b".csv"), &signed("signed"), || true).expect("writes");
-            let about = fs::metadata(answers.0.join(name(b".xml"))).expect("is there");
+            responses.publish(&name(b".csv"), &signed("signed"), || true).expect("writes");
+            let about = fs::metadata(responses.0.join(name(b".xml"))).expect("is there");
             assert_eq!(about.permissions().mode() & 0o060, 0o060);
         }
-        assert_eq!(names(&answers.0).len(), 3);
+        assert_eq!(names(&responses.0).len(), 3);
     }
 }

@@ -27,7 +27,7 @@ impl Language {
         }
     }
 
-    pub(crate) const fn words(self) -> &'static Words {
+    pub(crate) const fn texts(self) -> &'static Texts {
         match self {
             Self::Japanese => &JAPANESE,
             Self::English => &ENGLISH,
@@ -36,12 +36,12 @@ impl Language {
 }
 
 /// What the pages say.
-pub(crate) struct Words {
+pub(crate) struct Texts {
     pub(crate) title: &'static str,
     pub(crate) all_well: &'static str,
     pub(crate) nobody: &'static str,
     pub(crate) unreachable: &'static str,
-    pub(crate) cluster_trouble: &'static str,
+    pub(crate) cluster_problem: &'static str,
     pub(crate) for_support: &'static str,
     pub(crate) clock: &'static str,
     pub(crate) signers: &'static str,
@@ -91,12 +91,12 @@ pub(crate) struct Words {
     pub(crate) not_logged_out: &'static str,
 }
 
-const JAPANESE: Words = Words {
+const JAPANESE: Texts = Texts {
     title: "電子処方箋の署名",
     all_well: "正常です。署名できます。",
     nobody: "署名サービスは正常です。署名するには、ログインしてください。",
     unreachable: "署名サービスに接続できません。紙の処方箋に切り替えてください。",
-    cluster_trouble: "署名サービスに問題があります。署名できない処方箋は、紙で発行してください。",
+    cluster_problem: "署名サービスに問題があります。署名できない処方箋は、紙で発行してください。",
     for_support: "詳細（サポート担当者向け）",
     clock: "このパソコンの時計が合っていません。時計を合わせてください。",
     signers: "署名者",
@@ -140,12 +140,12 @@ const JAPANESE: Words = Words {
     not_logged_out: "このページは古いため、ログアウトしていません。戻って、もう一度ログアウトしてください。",
 };
 
-const ENGLISH: Words = Words {
+const ENGLISH: Texts = Texts {
     title: "E-prescription signing",
     all_well: "All is well: documents can be signed.",
     nobody: "The signing service is well. Log in to sign documents.",
     unreachable: "The signing service cannot be reached. Go on with paper.",
-    cluster_trouble: "Something is wrong with the signing service. Print on paper what it does not sign.",
+    cluster_problem: "Something is wrong with the signing service. Print on paper what it does not sign.",
     for_support: "Details for support",
     clock: "This computer's clock is wrong. Set it.",
     signers: "Signers",

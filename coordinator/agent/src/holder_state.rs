@@ -12,16 +12,16 @@ use warifu_protocol::{ClusterRecord, UnixMillis};
 
 use crate::closings::Closings;
 use crate::config::HolderConfig;
-use crate::kept::Kept;
 use crate::login_requests::LoginRequests;
-use crate::messages::SessionAnswer;
+use crate::messages::SessionResponse;
+use crate::result_cache::ResultCache;
 use crate::session_state::{Session, read_sessions};
 use crate::signer::{Signer, SignerFile};
 
 /// A holder of this machine.
 #[derive(Debug)]
-pub(crate) struct Seat {
-    pub(crate) settings: HolderConfig,
+pub(crate) struct HolderState {
+    pub(crate) config: HolderConfig,
     pub(crate) signer: SignerFile,
     /// Where the sessions' files are.
     pub(crate) directory: PathBuf,
@@ -45,16 +45,16 @@ pub(crate) struct Seat {
     pub(crate) certificate_ends: Mutex<Option<UnixMillis>>,
 }
 
-impl Seat {
+impl HolderState {
     /// Takes up the sessions that a former process left, unless they have ended or are another credential's.
     pub(crate) fn open(
-        settings: &HolderConfig,
+        config: &HolderConfig,
         state: &Path,
         cluster: &ClusterRecord,
-        kept: &Kept,
+        results: &ResultCache,
         closings: &Closings,
     ) -> Result<Self, FileError> {
-        let name = &settings.name;
+        let name = &config.name;
         let (directory, signers) = (state.join("sessions").join(format!("of-{name}")), state.join("holders"));
         files::make_directory(&directory)?;
         files::make_directory(&signers)?;
@@ -62,21 +62,21 @@ impl Seat {
         let stored = signer.current().map(|signer| signer.credential);
         let mut sessions = read_sessions(&directory, cluster);
         // A state directory of release 0.1 has no record, and only its sessions tell whose the name is.
-        let credential = settings.credential.or(stored).or_else(|| Some(sessions.last()?.statement.credential));
+        let credential = config.credential.or(stored).or_else(|| Some(sessions.last()?.statement.credential));
         for foreign in sessions.extract_if(.., |session| Some(session.statement.credential) != credential) {
             tracing::warn!(holder = %name, "a session of another credential is ended");
             closings.end(&foreign)?;
         }
-        for over in sessions.extract_if(.., |session| session.is_over(now()) || closings.has(session.id)) {
+        for over in sessions.extract_if(.., |session| session.is_expired(now()) || closings.has(session.id)) {
             over.discard();
         }
         if let Some(credential) = credential.filter(|credential| Some(*credential) != stored) {
             // Documents of other sessions may carry somebody else's signature.
-            kept.end_except(name, &sessions.iter().map(|session| session.id).collect::<Vec<_>>());
+            results.remove_except(name, &sessions.iter().map(|session| session.id).collect::<Vec<_>>());
             signer.store(Signer::new(credential))?;
         }
         Ok(Self {
-            settings: settings.clone(),
+            config: config.clone(),
             signer,
             directory,
             sessions: Mutex::new(sessions.into_iter().map(Arc::new).collect()),
@@ -93,16 +93,16 @@ impl Seat {
 
     /// The newest session unless it is past its end. It may have no signatures left.
     pub(crate) fn session(&self) -> Option<Arc<Session>> {
-        self.sessions.lock().last().filter(|session| !session.is_over(now())).cloned()
+        self.sessions.lock().last().filter(|session| !session.is_expired(now())).cloned()
     }
 
     /// The state of [`Self::session`].
-    pub(crate) fn report(&self) -> Option<SessionAnswer> {
+    pub(crate) fn report(&self) -> Option<SessionResponse> {
         let session = self.session()?;
         let not_after = session.statement.not_after;
         let renew = session.is_nearly_used_up() || not_after < now().plus(RENEW_BEFORE_MILLIS);
-        Some(SessionAnswer {
-            holder: self.settings.name.clone(),
+        Some(SessionResponse {
+            holder: self.config.name.clone(),
             not_after,
             remaining: session.remaining(),
             renew,
@@ -120,13 +120,13 @@ impl Seat {
     pub(crate) fn remember(&self, signer: Signer) {
         if let Err(error) = self.signer.store(signer) {
             let error = warifu_client::error::chain(&error);
-            tracing::warn!(holder = %self.settings.name, error, "the holder's credential cannot be stored");
+            tracing::warn!(holder = %self.config.name, error, "the holder's credential cannot be stored");
         }
     }
 }
 
 /// Whether the holder has logged out since this receiver subscribed.
-pub(crate) fn has_happened(logout: &watch::Receiver<()>) -> bool {
+pub(crate) fn has_logged_out(logout: &watch::Receiver<()>) -> bool {
     logout.has_changed().unwrap_or(true)
 }
 
