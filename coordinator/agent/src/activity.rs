@@ -1,6 +1,7 @@
-//! What was not signed and what still waits, for the log and the status page.
+//! Refused documents and waiting files, for the log and the status page.
 //!
-//! A document is named by its id alone, which the sites see too. Its content and other file names may name a patient.
+//! A document is identified only by its id, which the nodes also see. Its content, or a file name that is not an id,
+//! may identify a patient.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -15,7 +16,7 @@ use crate::result_cache::is_same_day;
 #[derive(Debug, Default)]
 pub(crate) struct Refusals(Mutex<VecDeque<Refusal>>);
 
-/// A document that was not signed. Holder and id are absent where the call did not give them in a valid form.
+/// A document that was not signed. Holder and id are absent if the request had no valid ones.
 #[derive(Clone, Debug)]
 pub(crate) struct Refusal {
     pub(crate) at: UnixMillis,
@@ -31,7 +32,7 @@ impl Refusal {
 }
 
 impl Refusals {
-    /// Lists a refusal in the place of the document's earlier one, and logs it unless it is the same again.
+    /// Records a refusal, replacing the document's earlier one, and logs it unless the code is unchanged.
     pub(crate) fn add(&self, holder: Option<&Name>, id: Option<&DocumentId>, failure: &ErrorBody, at: UnixMillis) {
         let mut all = self.0.lock();
         let earlier = all.iter().position(|earlier| earlier.is_of(holder, id)).and_then(|index| all.remove(index));
@@ -45,12 +46,12 @@ impl Refusals {
         }
     }
 
-    /// Takes a document off the list now that it is signed. Another content under its id is still unsigned.
+    /// Removes a document's refusal once it is signed. `id-in-use` stays, because that content is still unsigned.
     pub(crate) fn signed(&self, holder: &Name, id: &DocumentId) {
         self.0.lock().retain(|refusal| !refusal.is_of(Some(holder), Some(id)) || refusal.failure.is(Code::IdInUse));
     }
 
-    /// Those of the day of `now`, the latest first.
+    /// Returns the refusals on the day of `now`, latest first.
     pub(crate) fn today(&self, now: UnixMillis) -> Vec<Refusal> {
         self.0.lock().iter().filter(|refusal| is_same_day(refusal.at, now)).cloned().collect()
     }
@@ -60,20 +61,20 @@ impl Refusals {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FolderState {
     pub(crate) error: Option<String>,
-    /// When the listing began that has not returned yet.
+    /// Start of the directory listing that is in progress.
     pub(crate) listing_since: Option<Instant>,
     pub(crate) waiting: Vec<(Option<DocumentId>, Wait)>,
 }
 
 impl FolderState {
-    /// Why files in the folder are not signed.
+    /// Returns the reason why the folder's files are not being signed, if there is one.
     pub(crate) fn problem(&self) -> Option<String> {
         let hangs = self.listing_since.is_some_and(|since| since.elapsed() > LISTING_TIME_MAX);
-        if hangs { Some("the folder does not answer".to_owned()) } else { self.error.clone() }
+        if hangs { Some("the folder is not responding".to_owned()) } else { self.error.clone() }
     }
 }
 
-/// What a file in a folder waits for.
+/// The event that a file in a folder is waiting for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Wait {
     Writer,
@@ -84,7 +85,7 @@ pub(crate) enum Wait {
 
 /// Refusals on the page; older ones are in the log.
 const REFUSALS_MAX: usize = 100;
-/// A share whose server is away may block for ever and report no error.
+/// A network share whose server is down may block forever without an error.
 const LISTING_TIME_MAX: Duration = Duration::from_secs(15);
 
 #[cfg(test)]

@@ -11,25 +11,25 @@ use crate::forms::Forms;
 use crate::guard::Guard;
 use crate::sessions::Agent;
 
-/// What handlers share.
+/// The state that handlers share.
 pub(crate) struct App {
     pub(crate) agent: Arc<Agent>,
     pub(crate) guard: Arc<Guard>,
     pub(crate) forms: Forms,
     pub(crate) bodies: Bodies,
-    /// Places of calls that wait for a login.
+    /// Permits for requests that wait for a login.
     pub(crate) waits: Semaphore,
 }
 
 impl App {
-    /// Reports a call for signatures that could not be read.
+    /// Records a signing request that could not be parsed.
     pub(crate) fn record_unreadable(&self, failure: &ErrorBody) {
         self.agent.refusals.add(None, None, failure, now());
     }
 }
 
-/// Does work to its end, also when the caller does not wait for it. A document that has been sent is signed, and its
-/// answer has to be there when the caller asks again.
+/// Runs `work` to completion even if the client disconnects. A document that was sent gets signed, and its result must
+/// be cached when the client retries.
 pub(crate) async fn run_to_completion<T: Send + 'static>(
     work: impl Future<Output = Result<T, ErrorBody>> + Send + 'static,
 ) -> Result<T, ErrorBody> {

@@ -1,4 +1,4 @@
-//! Reads the bodies of calls, within a bound on memory.
+//! Reads request bodies with bounded memory.
 
 use std::fmt;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::messages::DocumentRequest;
 #[derive(Debug)]
 pub(crate) struct Bodies(Arc<Semaphore>);
 
-/// A body. A large one holds its place until this is dropped.
+/// A request body. A large one holds a permit until it is dropped.
 pub(crate) struct Received {
     bytes: Vec<u8>,
     permit: Option<OwnedSemaphorePermit>,
@@ -31,8 +31,8 @@ impl Bodies {
         Self(Arc::new(Semaphore::new(LARGE_BODIES_MAX)))
     }
 
-    /// Reads a body of at most `limit` bytes. A longer one is read to its end and dropped, because most clients see no
-    /// answer until they have sent all of it.
+    /// Reads a body of at most `limit` bytes. A longer one is drained and discarded, because most clients read no
+    /// response until they have sent everything.
     pub(crate) async fn receive(&self, mut body: Body, limit: usize) -> Result<Received, ErrorBody> {
         let declared = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
         let (mut received, mut length) = (Received { bytes: Vec::new(), permit: None }, 0);
@@ -41,7 +41,7 @@ impl Bodies {
                 Ok(None) => break,
                 Ok(Some(Ok(frame))) => frame,
                 _ if length.max(declared) > limit => break,
-                _ => return Err(ErrorBody::with_detail(Code::Malformed, "the body of the call did not arrive whole")),
+                _ => return Err(ErrorBody::with_detail(Code::Malformed, "the request body is incomplete")),
             };
             let data = frame.into_data().unwrap_or_default();
             length += data.len();
@@ -56,14 +56,17 @@ impl Bodies {
             received.bytes.extend_from_slice(&data);
         }
         if length.max(declared) > limit {
-            return Err(ErrorBody::with_detail(Code::TooLarge, format!("at most {limit} bytes in this call")));
+            return Err(ErrorBody::with_detail(
+                Code::TooLarge,
+                format!("the request body may have at most {limit} bytes"),
+            ));
         }
         Ok(received)
     }
 }
 
 impl Received {
-    /// Reads a call. Its content type does not matter: whoever has a token means JSON.
+    /// Parses the body as JSON, whatever its content type.
     pub(crate) fn json<T: DeserializeOwned>(&mut self) -> Result<T, ErrorBody> {
         let bytes = std::mem::take(&mut self.bytes);
         serde_json::from_str(&decode(&bytes)?).map_err(|error| malformed("", &error))
@@ -83,7 +86,7 @@ impl Received {
 
 /// .NET and PowerShell put a byte order mark before JSON.
 fn decode(bytes: &[u8]) -> Result<std::borrow::Cow<'_, str>, ErrorBody> {
-    text::decode(bytes).ok_or_else(|| ErrorBody::with_detail(Code::Malformed, "the call is not JSON in UTF-8"))
+    text::decode(bytes).ok_or_else(|| ErrorBody::with_detail(Code::Malformed, "the request body is not JSON in UTF-8"))
 }
 
 fn malformed(prefix: &str, error: &serde_json::Error) -> ErrorBody {
@@ -123,17 +126,17 @@ fn bounded<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Vec<&'de RawValu
     from.deserialize_seq(Bounded)
 }
 
-/// 128 of the longest prescriptions fit, and so does a document that is to be refused by name.
+/// Large enough for 128 of the longest prescriptions, and for an oversized document to get its specific error.
 pub(crate) const BODY_BYTES_MAX: usize = 48 * 1024 * 1024;
 /// A body up to this size does not wait; a batch of ordinary prescriptions has less.
 pub(crate) const SMALL_BYTES_MAX: usize = 512 * 1024;
 /// Larger bodies that are worked on at once. Signing one takes several times its size.
 const LARGE_BODIES_MAX: usize = 2;
-/// After so many bytes the answer is sent and the connection closed.
+/// After draining this many bytes, the agent responds and closes the connection.
 const DROPPED_BYTES_MAX: usize = 1024 * 1024 * 1024;
-/// A caller on the same machine that sends nothing for so long has stopped.
+/// A local client that sends nothing for this long has stalled.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
-/// Enough for the list of a call's fields.
+/// Enough for the list of a request's fields.
 const REASON_CHARACTERS_MAX: usize = 300;
 
 #[cfg(test)]
@@ -148,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn a_call_is_read_as_ordinary_clients_write_it() {
+    fn a_request_is_read_as_ordinary_clients_write_it() {
         let plain = r#"{"holder":"dr-1","csv":"U0oxCjEsMgo="}"#;
         let expected: DocumentRequest = received(plain).json().expect("a call");
         assert_eq!((expected.kind, expected.csv.as_ref().map(|csv| csv.len())), (DocumentKind::Prescription, Some(8)));
@@ -178,7 +181,7 @@ mod tests {
         let read = batch(&[good, r#"{"holder":"dr-1","id":"外来-2"}"#, "null", &long, good]).expect("a batch");
         assert_eq!(read.iter().map(Result::is_ok).collect::<Vec<_>>(), [true, false, false, false, true]);
         let message = |index: usize| read[index].as_ref().expect_err("bad").to_string();
-        assert!(message(1).contains("documents[1]: a document's id") && message(3).len() < 500, "{}", message(1));
+        assert!(message(1).contains("documents[1]: a document id") && message(3).len() < 500, "{}", message(1));
         assert_eq!(batch(&[good; SIGN_BATCH_MAX]).expect("a full batch").len(), SIGN_BATCH_MAX);
         for count in [SIGN_BATCH_MAX + 1, 10_000] {
             assert_eq!(batch(&vec![good; count]).expect_err("too many").status(), 413);
@@ -186,7 +189,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn large_bodies_take_turns_and_small_ones_do_not_wait() {
+    async fn large_bodies_queue_and_small_ones_do_not_wait() {
         let bodies = Bodies::new();
         let receive = |bytes| bodies.receive(Body::from(vec![b' '; bytes]), 2 * SMALL_BYTES_MAX).now_or_never();
         let held: Vec<_> = (0..LARGE_BODIES_MAX).map(|_| receive(SMALL_BYTES_MAX + 1)).collect();

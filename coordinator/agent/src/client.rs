@@ -1,4 +1,4 @@
-//! Calling the agent, for `warifu terminal sign`.
+//! A client of the agent's HTTP API, for `warifu terminal sign`.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -18,26 +18,26 @@ use crate::error_body::ErrorBody;
 use crate::guard::{COMMAND, TOKENS_DIRECTORY, read_token};
 use crate::messages::{DocumentRequest, SignedResponse};
 
-/// The agent of this machine, and the token for it.
+/// A client of this machine's agent.
 pub struct AgentClient {
     address: SocketAddr,
     token: String,
     client: Client<HttpConnector, Full<Bytes>>,
 }
 
-/// Why the agent signed nothing.
+/// An error of [`AgentClient`].
 #[derive(Debug, thiserror::Error)]
 pub enum AgentClientError {
-    /// The agent's configuration or the token.
+    /// The agent's configuration or the token cannot be loaded.
     #[error(transparent)]
     Agent(#[from] AgentError),
-    /// No answer: it may be signed all the same.
+    /// The agent did not respond. The document may have been signed.
     #[error(
-        "署名エージェントが応答しません。起動してから、もう一度実行してください。 The agent at {address} does not answer ({reason}); start it with \
-         `warifu terminal serve`, then run the same again"
+        "署名エージェントが応答しません。起動してから、もう一度実行してください。 The agent at {address} did not respond ({reason}); start it with \
+         `warifu terminal serve`, then run this command again"
     )]
     Unreachable { address: SocketAddr, reason: String },
-    /// The agent says why not.
+    /// The agent returned an error.
     #[error("{} {body}", body.ja)]
     ErrorBody { body: Box<ErrorBody> },
 }
@@ -55,10 +55,8 @@ impl AgentClientError {
 }
 
 impl AgentClient {
-    /// Reads where the agent is, and the token that it made for this command or the one in `token`.
-    ///
-    /// # Errors
-    /// [`AgentClientError::Agent`].
+    /// Reads the agent's address, and the token in the file `token` or else the one that the agent generated for the
+    /// CLI.
     pub fn new(config: &Path, token: Option<PathBuf>) -> Result<Self, AgentClientError> {
         let config = AgentConfig::load(config)?;
         let token = token.unwrap_or_else(|| config.state.join(TOKENS_DIRECTORY).join(format!("{COMMAND}.token")));
@@ -68,10 +66,7 @@ impl AgentClient {
         Ok(Self { address: config.listen, token, client: Client::builder(TokioExecutor::new()).build(connector) })
     }
 
-    /// Has a document signed.
-    ///
-    /// # Errors
-    /// See [`AgentClientError`].
+    /// Signs a document through the agent.
     pub async fn sign(&self, document: &DocumentRequest) -> Result<SignedResponse, AgentClientError> {
         let lost = |reason: String| AgentClientError::Unreachable { address: self.address, reason };
         let request = http::Request::post(format!("http://{}/v1/sign", self.address))
@@ -87,8 +82,8 @@ impl AgentClient {
             Ok::<_, AgentClientError>((is_signed, body.map_err(|error| lost(error.to_string()))?.to_bytes()))
         };
         let (is_signed, body) =
-            tokio::time::timeout(DEADLINE, exchange).await.map_err(|_| lost("no answer in time".to_owned()))??;
-        let not_ours = |error: serde_json::Error| lost(format!("another program may have the port: {error}"));
+            tokio::time::timeout(DEADLINE, exchange).await.map_err(|_| lost("the request timed out".to_owned()))??;
+        let not_ours = |error: serde_json::Error| lost(format!("another program may be using the port: {error}"));
         if is_signed {
             serde_json::from_slice(&body).map_err(not_ours)
         } else {
@@ -97,5 +92,5 @@ impl AgentClient {
     }
 }
 
-/// Longer than the agent tries.
+/// Longer than the agent's own retries.
 const DEADLINE: Duration = Duration::from_secs(60);

@@ -22,7 +22,7 @@ pub(crate) struct Closings {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Closing {
     pub(crate) request: SessionClosing,
-    /// The session's own end, after which nobody has to be told.
+    /// The session's expiry, after which the cluster need not be notified.
     pub(crate) not_after: UnixMillis,
 }
 
@@ -33,14 +33,14 @@ impl Closings {
         for path in files::files_in(&directory, &["json"])? {
             match files::read_json::<Closing>(&path, "pending logout", CLOSING_BYTES_MAX) {
                 Ok(closing) => _ = pending.insert(closing.request.session, closing),
-                Err(error) => tracing::warn!(error = chain(&error), "a pending logout is left out"),
+                Err(error) => tracing::warn!(error = chain(&error), "skipping an unreadable pending logout"),
             }
         }
         Ok(Self { directory, pending: Mutex::new(pending) })
     }
 
-    /// Stores the request to close a session, then removes the session's key. Either one alone keeps the next start
-    /// from taking the session up, so this fails only if both do.
+    /// Stores the request to close a session, then removes the session's key. Either step alone prevents the next start
+    /// from resuming the session, so this fails only if both fail.
     pub(crate) fn end(&self, session: &Session) -> Result<(), FileError> {
         let request = close(session.id, &session.file.lock().secret.key);
         let stored = request.map_err(|error| chain(&error)).and_then(|request| {
@@ -51,7 +51,7 @@ impl Closings {
         });
         let removed = session.remove();
         stored.or_else(|error| {
-            tracing::warn!(error, "a logout cannot be stored");
+            tracing::warn!(error, "cannot store a pending logout");
             removed
         })
     }
@@ -69,7 +69,7 @@ impl Closings {
     }
 
     pub(crate) fn settle(&self, session: SessionId) {
-        // One that stays is sent again after the next start, which does no harm.
+        // A file that remains is sent again after the next start, which is harmless.
         let _ = files::remove(&self.path(session));
         self.pending.lock().remove(&session);
     }

@@ -10,16 +10,16 @@ use warifu_protocol::{CredentialId, DocumentKind, Name};
 
 use crate::error::AgentError;
 
-/// `agent.toml`. Paths are taken from the file's own directory.
+/// The contents of `agent.toml`. Relative paths are resolved against the file's directory.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AgentConfig {
-    /// Where programs of this machine reach the agent.
+    /// The loopback address that the agent listens on.
     #[serde(default = "listen_default")]
     pub listen: SocketAddr,
-    /// Directory of sessions, signed documents and tokens, for the agent's user alone.
+    /// Directory of sessions, signed documents and tokens. Only the agent's user may access it.
     pub state: PathBuf,
-    /// Where the machine stands.
+    /// The facility that this machine belongs to.
     pub facility: Name,
     /// The machine's key, as `warifu terminal new-key` wrote it.
     pub terminal_key: PathBuf,
@@ -28,18 +28,18 @@ pub struct AgentConfig {
     /// The orders that changed the cluster since, as `warifu roster export` writes them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub roster: Option<PathBuf>,
-    /// Programs that may call the agent; each gets a token in `tokens` of the state directory.
+    /// Applications that may call the agent. Each gets a token in `tokens` under the state directory.
     #[serde(default)]
     pub applications: Vec<Name>,
-    /// Web pages that may call it as well, by their origins, such as `https://ehr.example.jp`.
+    /// Origins of web pages that may also call the agent, such as `https://ehr.example.jp`.
     #[serde(default)]
     pub origins: Vec<String>,
-    /// Whether a login opens its page in this machine's browser.
+    /// If true, a login request opens the PIN page in this machine's browser.
     #[serde(default = "yes")]
     pub browser: bool,
-    /// How to reach the cluster.
+    /// The connection to the cluster.
     pub coordinators: CoordinatorsConfig,
-    /// Who signs here.
+    /// The holders who sign on this machine.
     pub holders: Vec<HolderConfig>,
     /// Folders whose files are signed.
     #[serde(default)]
@@ -50,7 +50,7 @@ pub struct AgentConfig {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CoordinatorsConfig {
-    /// `https://host:port` of each; one that does not answer is passed over.
+    /// `https://host:port` of each coordinator. The agent skips one that does not respond.
     pub urls: Vec<String>,
     /// PEM of the CA that certified them.
     pub ca: PathBuf,
@@ -67,9 +67,9 @@ pub struct CoordinatorsConfig {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HolderConfig {
-    /// What the clinic's software calls them.
+    /// The name that applications use for this holder.
     pub name: Name,
-    /// What people read on the agent's pages.
+    /// The name that the agent's pages show.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub label: Option<String>,
     /// Their credential. Default: that of the first login under this name.
@@ -77,7 +77,7 @@ pub struct HolderConfig {
     pub credential: Option<CredentialId>,
     /// `mnc`, `hpki`, or a trial card's file.
     pub card: PathBuf,
-    /// The PIN of a trial card, for trials without a person. A real card's PIN is typed.
+    /// A file with a trial card's PIN, for unattended trials. A real card's PIN must be typed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trial_pin_file: Option<PathBuf>,
 }
@@ -87,25 +87,24 @@ pub struct HolderConfig {
 #[serde(deny_unknown_fields)]
 pub struct FolderConfig {
     pub path: PathBuf,
-    /// Who signs what is put there.
+    /// The holder who signs the folder's files.
     pub holder: Name,
     #[serde(default = "prescription")]
     pub kind: DocumentKind,
-    /// With an ending such as `done`, `NAME.csv` is taken only once `NAME.done` is there too. Default: no marker.
+    /// With an extension such as `done`, the agent picks up `NAME.csv` only once `NAME.done` exists. Default: no
+    /// marker.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub marker: Option<String>,
 }
 
 impl AgentConfig {
     /// Reads and checks the file.
-    ///
-    /// # Errors
-    /// See [`AgentError`].
     pub fn load(path: &Path) -> Result<Self, AgentError> {
         let text = files::read_text(path, WHAT, CONFIG_BYTES_MAX)?;
         if let Some(index) = text.lines().position(has_single_backslashes) {
             let reason = format!(
-                "line {} has a path with single backslashes, which mean something else here: write it with `/`, or between single quotes",
+                "line {} has a path with single backslashes, which TOML reads as escapes; use `/`, or put the path \
+                 in single quotes",
                 index + 1
             );
             return Err(files::malformed(path, WHAT, &reason).into());
@@ -118,7 +117,7 @@ impl AgentConfig {
         Ok(config)
     }
 
-    /// Takes relative paths from `directory`.
+    /// Resolves relative paths against `directory`.
     fn resolve_paths(&mut self, directory: &Path) {
         let CoordinatorsConfig { ca, certificate, key, .. } = &mut self.coordinators;
         let own = [&mut self.state, &mut self.terminal_key, &mut self.genesis, ca, certificate, key];
@@ -149,26 +148,26 @@ impl AgentConfig {
         }
         let mut names = BTreeSet::new();
         if let Some(twice) = self.holders.iter().find(|holder| !names.insert(&holder.name)) {
-            return Err(AgentError::Inconsistent { problem: format!("has the holder {} twice", twice.name) });
+            return Err(AgentError::Inconsistent { problem: format!("lists the holder {} twice", twice.name) });
         }
         // Windows drops the dots at the end of a directory's name, so these two would share their sessions.
         let mut directories = BTreeSet::new();
         if let Some(twin) =
             names.iter().find(|name| cfg!(windows) && !directories.insert(name.as_str().trim_end_matches('.')))
         {
-            let problem = format!("has the holder {twin}, which differs from another only by dots at its end");
+            let problem = format!("lists the holder {twin}, whose name differs from another only by trailing dots");
             return Err(AgentError::Inconsistent { problem });
         }
         if let Some(folder) = self.folders.iter().find(|folder| !names.contains(&folder.holder)) {
             return Err(AgentError::Inconsistent {
-                problem: format!("has a folder for {}, who is no holder in it", folder.holder),
+                problem: format!("has a folder for {}, who is not listed in `holders`", folder.holder),
             });
         }
         self.check_folders()?;
         let with_pin = self.holders.iter().find(|holder| holder.trial_pin_file.is_some() && !holder.card.exists());
         if let Some(holder) = with_pin {
             return Err(AgentError::Inconsistent {
-                problem: format!("keeps a PIN for {}, whose card is no trial card", holder.name),
+                problem: format!("sets `trial_pin_file` for {}, whose card is not a trial card", holder.name),
             });
         }
         Ok(())
@@ -180,7 +179,8 @@ impl AgentConfig {
             let resolved = path.canonicalize().or_else(|_| std::path::absolute(path)).unwrap_or_else(|_| path.clone());
             if let Some(other) = holders.insert(resolved, holder).filter(|other| *other != holder) {
                 let path = path.display();
-                let problem = format!("has the folder `{path}` for both {other} and {holder}: give each their own");
+                let problem =
+                    format!("uses the folder `{path}` for both {other} and {holder}; each needs a separate folder");
                 return Err(AgentError::Inconsistent { problem });
             }
             let is_ending = |marker: &String| {
@@ -189,7 +189,8 @@ impl AgentConfig {
             };
             if let Some(marker) = marker.as_ref().filter(|marker| !is_ending(marker)) {
                 let problem = format!(
-                    "has the marker {marker:?}: use an ending of letters and digits without a dot, such as \"done\", other than csv, xml and tmp"
+                    "has the invalid marker {marker:?}; use a file extension of letters and digits without a dot, such \
+                     as \"done\", other than csv, xml and tmp"
                 );
                 return Err(AgentError::Inconsistent { problem });
             }
@@ -201,7 +202,7 @@ impl AgentConfig {
 /// The origin that browsers send for a page at this address, which may be copied from the address bar.
 fn origin_of(address: &str) -> Result<String, AgentError> {
     let text = address.trim().to_ascii_lowercase();
-    // What browsers send for a page from a file.
+    // Browsers send this origin for a page that is loaded from a file.
     if text == "null" {
         return Ok(text);
     }
@@ -213,12 +214,13 @@ fn origin_of(address: &str) -> Result<String, AgentError> {
     });
     origin.ok_or_else(|| AgentError::Inconsistent {
         problem: format!(
-            "has the origin {address:?}, which no browser sends: write it as \"https://ehr.example.jp\", in ASCII and without wildcards"
+            "has the origin {address:?}, which no browser sends; write it like \"https://ehr.example.jp\", in ASCII \
+             and without wildcards"
         ),
     })
 }
 
-/// Whether a line has a path of Windows as it is copied there. Between double quotes, TOML reads a tab in `C:\temp`.
+/// Returns true if a line has an unescaped Windows path. Between double quotes, TOML reads a tab in `C:\temp`.
 fn has_single_backslashes(line: &str) -> bool {
     let path = if line.trim_start().starts_with('#') { "" } else { line.split_once('"').map_or("", |(_, path)| path) };
     let after_drive = path.strip_prefix(|drive: char| drive.is_ascii_alphabetic());
@@ -283,7 +285,7 @@ card = "mnc"
     }
 
     #[test]
-    fn paths_are_the_files_neighbours_and_kinds_of_cards_are_words() {
+    fn paths_are_relative_to_the_file_and_card_kinds_are_not_paths() {
         let config = load(GOOD).expect("good");
         assert_eq!((config.listen, config.holders[0].card.as_path()), (listen_default(), Path::new("mnc")));
         let named = load(&format!("{GOOD}credential = \"00112233445566778899aabbccddeeff\"\n")).expect("good");
@@ -308,16 +310,19 @@ card = "mnc"
     }
 
     #[test]
-    fn what_cannot_work_is_refused_by_name() {
+    fn invalid_settings_are_refused_with_their_cause() {
         let folder = "[[folders]]\npath = \"x\"\nholder = \"dr-2\"";
         let own = folder.replace("dr-2", "dr-1");
         let twice = GOOD.split_once("[[holders]]").expect("a holder").1;
         let rows = [
-            (GOOD.replace("state = \"agent\"", "state = \"agent\"\nlisten = \"0.0.0.0:1\""), "this machine alone"),
+            (
+                GOOD.replace("state = \"agent\"", "state = \"agent\"\nlisten = \"0.0.0.0:1\""),
+                "must be a loopback address",
+            ),
             (GOOD.replace("[\"https://localhost:1\"]", "[]"), "no coordinator"),
-            (format!("{GOOD}{folder}"), "dr-2, who is no holder"),
+            (format!("{GOOD}{folder}"), "dr-2, who is not listed"),
             (format!("{GOOD}[[holders]]{twice}"), "dr-1 twice"),
-            (format!("{GOOD}trial_pin_file = \"pin\""), "no trial card"),
+            (format!("{GOOD}trial_pin_file = \"pin\""), "not a trial card"),
             (format!("origins = [\"ehr.example.jp\"]{GOOD}"), "which no browser sends"),
             (format!("origins = [\"https://*.example.jp\"]{GOOD}"), "which no browser sends"),
             (format!("{GOOD}{own}\nmarker = \".done\""), "without a dot"),

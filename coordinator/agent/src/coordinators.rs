@@ -1,4 +1,4 @@
-//! The coordinators that the agent knows, asked one after another.
+//! Failover between the configured coordinators.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -10,7 +10,7 @@ use warifu_client::files;
 use crate::config::CoordinatorsConfig;
 use crate::error::AgentError;
 
-/// All of them; the last one that answered is asked first.
+/// The configured coordinators. The last one that responded is tried first.
 #[derive(Debug)]
 pub(crate) struct Coordinators {
     clients: Vec<Coordinator>,
@@ -24,7 +24,7 @@ impl Coordinators {
         let key_pem = files::read_secret_text(&config.key, "client key", PEM_BYTES_MAX)?;
         let proxy = config.proxy.as_deref().map(str::parse::<Proxy>).transpose();
         let proxy =
-            proxy.map_err(|error| AgentError::Inconsistent { problem: format!("has a wrong `proxy`: {error}") })?;
+            proxy.map_err(|error| AgentError::Inconsistent { problem: format!("has an invalid `proxy`: {error}") })?;
         let client = |base: &String| {
             let (ca_pem, certificate_pem, key_pem) = (ca_pem.clone(), certificate_pem.clone(), key_pem.to_vec());
             Coordinator::new(
@@ -35,8 +35,8 @@ impl Coordinators {
         Ok(Self { clients: config.urls.iter().map(client).collect::<Result<_, _>>()?, first: AtomicUsize::new(0) })
     }
 
-    /// Makes a call that may be repeated, until a coordinator does it or refuses it for good. If none does, the error
-    /// is one of those after which it may have been done all the same, where there is such a one.
+    /// Sends an idempotent request to each coordinator until one completes it or definitely refuses it. If none does,
+    /// it prefers to return an error after which the request may still have taken effect.
     pub(crate) async fn ask<T, F>(&self, call: impl Fn(ApiClient) -> F) -> Result<T, ApiError>
     where
         F: Future<Output = Result<T, ApiError>>,
@@ -44,7 +44,7 @@ impl Coordinators {
         self.ask_for(Duration::ZERO, call).await
     }
 
-    /// As [`Self::ask`], for a call whose `work` takes time of its own.
+    /// Like [`Self::ask`], for a request that needs the additional time `work`.
     pub(crate) async fn ask_for<T, F>(&self, work: Duration, call: impl Fn(ApiClient) -> F) -> Result<T, ApiError>
     where
         F: Future<Output = Result<T, ApiError>>,
@@ -68,7 +68,7 @@ impl Coordinators {
     }
 }
 
-/// One coordinator, with the connections that are kept to it.
+/// One coordinator and its connection pool.
 #[derive(Debug)]
 struct Coordinator {
     config: ApiClientConfig,
@@ -81,8 +81,9 @@ impl Coordinator {
         Ok(Self { client: Mutex::new(ApiClient::with_proxy(&config, proxy.clone())?), config, proxy })
     }
 
-    /// Makes a call. Kept connections die unnoticed when the machine sleeps or changes networks: the next call on one is
-    /// reset, or never answered. In both cases they are given up, and the call is also made on a new one.
+    /// Sends a request. Pooled connections break unnoticed when the machine sleeps or changes networks, so that the
+    /// next request is reset or gets no response. In both cases the pool is dropped and the request is also sent on a
+    /// new connection.
     async fn call<T, F>(&self, timeout: Duration, call: &impl Fn(ApiClient) -> F) -> Result<T, ApiError>
     where
         F: Future<Output = Result<T, ApiError>>,
@@ -97,7 +98,7 @@ impl Coordinator {
             Err(_) => {}
         }
         let mut second = std::pin::pin!(call(self.reconnect()));
-        // Even a refusal waits for the other call, which may be its cause: a login's statement is good once.
+        // Even a refusal waits for the other request, which may have caused it: a login statement is valid only once.
         tokio::select! {
             outcome = &mut first => match outcome {
                 Err(ApiError::Deadline { .. }) | Ok(_) => outcome,
@@ -110,9 +111,9 @@ impl Coordinator {
         }
     }
 
-    /// A client without connections, which later calls use too.
+    /// Replaces the client with one that has no connections, and returns it.
     fn reconnect(&self) -> ApiClient {
-        tracing::warn!(coordinator = self.config.base, "a connection is lost or silent; connecting again");
+        tracing::warn!(coordinator = self.config.base, "the connection was lost or is not responding; reconnecting");
         let mut client = self.client.lock();
         if let Ok(fresh) = ApiClient::with_proxy(&self.config, self.proxy.clone()) {
             *client = fresh;
@@ -121,19 +122,20 @@ impl Coordinator {
     }
 }
 
-/// Of the errors of a call and of its repetition: a definite refusal, or else the first, which may have been carried out.
+/// Chooses between the errors of a request and its retry: a definite refusal, or else the first if it may have taken
+/// effect.
 fn more_informative(first: ApiError, second: ApiError) -> ApiError {
     if !is_transient(&second) || first.was_never_sent() { second } else { first }
 }
 
-/// Whether another coordinator, or the same one later, may do what this one did not.
+/// Returns true if another coordinator, or the same one later, may succeed.
 fn is_transient(error: &ApiError) -> bool {
     error.problem().is_none_or(|problem| problem.status >= 500 || problem.status == 429)
 }
 
-/// Longer than a coordinator tries to have a document signed.
+/// Longer than a coordinator's own deadline for signing.
 const REQUEST_DEADLINE: Duration = Duration::from_secs(15);
-/// A healthy coordinator answers in a fraction of this, and the status page waits longer.
+/// A healthy coordinator responds in a fraction of this time, and the status page waits longer.
 const RECONNECT_AFTER: Duration = Duration::from_secs(3);
 /// Largest PEM file; a chain of real certificates has under 10 KiB.
 const PEM_BYTES_MAX: usize = 256 * 1024;

@@ -1,4 +1,4 @@
-//! Why the agent does not start.
+//! Errors that prevent the agent from starting.
 
 use std::io;
 use std::net::SocketAddr;
@@ -8,7 +8,7 @@ use warifu_client::cluster::ClusterFileError;
 use warifu_client::files::FileError;
 use warifu_pki::AnchorError;
 
-/// What is wrong with the agent's configuration, its files or its port.
+/// A problem with the agent's configuration, files or port.
 #[derive(Debug, thiserror::Error)]
 pub enum AgentError {
     /// The configuration, or a file that it names.
@@ -21,29 +21,25 @@ pub enum AgentError {
     #[error(transparent)]
     Api(#[from] ApiError),
     /// A pinned CA cannot be read.
-    #[error("a CA that the cluster pins cannot be read")]
+    #[error("cannot read a CA certificate that the cluster pins")]
     Anchor(#[from] AnchorError),
-    /// The agent must not be reached from elsewhere.
-    #[error(
-        "the agent listens on this machine alone: `listen` has to be a loopback address such as 127.0.0.1:18750, not {address}"
-    )]
+    /// The listen address is not a loopback address.
+    #[error("`listen` must be a loopback address such as 127.0.0.1:18750, not {address}")]
     NotLoopback { address: SocketAddr },
-    /// A list in the configuration that must have something in it has nothing.
-    #[error("the agent's configuration names no {what}")]
+    /// A required list in the configuration is empty.
+    #[error("the agent's configuration lists no {what}; add at least one")]
     Missing { what: &'static str },
-    /// Two entries of one name, or one that names an entry that there is not.
+    /// The configuration has an invalid, duplicate or dangling entry.
     #[error("the agent's configuration {problem}")]
     Inconsistent { problem: String },
     /// Another agent uses the directory.
-    #[error(
-        "another agent runs with this state directory: one process for a machine is enough, and all its programs can call it"
-    )]
+    #[error("another agent is already using this state directory; one agent serves all applications on a machine")]
     Running,
     /// The port is taken, or the system refuses it.
-    #[error("cannot listen on {address}; if another program has the port, name another one as `listen`")]
+    #[error("cannot listen on {address}; if the port is in use, set `listen` to another port")]
     Listen {
         address: SocketAddr,
-        /// What the system said.
+        /// The operating system's error.
         #[source]
         source: io::Error,
     },

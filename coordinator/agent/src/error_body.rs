@@ -1,4 +1,4 @@
-//! What the clinic's software and its people are told when something does not go.
+//! The errors that the agent returns to applications and shows to users.
 
 use axum::Json;
 use axum::response::{IntoResponse, Response};
@@ -15,40 +15,40 @@ use warifu_protocol::limits::SIGN_BATCH_MAX;
 
 use crate::error_texts::{self, Message};
 
-/// What to do with the document.
+/// The action that the application should take.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Retry {
-    /// It has to be changed first.
+    /// Do not retry without changing the request.
     No,
-    /// Send the same again, under the same id.
+    /// Send the same request again, with the same id.
     Same,
-    /// Log in, then send the same again.
+    /// Log in, then send the same request again.
     Login,
-    /// Print it on paper.
+    /// Fall back to a paper prescription.
     Paper,
 }
 
-/// Why something was not done, in a sentence for whoever sits at the machine.
+/// The body of an error response, with a message for the user.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, thiserror::Error)]
 #[error("{en}{}", .detail.as_ref().map(|detail| format!(" ({detail})")).unwrap_or_default())]
 pub struct ErrorBody {
     /// A stable code.
     pub code: String,
-    /// The sentence in Japanese.
+    /// The message in Japanese.
     pub ja: String,
-    /// The same in English.
+    /// The message in English.
     pub en: String,
     pub retry: Retry,
-    /// More for whoever looks into it.
+    /// Technical details for support staff.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detail: Option<String>,
-    /// Where the holder logs in, if that is what is missing.
+    /// The URL of the PIN page, if the holder must log in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login_url: Option<Box<str>>,
 }
 
-/// A code with what it stands for.
+/// A code with its HTTP status, retry advice and default messages.
 struct Row {
     code: &'static str,
     status: u16,
@@ -61,7 +61,7 @@ const fn row(code: &'static str, status: u16, retry: Retry, ja: &'static str, en
     Row { code, status, retry, ja, en }
 }
 
-/// The kinds of trouble.
+/// The agent's error codes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Code {
     LoginNeeded,
@@ -94,7 +94,7 @@ pub enum Code {
 }
 
 impl Code {
-    /// All of them, for who lists them.
+    /// All codes.
     pub const ALL: [Self; 27] = [
         Self::LoginNeeded,
         Self::PinWrong,
@@ -133,7 +133,7 @@ impl Code {
                 401,
                 Login,
                 "本日のログインがまだです。カードを置いてログインしてください。",
-                "Nobody has logged in for this signer yet today. Put the card on the reader and log in.",
+                "This signer has not logged in yet today. Put the card on the reader and log in.",
             ),
             Self::PinWrong => row("pin-wrong", 403, Login, "暗証番号が違います。{n}", "The PIN is wrong. {n}"),
             Self::CardLocked => row(
@@ -141,11 +141,15 @@ impl Code {
                 403,
                 Paper,
                 "カードがロックされています。発行元に連絡してください。",
-                "The card is locked. Ask whoever issued it.",
+                "The card is locked. Contact its issuer.",
             ),
-            Self::CardAbsent => {
-                row("card-absent", 403, Login, "カードが見つかりません。", "No card is found. Put it on the reader.")
-            }
+            Self::CardAbsent => row(
+                "card-absent",
+                403,
+                Login,
+                "カードが見つかりません。",
+                "No card was found. Put the card on the reader.",
+            ),
             Self::CardRefused => row(
                 "card-refused",
                 403,
@@ -158,7 +162,7 @@ impl Code {
                 409,
                 Same,
                 "このパソコンの時計が合っていません。時計を合わせてから、もう一度送信してください。",
-                "This computer's clock is wrong. Set it, then send the document again.",
+                "This computer's clock is wrong. Correct it, then send the document again.",
             ),
             Self::HolderUnknown => row(
                 "holder-unknown",
@@ -172,14 +176,14 @@ impl Code {
                 422,
                 No,
                 "処方データの改行がLFではありません。",
-                "The data's lines do not end in LF alone.",
+                "The data has line endings other than LF.",
             ),
             Self::CsvNotUtf8 => row(
                 "csv-not-utf8",
                 422,
                 No,
                 "処方データの文字コードがUTF-8（BOMなし）ではありません。",
-                "The data is not UTF-8 without a byte order mark.",
+                "The data must be UTF-8 without a byte order mark.",
             ),
             Self::CsvEmpty => row("csv-empty", 422, No, "処方データが空です。", "The data is empty."),
             Self::CsvTooLarge => {
@@ -197,14 +201,14 @@ impl Code {
                 422,
                 No,
                 "処方データの先頭レコードが正しくありません。",
-                "The data does not begin with the record of its kind (SJ1 or CJ1).",
+                "The first record must be SJ1 for a prescription or CJ1 for a dispensing record.",
             ),
             Self::CsvBadLine => row(
                 "csv-bad-line",
                 422,
                 No,
                 "処方データに、途中で切れているか、壊れている行があります。",
-                "A line of the data is cut off or damaged.",
+                "A line of the data is truncated or damaged.",
             ),
             Self::DocumentRefused => {
                 row("document-refused", 422, No, "この文書には署名できません。", "This document cannot be signed.")
@@ -214,14 +218,14 @@ impl Code {
                 422,
                 No,
                 "調剤情報に含まれる処方箋の医師の署名を確認できません。",
-                "The doctor's signature in this dispensing does not hold.",
+                "The doctor's signature on the prescription in this dispensing record cannot be verified.",
             ),
             Self::IdInUse => row(
                 "id-in-use",
                 409,
                 No,
                 "同じ番号で別の内容がすでに署名されています。新しい番号で送信してください。",
-                "Another content was signed under this id. Send this one under a new id.",
+                "A different document was already signed with this id. Send this one with a new id.",
             ),
             Self::WrongRole => row(
                 "wrong-role",
@@ -235,63 +239,59 @@ impl Code {
                 403,
                 Paper,
                 "署名サービスに拒否されました。発行元に連絡してください。",
-                "The signing service refuses this signer. Ask the certification authority.",
+                "The signing service refused this signer. Contact the certification authority.",
             ),
             Self::OutcomeUnknown => row(
                 "outcome-unknown",
                 503,
                 Same,
                 "結果を確認できません。もう一度送信してください。",
-                "The outcome is not known. Send the same again.",
+                "The outcome is unknown. Send the same request again.",
             ),
             Self::ClusterUnreachable => row(
                 "cluster-unreachable",
                 503,
                 Paper,
                 "署名サービスに接続できません。紙の処方箋に切り替えてください。",
-                "The signing service cannot be reached. Go on with paper.",
+                "The signing service cannot be reached. Use paper prescriptions instead.",
             ),
             Self::ApplicationUnknown => row(
                 "application-unknown",
                 401,
                 No,
                 "このアプリケーションは登録されていません。",
-                "This program has no valid token of the agent.",
+                "This application did not send a valid token for the agent.",
             ),
             Self::PageRefused => row(
                 "page-refused",
                 403,
                 No,
                 "このページからは利用できません。",
-                "The agent does not take calls from there.",
+                "The agent does not accept requests from this origin or for this host name.",
             ),
-            Self::Malformed => row(
-                "malformed",
-                400,
-                No,
-                "送信内容の形式が正しくありません。",
-                "The call is not as the agent's description says.",
-            ),
+            Self::Malformed => {
+                row("malformed", 400, No, "送信内容の形式が正しくありません。", "The request is malformed.")
+            }
             Self::TooLarge => row(
                 "too-large",
                 413,
                 No,
                 "送信内容が大きすぎます。",
-                "The call is too large. Send fewer documents at once.",
+                "The request is too large. Send fewer documents at once.",
             ),
             Self::Busy => row(
                 "busy",
                 503,
                 Same,
                 "処理中です。少し待ってから、もう一度送信してください。",
-                "The agent is busy. Send the same again in a moment.",
+                "The agent is busy. Send the same request again in a moment.",
             ),
             Self::Internal => row(
                 "internal",
                 500,
                 Same,
                 "エージェントに問題があります。もう一度送信してください。",
-                "Something is wrong with the agent. Send the same again.",
+                "The agent had an internal error. Send the same request again.",
             ),
         }
     }
@@ -308,7 +308,7 @@ impl ErrorBody {
         Self { detail: Some(detail.into()), ..Self::new(code) }
     }
 
-    /// One cause among those of a code, in its own words. Programs go by the code.
+    /// Replaces the code's default message with a more specific one. Applications rely on the code.
     fn with_message(self, (ja, en): Message) -> Self {
         Self { ja: ja.to_owned(), en: en.to_owned(), ..self }
     }
@@ -322,15 +322,15 @@ impl ErrorBody {
     }
 
     pub(crate) fn too_many_documents() -> Self {
-        Self::with_detail(Code::TooLarge, format!("at most {SIGN_BATCH_MAX} documents in a call"))
+        Self::with_detail(Code::TooLarge, format!("a request may have at most {SIGN_BATCH_MAX} documents"))
     }
 
-    /// The detail, unless it is about a document or a call, which it may quote.
+    /// Returns the detail, unless it concerns a document or request and so may quote patient data.
     pub(crate) fn detail_for_log(&self) -> Option<&str> {
         self.detail.as_deref().filter(|_| self.retry != Retry::No)
     }
 
-    /// A document's file that is too large to be one. Any other failure to read it is the machine's.
+    /// Returns the error for a document file that is too large, and `None` for any other read error.
     pub fn too_large(error: &FileError) -> Option<Self> {
         matches!(error, FileError::TooLarge { .. }).then(|| Self::with_detail(Code::CsvTooLarge, chain(error)))
     }
@@ -339,13 +339,13 @@ impl ErrorBody {
         let (ja, en) = match tries {
             TriesLeft::Exactly(1) | TriesLeft::Last => ("残り1回です。".to_owned(), "One try is left.".to_owned()),
             TriesLeft::Exactly(tries) => (format!("残り{tries}回です。"), format!("{tries} tries are left.")),
-            TriesLeft::Few => ("残りわずかです。".to_owned(), "Few tries are left.".to_owned()),
+            TriesLeft::Few => ("残りわずかです。".to_owned(), "Only a few tries are left.".to_owned()),
             TriesLeft::Unknown => Default::default(),
         };
         Self::wrong_pin_with(&ja, &en)
     }
 
-    /// A PIN that was kept from the card; `ja` and `en` say what the card's PIN looks like.
+    /// Returns the error for a PIN that was not sent to the card. `ja` and `en` describe the expected format.
     fn untried_pin(error: &CardError, ja: &str, en: &str) -> Self {
         let ja = format!("このカードの暗証番号は{ja}です。カードには送っていないため、残り回数は減っていません。");
         let en = format!("This card's PIN has {en}. It was not sent to the card, so no try was used.");
@@ -390,7 +390,7 @@ impl From<&CardError> for ErrorBody {
                 return Self::untried_pin(error, "数字4桁", "4 digits");
             }
             CardError::PinShape { shape: PinShape::Ascii } => {
-                return Self::untried_pin(error, "半角の英数字・記号", "Latin letters, digits and signs only");
+                return Self::untried_pin(error, "半角の英数字・記号", "only ASCII letters, digits and symbols");
             }
             CardError::PinLength { min, max } if min == max => {
                 return Self::untried_pin(error, &format!("{min}文字"), &format!("{min} characters"));
@@ -507,7 +507,7 @@ mod tests {
         }
     }
 
-    /// `WRITE_GUIDE=1` writes the table anew.
+    /// `WRITE_GUIDE=1` regenerates the table.
     #[test]
     fn the_guide_for_vendors_has_every_code() {
         const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../api/errors.md");
@@ -554,7 +554,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_cluster_says_leads_to_the_right_next_step() {
+    fn cluster_errors_map_to_the_right_code_and_retry() {
         let problem = |status, code, fault| ErrorBody::from(&Problem::new(status, code, fault, "detail"));
         let rows = [
             (problem(400, "signing-time-skew", Fault::Request), "clock-wrong", Retry::Same),

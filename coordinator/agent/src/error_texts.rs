@@ -1,8 +1,8 @@
-//! Sentences for causes that share a code with others, and call for another remedy than the code's own sentence names.
+//! Messages for causes that share an error code but need a different remedy than its default message gives.
 
 use warifu_client::card::CardError;
 
-/// In Japanese and in English.
+/// A message in Japanese and in English.
 pub(crate) type Message = (&'static str, &'static str);
 
 pub(crate) const SESSION_USED_UP: Message = (
@@ -12,7 +12,7 @@ pub(crate) const SESSION_USED_UP: Message = (
 
 pub(crate) const CARD_OF_ANOTHER: Message = (
     "このカードは別の方のものです。暗証番号は送信されていません。この署名者のカードを置いてください。",
-    "This card is somebody else's. No PIN was tried. Put this signer's own card on the reader.",
+    "This card belongs to someone else. The PIN was not sent to it. Put this signer's own card on the reader.",
 );
 
 pub(crate) const fn of_card(error: &CardError) -> Option<Message> {
@@ -27,7 +27,7 @@ pub(crate) const fn of_card(error: &CardError) -> Option<Message> {
         ),
         CardError::SeveralTokens { .. } => (
             "カードが複数見つかりました。使うカードだけを置いてください。",
-            "Several cards are found. Leave only the one that is to log in.",
+            "Several cards were found. Remove all but the one that you want to use.",
         ),
         CardError::TokenRemoved { .. } => (
             "カードが途中で外れました。カードを置き直してください。",
@@ -40,7 +40,7 @@ pub(crate) const fn of_card(error: &CardError) -> Option<Message> {
         CardError::Cancelled => ("暗証番号の入力が取り消されました。", "The PIN entry was cancelled."),
         CardError::PinNotReady => (
             "カードの暗証番号の設定または変更が必要です。発行元に連絡してください。",
-            "The card's PIN has to be set or changed first. Ask whoever issued the card.",
+            "The card's PIN must be set or changed first. Contact the card's issuer.",
         ),
         _ => return None,
     })
@@ -58,6 +58,6 @@ mod tests {
         let card = ErrorBody::from(&CardError::NoToken { wanted: String::new(), present: String::new() });
         assert_eq!((&module.code, module.retry), (&card.code, card.retry));
         assert!(module.en.contains("PKCS#11 module") && module.ja.contains("ソフトウェア"), "{module:?}");
-        assert!(card.en.starts_with("No card is found"), "{card:?}");
+        assert!(card.en.starts_with("No card was found"), "{card:?}");
     }
 }

@@ -5,8 +5,8 @@ use tokio::time::Instant;
 
 use crate::login_requests::FORM_LIFE;
 
-/// Forms that were given out and not sent back. Each is good once, so that a page which is loaded again, or a double
-/// click, tries no PIN again.
+/// Tokens of forms that were issued and not yet submitted. Each is valid once, so that a reload or a double click does
+/// not use another PIN try.
 #[derive(Debug, Default)]
 pub(crate) struct Forms(Mutex<Vec<(String, Instant)>>);
 
@@ -29,7 +29,7 @@ impl Forms {
     }
 }
 
-/// Pages that may be open at once; one more, and the oldest form is no good any more.
+/// Forms that may be open at once. Issuing one more invalidates the oldest.
 const FORMS_MAX: usize = 256;
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! Who may call the agent: programs of this machine that have a token, and its own pages. A page on the web must
-//! neither sign nor learn who is here.
+//! Access control. The agent serves local applications that have a token, and its own pages. Other web pages must be
+//! able neither to sign nor to learn who the holders are.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -21,21 +21,21 @@ use warifu_protocol::canonical::sha256;
 use crate::config::AgentConfig;
 use crate::error_body::{Code, ErrorBody};
 
-/// Whom the agent listens to.
+/// The hosts, origins and tokens that the agent accepts.
 #[derive(Debug)]
 pub(crate) struct Guard {
-    /// Values of `Host` that mean this agent. Another one is a name of somebody else's that leads here.
+    /// Accepted values of `Host`. Any other value is a foreign name that resolves to this machine (DNS rebinding).
     hosts: Vec<String>,
     /// Origins of web pages that may call.
     origins: Vec<String>,
-    /// SHA-256 of each application's token, so that comparing takes no time that tells anything.
+    /// SHA-256 of each application's token, so that the timing of a comparison reveals nothing.
     tokens: Vec<[u8; 32]>,
-    /// When a refusal was last logged.
+    /// Time at which a refusal was last logged.
     logged: Mutex<Option<Instant>>,
 }
 
 impl Guard {
-    /// Reads the applications' tokens, and makes those that are missing.
+    /// Reads the applications' tokens, and generates those that are missing.
     pub(crate) fn open(config: &AgentConfig) -> Result<Self, FileError> {
         let directory = config.state.join(TOKENS_DIRECTORY);
         files::make_directory(&directory)?;
@@ -58,7 +58,7 @@ impl Guard {
         Ok(Self { hosts: hosts.to_vec(), origins: config.origins.clone(), tokens, logged: Mutex::default() })
     }
 
-    /// Whether a page of this origin may make calls to this path, and read their answers.
+    /// Returns true if a page of this origin may send requests to this path and read the responses.
     fn allows(&self, origin: &HeaderValue, path: &str) -> bool {
         let is_own = self.hosts.iter().any(|own| origin.as_bytes().strip_prefix(b"http://") == Some(own.as_bytes()));
         is_own || (path.starts_with(API_PREFIX) && self.origins.iter().any(|allowed| allowed == origin))
@@ -69,7 +69,7 @@ impl Guard {
         if logged.is_none_or(|at| at.elapsed() >= LOG_PAUSE) {
             *logged = Some(Instant::now());
             let origin = origin.and_then(|origin| origin.to_str().ok());
-            tracing::warn!(code = failure.code, origin, "a caller was refused");
+            tracing::warn!(code = failure.code, origin, "refused a request");
         }
     }
 
@@ -82,7 +82,7 @@ impl Guard {
         if headers.get(ORIGIN).is_some_and(|origin| !self.allows(origin, path)) {
             return Err(ErrorBody::new(Code::PageRefused));
         }
-        // A browser asks first, without the token.
+        // A CORS preflight request has no token.
         if !is_api || method == Method::OPTIONS {
             return Ok(());
         }
@@ -97,7 +97,7 @@ impl Guard {
         }
     }
 
-    /// Whether a page may be opened after a login.
+    /// Returns true if the PIN page may redirect to this URL after a login.
     pub(crate) fn may_return_to(&self, url: &str) -> bool {
         let own = self.hosts.iter().map(|host| format!("http://{host}"));
         own.chain(self.origins.iter().cloned())
@@ -107,19 +107,20 @@ impl Guard {
 
 /// Reads an application's token.
 pub(crate) fn read_token(path: &Path) -> Result<String, FileError> {
-    let token = files::read_secret(path, "application's token", TOKEN_BYTES_MAX)?;
+    let token = files::read_secret(path, "application token", TOKEN_BYTES_MAX)?;
     let text =
-        std::str::from_utf8(&token).map_err(|_| files::malformed(path, "application's token", "it is not text"))?;
+        std::str::from_utf8(&token).map_err(|_| files::malformed(path, "application token", "it is not text"))?;
     match text.trim() {
-        "" => {
-            Err(files::malformed(path, "application's token", "it is empty: remove it, and the agent makes a new one"))
-        }
+        "" => Err(files::malformed(
+            path,
+            "application token",
+            "it is empty; delete it and restart the agent to generate a new one",
+        )),
         text => Ok(text.to_owned()),
     }
 }
 
-/// Lets calls through to the handlers, or answers that they may not be made, and tells browsers what the answer may be
-/// used for.
+/// Passes a request to its handler or refuses it, and adds the CORS and security headers to the response.
 pub(crate) async fn guard(State(guard): State<Arc<Guard>>, request: Request, next: Next) -> Response {
     let (method, origin) = (request.method().clone(), request.headers().get(ORIGIN).cloned());
     let is_api = request.uri().path().starts_with(API_PREFIX);
@@ -149,24 +150,24 @@ pub(crate) async fn guard(State(guard): State<Arc<Guard>>, request: Request, nex
     } else {
         set(http::header::CONTENT_SECURITY_POLICY, PAGE_POLICY);
         set(http::header::X_FRAME_OPTIONS, "DENY");
-        // With none at all, browsers would hide where a form comes from.
+        // With `no-referrer`, browsers would hide the origin of a form.
         set(http::header::REFERRER_POLICY, "same-origin");
     }
     response
 }
 
-/// Nothing but the agent's own style sheet and forms; no script, and in nobody's frame.
+/// Allows only the agent's own style sheet and forms, and forbids scripts and framing.
 const PAGE_POLICY: &str =
     "default-src 'none'; style-src 'self'; form-action 'self'; frame-ancestors 'none'; base-uri 'none'";
 /// Chromium asks for it before a page on the internet may call this machine (Private Network Access).
 const ALLOW_PRIVATE_NETWORK: HeaderName = HeaderName::from_static("access-control-allow-private-network");
 /// Any web page can cause refusals, and must not fill the log with them.
 const LOG_PAUSE: Duration = Duration::from_secs(10);
-/// What begins the paths for programs.
+/// Prefix of the API's paths.
 const API_PREFIX: &str = "/v1/";
 /// Directory of the tokens, in the state directory.
 pub const TOKENS_DIRECTORY: &str = "tokens";
-/// The application that `warifu terminal sign` is.
+/// The application name of `warifu terminal sign`.
 pub(crate) const COMMAND: &str = "command";
 const TOKEN_BYTES_MAX: usize = 1024;
 
@@ -175,7 +176,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_this_machines_programs_and_the_agents_own_pages_are_heard() {
+    fn only_local_applications_and_the_agents_own_pages_are_accepted() {
         let guard = Guard {
             hosts: vec!["127.0.0.1:1".to_owned(), "localhost:1".to_owned()],
             origins: vec!["https://ehr.example".to_owned()],

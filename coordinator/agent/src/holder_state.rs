@@ -1,4 +1,4 @@
-//! A holder of this machine, and the holder's sessions.
+//! The state of one configured holder: credential, sessions and locks.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -18,16 +18,17 @@ use crate::result_cache::ResultCache;
 use crate::session_state::{Session, read_sessions};
 use crate::signer::{Signer, SignerFile};
 
-/// A holder of this machine.
+/// The state of a holder who signs on this machine.
 #[derive(Debug)]
 pub(crate) struct HolderState {
     pub(crate) config: HolderConfig,
     pub(crate) signer: SignerFile,
-    /// Where the sessions' files are.
+    /// Directory of the session files.
     pub(crate) directory: PathBuf,
-    /// Open sessions, the newest last; more than one only where it is not known whether the newest was opened.
+    /// Open sessions, newest last. There are several only if it is unknown whether the cluster opened the newest.
     pub(crate) sessions: Mutex<Vec<Arc<Session>>>,
-    /// Read while documents are signed, written while a login replaces the session. A logout does not wait for it.
+    /// Held for reading while documents are signed, and for writing while a login replaces the session. A logout does
+    /// not wait for it.
     pub(crate) signing: RwLock<()>,
     /// One login at a time.
     pub(crate) login: tokio::sync::Mutex<()>,
@@ -36,17 +37,17 @@ pub(crate) struct HolderState {
     /// Announces each logout, while `sessions` is locked. Work that began before it must not take effect after it.
     pub(crate) logouts: watch::Sender<()>,
     pub(crate) requests: Mutex<LoginRequests>,
-    /// Whether the holder was asked to renew the present session.
+    /// True once the holder was asked to renew the current session.
     pub(crate) was_asked: AtomicBool,
-    /// The signer of the last card that could log in but for this machine's clock. A first login that is refused stores
-    /// no signer, and the page has to go by the same window.
+    /// The signer of the last login that failed only because of this machine's clock. A refused first login stores no
+    /// signer, but the status page must apply the same clock limits.
     pub(crate) refused_for_clock: Mutex<Option<Signer>>,
-    /// When the holder's certificate ends, as the last login found it.
+    /// Expiry of the holder's certificate, as of the last login.
     pub(crate) certificate_ends: Mutex<Option<UnixMillis>>,
 }
 
 impl HolderState {
-    /// Takes up the sessions that a former process left, unless they have ended or are another credential's.
+    /// Resumes the sessions of an earlier process, unless they have expired or belong to another credential.
     pub(crate) fn open(
         config: &HolderConfig,
         state: &Path,
@@ -61,10 +62,10 @@ impl HolderState {
         let signer = SignerFile::open(signers.join(format!("of-{name}.json")))?;
         let stored = signer.current().map(|signer| signer.credential);
         let mut sessions = read_sessions(&directory, cluster);
-        // A state directory of release 0.1 has no record, and only its sessions tell whose the name is.
+        // A state directory of release 0.1 has no signer record, so the credential comes from its sessions.
         let credential = config.credential.or(stored).or_else(|| Some(sessions.last()?.statement.credential));
         for foreign in sessions.extract_if(.., |session| Some(session.statement.credential) != credential) {
-            tracing::warn!(holder = %name, "a session of another credential is ended");
+            tracing::warn!(holder = %name, "closing a session that belongs to another credential");
             closings.end(&foreign)?;
         }
         for over in sessions.extract_if(.., |session| session.is_expired(now()) || closings.has(session.id)) {
@@ -91,7 +92,7 @@ impl HolderState {
         })
     }
 
-    /// The newest session unless it is past its end. It may have no signatures left.
+    /// Returns the newest session unless it has expired. It may have no signatures left.
     pub(crate) fn session(&self) -> Option<Arc<Session>> {
         self.sessions.lock().last().filter(|session| !session.is_expired(now())).cloned()
     }
@@ -111,7 +112,7 @@ impl HolderState {
         })
     }
 
-    /// Discards sessions that the cluster does not take any more.
+    /// Discards sessions that the cluster no longer accepts.
     pub(crate) fn discard(&self, is_over: impl Fn(&Session) -> bool) {
         self.sessions.lock().extract_if(.., |session| is_over(session)).for_each(|session| session.discard());
     }
@@ -120,15 +121,15 @@ impl HolderState {
     pub(crate) fn remember(&self, signer: Signer) {
         if let Err(error) = self.signer.store(signer) {
             let error = warifu_client::error::chain(&error);
-            tracing::warn!(holder = %self.config.name, error, "the holder's credential cannot be stored");
+            tracing::warn!(holder = %self.config.name, error, "cannot store the holder's credential");
         }
     }
 }
 
-/// Whether the holder has logged out since this receiver subscribed.
+/// Returns true if the holder has logged out since this receiver subscribed.
 pub(crate) fn has_logged_out(logout: &watch::Receiver<()>) -> bool {
     logout.has_changed().unwrap_or(true)
 }
 
-/// A session is renewed when less than half an hour of it is left: long enough to come by the card.
+/// A session is due for renewal in its last half hour, which leaves time to fetch the card.
 const RENEW_BEFORE_MILLIS: u64 = 30 * 60 * 1000;

@@ -1,4 +1,4 @@
-//! The status page, for whoever sits at the reception. It loads itself again.
+//! The status page for reception staff. It refreshes automatically.
 
 use std::sync::Arc;
 
@@ -48,7 +48,7 @@ pub(crate) async fn home(State(app): State<Arc<App>>, Query(query): Query<PageQu
 /// A file in a folder of this holder.
 type Waiting<'a> = (&'a Name, Option<DocumentId>, Wait);
 
-/// Everything that keeps documents from being signed, or soon will. All is well only if there is nothing.
+/// Renders a banner for each problem that blocks signing or soon will, or one that says that there is none.
 fn banners(app: &App, status: &StatusResponse, waiting: &[Waiting<'_>], language: Language) -> Markup {
     let texts = language.texts();
     let for_support = |detail: &str| html! { details { summary { (texts.for_support) } (detail) } };
@@ -89,7 +89,7 @@ fn banners(app: &App, status: &StatusResponse, waiting: &[Waiting<'_>], language
 
 fn signers(app: &App, status: &StatusResponse, language: Language) -> Markup {
     let texts = language.texts();
-    // One for all: the page loads itself again and again, and must not use up the forms of PIN pages.
+    // All forms share one token, because the page refreshes often and must not evict the tokens of PIN pages.
     let form = app.forms.issue();
     html! {
         h2 { (texts.signers) }
@@ -216,11 +216,11 @@ fn today(app: &App, signed: &[Metadata], language: Language) -> Markup {
     }
 }
 
-/// Stands for an id that a document does not have. Its file's name is not shown, since it may be a patient's.
+/// Placeholder for a missing id. The file name is not shown, since it may be a patient's name.
 const UNKNOWN: &str = "—";
-/// How often the status page loads itself.
+/// Refresh interval of the status page.
 const REFRESH_SECONDS: u32 = 20;
-/// Rows of each table; of signed documents the rest is counted.
+/// Maximum rows per table. The total of signed documents includes the rest.
 const ROWS_MAX: usize = 100;
 /// Time to get a new certificate from the CA.
 const CERTIFICATE_NOTICE_MILLIS: u64 = 60 * 24 * 60 * 60 * 1000;

@@ -1,4 +1,4 @@
-//! The agent's interface for programs. Its pages for people are in `pages`.
+//! The router and the HTTP API for applications. The pages for users are in `pages` and `home`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,10 +31,10 @@ use crate::messages::{
 use crate::pages;
 use crate::sessions::Agent;
 
-/// All paths.
+/// Builds the router for the API and the pages.
 pub(crate) fn router(agent: Arc<Agent>, own: Guard) -> Router {
     let own = Arc::new(own);
-    // Each group has its own places, so that calls which hang in one keep nobody from the PIN page or from logging out.
+    // Each group has its own limit, so that requests that hang in one cannot block the PIN page or a logout.
     let limited = |routes: Router<Arc<App>>| routes.route_layer(GlobalConcurrencyLimitLayer::new(REQUESTS_MAX));
     let documents = Router::new()
         .route("/v1/sign", post(sign))
@@ -53,11 +53,11 @@ pub(crate) fn router(agent: Arc<Agent>, own: Guard) -> Router {
         .route("/v1/sessions", post(log_in))
         .route("/style.css", get(pages::style))
         .fallback(async || {
-            (StatusCode::NOT_FOUND, ErrorBody::with_detail(Code::Malformed, "nothing is served at this path"))
+            (StatusCode::NOT_FOUND, ErrorBody::with_detail(Code::Malformed, "no endpoint exists at this path"))
                 .into_response()
         })
         .method_not_allowed_fallback(async || {
-            ErrorBody::with_detail(Code::Malformed, "this path does not take this method").into_response()
+            ErrorBody::with_detail(Code::Malformed, "this endpoint does not support this method").into_response()
         })
         .layer(DefaultBodyLimit::max(SMALL_BYTES_MAX))
         .layer(middleware::from_fn_with_state(Arc::clone(&own), guard))
@@ -76,8 +76,10 @@ async fn status(State(app): State<Arc<App>>) -> Json<StatusResponse> {
 
 async fn log_in(State(app): State<Arc<App>>, body: Body) -> Result<Json<SessionResponse>, ErrorBody> {
     let SessionRequest { holder, hours, wait_seconds } = app.bodies.receive(body, SMALL_BYTES_MAX).await?.json()?;
-    let _permit =
-        app.waits.try_acquire().map_err(|_| ErrorBody::with_detail(Code::Busy, "too many calls wait for a login"))?;
+    let _permit = app
+        .waits
+        .try_acquire()
+        .map_err(|_| ErrorBody::with_detail(Code::Busy, "too many requests are waiting for a login"))?;
     let wait = Duration::from_secs(wait_seconds.unwrap_or(WAIT_SECONDS_DEFAULT).min(WAIT_SECONDS_MAX));
     app.agent.wait_for_login(&holder, hours.unwrap_or(HOURS_DEFAULT), wait).await.map(Json)
 }
@@ -125,7 +127,7 @@ async fn verify_document(State(app): State<Arc<App>>, body: Body) -> Result<Json
     Ok(Json(verify(xml.as_slice(), &VerifyOptions { anchors, at: None })))
 }
 
-/// What a vendor's support asks for: no PIN, no token, nothing of a patient.
+/// Diagnostics for a vendor's support staff. They contain no PINs, tokens or patient data.
 #[derive(Serialize)]
 struct Diagnostics {
     status: StatusResponse,
@@ -155,11 +157,11 @@ async fn diagnostics(State(app): State<Arc<App>>) -> Json<Diagnostics> {
     })
 }
 
-/// Calls of one group at once; more wait. A large clinic has some twenty rooms.
+/// Concurrent requests per group; further ones wait. A large clinic has some twenty rooms.
 const REQUESTS_MAX: usize = 64;
-/// Calls that wait for a login, such as one for each document of a batch; more get `busy`.
+/// Requests that may wait for a login, such as one for each document of a batch; further ones get `busy`.
 const WAITS_MAX: usize = 256;
 /// Time to find the card and type the PIN.
 const WAIT_SECONDS_DEFAULT: u64 = 120;
-/// Nobody looks for a card longer.
+/// The longest wait that a client may request.
 const WAIT_SECONDS_MAX: u64 = 600;

@@ -1,18 +1,18 @@
-//! One at a time: a document that is handed in twice at once is signed once.
+//! A lock on sets of keys. It ensures that a document that is submitted twice concurrently is signed once.
 
 use std::collections::BTreeSet;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// What is being worked on.
+/// The set of locked keys.
 #[derive(Debug)]
 pub(crate) struct KeyedLock<K> {
     held: Mutex<BTreeSet<K>>,
     freed: Notify,
 }
 
-/// The right to work on some things, until it is dropped.
+/// Holds keys locked until it is dropped.
 #[derive(Debug)]
 pub(crate) struct KeyedGuard<'a, K: Ord> {
     owner: &'a KeyedLock<K>,
@@ -24,7 +24,7 @@ impl<K: Ord + Clone> KeyedLock<K> {
         Self { held: Mutex::new(BTreeSet::new()), freed: Notify::new() }
     }
 
-    /// Waits until nobody works on any of them. All are taken at once, so that nobody waits for somebody who waits.
+    /// Waits until all keys are free, then locks them together, which rules out deadlocks.
     pub(crate) async fn lock(&self, keys: BTreeSet<K>) -> KeyedGuard<'_, K> {
         loop {
             let freed = self.freed.notified();
@@ -58,13 +58,13 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn nobody_works_on_what_another_works_on() {
+    async fn a_key_has_one_owner_at_a_time() {
         let locks = KeyedLock::new();
         let first = locks.lock(BTreeSet::from([1, 2])).await;
-        assert!(locks.lock(BTreeSet::from([3])).now_or_never().is_some(), "something else goes on");
+        assert!(locks.lock(BTreeSet::from([3])).now_or_never().is_some(), "other keys stay free");
         let mut second = Box::pin(locks.lock(BTreeSet::from([2, 4])));
         assert!(second.as_mut().now_or_never().is_none());
-        assert!(locks.lock(BTreeSet::from([4])).now_or_never().is_some(), "who waits has taken nothing");
+        assert!(locks.lock(BTreeSet::from([4])).now_or_never().is_some(), "a waiter holds no keys");
         drop(first);
         let _second = second.await;
         assert!(locks.lock(BTreeSet::from([2])).now_or_never().is_none());

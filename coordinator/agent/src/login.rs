@@ -1,4 +1,4 @@
-//! Logging in: whose card may, for how long, and how programs wait for it.
+//! Login: checking the card, choosing the session's length, and waiting for the PIN.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -24,11 +24,11 @@ use crate::sessions::Agent;
 use crate::signer::Signer;
 
 impl Agent {
-    /// Opens a session with the holder's card, which takes the place of an open one. One PIN is one try, and somebody
-    /// else's card is refused before it.
+    /// Opens a session with the holder's card, replacing any open one. Each call uses at most one PIN try, and another
+    /// person's card is refused before the PIN is sent.
     ///
     /// # Errors
-    /// [`ErrorBody`]; then nothing is left of it.
+    /// Fails if the card, PIN or clock is wrong, or if the cluster does not confirm the session.
     pub async fn log_in(&self, holder: &Name, hours: u64, pin: Option<Pin>) -> Result<(), ErrorBody> {
         let state = self.holder(holder)?;
         let logout = state.logouts.subscribe();
@@ -70,7 +70,7 @@ impl Agent {
         outcome
     }
 
-    /// Checks the clock and whose card it is, and only then has the card sign.
+    /// Checks the clock and the card's owner, and only then signs the login statement with the card.
     async fn prepare_login(&self, state: &HolderState, hours: u64, pin: Option<Pin>) -> Result<Login, ErrorBody> {
         let policy = &self.cluster.policy;
         let status = self.coordinators.ask(|client| async move { client.status().await });
@@ -114,14 +114,15 @@ impl Agent {
     ) -> Result<(Signer, Option<HolderCredential>), ErrorBody> {
         let found = self.coordinators.ask(|client| async move { client.credential_by_card(card).await }).await;
         let (signer, found) = match (state.signer.current(), found) {
-            // A coordinator of the first release cannot tell. The sites still refuse a card of another credential.
+            // A coordinator of the first release cannot look up cards. The nodes still refuse a card of another
+            // credential.
             (Some(own), Err(error)) if error.problem().is_some_and(|problem| problem.code() == "not-found") => {
                 return Ok((own, None));
             }
             (_, Err(error)) => return Err(ErrorBody::from(&error)),
             (Some(own), Ok(found)) if own.credential == found.credential => (own, found),
             (Some(own), Ok(found)) => {
-                let reason = format!("{} belongs to credential {}", state.config.name, own.credential);
+                let reason = format!("{} is tied to credential {}", state.config.name, own.credential);
                 return Err(card_of_another(found.credential, &reason));
             }
             (None, Ok(found)) => {
@@ -129,7 +130,10 @@ impl Agent {
                     |other: &&HolderState| other.signer.current().is_some_and(|it| it.credential == found.credential);
                 let mut others = self.holders().filter(has_it).map(|other| &other.config);
                 if let Some(other) = others.find(|other| are_colleagues(&state.config, other)) {
-                    return Err(card_of_another(found.credential, &format!("it signs here as {}", other.name)));
+                    return Err(card_of_another(
+                        found.credential,
+                        &format!("that credential already signs on this machine as {}", other.name),
+                    ));
                 }
                 (Signer::new(found.credential), found)
             }
@@ -137,10 +141,10 @@ impl Agent {
         Ok((signer.with_details(&found), Some(found)))
     }
 
-    /// Has the cluster open the session, and puts it in the place of the holder's earlier ones.
+    /// Opens the session in the cluster, and replaces the holder's earlier sessions with it.
     async fn activate(&self, state: &HolderState, login: Login, logout: watch::Receiver<()>) -> Result<(), ErrorBody> {
         let Login { signer, found, secret, opening } = login;
-        // The new session ends the old one, so documents that are being signed get their answers first.
+        // The new session ends the old one, so documents that are being signed must finish first.
         let _alone = state.signing.write().await;
         let earlier = state.sessions.lock().clone();
         for session in &earlier {
@@ -181,7 +185,7 @@ impl Agent {
         hours.max(1).saturating_mul(HOUR_MILLIS).min(self.cluster.policy.session_millis_max)
     }
 
-    /// The hours of the holder's next login: what a program asked for, or else those of the session that is renewed.
+    /// Returns the hours of the next login: those that an application requested, or else those of the current session.
     pub(crate) fn hours_of_next_login(&self, state: &HolderState) -> u64 {
         let asked = state.requests.lock().hours(Instant::now());
         let millis = match (asked, state.session()) {
@@ -191,14 +195,14 @@ impl Agent {
         millis.div_ceil(HOUR_MILLIS)
     }
 
-    /// Waits for a login that is going on, and says whether the holder needs no other one.
+    /// Waits for any login in progress. Returns true if the holder then has a session that is not due for renewal.
     pub(crate) async fn is_logged_in(&self, holder: &Name) -> bool {
         let Ok(state) = self.holder(holder) else { return false };
         let _over = state.login.lock().await;
         state.report().is_some_and(|session| !session.renew)
     }
 
-    /// Waits for the holder to log in on the agent's own page, which is opened where the configuration wants it.
+    /// Waits for the holder to log in on the PIN page, and opens that page if the configuration allows it.
     pub(crate) async fn wait_for_login(
         &self,
         holder: &Name,
@@ -212,17 +216,17 @@ impl Agent {
         } else if state.report().is_none_or(|session| session.renew) {
             state.requests.lock().add(hours, wait, Instant::now());
             self.open_pin_page(state);
-            // Whoever does not log in in time gets the page's address with the answer.
+            // After a timeout, the response carries the URL of the PIN page.
             let _ = tokio::time::timeout(wait, login.changed()).await;
         }
         self.session(holder)
     }
 
-    /// Opens the PIN page in this machine's browser. Without one, the address is in the answer.
+    /// Opens the PIN page in this machine's browser. If that fails, the response still carries the URL.
     pub(crate) fn open_pin_page(&self, state: &HolderState) {
         let is_due = self.config.browser && state.requests.lock().should_open_page(Instant::now());
         if is_due && let Err(error) = open::that_detached(self.login_url(&state.config.name)) {
-            tracing::warn!(%error, "no browser can be opened");
+            tracing::warn!(%error, "cannot open a browser for the PIN page");
         }
     }
 }
@@ -237,12 +241,14 @@ struct Login {
 
 fn card_of_another(credential: CredentialId, reason: &str) -> ErrorBody {
     ErrorBody::card_of_another(format!(
-        "the card is of credential {credential}, and {reason}; if it is the right card, set `credential` for this holder in the agent's settings and restart the agent"
+        "the card belongs to credential {credential}, but {reason}; if this is the right card, set `credential` for \
+         this holder in the agent's configuration and restart the agent"
     ))
 }
 
-/// Whether two names are those of two people at one reader, so that one's card must not become the other's at a first
-/// login. One person may have two names: under one label, for two kinds of card, or with a trial card's file.
+/// Returns true if two names belong to different people who share a reader. A first login must not tie one's card to
+/// the other's name. One person may have two names: with the same label, for two kinds of card, or with a trial card's
+/// file.
 fn are_colleagues(one: &HolderConfig, other: &HolderConfig) -> bool {
     let share_a_reader = one.card == other.card && !one.card.exists();
     share_a_reader && (one.label.is_none() || one.label != other.label)

@@ -2,16 +2,17 @@
 
 use std::time::{Duration, Instant};
 
-/// What programs have asked of a holder's next login on the PIN page.
+/// The parameters that applications requested for the next login.
 #[derive(Debug, Default)]
 pub(crate) struct LoginRequests {
-    /// The hours, and until when a caller waits for them.
+    /// The requested hours, and the time until which a client waits for the login.
     hours: Option<(u64, Instant)>,
     page_opened: Option<Instant>,
 }
 
 impl LoginRequests {
-    /// The latest request counts, but nobody who still waits gets a longer session than they asked for.
+    /// Records a request. The latest one wins, but a client that is still waiting never gets a longer session than it
+    /// asked for.
     pub(crate) fn add(&mut self, hours: u64, wait: Duration, now: Instant) {
         self.hours = Some(match self.hours {
             Some((earlier, until)) if now < until => (hours.min(earlier), until.max(now + wait)),
@@ -27,7 +28,7 @@ impl LoginRequests {
         self.hours = None;
     }
 
-    /// Many calls at once open one page.
+    /// Limits how often the PIN page opens, so that concurrent requests open only one.
     pub(crate) fn should_open_page(&mut self, now: Instant) -> bool {
         let is_due = self.page_opened.is_none_or(|opened| now >= opened + PAGE_PAUSE);
         self.page_opened = if is_due { Some(now) } else { self.page_opened };
@@ -35,8 +36,8 @@ impl LoginRequests {
     }
 }
 
-/// How long the form of a PIN page is valid. A request is valid as long, because an application that does not wait
-/// sends its user to that page.
+/// Lifetime of a PIN page's form. A login request lives as long, because an application that does not wait sends its
+/// user to that page.
 pub(crate) const FORM_LIFE: Duration = Duration::from_secs(60 * 60);
 /// Least time between two PIN pages of one holder that the agent opens.
 const PAGE_PAUSE: Duration = Duration::from_secs(10);

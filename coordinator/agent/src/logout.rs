@@ -1,4 +1,4 @@
-//! Logging out. A logout ends the session on this machine at once, and the cluster is told when it can be reached.
+//! Logout. It ends the session on this machine at once, and notifies the cluster when that is reachable.
 
 use std::time::Duration;
 
@@ -12,8 +12,8 @@ use crate::error_body::{Code, ErrorBody};
 use crate::sessions::Agent;
 
 impl Agent {
-    /// Ends the holder's sessions and removes their keys and documents. Documents that are being signed are not given
-    /// out.
+    /// Ends the holder's sessions and removes their keys and documents. Documents that are being signed are not
+    /// returned.
     pub(crate) async fn log_out(&self, holder: &Name) -> Result<(), ErrorBody> {
         let state = self.holder(holder)?;
         let ended = block_in_place(|| {
@@ -27,23 +27,23 @@ impl Agent {
         Ok(ended.into_iter().collect::<Result<(), _>>()?)
     }
 
-    /// Tells the cluster of the logouts that it has not confirmed.
+    /// Sends the cluster the logouts that it has not confirmed.
     pub(crate) async fn send_closings(&self) {
         for Closing { request, not_after } in &self.closings.pending() {
             let send = self.coordinators.ask(|client| async move { client.close_session(request).await });
             let is_closed = *not_after < now()
                 || match send.await {
                     Ok(answer) => check_ended(request.session, &answer).is_ok(),
-                    // The cluster does not have it (any more).
+                    // The cluster has no such open session.
                     Err(error) => ErrorBody::from(&error).is(Code::LoginNeeded),
                 };
             if is_closed {
                 self.closings.settle(request.session);
-                tracing::info!(session = %request.session, "the session is closed at the cluster");
+                tracing::info!(session = %request.session, "the session is closed in the cluster");
             }
         }
     }
 }
 
-/// How long a logout waits for the cluster, so that the session is usually closed there too when it returns.
+/// Time that a logout waits for the cluster, so that the session is usually closed there too when it returns.
 const CONFIRMATION_WAIT: Duration = Duration::from_secs(3);

@@ -1,4 +1,4 @@
-//! Bodies of calls and answers, which the clinic's software writes and reads.
+//! Request and response bodies of the agent's HTTP API.
 
 use std::collections::BTreeSet;
 
@@ -15,24 +15,24 @@ use crate::signer::Signer;
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DocumentRequest {
-    /// Who signs.
+    /// The holder who signs.
     pub holder: Name,
     #[serde(default = "prescription", deserialize_with = "kind")]
     pub kind: DocumentKind,
-    /// The software's own reference. The same one with the same content gets the same signed document; without one, the
-    /// same content does.
+    /// The application's id for the document. The same id with the same content returns the same signed document.
+    /// Without an id, the content alone identifies it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<DocumentId>,
     /// The document's data, in base64.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "optional_base64")]
     pub csv: Option<Blob>,
-    /// The whole document in its place, in base64.
+    /// A complete XML document instead of `csv`, in base64.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "optional_base64")]
     pub xml: Option<Blob>,
-    /// With the data of a dispensing: the signed prescription that it is for, in base64.
+    /// For dispensing data: the signed prescription that was dispensed, in base64.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "optional_base64")]
     pub prescription: Option<Blob>,
-    /// Sign a dispensing though the doctor's signature in it does not hold.
+    /// Sign a dispensing record even if the doctor's signature in it cannot be verified.
     #[serde(default, skip_serializing_if = "std::ops::Not::not", deserialize_with = "flag")]
     pub accept_unverified_prescription: bool,
 }
@@ -44,37 +44,37 @@ pub struct SignedResponse {
     /// The signed document, in base64.
     pub xml: Blob,
     pub signing_time: UnixMillis,
-    /// How many documents the session can still sign.
+    /// The number of documents that the session can still sign.
     pub remaining: u32,
-    /// Whose certificate signed it.
+    /// The credential that signed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signer: Option<Signer>,
 }
 
-/// What became of one of several documents.
+/// The outcome of one document in a batch.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum SigningOutcome {
-    /// It is signed.
+    /// The document was signed.
     Signed(SignedResponse),
-    /// It is not.
+    /// The document failed.
     Failed(ErrorBody),
 }
 
-/// What became of several documents, in their order.
+/// The outcomes of a batch, in the order of its documents.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct BatchResponse {
     pub(crate) results: Vec<SigningOutcome>,
 }
 
-/// Who logs in.
+/// A login request.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SessionRequest {
     pub(crate) holder: Name,
-    /// For how long; policy may allow less.
+    /// The session's length. The policy may shorten it.
     pub(crate) hours: Option<u64>,
-    /// For how long the answer may wait for the person who types the PIN.
+    /// The time that the request may wait for the holder to type the PIN.
     pub(crate) wait_seconds: Option<u64>,
 }
 
@@ -84,17 +84,17 @@ pub(crate) struct SessionResponse {
     pub(crate) holder: Name,
     pub(crate) not_after: UnixMillis,
     pub(crate) remaining: u32,
-    /// Whether the session ends soon or has few signatures left, and it is time for the card.
+    /// True if the session expires soon or has few signatures left, so that the holder should log in again.
     pub(crate) renew: bool,
-    /// When the holder's certificate ends, if the agent knows: a login tells it.
+    /// Expiry of the holder's certificate, if the agent has learned it from a login.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) certificate_ends: Option<UnixMillis>,
-    /// Whose certificate signs.
+    /// The credential that signs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) signer: Option<Signer>,
 }
 
-/// A document to look at.
+/// A document to verify.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct VerifyRequest {
@@ -103,50 +103,50 @@ pub(crate) struct VerifyRequest {
     pub(crate) xml: Blob,
 }
 
-/// How everything is.
+/// The state of the agent and the cluster.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub(crate) struct StatusResponse {
     pub(crate) version: &'static str,
     pub(crate) cluster: ClusterReport,
-    /// How many seconds this machine's clock is ahead of the sites'; negative when it is behind.
+    /// Seconds by which this machine's clock is ahead of the nodes' clocks; negative if it is behind.
     pub(crate) clock_ahead_seconds: Option<i64>,
-    /// Whether the sites refuse the documents of a holder here for that.
+    /// True if the nodes would refuse a holder's documents because of that offset.
     pub(crate) clock_wrong: bool,
     /// Names of the card readers that the cards' software sees.
     pub(crate) readers: BTreeSet<String>,
     pub(crate) cards: Vec<CardReport>,
-    /// Those that can sign.
+    /// The sessions that can sign.
     pub(crate) sessions: Vec<SessionResponse>,
     pub(crate) folders: Vec<FolderReport>,
 }
 
-/// How a watched folder is.
+/// The state of a watched folder.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub(crate) struct FolderReport {
     pub(crate) path: String,
     pub(crate) holder: Name,
-    /// Why its files are not signed.
+    /// The reason why its files are not being signed.
     pub(crate) problem: Option<String>,
     /// Files that wait for a login, their writer, a marker or another try.
     pub(crate) waiting: usize,
 }
 
-/// How the cluster looks from here.
+/// The state of the cluster as this machine sees it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub(crate) struct ClusterReport {
     pub(crate) reachable: bool,
-    /// Why documents are not signed, or nobody can log in; empty if all is well.
+    /// The reasons why signing or login fails; empty if both work.
     pub(crate) reasons: Vec<String>,
 }
 
-/// Whether a holder's card can be seen.
+/// The presence of a holder's card.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub(crate) struct CardReport {
     pub(crate) holder: Name,
     pub(crate) present: bool,
-    /// The card, or why there is none.
+    /// A description of the card, or the reason why none was found.
     pub(crate) detail: String,
-    /// Why there is none, for the page.
+    /// The error to show on the page if no card was found.
     #[serde(skip)]
     pub(crate) failure: Option<ErrorBody>,
 }
@@ -175,9 +175,9 @@ fn base64<'de, D: Deserializer<'de>>(from: D) -> Result<Blob, D::Error> {
 /// Base64 may come in lines, as MIME encoders write it.
 fn decode(text: &str) -> Result<Blob, String> {
     let digits: String = text.split(['\r', '\n']).map(str::trim_ascii).collect();
-    let refused = |error| format!("`csv`, `xml` and `prescription` take standard base64 with padding ({error})");
+    let refused = |error| format!("`csv`, `xml` and `prescription` must be standard base64 with padding ({error})");
     BASE64.decode(digits).map(Blob).map_err(refused)
 }
 
-/// A day at a clinic.
+/// Default length of a session: one working day at a clinic.
 pub(crate) const HOURS_DEFAULT: u64 = 10;

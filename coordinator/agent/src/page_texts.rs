@@ -1,4 +1,4 @@
-//! The words of the agent's pages, in Japanese and English.
+//! The texts of the agent's pages, in Japanese and English.
 
 use http::HeaderMap;
 use http::header::ACCEPT_LANGUAGE;
@@ -11,7 +11,7 @@ pub(crate) enum Language {
 }
 
 impl Language {
-    /// What the address asks for, or else the browser: Japanese unless it prefers English.
+    /// Returns the language that the URL requests, or else the browser's. The default is Japanese.
     pub(crate) fn of(asked: Option<&str>, headers: &HeaderMap) -> Self {
         let browser = headers.get(ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok());
         match asked.or(browser) {
@@ -35,7 +35,7 @@ impl Language {
     }
 }
 
-/// What the pages say.
+/// The texts of the pages in one language.
 pub(crate) struct Texts {
     pub(crate) title: &'static str,
     pub(crate) all_well: &'static str,
@@ -143,37 +143,37 @@ const JAPANESE: Texts = Texts {
 const ENGLISH: Texts = Texts {
     title: "E-prescription signing",
     all_well: "All is well: documents can be signed.",
-    nobody: "The signing service is well. Log in to sign documents.",
-    unreachable: "The signing service cannot be reached. Go on with paper.",
-    cluster_problem: "Something is wrong with the signing service. Print on paper what it does not sign.",
+    nobody: "The signing service is working. Log in to sign documents.",
+    unreachable: "The signing service cannot be reached. Use paper prescriptions instead.",
+    cluster_problem: "The signing service has a problem. Issue prescriptions on paper if they cannot be signed.",
     for_support: "Details for support",
-    clock: "This computer's clock is wrong. Set it.",
+    clock: "This computer's clock is wrong. Correct it.",
     signers: "Signers",
     logged_in_until: ["logged in until ", ""],
-    ends_soon: "ends soon",
-    certificate_ends: "the certificate ends on ",
+    ends_soon: "expires soon",
+    certificate_ends: "the certificate expires on ",
     not_logged_in: "not logged in",
     log_in: "Log in",
     renew: "Renew",
     log_out: "Log out",
     signed_today: "Signed today",
-    none_today: "Nothing was signed yet today.",
+    none_today: "No documents have been signed today.",
     time: "Time",
     document: "Document",
     signer: "Signer",
     reference: "Reference",
     prescription: "Prescription",
     dispensing: "Dispensing",
-    in_all: ["", " in all"],
-    pin: "PIN of the card",
+    in_all: ["", " in total"],
+    pin: "Card PIN",
     pin_help: "Put the card on the reader and type its PIN.",
-    pin_help_mnc: "Put the My Number Card on the reader and type its PIN for user authentication, which has 4 digits.",
+    pin_help_mnc: "Put the My Number Card on the reader and type its 4-digit user authentication PIN.",
     pin_on_reader: "Put the card on the reader, press the button, and type the PIN on the reader.",
     last_try: "One more wrong PIN locks the card.",
     other_card: "Log in with another card",
     logged_in: "You are logged in.",
     go_back: "Go back",
-    form_used: "This page was used already. No PIN was tried. Type it again.",
+    form_used: "This form was already used, so the PIN was not sent to the card. Type it again.",
     certificate_of: "Signs with the certificate of ",
     login_hours: ["The login lasts ", " h."],
     few_left: ["This login can sign only ", " more. Renew it."],
@@ -181,7 +181,7 @@ const ENGLISH: Texts = Texts {
     folder_unusable: "This folder cannot be used, so its files are not signed: ",
     waiting: "Waiting files",
     waits_for_writer: "A program is still writing it.",
-    waits_for_marker: "It waits for its marker file.",
+    waits_for_marker: "The agent is waiting for its marker file.",
     waits_for_login: "It will be signed after the login.",
     waits_for_retry: "The agent is trying again.",
     not_signed_today: "Not signed today",

@@ -1,4 +1,4 @@
-//! The agent's pages for people: their frame, login and logout. They have no script.
+//! The page layout, and the login and logout pages. They use no scripts.
 
 use std::sync::Arc;
 
@@ -20,14 +20,14 @@ use crate::page_texts::Language;
 #[derive(Deserialize)]
 pub(crate) struct PageQuery {
     holder: Option<String>,
-    /// Where to go after a login.
+    /// The URL to return to after a login.
     #[serde(rename = "return")]
     back: Option<String>,
     pub(crate) lang: Option<String>,
 }
 
-/// A page around its content. With `refresh`, it loads an address after some seconds. `here` is where the page is in the
-/// other language: a path and its query, which the browser writes into an address.
+/// Wraps content in the page layout. With `refresh`, the page loads a URL after some seconds. `here` is the path and
+/// query that the language switch submits.
 pub(crate) fn page(
     language: Language,
     refresh: Option<(u32, &str)>,
@@ -67,13 +67,13 @@ pub(crate) fn home_address(language: Language) -> String {
     format!("/?lang={}", language.code())
 }
 
-/// What people call a holder.
+/// Returns the holder's label, or else the name.
 pub(crate) fn label(app: &App, holder: &Name) -> String {
     let config = app.agent.holder(holder).ok().map(|state| &state.config);
     config.and_then(|config| config.label.clone()).unwrap_or_else(|| holder.to_string())
 }
 
-/// Whose certificate signs under a holder's name, once that is known.
+/// Renders the owner of the certificate that signs under a holder's name, once that is known.
 pub(crate) fn certificate(app: &App, holder: &Name, language: Language) -> Markup {
     let signer = app.agent.holder(holder).ok().and_then(|state| state.signer.current());
     html! { @if let Some(signer) = signer { p.quiet { (language.texts().certificate_of) (signer.display_name()) } } }
@@ -114,7 +114,7 @@ fn pin_page(app: &App, holder: &Name, back: Option<&str>, language: Language, fa
         PinState::FinalTry | PinState::Tries(1) => banners.push(texts.last_try.to_owned()),
         _ => banners.extend(card.as_ref().err().map(|error| localized(language, &ErrorBody::from(error)))),
     }
-    // What went wrong may be what the card says as well.
+    // The login error and the card's state may produce the same message.
     banners.dedup();
     let name = holder.to_string();
     let mut here = vec![("holder", name.as_str())];
@@ -147,7 +147,7 @@ fn pin_page(app: &App, holder: &Name, back: Option<&str>, language: Language, fa
     page(language, None, ("/login", &here), &content)
 }
 
-/// What a page sends back.
+/// A submitted login or logout form.
 #[derive(Deserialize)]
 pub(crate) struct PageForm {
     holder: Name,
@@ -238,5 +238,5 @@ pub(crate) async fn style() -> impl IntoResponse {
     ([(CONTENT_TYPE, "text/css; charset=utf-8")], include_str!("style.css"))
 }
 
-/// The status page, or what a page leads to that cannot be shown again.
+/// The status page. It is also the language switch's target on pages that cannot be shown again.
 pub(crate) const HOME: (&str, &[(&str, &str)]) = ("/", &[]);

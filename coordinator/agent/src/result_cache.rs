@@ -1,8 +1,8 @@
-//! Signed documents, kept until the end of their session, so that a program which asks again gets the same answer.
+//! A cache of signed documents. They stay until their session expires, so that a retry gets the same response.
 //!
-//! Each session has a file, with a line of JSON for each document that says what it is, and the document after it. It
-//! is written without waiting for the disk. After a power cut the last documents may be missing; then their requests
-//! are still pending in the session's file, and the same requests are signed again.
+//! Each session has one file, in which each document follows a line of JSON metadata. Writes are not synced, so a power
+//! cut may lose the last documents. Their requests are then still pending in the session file, and the same requests
+//! are signed again.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use warifu_client::files::{self, FileError, MODE_SECRET};
 use warifu_protocol::{DocumentId, DocumentKind, Name, SessionId, UnixMillis};
 
-/// What the clinic's software calls a document.
+/// The key by which an application identifies a document.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub(crate) struct Reference {
     pub(crate) holder: Name,
@@ -23,15 +23,15 @@ pub(crate) struct Reference {
     pub(crate) id: DocumentId,
 }
 
-/// What is known of a signed document.
+/// The metadata of a signed document.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct Metadata {
     #[serde(flatten)]
     pub(crate) reference: Reference,
-    /// SHA-256 of what was handed in, in hexadecimal.
+    /// SHA-256 of the unsigned document, in hexadecimal.
     pub(crate) content: String,
     pub(crate) session: SessionId,
-    /// The session's end, up to which the document is kept.
+    /// The session's expiry, until which the document is cached.
     pub(crate) not_after: UnixMillis,
     pub(crate) signing_time: UnixMillis,
 }
@@ -56,11 +56,11 @@ pub(crate) struct ResultCache {
 struct Index {
     documents: BTreeMap<Reference, Location>,
     sessions: BTreeMap<SessionId, SessionLog>,
-    /// What was signed today, also after a logout.
+    /// The documents that were signed today, including those of holders who have logged out.
     today: Vec<Metadata>,
 }
 
-/// Where a document is in its session's file.
+/// The position of a document in its session's file.
 #[derive(Debug)]
 struct Location {
     metadata: Metadata,
@@ -73,14 +73,14 @@ struct Location {
 struct SessionLog {
     path: PathBuf,
     file: File,
-    /// Where the next document goes.
+    /// Offset of the next document.
     end: u64,
     holder: Name,
     not_after: UnixMillis,
 }
 
 impl ResultCache {
-    /// Reads what is there. What cannot be read is left out: its document is signed again when it is asked for.
+    /// Loads the cache. Unreadable documents are skipped, and signed again on request.
     pub(crate) fn open(directory: PathBuf, now: UnixMillis) -> Result<Self, FileError> {
         files::make_directory(&directory)?;
         let mut index = Index::default();
@@ -92,10 +92,10 @@ impl ResultCache {
                     index.sessions.insert(session, log);
                     locations.into_iter().for_each(|location| index.insert(location));
                 }
-                // Nobody can say whose it was, or until when it may stay.
+                // The file has no metadata, so its holder and expiry are unknown.
                 Ok(None) => _ = fs::remove_file(&path),
                 Err(error) => {
-                    tracing::warn!(%error, path = %path.display(), "signed documents of before cannot be read");
+                    tracing::warn!(%error, path = %path.display(), "cannot read cached signed documents");
                 }
             }
         }
@@ -127,7 +127,7 @@ impl ResultCache {
         };
         let location = log.add(metadata, xml).map_err(|source| files::system("write", &path, source))?;
         let metadata = location.metadata.clone();
-        // All in there are of one day.
+        // All entries are from the same day.
         if index.today.last().is_some_and(|earlier| !is_same_day(earlier.signing_time, metadata.signing_time)) {
             index.today.clear();
         }
@@ -136,12 +136,12 @@ impl ResultCache {
         Ok(())
     }
 
-    /// Removes the documents of all of a holder's sessions but these, those of logins that were renewed too.
+    /// Removes the holder's documents, including those of renewed sessions, except those signed in `sessions`.
     pub(crate) fn remove_except(&self, holder: &Name, sessions: &[SessionId]) {
         self.remove(|session, log| log.holder == *holder && !sessions.contains(session));
     }
 
-    /// Removes the documents whose sessions are past their ends.
+    /// Removes the documents of expired sessions.
     pub(crate) fn remove_expired(&self, now: UnixMillis) {
         self.remove(|_, log| log.not_after < now);
     }
@@ -153,12 +153,12 @@ impl ResultCache {
         index.documents.retain(|_, location| !over.contains_key(&location.metadata.session));
         for SessionLog { path, file, .. } in over.into_values() {
             drop(file);
-            // What cannot be removed now is found again at the next start.
+            // A file that cannot be removed now is found again at the next start.
             let _ = fs::remove_file(path);
         }
     }
 
-    /// What was signed on the day of `now`, the latest first.
+    /// Returns the documents that were signed on the day of `now`, latest first.
     pub(crate) fn signed_today(&self, now: UnixMillis) -> Vec<Metadata> {
         self.index
             .lock()
@@ -176,7 +176,7 @@ impl ResultCache {
 }
 
 impl Index {
-    /// Takes a document in, unless the one of this name was signed later.
+    /// Adds a document, unless one with the same reference was signed later.
     fn insert(&mut self, location: Location) {
         let earlier = self.documents.get(&location.metadata.reference);
         if earlier.is_none_or(|earlier| earlier.metadata.signing_time <= location.metadata.signing_time) {
@@ -193,7 +193,7 @@ impl SessionLog {
         Ok(Self { path, file, end: 0, holder: first.reference.holder.clone(), not_after: first.not_after })
     }
 
-    /// Finds the documents in a file, and cuts off what a crash left of another one. `None` if there is no document.
+    /// Indexes a file and truncates a document that a crash left incomplete. Returns `None` if there is no document.
     fn open(path: &Path) -> io::Result<Option<(SessionId, Self, Vec<Location>)>> {
         let file = open(path)?;
         let size = file.metadata()?.len();
@@ -256,7 +256,7 @@ pub(crate) fn is_same_day(one: UnixMillis, other: UnixMillis) -> bool {
     day(one) == day(other)
 }
 
-/// Of a session's file.
+/// Extension of the cache files.
 const EXTENSION: &str = "signed";
 /// Names, numbers and two identifiers.
 const METADATA_BYTES_MAX: u64 = 4 * 1024;

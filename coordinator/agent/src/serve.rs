@@ -1,4 +1,4 @@
-//! Running the agent.
+//! Starts the agent's HTTP server and background tasks.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -17,33 +17,30 @@ use crate::guard::Guard;
 use crate::http::router;
 use crate::sessions::Agent;
 
-/// A running agent. It ends when this is dropped.
+/// A running agent. Dropping it stops the agent.
 #[derive(Debug)]
 pub struct Serving {
-    /// Where it is reached.
+    /// The address that it listens on.
     pub address: SocketAddr,
     pub agent: Arc<Agent>,
     tasks: JoinSet<()>,
 }
 
 impl Serving {
-    /// Waits until the agent ends, which it does not by itself.
+    /// Waits for the agent's tasks, which normally run forever.
     pub async fn wait(&mut self) {
         while self.tasks.join_next().await.is_some() {}
     }
 }
 
 /// Starts the agent.
-///
-/// # Errors
-/// See [`AgentError`].
 pub async fn start(mut config: AgentConfig) -> Result<Serving, AgentError> {
     let failed = |source| AgentError::Listen { address: config.listen, source };
     let listener = TcpListener::bind(config.listen).await.map_err(failed)?;
     config.listen = listener.local_addr().map_err(failed)?;
     let address = config.listen;
     let listener = listener.tap_io(|stream| {
-        // Without it an answer may wait for the last one's receipt.
+        // Without this, a response may wait for the acknowledgement of the previous one.
         let _ = stream.set_nodelay(true);
     });
     let agent = Arc::new(Agent::open(config)?);
@@ -78,15 +75,14 @@ pub async fn start(mut config: AgentConfig) -> Result<Serving, AgentError> {
 }
 
 impl Agent {
-    /// What is due by itself: sessions and documents past their end go, and holders are asked for their card before a
-    /// session ends.
+    /// Removes expired sessions and documents, and prompts holders to renew sessions that are due.
     async fn run_upkeep(&self) {
         let now = now();
         self.results.remove_expired(now);
         for state in self.holders() {
             state.discard(|session| session.is_expired(now));
             let is_due = || state.report().is_some_and(|session| session.renew);
-            // Asked again after the card, which takes long enough for a logout.
+            // Checked again after the card, because reading it takes long enough for a logout.
             if !is_due() || state.was_asked.load(Ordering::Relaxed) || !self.card(state).present || !is_due() {
                 continue;
             }
@@ -102,8 +98,8 @@ impl Agent {
     }
 }
 
-/// How often logouts are sent again that the cluster has not confirmed.
+/// Interval at which unconfirmed logouts are resent.
 const CLOSING_PAUSE: Duration = Duration::from_secs(3);
 
-/// How often it is looked for what is due by itself.
+/// Interval of [`Agent::run_upkeep`].
 const UPKEEP_PAUSE: Duration = Duration::from_secs(30);

@@ -20,15 +20,15 @@ pub(crate) struct Session {
     pub(crate) id: SessionId,
     pub(crate) statement: Statement,
     pub(crate) file: Mutex<SessionFile>,
-    /// The CAs that answers must chain to.
+    /// The CAs that the certificates in responses must chain to.
     pub(crate) anchors: Vec<TrustAnchor>,
-    /// Documents that were sent and have no definite answer.
+    /// Documents that were sent and whose outcome is unknown.
     pub(crate) unanswered: Mutex<BTreeMap<Reference, Unanswered>>,
-    /// Whether the sites take requests that were signed together, once a coordinator has said it.
+    /// True if the nodes accept requests that were signed together. Unset until a coordinator reports it.
     pub(crate) tree_signatures: OnceCell<bool>,
 }
 
-/// A document that was sent and has no definite answer.
+/// A document that was sent and whose outcome is unknown.
 #[derive(Debug)]
 pub(crate) struct Unanswered {
     pub(crate) content: String,
@@ -55,7 +55,7 @@ impl Session {
         self.statement.not_after < now
     }
 
-    /// How many documents it can still sign.
+    /// Returns the number of documents that it can still sign.
     pub(crate) fn remaining(&self) -> u32 {
         (self.statement.max_signatures + 1).saturating_sub(self.file.lock().secret.next_seq)
     }
@@ -73,7 +73,7 @@ impl Session {
         Ok(())
     }
 
-    /// Removes a session that has ended, whose key is worth nothing if it stays.
+    /// Removes an ended session. Errors are ignored, because its key can no longer sign.
     pub(crate) fn discard(&self) {
         let _ = self.remove();
     }
@@ -87,7 +87,8 @@ pub(crate) fn read_sessions(directory: &Path, cluster: &ClusterRecord) -> Vec<Se
         match Session::open(path.clone(), cluster) {
             Ok(session) => sessions.push(session),
             Err(error) => {
-                tracing::warn!(path = %path.display(), error = warifu_client::error::chain(&error), "a session is left out")
+                let error = warifu_client::error::chain(&error);
+                tracing::warn!(path = %path.display(), error, "skipping an unreadable session file");
             }
         }
     }
@@ -95,5 +96,5 @@ pub(crate) fn read_sessions(directory: &Path, cluster: &ClusterRecord) -> Vec<Se
     sessions
 }
 
-/// Or when this share of its signatures is left: 100 of 2,000.
+/// A session is due for renewal when one in this many of its signatures is left: 100 of 2,000.
 const RENEW_AT_ONE_IN: u32 = 20;

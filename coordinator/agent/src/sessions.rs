@@ -1,4 +1,4 @@
-//! The agent's state, and how it is reported.
+//! The agent's state: its holders and their sessions, and the status that it reports.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,8 +24,7 @@ use crate::keyed_lock::KeyedLock;
 use crate::messages::{CardReport, ClusterReport, FolderReport, SessionResponse, StatusResponse};
 use crate::result_cache::{Reference, ResultCache};
 
-/// All that the agent has and does. The process needs a runtime with several threads: cards and files are waited for in
-/// place.
+/// The signing agent. It needs a multi-threaded runtime, because it blocks in place on cards and files.
 #[derive(Debug)]
 pub struct Agent {
     pub(crate) config: AgentConfig,
@@ -33,7 +32,7 @@ pub struct Agent {
     pub(crate) terminal: TerminalKey,
     pub(crate) coordinators: Coordinators,
     pub(crate) results: ResultCache,
-    /// Documents that are being signed.
+    /// Locks on the documents that are being signed.
     pub(crate) in_flight: KeyedLock<Reference>,
     pub(crate) closings: Closings,
     pub(crate) refusals: Refusals,
@@ -44,21 +43,19 @@ pub struct Agent {
 }
 
 impl Agent {
-    /// Reads all files and takes up the sessions that are still open. Nothing is sent.
-    ///
-    /// # Errors
-    /// See [`AgentError`].
+    /// Loads all files and resumes the sessions that are still open. It sends no requests.
     pub fn open(config: AgentConfig) -> Result<Self, AgentError> {
         let cluster = load_cluster(&load_genesis(&config.genesis)?, config.roster.as_deref())?;
-        trust_anchors(&cluster.anchors)
-            .map_err(|_| AgentError::Inconsistent { problem: "names a genesis with an unreadable CA".to_owned() })?;
+        trust_anchors(&cluster.anchors).map_err(|_| AgentError::Inconsistent {
+            problem: "refers to a genesis with an unreadable CA certificate".to_owned(),
+        })?;
         let terminal = TerminalKey::load(&config.terminal_key)?;
         let coordinators = Coordinators::new(&config.coordinators)?;
         files::make_directory(&config.state)?;
         if let Err(error) = files::restrict_directory(&config.state) {
             tracing::warn!(
                 error = warifu_client::error::chain(&error),
-                "other users of this machine may reach the state"
+                "cannot restrict the state directory; other users of this machine may be able to access it"
             );
         }
         let lock = files::try_lock_beside(&config.state.join("agent"))?.ok_or(AgentError::Running)?;
@@ -94,12 +91,12 @@ impl Agent {
         self.holders.values()
     }
 
-    /// Where a holder logs in.
+    /// Returns the URL of the holder's PIN page.
     pub(crate) fn login_url(&self, holder: &Name) -> String {
         format!("http://{}/login?holder={holder}", self.config.listen)
     }
 
-    /// Why the holder has to log in: there is no session, or it has no signatures left.
+    /// Returns the error for a holder who has no session, or whose session has no signatures left.
     pub(crate) fn login_needed(&self, holder: &Name) -> ErrorBody {
         let is_used_up =
             self.holder(holder).ok().and_then(HolderState::session).is_some_and(|session| session.remaining() == 0);
@@ -107,9 +104,9 @@ impl Agent {
         ErrorBody { login_url: Some(self.login_url(holder).into()), ..failure }
     }
 
-    /// The outcome of work that a logout has interrupted.
+    /// Returns the error for an operation that a logout interrupted.
     pub(crate) fn logged_out(&self, holder: &Name) -> ErrorBody {
-        ErrorBody { detail: Some("the holder logged out meanwhile".to_owned()), ..self.login_needed(holder) }
+        ErrorBody { detail: Some("the holder logged out during the request".to_owned()), ..self.login_needed(holder) }
     }
 
     /// The holder's session, if it can sign.
@@ -117,7 +114,7 @@ impl Agent {
         self.holder(holder)?.report().filter(|session| session.remaining > 0).ok_or_else(|| self.login_needed(holder))
     }
 
-    /// Whether a holder's card is there; uses no try of its PIN.
+    /// Checks that the holder's card is present, without using a PIN try.
     pub(crate) fn card(&self, state: &HolderState) -> CardReport {
         let (detail, failure) = match self.describe_card(state) {
             Ok(card) => (card.to_string(), None),
@@ -130,12 +127,12 @@ impl Agent {
         block_in_place(|| open_card(&state.config.card, None).map(|card| card.describe()))
     }
 
-    /// How everything is.
+    /// Reports the state of the cluster, clock, readers, cards, sessions and folders.
     pub(crate) async fn status(&self) -> StatusResponse {
         let status = self.coordinators.ask(|client| async move { client.status().await });
         let status = match tokio::time::timeout(STATUS_WAIT, status).await {
             Ok(answer) => answer.map_err(|error| warifu_client::error::chain(&error)),
-            Err(_) => Err(format!("no coordinator answered within {STATUS_WAIT:?}")),
+            Err(_) => Err(format!("no coordinator responded within {STATUS_WAIT:?}")),
         };
         let ahead_millis = status.as_ref().ok().and_then(|status| clock_ahead(status, now()));
         let cluster = match status {
@@ -165,7 +162,7 @@ impl Agent {
         }
     }
 
-    /// Whether the sites refuse the documents of some holder here from a clock that is so far ahead.
+    /// Returns true if the nodes would refuse any holder's documents at this clock offset.
     fn is_clock_wrong(&self, ahead_millis: i64) -> bool {
         let signer = |state: &HolderState| state.signer.current().or_else(|| state.refused_for_clock.lock().clone());
         ahead_millis.unsigned_abs() / 1000 > self.cluster.policy.clock_skew_millis_max / 1000
@@ -173,5 +170,5 @@ impl Agent {
     }
 }
 
-/// Whoever looks at the status page while the network is away is told so soon.
+/// Timeout of the status request, so that the status page reports a network outage promptly.
 const STATUS_WAIT: Duration = Duration::from_secs(5);

@@ -1,7 +1,7 @@
-//! Whose credential signs under a holder's name.
+//! The credential that signs under a holder's name.
 //!
-//! A name belongs to the credential in its settings, or else to that of its first login. The agent stores this, so that
-//! a colleague's card cannot log in under the name after a logout or a restart.
+//! A name belongs to the credential in its configuration, or else to that of its first login. The agent stores this, so
+//! that a colleague's card cannot log in under the name after a logout or a restart.
 
 use std::path::PathBuf;
 
@@ -33,7 +33,7 @@ impl Signer {
         Self { credential, holder: None, common_name: None, suite: None }
     }
 
-    /// Adds what a coordinator says of this credential. Those of interface version 2 name neither subject nor suite.
+    /// Adds the details that a coordinator reports. Interface version 2 reports neither subject nor suite.
     pub(crate) fn with_details(self, found: &HolderCredential) -> Self {
         Self {
             credential: self.credential,
@@ -43,19 +43,19 @@ impl Signer {
         }
     }
 
-    /// Adds what the certificate of a signed document says.
+    /// Adds the details from the certificate of a signed document.
     pub(crate) fn with_certificate(self, certificate: &Certificate) -> Self {
         let common_name = certificate.subject().common_name().map(str::to_owned);
         Self { common_name, suite: certificate.key().suite().map(|suite| suite.to_string()), ..self }
     }
 
-    /// The best name that is known, for people.
+    /// Returns the most readable name that is known.
     pub(crate) fn display_name(&self) -> String {
         let holder = || self.holder.as_ref().map(Name::to_string);
         self.common_name.clone().or_else(holder).unwrap_or_else(|| self.credential.to_string())
     }
 
-    /// Whether the sites refuse this key's documents from a clock that is so far ahead (negative: behind), whatever the
+    /// Returns true if the nodes refuse this key's documents at this clock offset (negative: behind), whatever the
     /// policy allows.
     pub(crate) fn refuses_clock(&self, ahead_millis: i64) -> bool {
         suite_refuses_clock(self.suite.as_deref(), ahead_millis)
@@ -80,7 +80,7 @@ impl SignerFile {
         self.signer.lock().clone()
     }
 
-    /// Stores the signer if it has changed. After an error it still holds until the agent ends.
+    /// Stores the signer if it has changed. If the write fails, the new value still applies until the agent exits.
     pub(crate) fn store(&self, signer: Signer) -> Result<(), FileError> {
         let mut current = self.signer.lock();
         if current.as_ref() == Some(&signer) {

@@ -1,4 +1,4 @@
-//! A document's way: from what the clinic's software hands in to the signed document.
+//! Signing, from the application's request to the signed document.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -22,11 +22,11 @@ use crate::result_cache::{Metadata, Reference};
 use crate::session_state::{Session, Unanswered};
 use crate::sessions::Agent;
 
-/// A document that is to be signed, and the place of its answer.
+/// A document to sign, and its index in the batch.
 struct Job {
     index: usize,
     reference: Reference,
-    /// SHA-256 of what was handed in, in hexadecimal.
+    /// SHA-256 of the unsigned document, in hexadecimal.
     content: String,
     draft: Draft,
 }
@@ -34,11 +34,11 @@ struct Job {
 type Outcome = Result<SignedResponse, ErrorBody>;
 
 impl Agent {
-    /// Has documents signed, each by its own holder. There are as many outcomes as documents, in their order.
+    /// Signs documents, each as its own holder. Returns one outcome per document, in the same order.
     ///
-    /// A document that was signed before under its reference is not signed again. A request without a definite answer
-    /// is sent again for some seconds, to each coordinator; after that, whoever hands in the same document again has
-    /// the same request sent.
+    /// A document that was already signed under its reference is not signed again. A request with an unknown outcome is
+    /// retried on each coordinator for some seconds. After that, submitting the same document again resends the same
+    /// request.
     pub async fn sign(&self, documents: Vec<DocumentRequest>) -> Vec<SigningOutcome> {
         if documents.len() > SIGN_BATCH_MAX {
             return vec![SigningOutcome::Failed(ErrorBody::too_many_documents()); documents.len()];
@@ -46,7 +46,7 @@ impl Agent {
         self.sign_batch(documents.into_iter().map(Ok).collect()).await
     }
 
-    /// As [`Self::sign`], for a batch within the limit of which some documents could not be read.
+    /// Like [`Self::sign`], for a batch within the size limit in which some documents may have failed to parse.
     pub(crate) async fn sign_batch(&self, documents: Vec<Result<DocumentRequest, ErrorBody>>) -> Vec<SigningOutcome> {
         let named = |request: &DocumentRequest| (Some(request.holder.clone()), request.id.clone());
         let mut names: Vec<_> =
@@ -61,7 +61,7 @@ impl Agent {
             match document {
                 Err(failure) => outcomes[index] = Some(Err(failure)),
                 Ok(document) => match first.get(&document.reference) {
-                    // Twice in one call: the second gets the answer of the first.
+                    // A duplicate within the batch gets the outcome of the first.
                     Some((earlier, content)) if *content == document.content => again.push((index, *earlier)),
                     Some(_) => outcomes[index] = Some(Err(ErrorBody::new(Code::IdInUse))),
                     None => {
@@ -93,10 +93,7 @@ impl Agent {
         outcomes.into_iter().zip(names).map(report).collect()
     }
 
-    /// Has one document signed.
-    ///
-    /// # Errors
-    /// [`ErrorBody`].
+    /// Signs one document.
     pub async fn sign_one(&self, document: DocumentRequest) -> Result<SignedResponse, ErrorBody> {
         match self.sign(vec![document]).await.pop() {
             Some(SigningOutcome::Signed(answer)) => Ok(answer),
@@ -105,7 +102,7 @@ impl Agent {
         }
     }
 
-    /// Makes the document of what was handed in.
+    /// Builds the XML document from the request.
     fn read(&self, index: usize, request: DocumentRequest) -> Result<Job, ErrorBody> {
         let DocumentRequest { holder, kind, id, csv, xml, prescription, accept_unverified_prescription } = request;
         self.holder(&holder)?;
@@ -126,10 +123,16 @@ impl Agent {
             (DocumentKind::Dispensing, Some(_), None, None) => {
                 return Err(ErrorBody::with_detail(
                     Code::Malformed,
-                    "the data of a dispensing comes with `prescription`, the signed one that it is for",
+                    "dispensing data in `csv` requires `prescription`, the signed prescription that was dispensed",
                 ));
             }
-            _ => return Err(ErrorBody::with_detail(Code::Malformed, "a document is either `csv` or `xml`")),
+            _ => {
+                return Err(ErrorBody::with_detail(
+                    Code::Malformed,
+                    "a document needs exactly one of `csv` and `xml`; `prescription` is only for dispensing data \
+                     in `csv`",
+                ));
+            }
         };
         let content = hex::encode(sha256(xml.as_bytes()));
         // The same content without an id is the same document.
@@ -138,7 +141,7 @@ impl Agent {
         Ok(Job { index, reference: Reference { holder, kind, id }, content, draft })
     }
 
-    /// Has the documents of one holder signed.
+    /// Signs the documents of one holder.
     async fn sign_for_one(&self, documents: Vec<Job>) -> Vec<(usize, Outcome)> {
         let (mut outcomes, mut new) = (Vec::new(), Vec::new());
         for document in documents {
@@ -148,8 +151,8 @@ impl Agent {
                 }
                 Some(metadata) => match self.results.read(&metadata) {
                     Ok(xml) => outcomes.push((document.index, Ok(self.answer(&metadata, xml)))),
-                    // Lost with a power cut, or taken away by a person: its request is still pending, or it is signed
-                    // anew.
+                    // The cached copy was lost in a power cut or deleted. Its request is still pending, or it is signed
+                    // again.
                     Err(_) => new.push(document),
                 },
                 None => new.push(document),
@@ -167,7 +170,7 @@ impl Agent {
         outcomes
     }
 
-    /// The answer for a document that is kept.
+    /// Builds the response for a cached document.
     fn answer(&self, metadata: &Metadata, xml: Vec<u8>) -> SignedResponse {
         let Reference { holder, id, .. } = &metadata.reference;
         let remaining = self.session(holder).map_or(0, |session| session.remaining);
@@ -189,8 +192,8 @@ impl Agent {
         Ok(outcomes)
     }
 
-    /// Sends documents, each under its number of before if it has one. Besides the outcomes it gives the places of those
-    /// whose earlier request the cluster takes no more; the next time they get new ones.
+    /// Sends documents, each with its earlier sequence number if it has one. Returns the outcomes, and the indexes of
+    /// the documents whose earlier request is too old for the cluster. Those get new requests next time.
     async fn sign_once(
         &self,
         state: &HolderState,
@@ -225,7 +228,7 @@ impl Agent {
             }
         }
         let mut too_old = Vec::new();
-        // Held so that no logout comes between the check and the keeping.
+        // Held so that no logout comes between the check and the caching.
         let sessions = state.sessions.lock();
         if has_logged_out(&logout) {
             drop(sessions);
@@ -243,14 +246,14 @@ impl Agent {
                 file.forget(&prepared.request);
                 unanswered.remove(reference);
             } else {
-                // What is too old for the cluster cannot be finished any more.
+                // A request that is too old for the cluster can no longer be completed.
                 let (now, limit) = (now(), file.secret.clock_skew_millis_max);
                 unanswered.retain(|_, one| one.prepared.request.request.signing_time.distance(now) <= limit);
                 let one = Unanswered { content: content.clone(), prepared: prepared.clone() };
                 unanswered.insert(reference.clone(), one);
             }
             drop(unanswered);
-            // For some keys the sites take a request for a shorter time than the policy says.
+            // For some keys, the nodes accept a request for a shorter time than the policy allows.
             if repeated.contains(index) && matches!(&outcomes[*index], Err(failure) if failure.is(Code::ClockWrong)) {
                 too_old.push(*index);
             }
@@ -283,7 +286,8 @@ impl Agent {
         Ok((answers.collect(), too_old))
     }
 
-    /// Asks once a session. Where nobody says it, each request is signed by itself.
+    /// Asks once per session if the nodes accept tree signatures. Without a response, each request is signed on its
+    /// own.
     async fn accepts_tree_signatures(&self, session: &Session) -> bool {
         let ask = || self.coordinators.ask(|client| async move { client.status().await });
         let known = session
@@ -292,8 +296,8 @@ impl Agent {
         known.await.is_ok_and(|takes| *takes)
     }
 
-    /// Sends what has no definite answer once more, before a new login ends its session: a document that is signed under
-    /// the old one must not get another number under the new one.
+    /// Resends the requests with unknown outcomes before a new login ends their session. A document that was signed in
+    /// the old session must not get another sequence number in the new one.
     pub(crate) async fn finish_unanswered(&self, state: &HolderState, session: &Session, logout: &watch::Receiver<()>) {
         let unanswered = std::mem::take(&mut *session.unanswered.lock());
         let (documents, sent): (Vec<_>, Vec<_>) = unanswered
@@ -317,14 +321,17 @@ impl Agent {
                     }
                     Err(failure) => {
                         let (holder, id) = (&reference.holder, &reference.id);
-                        tracing::warn!(%holder, %id, code = failure.code, "a login ends a session, and it is not known whether this document was signed in it");
+                        tracing::warn!(
+                            %holder, %id, code = failure.code,
+                            "a new login is replacing the session while this document's outcome is unknown"
+                        );
                     }
                 }
             }
         }
     }
 
-    /// Keeps a signed document. One that cannot be kept is given out all the same, and its request stays pending.
+    /// Caches a signed document. If that fails, the document is still returned and its request stays pending.
     fn store(
         &self,
         session: &Session,
@@ -343,12 +350,12 @@ impl Agent {
         tracing::info!(%holder, %kind, %id, seq = prepared.request.request.seq, "signed");
         let stored = self.results.store(metadata, &signed.xml);
         if let Err(error) = &stored {
-            tracing::warn!(error = warifu_client::error::chain(error), "a signed document is not kept");
+            tracing::warn!(error = warifu_client::error::chain(error), "cannot cache a signed document");
         }
         stored.is_ok()
     }
 
-    /// As [`Self::deliver`]; `None` as soon as the holder logs out.
+    /// Like [`Self::deliver`], but returns `None` as soon as the holder logs out.
     async fn deliver_until(
         &self,
         logout: &watch::Receiver<()>,
@@ -364,7 +371,7 @@ impl Agent {
         }
     }
 
-    /// Sends requests to coordinator after coordinator until each has a definite answer or the time is up.
+    /// Sends requests to one coordinator after another, until each has a definite outcome or the time is up.
     async fn deliver(
         &self,
         session: &Session,
@@ -415,7 +422,8 @@ impl Agent {
     }
 }
 
-/// How long these documents may take on a slow link to a busy cluster, neither of which must get them twice for that.
+/// Returns the time that these documents may need on a slow link to a busy cluster, so that slowness alone does not
+/// cause a duplicate request.
 fn time_for(documents: &[&Prepared]) -> Duration {
     let kibibytes = |document: &Prepared| u32::try_from(document.xml.len() / 1024).unwrap_or(u32::MAX);
     documents.iter().map(|document| TIME_PER_DOCUMENT + TIME_PER_KIBIBYTE * kibibytes(document)).sum()
@@ -425,7 +433,7 @@ fn unknown(error: &ApiError) -> ErrorBody {
     ErrorBody::with_detail(Code::OutcomeUnknown, warifu_client::error::chain(error))
 }
 
-/// Cuts documents into calls that a coordinator takes.
+/// Splits documents into requests that fit a coordinator's size limit.
 fn chunks(documents: &[(usize, Prepared)]) -> Vec<&[(usize, Prepared)]> {
     let (mut chunks, mut start, mut bytes) = (Vec::new(), 0, 0);
     for (index, (_, prepared)) in documents.iter().enumerate() {
@@ -441,16 +449,15 @@ fn chunks(documents: &[(usize, Prepared)]) -> Vec<&[(usize, Prepared)]> {
     chunks
 }
 
-/// How long the agent tries by itself: the clinic's software waits meanwhile, and the signing time has to stay
-/// acceptable.
+/// Time limit for retries. The application waits meanwhile, and the signing time must stay acceptable.
 const DELIVERY_TIME: Duration = Duration::from_secs(15);
 /// Several times what a signature takes.
 const TIME_PER_DOCUMENT: Duration = Duration::from_millis(50);
-/// There and back at 1 Mbit/s.
+/// Upload and download at 1 Mbit/s.
 const TIME_PER_KIBIBYTE: Duration = Duration::from_millis(16);
-/// Between two rounds.
+/// Pause between two rounds of retries.
 const DELIVERY_PAUSE: Duration = Duration::from_millis(500);
-/// Half of what a coordinator takes, since JSON needs room for escapes.
+/// Half of a coordinator's limit, since JSON needs room for escapes.
 const CHUNK_BYTES_MAX: usize = warifu_api::limits::BODY_BYTES_MAX / 2;
-/// As many as a UUID has.
+/// Hexadecimal digits in a generated id, as many as a UUID has.
 const REFERENCE_DIGITS: usize = 32;

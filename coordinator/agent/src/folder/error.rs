@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Why a folder cannot be used. It names no file, because a file's name may be a patient's.
+/// An error that makes a folder unusable. It names no file, because a file name may identify a patient.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot {action} `{}`: {reason}", directory.display())]
 pub(super) struct FolderError {

@@ -26,8 +26,8 @@ use crate::error_body::{Code, ErrorBody, Retry};
 use crate::messages::{DocumentRequest, SignedResponse};
 use crate::sessions::Agent;
 
-/// Signs what is put into a folder, as long as the agent lives. Folders of other machines announce nothing, so it
-/// polls.
+/// Signs the files in a folder for as long as the agent runs. It polls, because network shares send no change
+/// notifications.
 pub(super) async fn watch(agent: &Agent, folder: &FolderConfig, state: &Mutex<FolderState>) {
     let mut watcher = Watcher {
         agent,
@@ -53,7 +53,9 @@ pub(super) async fn watch(agent: &Agent, folder: &FolderConfig, state: &Mutex<Fo
             std::mem::replace(&mut *state.lock(), FolderState { error: error.clone(), listing_since: None, waiting });
         match &error {
             Some(error) if before.error.as_ref() != Some(error) => tracing::warn!(error, "a folder cannot be used"),
-            None if before.error.is_some() => tracing::info!(folder = %folder.path.display(), "a folder works again"),
+            None if before.error.is_some() => {
+                tracing::info!(folder = %folder.path.display(), "a folder is usable again")
+            }
             _ => {}
         }
         if due.is_none() {
@@ -65,7 +67,7 @@ pub(super) async fn watch(agent: &Agent, folder: &FolderConfig, state: &Mutex<Fo
 struct Watcher<'a> {
     agent: &'a Agent,
     folder: &'a FolderConfig,
-    /// Where the requests are.
+    /// The `req` directory.
     directory: PathBuf,
     responses: Responses,
     requests: Requests,
@@ -73,7 +75,7 @@ struct Watcher<'a> {
 }
 
 impl Watcher<'_> {
-    /// Lists the requests, and clears the earlier answers of new ones at once.
+    /// Lists the requests, and immediately clears the earlier results of new ones.
     fn scan(&mut self) -> Result<(), FolderError> {
         responses::make_shared_directory(&self.directory)?;
         self.responses.make_directory()?;
@@ -87,7 +89,7 @@ impl Watcher<'_> {
         Ok(())
     }
 
-    /// Signs one file and puts its answer in place, unless the file changes meanwhile.
+    /// Signs one file and publishes its result, unless the file changes meanwhile.
     async fn process(&mut self, request: &Path, stamp: &FileStamp) -> Result<Stage, FolderError> {
         let marker = self.folder.marker.as_deref();
         let is_unchanged = || FileStamp::at(request, marker).as_ref() == Some(stamp);
@@ -105,7 +107,7 @@ impl Watcher<'_> {
             }
         };
         block_in_place(|| {
-            // A file that took this one's name during the signing must neither get its answer nor be removed.
+            // A file that replaced this one during signing must neither get its result nor be removed.
             if !self.responses.publish(request, &outcome, is_unchanged)? || !is_unchanged() {
                 return Ok(Stage::Waiting(Wait::Writer));
             }
@@ -114,15 +116,15 @@ impl Watcher<'_> {
             }
             if let Err(error) = self.remove_request(request, outcome.is_ok()) {
                 let folder = self.directory.display();
-                tracing::warn!(%folder, %error, "a file is answered and cannot be taken away");
+                tracing::warn!(%folder, %error, "cannot remove a request file after writing its result");
             }
             Ok(Stage::Answered)
         })
     }
 
-    /// Removes an answered request. A refused one goes to its answer, so that it can be put back.
+    /// Removes a completed request. A refused one moves next to its result, so that it can be resubmitted.
     fn remove_request(&self, request: &Path, is_signed: bool) -> io::Result<()> {
-        // First the marker: left behind, it would vouch for the next file of this name.
+        // The marker goes first. Otherwise it could mark the next file of this name as complete.
         if let Some(marker) = &self.folder.marker {
             std::fs::remove_file(request.with_extension(marker))?;
         }
@@ -134,12 +136,12 @@ impl Watcher<'_> {
     }
 }
 
-/// What a request waits for after this outcome; `None` if the outcome is final.
+/// Returns the event that a request waits for after this outcome, or `None` if the outcome is final.
 fn wait_after(outcome: &Result<SignedResponse, ErrorBody>) -> Option<Wait> {
     let failure = outcome.as_ref().err()?;
     match failure.retry {
         Retry::Login if failure.is(Code::LoginNeeded) => Some(Wait::Login),
-        // A wrong clock waits for a person, and each try would use up a number of the session.
+        // A person must correct a wrong clock, and each retry would use a sequence number of the session.
         Retry::Same if !failure.is(Code::ClockWrong) => Some(Wait::Retry),
         _ => None,
     }
@@ -158,10 +160,10 @@ fn read(folder: &FolderConfig, request: &Path) -> Result<DocumentRequest, ErrorB
     Ok(DocumentRequest { holder, kind, id, csv, xml, prescription: None, accept_unverified_prescription: false })
 }
 
-/// A name that is no id leaves it to the content to make one.
+/// Returns the file's stem if it is a valid id. Otherwise the id is derived from the content.
 fn id_of(request: &Path) -> Option<DocumentId> {
     request.file_stem()?.to_str()?.parse().ok()
 }
 
-/// How often the folder is listed; short beside a person's patience.
+/// Interval at which the folder is listed.
 const POLL_INTERVAL: Duration = Duration::from_millis(300);

@@ -7,7 +7,7 @@ use std::{fs, io};
 
 use crate::activity::Wait;
 
-/// What shows that a file has changed, or that another one has taken its name.
+/// The metadata that reveals that a file has changed or was replaced.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct FileStamp {
     bytes: u64,
@@ -43,7 +43,7 @@ pub(super) fn list(directory: &Path, marker: Option<&str>) -> io::Result<BTreeMa
     Ok(paths.filter_map(|path| FileStamp::at(&path, marker).map(|stamp| (path, stamp))).take(FILES_MAX).collect())
 }
 
-/// Other names are those of files to come, and of what editors and other systems leave beside a file.
+/// Excludes temporary files, and the hidden files that editors and other systems create.
 fn is_document(path: &Path) -> bool {
     let is_hidden = path.file_name().is_none_or(|name| name.to_string_lossy().starts_with(['.', '~']));
     !is_hidden && extension(path).is_some_and(|extension| ["csv", "xml"].contains(&extension.as_str()))
@@ -59,19 +59,19 @@ pub(super) struct Requests(BTreeMap<PathBuf, Seen>);
 
 struct Seen {
     stamp: FileStamp,
-    /// When it last changed or was tried.
+    /// Time of its last change or signing attempt.
     since: Instant,
     stage: Stage,
 }
 
-/// How far a request has come.
+/// The progress of a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Stage {
     New,
     Waiting(Wait),
-    /// Its answer cannot be written, for this reason.
+    /// Its result cannot be written, for this reason.
     Failed(String),
-    /// It has its answer. If it is still there, it cannot be taken away.
+    /// Its result is written. If the file is still there, it could not be removed.
     Answered,
 }
 
@@ -85,7 +85,7 @@ impl Requests {
         new
     }
 
-    /// The file whose turn it is. A file that changes is not whole, and half a prescription must not be signed.
+    /// Returns the next file to sign. A file that is still changing is incomplete and must not be signed.
     pub(super) fn next_due(&self, now: Instant, is_logged_in: bool) -> Option<(PathBuf, FileStamp)> {
         let is_due = |seen: &Seen| {
             let can_go_on =
@@ -112,7 +112,7 @@ impl Requests {
         })
     }
 
-    /// Why an answer cannot be written, if one cannot.
+    /// Returns the reason why a result cannot be written, if there is one.
     pub(super) fn failure(&self) -> Option<String> {
         self.0
             .values()
@@ -120,7 +120,7 @@ impl Requests {
     }
 }
 
-/// How long a file must not have changed. Programs that write in place pause between two records, and so does a slow
+/// Time for which a file must be unchanged. Programs that write in place pause between records, and so does a slow
 /// network.
 const QUIET: Duration = Duration::from_secs(2);
 /// Files in one listing; the others wait for the next.

@@ -1,4 +1,5 @@
-//! A folder's `res`. An answer there belongs to the last request of its name, and every `*.xml` is a signed document.
+//! A folder's `res` directory. A result belongs to the latest request of its name, and every `*.xml` is a signed
+//! document.
 
 use std::fs;
 use std::io::{self, Write as _};
@@ -12,7 +13,7 @@ use super::requests::extension;
 use crate::error_body::ErrorBody;
 use crate::messages::SignedResponse;
 
-/// The directory of the answers.
+/// The directory of the results.
 pub(super) struct Responses(PathBuf);
 
 impl Responses {
@@ -24,8 +25,8 @@ impl Responses {
         make_shared_directory(&self.0)
     }
 
-    /// Clears what earlier requests of this name left. Nobody may have collected their documents yet, so those get the
-    /// ending `.old`.
+    /// Clears the results of earlier requests of this name. Their documents may not have been collected yet, so they
+    /// get the suffix `.old`.
     pub(super) fn clear(&self, request: &Path) -> Result<(), FolderError> {
         let set_aside = |ending| fs::rename(self.path(request, ending), self.path(request, &format!("{ending}.old")));
         let documents = [SIGNED, REFUSED_CSV, REFUSED_XML].map(set_aside);
@@ -39,17 +40,17 @@ impl Responses {
             None => Ok(()),
             Some(error) => Err(error),
         }
-        .map_err(cannot("clear an earlier answer from", &self.0))
+        .map_err(cannot("clear an earlier result from", &self.0))
     }
 
-    /// Puts an answer in place, whole, if `is_wanted` still holds once it is on the disk. Returns whether it did.
+    /// Publishes a result atomically, if `is_wanted` still returns true once it is on disk. Returns true if it did.
     pub(super) fn publish(
         &self,
         request: &Path,
         outcome: &Result<SignedResponse, ErrorBody>,
         is_wanted: impl Fn() -> bool,
     ) -> Result<bool, FolderError> {
-        let failed = cannot("write an answer into", &self.0);
+        let failed = cannot("write a result to", &self.0);
         let (ending, file) = match outcome {
             Ok(response) => (SIGNED, self.write(response.xml.as_slice())),
             Err(body) => (ERROR, self.write(&files::json_bytes(body))),
@@ -65,19 +66,20 @@ impl Responses {
         Ok(true)
     }
 
-    /// Where a refused request is kept.
+    /// Returns the path to which a refused request is moved.
     pub(super) fn refused(&self, request: &Path) -> PathBuf {
         self.path(request, if extension(request).as_deref() == Some("csv") { REFUSED_CSV } else { REFUSED_XML })
     }
 
-    /// The request's name byte for byte, whatever its encoding, with another ending.
+    /// Returns the request's name byte for byte, whatever its encoding, with another extension.
     fn path(&self, request: &Path, ending: &str) -> PathBuf {
         let mut name = request.file_stem().unwrap_or_default().to_owned();
         name.push(ending);
         self.0.join(name)
     }
 
-    /// A temporary file with the rights that the folder and the umask give: another account may have to read it.
+    /// Writes a temporary file with the permissions that the folder and the umask give, since another account may need
+    /// to read it.
     fn write(&self, content: &[u8]) -> io::Result<NamedTempFile> {
         let mut file = tempfile::Builder::new().make_in(&self.0, |path| fs::File::create_new(path))?;
         share_with_group(file.path(), 0o060);
@@ -87,7 +89,7 @@ impl Responses {
     }
 }
 
-/// Makes a directory, if it is not there, with the rights that its parent and the umask give.
+/// Creates a directory if it is missing, with the permissions that its parent and the umask give.
 pub(super) fn make_shared_directory(directory: &Path) -> Result<(), FolderError> {
     if !directory.is_dir() {
         fs::create_dir_all(directory).map_err(cannot("create", directory))?;

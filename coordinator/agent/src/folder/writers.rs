@@ -1,8 +1,8 @@
-//! Whether a program still has a file open for writing.
+//! Detects files that a program still has open for writing.
 //!
 //! Windows answers that. Linux does so only through a lease, which needs the file's owner and `unsafe`, so two other
-//! sources are combined: inotify sees writers of any account from the agent's start on, and `/proc` shows the open files
-//! of the agent's own account whenever they were opened. Neither sees a writer on another machine.
+//! sources are combined: inotify sees writers of any account from the agent's start on, and `/proc` shows the open
+//! files of the agent's own account whenever they were opened. Neither sees a writer on another machine.
 
 #[cfg(target_os = "linux")]
 pub(super) use linux::Writers;
@@ -40,14 +40,14 @@ mod linux {
     }
 
     impl Writers {
-        /// Watches the directory, also after it was replaced, and takes in what has happened there.
+        /// Watches the directory, even after it was replaced, and processes its pending events.
         pub(in crate::folder) fn follow(&mut self, directory: &Path) {
             let watch = self.add_watch(directory);
             if let Err(error) = watch
                 && !std::mem::replace(&mut self.has_warned, true)
             {
                 let folder = directory.display();
-                tracing::warn!(%folder, %error, "inotify fails, so files that other accounts still write are not seen");
+                tracing::warn!(%folder, %error, "inotify failed; cannot detect writers of other accounts");
             }
             if std::mem::replace(&mut self.watch, watch.ok()) != self.watch {
                 self.unclosed.clear();

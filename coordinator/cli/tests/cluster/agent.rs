@@ -37,7 +37,7 @@ impl Drop for Agent {
 }
 
 impl Agent {
-    /// Starts the program; with `clock`, its clock is so many seconds off.
+    /// Starts the agent. `clock` offsets its clock by that many seconds.
     fn start(config: &Path, clock: Option<i32>) -> anyhow::Result<Self> {
         Self::start_with(config, "state", clock)
     }
@@ -51,9 +51,9 @@ impl Agent {
             command.env("LD_PRELOAD", faketime().context("no libfaketime")?).env("FAKETIME", format!("{seconds:+}s"));
         }
         let mut child = command.spawn()?;
-        let mut said = String::new();
-        BufReader::new(child.stdout.take().context("its output")?).read_line(&mut said)?;
-        let address = said
+        let mut output = String::new();
+        BufReader::new(child.stdout.take().context("its output")?).read_line(&mut output)?;
+        let address = output
             .split("http://")
             .nth(1)
             .and_then(|rest| rest.split('/').next())
@@ -75,7 +75,7 @@ impl Agent {
         Ok(())
     }
 
-    /// A call with headers of its own.
+    /// Sends a request with the given headers.
     fn raw(&self, method: &str, path: &str, headers: &[&str], body: &str) -> anyhow::Result<(u16, String)> {
         let mut stream = TcpStream::connect(self.address)?;
         let headers: String = headers.iter().map(|header| format!("{header}\r\n")).collect();
@@ -91,7 +91,7 @@ impl Agent {
         Ok((head.split(' ').nth(1).context("a status")?.parse()?, body))
     }
 
-    /// A call as the clinic's software makes it.
+    /// Sends a request as an application does.
     fn call(&self, method: &str, path: &str, body: &Value) -> anyhow::Result<(u16, Value)> {
         let (host, token) = (format!("host: {}", self.address), format!("authorization: Bearer {}", self.token));
         let body = if body.is_null() { String::new() } else { body.to_string() };
@@ -107,7 +107,7 @@ impl Agent {
         self.call("POST", "/v1/sign", &document(holder, id))
     }
 
-    /// What a person does on the page: opens it, types a PIN, presses the button.
+    /// Opens the PIN page and submits its form.
     fn type_pin(&self, holder: &str, pin: &str) -> anyhow::Result<(u16, String)> {
         let host = format!("host: {}", self.address);
         let (_, page) = self.raw("GET", &format!("/login?holder={holder}"), &[&host], "")?;
@@ -132,7 +132,7 @@ impl Agent {
         Ok((serde_json::from_slice(&std::fs::read(&file)?)?, last))
     }
 
-    /// The number that the holder's session uses next: what was signed under another number would show here.
+    /// Returns the session's next sequence number, which reveals any document that was signed twice.
     fn next_number(&self, holder: &str) -> anyhow::Result<u64> {
         let (written, last) = self.session(holder)?;
         let written = written["next_seq"].as_u64().context("a number")?;
@@ -159,20 +159,20 @@ fn document(holder: &str, id: &str) -> Value {
     json!({ "holder": holder, "kind": "prescription", "id": id, "csv": BASE64.encode(sample::prescription_data()) })
 }
 
-/// What `/v1/sign` answered, as a document.
+/// Extracts the signed document from a response of `/v1/sign`.
 fn signed(answer: &(u16, Value)) -> anyhow::Result<Vec<u8>> {
     ensure!(answer.0 == 200, "{answer:?}");
     Ok(BASE64.decode(answer.1["xml"].as_str().context("a document")?)?)
 }
 
-fn must_say(answer: &(u16, Value), code: &str, retry: &str) -> anyhow::Result<()> {
-    let (said, sentence) = (&answer.1, answer.1["ja"].as_str().unwrap_or_default());
-    ensure!(said["code"] == code && said["retry"] == retry && sentence.ends_with('。'), "{code}: {answer:?}");
+fn must_fail_with(answer: &(u16, Value), code: &str, retry: &str) -> anyhow::Result<()> {
+    let (output, sentence) = (&answer.1, answer.1["ja"].as_str().unwrap_or_default());
+    ensure!(output["code"] == code && output["retry"] == retry && sentence.ends_with('。'), "{code}: {answer:?}");
     Ok(())
 }
 
-/// Writes the configuration of a machine with these holders; `card` gives the PIN's file to the agent where no person
-/// is to type it.
+/// Writes the configuration of a machine with these holders; the flag gives the agent the holder's PIN file, for
+/// unattended logins.
 fn configure(run: &Running, name: &str, terminal: &Path, holders: &[(&Holder, bool)]) -> anyhow::Result<PathBuf> {
     let directory = run.directory.path().join(name);
     std::fs::create_dir_all(&directory)?;
@@ -222,11 +222,11 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
     let config = configure(&run, "machine", &run.clinic, &[(&first, true), (&second, false)])?;
     let mut agent = Agent::start(&config, None)?;
 
-    must_say(&agent.sign("dr-1", "early")?, "login-needed", "login")?;
+    must_fail_with(&agent.sign("dr-1", "early")?, "login-needed", "login")?;
     let (_, page) = agent.raw("GET", "/", &[&format!("host: {}", agent.address)], "")?;
     ensure!(page.contains("署名するには、ログインしてください。"), "{page}");
-    must_say(&agent.log_in("dr-2")?, "login-needed", "login")?;
-    must_say(&agent.log_in("dr-9")?, "holder-unknown", "no")?;
+    must_fail_with(&agent.log_in("dr-2")?, "login-needed", "login")?;
+    must_fail_with(&agent.log_in("dr-9")?, "holder-unknown", "no")?;
     let (status, session) = agent.log_in("dr-1")?;
     ensure!(status == 200 && session["certificate_ends"].is_u64(), "a trial card's PIN is in its file: {session}");
 
@@ -254,7 +254,7 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
     ensure!(signed(&agent.sign("dr-1", "visit-1")?)? == document_of_one);
     let mut other = document("dr-1", "visit-1");
     other["csv"] = json!(BASE64.encode("SJ1\n1,2\n"));
-    must_say(&agent.call("POST", "/v1/sign", &other)?, "id-in-use", "no")?;
+    must_fail_with(&agent.call("POST", "/v1/sign", &other)?, "id-in-use", "no")?;
     ensure!(agent.next_number("dr-1")? == 2, "one number was used");
 
     // The process dies, in the middle of a call too; a double click comes at the same moment.
@@ -273,18 +273,18 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
     ensure!(signed(&agent.sign("dr-1", "visit-2")?)? == after);
     die_at_every_moment(&mut agent)?;
 
-    // A coordinator dies, and nobody notices; with the last one, the network is away.
+    // A coordinator dies, and nobody notices; with the last one, the cluster is unreachable.
     run.cluster.kill_coordinator(0);
     signed(&agent.sign("dr-1", "visit-3")?)?;
     run.cluster.kill_coordinator(1);
     let away = agent.sign("dr-1", "visit-4")?;
-    must_say(&away, "cluster-unreachable", "paper")?;
+    must_fail_with(&away, "cluster-unreachable", "paper")?;
     run.cluster.start_coordinator(0)?;
     wait_for("the document is signed when the network is back", || signed(&agent.sign("dr-1", "visit-4").ok()?).ok())?;
     ensure!(agent.next_number("dr-1")? == 5 + DEATHS, "one number for each document");
 
     // An answer is lost, and the doctor logs in again: the document is the one that was sent before.
-    must_say(&without_answer(&run, &agent, "visit-lost")?, "outcome-unknown", "same")?;
+    must_fail_with(&without_answer(&run, &agent, "visit-lost")?, "outcome-unknown", "same")?;
     let pin = std::fs::read_to_string(&first.pin_file)?;
     ensure!(agent.type_pin("dr-1", &pin)?.1.contains("ログインしました"), "a new login");
     signed(&agent.sign("dr-1", "visit-lost")?)?;
@@ -292,13 +292,13 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
 
     // A day ends.
     ensure!(agent.call("DELETE", "/v1/sessions/dr-1", &Value::Null)?.0 == 204);
-    must_say(&agent.sign("dr-1", "visit-1")?, "login-needed", "login")?;
+    must_fail_with(&agent.sign("dr-1", "visit-1")?, "login-needed", "login")?;
     let left = config.with_file_name("state").join("documents");
     ensure!(std::fs::read_dir(&left)?.count() == 1, "only the second doctor's documents are left");
 
     // The card is pulled.
     std::fs::rename(&first.card_file, first.card_file.with_extension("away"))?;
-    must_say(&agent.log_in("dr-1")?, "card-absent", "login")?;
+    must_fail_with(&agent.log_in("dr-1")?, "card-absent", "login")?;
     std::fs::rename(first.card_file.with_extension("away"), &first.card_file)?;
 
     // A locked card is named before anybody types. The way back to the clinic's software is there in each language.
@@ -333,13 +333,13 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
     // A clock that is wrong is named, in an open session too, and before any card is asked.
     if faketime().is_some() {
         let slow = Agent::start(&config, Some(-2 * 60 * 60))?;
-        must_say(&slow.sign("dr-1", "visit-6")?, "clock-wrong", "same")?;
+        must_fail_with(&slow.sign("dr-1", "visit-6")?, "clock-wrong", "same")?;
         // A file does not try it with number after number.
         let folder = config.with_file_name("folder");
         std::fs::write(folder.join("req/visit-7.csv"), sample::prescription_data())?;
         wait_for("the refusal", || folder.join("res/visit-7.refused.csv").exists().then_some(()))?;
         ensure!(slow.call("DELETE", "/v1/sessions/dr-1", &Value::Null)?.0 == 204);
-        must_say(&slow.log_in("dr-1")?, "clock-wrong", "same")?;
+        must_fail_with(&slow.log_in("dr-1")?, "clock-wrong", "same")?;
         ensure!(
             slow.log_in("dr-1")?.1["detail"].as_str().is_some_and(|detail| detail.contains("behind the sites' clocks"))
         );
@@ -347,7 +347,7 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
     Ok(())
 }
 
-/// Hands in a document while the first coordinator takes calls and answers none.
+/// Submits a document while the first coordinator accepts connections but does not respond.
 fn without_answer(run: &Running, agent: &Agent, id: &str) -> anyhow::Result<(u16, Value)> {
     let coordinator = run.cluster.coordinator_process(0).context("a coordinator")?.to_string();
     warifu_testkit::must_signal("STOP", &coordinator);
@@ -356,9 +356,9 @@ fn without_answer(run: &Running, agent: &Agent, id: &str) -> anyhow::Result<(u16
     answer
 }
 
-/// How often the agent dies, each time a little later in a document's way.
+/// Number of times that the agent is killed, each time a little later during a request.
 const DEATHS: u64 = 8;
-/// How much later.
+/// The delay that each round adds.
 const LATER: Duration = Duration::from_millis(12);
 
 /// Whenever the agent dies, the same document again has one number and one answer: the one that was given already, if
@@ -424,8 +424,8 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
     ensure!(done.status.code() == Some(0), "{done:?}");
     ensure!(BASE64.encode(std::fs::read(file("out.xml"))?) == results[0]["xml"], "the same document by another way");
     let refused = sign("bad.csv", "bad.xml", &[])?;
-    let said = String::from_utf8_lossy(&refused.stderr);
-    ensure!(refused.status.code() == Some(1) && said.contains("UTF-8") && said.contains("文字コード"), "{said}");
+    let output = String::from_utf8_lossy(&refused.stderr);
+    ensure!(refused.status.code() == Some(1) && output.contains("UTF-8") && output.contains("文字コード"), "{output}");
     ensure!(
         !file("bad.xml").exists() && sign("in.csv", "out.xml", &[])?.status.code() == Some(1),
         "nothing is replaced"
@@ -467,7 +467,7 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
     ensure!(refusal["code"] == "csv-empty", "{refusal}");
     ensure!(std::fs::read_to_string(folder.join("res/long.err.json"))?.contains("csv-too-large"), "a long file");
 
-    // What must not get in, and what cannot be read.
+    // Unauthorized and malformed requests.
     let number = agent.next_number("dr-1")?;
     let (host, token) = (format!("host: {}", agent.address), format!("authorization: Bearer {}", agent.token));
     let call = |headers: &[&str], body: &str| agent.raw("POST", "/v1/sign", headers, body);
@@ -478,8 +478,8 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
         (vec!["host: clinic.example:18750", token.as_str()], "page-refused"),
         (vec![host.as_str(), token.as_str(), "origin: https://evil.example"], "page-refused"),
     ] {
-        let (status, said) = call(&headers, &good)?;
-        ensure!(status >= 400 && said.contains(code) && !said.contains("dr-1"), "{headers:?}: {said}");
+        let (status, output) = call(&headers, &good)?;
+        ensure!(status >= 400 && output.contains(code) && !output.contains("dr-1"), "{headers:?}: {output}");
     }
     for body in [
         "",
@@ -489,8 +489,8 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
         "{\"holder\":\"dr-1\",\"csv\":\"%\"}",
         "{\"holder\":\"dr-1\",\"xml\":\"\",\"csv\":\"\"}",
     ] {
-        let (status, said) = call(&[&host, &token], body)?;
-        ensure!(status == 400 && said.contains("\"malformed\""), "{body}: {said}");
+        let (status, output) = call(&[&host, &token], body)?;
+        ensure!(status == 400 && output.contains("\"malformed\""), "{body}: {output}");
     }
     let (shift_jis, _, _) = encoding_rs::SHIFT_JIS.encode(sample::prescription_data());
     let (long, xml) = (vec![b'a'; 10 * 1024 * 1024], sample::new_prescription());
@@ -505,15 +505,15 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
     ];
     for (data, code) in table {
         let body = json!({ "holder": "dr-1", "csv": BASE64.encode(data) });
-        must_say(&agent.call("POST", "/v1/sign", &body)?, code, "no")?;
+        must_fail_with(&agent.call("POST", "/v1/sign", &body)?, code, "no")?;
     }
     ensure!(agent.next_number("dr-1")? == number, "nothing of it used a number");
 
-    let (_, said) = agent.call("GET", "/v1/diagnostics", &Value::Null)?;
-    let said = said.to_string();
+    let (_, output) = agent.call("GET", "/v1/diagnostics", &Value::Null)?;
+    let output = output.to_string();
     ensure!(
-        said.contains("\"signed_today\":4") && !said.contains(agent.token.trim()) && !said.contains("試験"),
-        "{said}"
+        output.contains("\"signed_today\":4") && !output.contains(agent.token.trim()) && !output.contains("試験"),
+        "{output}"
     );
     give_up(&agent)?;
 
@@ -527,9 +527,14 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
     std::fs::create_dir_all(&unreadable)?;
     std::fs::write(unreadable.join("broken.json"), "{}")?;
     let lonely = Agent::start_with(&lonely, "lonely-state", None)?;
-    ensure!(std::fs::read_to_string(config.with_file_name("lonely.log"))?.contains("a session is left out"));
-    let (_, said) = lonely.call("GET", "/v1/status", &Value::Null)?;
-    ensure!(said["cluster"]["reachable"] == false && said.to_string().contains("no coordinator answered"), "{said}");
+    ensure!(
+        std::fs::read_to_string(config.with_file_name("lonely.log"))?.contains("skipping an unreadable session file")
+    );
+    let (_, output) = lonely.call("GET", "/v1/status", &Value::Null)?;
+    ensure!(
+        output["cluster"]["reachable"] == false && output.to_string().contains("no coordinator responded"),
+        "{output}"
+    );
 
     let (status, page) = agent.raw("GET", "/?lang=en", &[&host], "")?;
     ensure!(status == 200 && page.contains("All is well") && page.contains("b-3"), "{page}");
@@ -538,7 +543,7 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
     if faketime().is_some() {
         drop(agent);
         let slow = Agent::start(&config, Some(-20))?;
-        must_say(&without_answer(&run, &slow, "late")?, "outcome-unknown", "same")?;
+        must_fail_with(&without_answer(&run, &slow, "late")?, "outcome-unknown", "same")?;
         signed(&slow.sign("dr-1", "late")?)?;
     }
     Ok(())
@@ -572,7 +577,7 @@ fn give_up(agent: &Agent) -> anyhow::Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs python3, java, node and curl"]
 async fn the_guides_examples_sign_past_a_proxy() -> anyhow::Result<()> {
-    try_the_guides_lines(&[
+    run_the_guides_examples(&[
         ("python", "sign.py", &["python3"]),
         ("java", "Sign.java", &["java"]),
         ("typescript", "sign.mjs", &["node"]),
@@ -585,12 +590,12 @@ async fn the_guides_examples_sign_past_a_proxy() -> anyhow::Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs .NET 10"]
 async fn the_guides_example_in_csharp_signs_past_a_proxy() -> anyhow::Result<()> {
-    try_the_guides_lines(&[("csharp", "Sign.cs", &["dotnet", "run", "-p:PublishAot=false"])]).await
+    run_the_guides_examples(&[("csharp", "Sign.cs", &["dotnet", "run", "-p:PublishAot=false"])]).await
 }
 
-/// Runs the lines of the guide for vendors in these languages, each with its file and program: at most ten, and all
-/// get the same document. When it is refused, each says why and leaves no file.
-async fn try_the_guides_lines(languages: &[(&'static str, &str, &[&str])]) -> anyhow::Result<()> {
+/// Runs the examples of the vendor guide in these languages, each with its file and interpreter. Each has at most ten
+/// lines, and all get the same document. After a refusal, each prints the reason and leaves no file.
+async fn run_the_guides_examples(languages: &[(&'static str, &str, &[&str])]) -> anyhow::Result<()> {
     let run = crate::running().await?;
     let doctor = run.holder("dr-1", "Medical Doctor").await?;
     let agent = Agent::start(&configure(&run, "machine", &run.clinic, &[(&doctor, true)])?, None)?;
@@ -621,15 +626,15 @@ async fn try_the_guides_lines(languages: &[(&'static str, &str, &[&str])]) -> an
             let mut command = Command::new(program[0]);
             command.envs(proxy.clone()).env_remove("no_proxy").env_remove("NO_PROXY");
             let ended = command.args(&program[1..]).arg(file).current_dir(&directory).output()?;
-            let said = [ended.stdout, ended.stderr].concat();
-            Ok((ended.status, String::from_utf8_lossy(&said).into_owned()))
+            let output = [ended.stdout, ended.stderr].concat();
+            Ok((ended.status, String::from_utf8_lossy(&output).into_owned()))
         };
         std::fs::write(directory.join("prescription.csv"), "")?;
-        let (_, said) = run()?;
-        ensure!(said.contains("csv-empty") && !directory.join("signed.xml").exists(), "{language}: {said}");
+        let (_, output) = run()?;
+        ensure!(output.contains("csv-empty") && !directory.join("signed.xml").exists(), "{language}: {output}");
         std::fs::write(directory.join("prescription.csv"), sample::prescription_data())?;
-        let (status, said) = run()?;
-        ensure!(status.success(), "{language}: {said}");
+        let (status, output) = run()?;
+        ensure!(status.success(), "{language}: {output}");
         documents.insert(std::fs::read(directory.join("signed.xml")).with_context(|| language.to_owned())?);
     }
     ensure!(

@@ -82,7 +82,7 @@ impl Agent {
         Ok(())
     }
 
-    /// Sends a call and leaves its answer to be read.
+    /// Sends a request without reading its response.
     fn begin(&self, request: &str, headers: &str, body: &str) -> anyhow::Result<TcpStream> {
         let mut stream = TcpStream::connect(self.address)?;
         stream.set_read_timeout(Some(READY))?;
@@ -115,7 +115,7 @@ async fn rsa_doctor(run: &Running) -> anyhow::Result<Holder> {
     Ok(doctor)
 }
 
-/// Changes the settings for the next start.
+/// Changes the configuration for the next start.
 fn reconfigure(path: &Path, change: impl FnOnce(&mut warifu_agent::AgentConfig)) -> anyhow::Result<()> {
     let mut config = toml::from_str(&fs::read_to_string(path)?)?;
     change(&mut config);
@@ -215,13 +215,13 @@ fn odd_calls_get_one_readable_answer(agent: &Agent) -> anyhow::Result<()> {
     };
     let many = json!({ "documents": vec![json!({ "holder": "dr-1" }); 1000] }).to_string();
     for body in [many, " ".repeat(64 * 1024 * 1024)] {
-        let said = answer("POST /v1/sign-batch", &agent.bearer(), &body)?;
-        ensure!(said.starts_with("HTTP/1.1 413") && said.matches("too-large").count() == 1, "{said}");
+        let output = answer("POST /v1/sign-batch", &agent.bearer(), &body)?;
+        ensure!(output.starts_with("HTTP/1.1 413") && output.matches("too-large").count() == 1, "{output}");
     }
     let batch = json!({ "documents": [document("dr-1", "外来-1"), document("dr-1", "good")] });
-    let (_, said) = agent.call("POST", "/v1/sign-batch", &batch)?;
-    ensure!(said["results"][0]["code"] == "malformed", "{said}");
-    ensure!(said["results"][1]["signer"]["common_name"] == "TRIAL dr-1", "{said}");
+    let (_, output) = agent.call("POST", "/v1/sign-batch", &batch)?;
+    ensure!(output["results"][0]["code"] == "malformed", "{output}");
+    ensure!(output["results"][1]["signer"]["common_name"] == "TRIAL dr-1", "{output}");
 
     let from = |origin: &str| format!("origin: {origin}\r\naccess-control-request-private-network: true\r\n");
     let preflight = answer("OPTIONS /v1/sign", &from("https://ehr.example.jp"), "")?;
@@ -242,8 +242,8 @@ fn a_used_up_session_is_called_so_everywhere(agent: &Agent, pin: &str) -> anyhow
     signed(&agent.sign("dr-1", "last")?)?;
     let session = agent.call("GET", "/v1/sessions/dr-1", &Value::Null)?;
     for answer in [agent.sign("dr-1", "one-more")?, session, agent.log_in("dr-1")?] {
-        must_say(&answer, "login-needed", "login")?;
-        ensure!(answer.1["en"].as_str().is_some_and(|said| said.contains("no signatures left")), "{answer:?}");
+        must_fail_with(&answer, "login-needed", "login")?;
+        ensure!(answer.1["en"].as_str().is_some_and(|output| output.contains("no signatures left")), "{answer:?}");
     }
     let page = agent.page("/?lang=en")?;
     ensure!(!page.contains("All is well") && page.contains(">Log out<"), "{page}");
@@ -261,8 +261,8 @@ async fn a_logout_needs_no_network(agent: &mut Agent, link: &Link, run: &Running
     wait_for("the request has its number", || agent.next_number("dr-1").ok().filter(|next| *next > number))?;
     // On a page whose form the agent has forgotten.
     let form = format!("origin: http://{}\r\ncontent-type: application/x-www-form-urlencoded\r\n", agent.address);
-    let said = std::io::read_to_string(agent.begin("POST /logout", &form, "holder=dr-1&form=0123")?)?;
-    ensure!(said.starts_with("HTTP/1.1 303"), "{said}");
+    let output = std::io::read_to_string(agent.begin("POST /logout", &form, "holder=dr-1&form=0123")?)?;
+    ensure!(output.starts_with("HTTP/1.1 303"), "{output}");
     ensure!(std::io::read_to_string(under_way)?.contains("login-needed"));
     ensure!(fs::read_dir(sessions)?.count() == 0, "the key is gone");
     agent.kill_and_start()?;
@@ -270,7 +270,7 @@ async fn a_logout_needs_no_network(agent: &mut Agent, link: &Link, run: &Running
     ensure!(desk.open_sessions(statement.credential).await?.len() == 1, "the cluster has not heard of it");
     link.is_down.store(false, Ordering::SeqCst);
     for id in ["after-logout", "one-more"] {
-        must_say(&agent.sign("dr-1", id)?, "login-needed", "login")?;
+        must_fail_with(&agent.sign("dr-1", id)?, "login-needed", "login")?;
     }
     let is_told = |answer: &(u16, Value)| answer.1["unconfirmed_logouts"] == 0;
     wait_for("the cluster is told", || agent.call("GET", "/v1/diagnostics", &Value::Null).ok().filter(is_told))?;
@@ -301,10 +301,10 @@ fn a_name_belongs_to_one_credential(agent: &mut Agent, doctor: &Holder, colleagu
     refuses_the_other_card(agent)?;
     ensure!(signed(&agent.sign("dr-1", "visit")?)? == by_doctor);
 
-    // The settings give the name to the colleague: neither the doctor's session nor a document of it is left.
+    // The configuration gives the name to the colleague: neither the doctor's session nor a document of it is left.
     reconfigure(&agent.config, |config| config.holders[0].credential = Some(colleague.credential))?;
     agent.kill_and_start()?;
-    must_say(&agent.sign("dr-1", "visit")?, "login-needed", "login")?;
+    must_fail_with(&agent.sign("dr-1", "visit")?, "login-needed", "login")?;
     ensure!(agent.type_pin("dr-1", &own_pin)?.0 == 403);
     fs::write(&doctor.card_file, &other_card)?;
     agent.must_log_in(&other_pin)?;
@@ -322,7 +322,7 @@ async fn a_clock_that_rsa_keys_refuse_is_named_at_the_login_and_on_the_page() ->
     let ahead = Agent::start(&config, Some(15))?;
     ensure!(ahead.log_in("dr-2")?.0 == 200, "an Ed25519 key goes by the policy");
     ensure!(ahead.page("/?lang=en")?.contains("All is well"));
-    must_say(&ahead.log_in("dr-1")?, "clock-wrong", "same")?;
+    must_fail_with(&ahead.log_in("dr-1")?, "clock-wrong", "same")?;
     let mut without_agent = warifu(&run.cluster, LocalCluster::CLIENT_CLINIC);
     without_agent.env("LD_PRELOAD", faketime().context("no libfaketime")?).env("FAKETIME", "+15s");
     without_agent.args(["terminal", "login", "--facility", LocalCluster::CLINIC, "--terminal-key"]).arg(&run.clinic);
