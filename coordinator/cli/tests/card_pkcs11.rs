@@ -9,8 +9,8 @@ use aws_lc_rs::signature::{ECDSA_P384_SHA384_FIXED, RSA_PKCS1_2048_8192_SHA256, 
 use cryptoki::session::Session;
 use rcgen::KeyUsagePurpose;
 use warifu_client::card::{
-    Card, CardAlgorithm, CardError, ObjectSelector, PinEntry, PinState, Pkcs11Card, Pkcs11Options, TokenSelector,
-    TriesLeft, readers,
+    Card, CardAlgorithm, CardError, ObjectKind, ObjectSelector, PinEntry, PinState, Pkcs11Card, Pkcs11Options,
+    TokenSelector, TriesLeft, readers,
 };
 
 #[path = "support/softhsm.rs"]
@@ -113,13 +113,13 @@ fn absent_modules_tokens_and_objects_are_named() {
         let other = softhsm::open(hsm, "JPKI").map(|_| ());
         assert!(matches!(&other, Err(CardError::NoToken { present, .. }) if present.contains("HPKI")), "{other:?}");
         let empty = softhsm::open(hsm, "HPKI").map(|_| ());
-        assert!(matches!(empty, Err(CardError::NoObject { what: "certificate", .. })), "{empty:?}");
+        assert!(matches!(empty, Err(CardError::NoObject { what: ObjectKind::Certificate, .. })), "{empty:?}");
         let (_, elsewhere) = softhsm::must_make_card(hsm, "another card");
         let key = must_make_p384(&elsewhere, 1);
         must_certify(&session, 1, "without its key", &key);
         let mut keyless = softhsm::open(hsm, "HPKI").unwrap();
         let refused = keyless.sign(&pin(USER_PIN), MESSAGE);
-        assert!(matches!(refused, Err(CardError::NoObject { what: "private key", .. })), "{refused:?}");
+        assert!(matches!(refused, Err(CardError::NoObject { what: ObjectKind::PrivateKey, .. })), "{refused:?}");
         must_certify(&session, 1, "the same id again", &key);
         let twice = softhsm::open(hsm, "HPKI").map(|_| ());
         assert!(
@@ -251,7 +251,7 @@ fn a_key_that_is_not_clear_is_asked_for_with_all_that_there_are() {
         drop(session);
         let mut card = softhsm::open(hsm, "HPKI").unwrap();
         let unclear = card.sign(&pin(USER_PIN), MESSAGE).unwrap_err().to_string();
-        for says in ["more than one private key", "id 05 `first`", "id 05 `second`", "id 06", "--private-key-label"] {
+        for says in ["more than one private key", "id 05 `first`", "id 05 `second`", "id 06", "its id or label"] {
             assert!(unclear.contains(says), "{says}: {unclear}");
         }
         let sign = |private_key| {
@@ -281,7 +281,7 @@ fn of_several_certificates_the_one_that_logs_in_is_taken() {
         assert_eq!(found, authentication, "the only card needs no name");
         must_certify_for(&session, &[9], "", &key, &[KeyUsagePurpose::DigitalSignature]);
         let unclear = softhsm::open(hsm, "HPKI").map(|_| ()).unwrap_err().to_string();
-        for says in ["no id, for authentication", "id 09", "--object-id"] {
+        for says in ["no id, for authentication", "id 09", "its id or label"] {
             assert!(unclear.contains(says), "{says}: {unclear}");
         }
     });

@@ -4,7 +4,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use warifu_protocol::UnixMillis;
 
-/// Now, by this machine's clock. A clock before 1970 reads as 1970, and everything is refused by the cluster.
+/// Returns the current time. A clock before 1970 reads as 1970, and the cluster then refuses every request.
 #[must_use]
 pub fn now() -> UnixMillis {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();

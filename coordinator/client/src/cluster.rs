@@ -15,14 +15,14 @@ pub enum ClusterFileError {
     #[error(transparent)]
     File(#[from] FileError),
     /// The genesis.
-    #[error("the genesis `{}` is refused", path.display())]
+    #[error("the genesis `{}` is invalid", path.display())]
     Genesis {
         path: PathBuf,
         #[source]
         source: GenesisError,
     },
     /// The roster file.
-    #[error("the roster `{}` is refused", path.display())]
+    #[error("the roster `{}` is invalid", path.display())]
     Roster {
         path: PathBuf,
         #[source]

@@ -47,7 +47,7 @@ impl fmt::Display for Setting {
     }
 }
 
-/// Why there is no client.
+/// A client cannot be created.
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectionError {
     /// A setting is missing.

@@ -3,7 +3,7 @@
 use warifu_api::ApiError;
 use warifu_protocol::Fault;
 
-/// The meaning of a failure for its caller. The command line makes its exit code of it.
+/// The meaning of a failure for its caller. The CLI derives its exit code from it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ErrorKind {
     /// The request is invalid or was refused; nothing changed.
@@ -26,7 +26,7 @@ impl ErrorKind {
         }
     }
 
-    /// A fault that the holder, the platform or the officers can fix is a refusal; any other may pass by itself.
+    /// A fault that the holder, the platform or the officers can fix is a refusal; any other may be transient.
     #[must_use]
     pub const fn of_fault(fault: Fault) -> Self {
         match fault {
@@ -36,7 +36,7 @@ impl ErrorKind {
     }
 }
 
-/// An error with its causes, in one line.
+/// Joins an error and its causes with `: `, skipping a cause that the text already ends with.
 #[must_use]
 pub fn chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();

@@ -1,6 +1,6 @@
 //! Keeps the secrets in this process's memory out of core dumps, debuggers and swap.
 
-/// Hardens a command before it reads or makes a holder's whole key, and warns of what it cannot prevent.
+/// Hardens a command before it reads or generates a holder's private key, and warns of what it cannot prevent.
 pub fn harden_for_keys(warn: impl Fn(&str)) {
     if let Err(reason) = forbid_inspection() {
         warn(&format!("a core dump or a debugger could read the keys: {reason}"));
@@ -15,7 +15,7 @@ pub fn harden_agent() {
     if cfg!(unix)
         && let Err(reason) = forbid_inspection()
     {
-        tracing::warn!(reason, "the process could not be hardened: a core dump could hold a PIN");
+        tracing::warn!(reason, "the process could not be hardened: a core dump could contain a PIN");
     }
     lock_memory();
 }
@@ -27,7 +27,7 @@ fn forbid_inspection() -> Result<(), String> {
     }
     #[cfg(not(unix))]
     {
-        Err("the program cannot prevent that on this system".to_owned())
+        Err("Warifu cannot prevent that on this operating system".to_owned())
     }
 }
 
@@ -48,7 +48,7 @@ fn lock_memory() -> bool {
     }
 }
 
-/// `swaps` is Linux's table of swap areas, with its header. A system without it is taken to swap.
+/// `swaps` is Linux's table of swap areas, with its header. A system without it is assumed to swap.
 fn may_swap(swaps: Option<&str>) -> bool {
     swaps.is_none_or(|table| table.lines().count() > 1)
 }

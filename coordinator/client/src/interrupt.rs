@@ -1,6 +1,6 @@
-//! The end that a person or the system asks for.
+//! Shutdown signals.
 
-/// Ends at Ctrl-C or SIGTERM, and when its terminal goes away; never where the system does not say.
+/// Completes on Ctrl-C, on SIGTERM, or when the terminal hangs up. Never completes if signals are unavailable.
 pub async fn interrupted() {
     #[cfg(unix)]
     {
@@ -13,7 +13,7 @@ pub async fn interrupted() {
         else {
             return std::future::pending().await;
         };
-        // Who rotates logs sends SIGHUP to every service, and none of them ends by it.
+        // Log rotation sends SIGHUP to services, which must not exit on it.
         let has_terminal = std::io::stdin().is_terminal() || std::io::stderr().is_terminal();
         loop {
             tokio::select! {

@@ -1,5 +1,5 @@
-//! The client side of a cluster, shared by the desk, the agent and the command line: files, keys, cards, sessions and the
-//! verification of signed documents.
+//! The client side of a cluster, shared by the desk, the agent and the command line: files, keys, cards, sessions and
+//! the verification of signed documents.
 //!
 //! This crate parses no arguments, prints nothing and prompts nobody.
 

@@ -1,10 +1,10 @@
-//! Text as people type it.
+//! Normalization of typed text.
 
-/// The letter, digit or sign of ASCII that a keyboard which is set to Japanese types in full width.
+/// Converts a full-width letter, digit or symbol, as a Japanese keyboard layout types it, to ASCII.
 #[must_use]
 pub fn half_width(character: char) -> char {
     match character {
-        // They stand in the order of ASCII.
+        // They are in ASCII order.
         '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(character) - 0xfee0).unwrap_or(character),
         _ => character,
     }

@@ -1,6 +1,11 @@
-//! Remedies for the errors of `warifu-client`.
+//! Remedies for the errors and reports of `warifu-client`.
 
+use warifu_client::card::{CardError, ObjectKind, PinError};
 use warifu_client::connection::{ConnectionError, Setting};
+use warifu_client::keys::PassphraseError;
+use warifu_client::terminal::TerminalError;
+use warifu_client::verify::{Report, SignatureReport, TrustReport};
+use warifu_trial::card::TrialCardError;
 
 use super::Hint;
 
@@ -13,5 +18,65 @@ impl Hint for ConnectionError {
             Setting::Certificate => "pass `--cert` or set WARIFU_CERT",
             Setting::Key => "pass `--key` or set WARIFU_KEY",
         })
+    }
+}
+
+impl Hint for CardError {
+    fn hint(&self) -> Option<&'static str> {
+        Some(match self {
+            Self::NoModule { .. } => "pass the module's path with `--pkcs11-module`",
+            Self::SeveralTokens { .. } => "select a card with `--token-label`, `--token-serial` or `--slot`",
+            Self::NoObject { what, .. } | Self::SeveralObjects { what, .. } => match what {
+                ObjectKind::Certificate => "select a certificate with `--object-id` or `--object-label`",
+                ObjectKind::PrivateKey => "select a key with `--private-key-id` or `--private-key-label`",
+            },
+            Self::ReaderEntry { .. } => "pass `--pin-file FILE`, or run the command in a terminal and type the PIN",
+            Self::Pin(error) => return error.hint(),
+            _ => return None,
+        })
+    }
+}
+
+impl Hint for PinError {
+    fn hint(&self) -> Option<&'static str> {
+        matches!(self, Self::NoTerminal).then_some("pass `--pin-file FILE`")
+    }
+}
+
+impl Hint for PassphraseError {
+    fn hint(&self) -> Option<&'static str> {
+        matches!(self, Self::NoTerminal).then_some("pass `--passphrase-file FILE`")
+    }
+}
+
+impl Hint for TerminalError {
+    fn hint(&self) -> Option<&'static str> {
+        Some(match self {
+            Self::Card(error) => return error.hint(),
+            Self::Prescription { .. } => "to accept it unverified, pass `--accept-unverified-prescription`",
+            Self::SessionThere { .. } => "run `warifu terminal logout --session FILE`, or pass another file as `--out`",
+            Self::SessionNotOpen { .. } => "omit `--end` to list the open sessions",
+            Self::Path(_) => "pass the current roster with `--roster`, or the intermediate CA with `--intermediate`",
+            _ => return None,
+        })
+    }
+}
+
+impl Hint for TrialCardError {
+    fn hint(&self) -> Option<&'static str> {
+        match self {
+            Self::Card(error) => error.hint(),
+            Self::TrialPki(_) => None,
+        }
+    }
+}
+
+impl Hint for Report {
+    fn hint(&self) -> Option<&'static str> {
+        if self.signatures.iter().any(|signature| signature.trust == TrustReport::NotAsked) {
+            return Some("to check the certificate chain, pass the CA's certificate with `--trust`");
+        }
+        let has_unsure_time = |signature: &SignatureReport| signature.valid && signature.note.is_some();
+        self.signatures.iter().any(has_unsure_time).then_some("to check the certificate at another time, pass `--at`")
     }
 }

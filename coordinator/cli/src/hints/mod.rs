@@ -13,9 +13,14 @@ pub(crate) trait Hint {
 impl Hint for CommandError {
     fn hint(&self) -> Option<&'static str> {
         match self {
+            Self::Card(error) => error.hint(),
             Self::Connection(error) => error.hint(),
             Self::Credential(error) => error.hint(),
+            Self::Fetch(error) => error.hint(),
             Self::Order(error) => error.hint(),
+            Self::Passphrase(error) => error.hint(),
+            Self::Terminal(error) => error.hint(),
+            Self::TrialCard(error) => error.hint(),
             _ => None,
         }
     }

@@ -9,7 +9,7 @@ use xml_sec::provider::RustCryptoProvider;
 use xml_sec::xmldsig::{CallerTrustedSignatureKey, SignatureAlgorithm, VerificationKey, VerificationRequest};
 use xml_sec::{IdAttributeRegistration, XmlSecurity};
 
-/// What the JDK says of these files in `directory`: a line `FILE valid SIGNATURES` or `FILE invalid` for each.
+/// Returns the JDK's verdicts on these files in `directory`: a line `FILE valid SIGNATURES` or `FILE invalid` for each.
 pub(crate) fn jdk_verdicts(directory: &Path, files: &[&str]) -> String {
     let output = Command::new("java")
         .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/jdk/VerifyXmlSignature.java"))
@@ -21,8 +21,8 @@ pub(crate) fn jdk_verdicts(directory: &Path, files: &[&str]) -> String {
     String::from_utf8_lossy(&output.stdout).replace("\r\n", "\n")
 }
 
-/// Whether all of these signatures, each by its id under an Ed25519 or RSA key (SubjectPublicKeyInfo), hold and cover
-/// the element with the id `target`.
+/// Returns whether all these signatures, each given by its id and its Ed25519 or RSA key (SubjectPublicKeyInfo), verify
+/// and cover the element with the id `target`.
 pub(crate) fn xml_sec_accepts(xml: &str, signers: &[(&str, Vec<u8>)], target: &str) -> bool {
     let provider = RustCryptoProvider;
     let context = PolicyCompileContext { external_resources: false, target_evidence: true };

@@ -19,8 +19,8 @@ use rcgen::{
 use warifu_client::card::{CardError, Pin, Pkcs11Card, Pkcs11Options, TokenSelector};
 pub(crate) use warifu_testkit::{SoftHsm, USER_PIN, with_softhsm};
 
-/// Compiles a module that does as cards' own do before a real one; it writes a byte to `logins` in the directory for
-/// each login.
+/// Compiles a module that wraps a real one and imitates the quirks of card vendors' modules. It writes a byte to
+/// `logins` in the directory for each login.
 pub(crate) fn odd_module(real: &Path, directory: &Path) -> PathBuf {
     let (source, library) = (directory.join("odd_module.c"), directory.join("odd_module.so"));
     fs::write(&source, include_str!("odd_module.c")).unwrap();
@@ -79,7 +79,7 @@ pub(crate) struct RsaPublicKey<'a> {
 
 pub(crate) const PUBLIC_EXPONENT: [u8; 3] = [1, 0, 1];
 
-/// What the two halves of a key pair are called on a token.
+/// The ids and labels of a key pair on a token.
 #[derive(Clone, Copy)]
 pub(crate) struct KeyNames<'a> {
     pub(crate) public_id: &'a [u8],

@@ -1,4 +1,4 @@
-//! The two algorithms that cards have, and the public key that a certificate shows.
+//! The two signature algorithms of cards, and a card's public key.
 
 use aws_lc_rs::digest::{SHA256, SHA384, digest};
 use aws_lc_rs::rsa::PublicEncryptingKey;
@@ -15,7 +15,7 @@ use x509_cert::Certificate;
 use super::error::CardError;
 use super::interface::CERTIFICATE_SIZE_MAX;
 
-/// How a card signs.
+/// A card's signature algorithm.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum CardAlgorithm {
     /// RSASSA-PKCS1-v1_5 with SHA-256 and a modulus of 2048 to 4096 bits: today's cards.
@@ -25,7 +25,7 @@ pub enum CardAlgorithm {
 }
 
 impl CardAlgorithm {
-    /// Returns what the card's bare private-key operation takes for `message`: a DigestInfo, or a digest.
+    /// Returns the input of the card's raw private-key operation for `message`: a DigestInfo, or a digest.
     pub(super) fn card_input(self, message: &[u8]) -> Vec<u8> {
         match self {
             Self::RsaSha256 => [&DIGEST_INFO_SHA256[..], digest(&SHA256, message).as_ref()].concat(),
@@ -50,8 +50,8 @@ pub struct CardPublicKey {
 }
 
 impl CardPublicKey {
-    /// Takes the key out of a certificate's DER (at most [`CERTIFICATE_SIZE_MAX`] bytes); checks nothing else of the
-    /// certificate.
+    /// Extracts the key from a DER certificate of at most [`CERTIFICATE_SIZE_MAX`] bytes. The certificate is not
+    /// validated.
     ///
     /// # Errors
     /// [`CardError::BadCertificate`] or [`CardError::UnsupportedKey`].
@@ -66,7 +66,7 @@ impl CardPublicKey {
         Self::from_parsed(&parsed.tbs_certificate.subject_public_key_info)
     }
 
-    /// Takes the key out of the DER of a SubjectPublicKeyInfo.
+    /// Parses a DER SubjectPublicKeyInfo.
     ///
     /// # Errors
     /// [`CardError::UnsupportedKey`] for anything but RSA of 2048 to 4096 bits and P-384.
@@ -76,7 +76,7 @@ impl CardPublicKey {
         Self::from_parsed(&parsed)
     }
 
-    /// How this key signs.
+    /// Returns the signature algorithm of this key.
     #[must_use]
     pub const fn algorithm(&self) -> CardAlgorithm {
         self.algorithm
@@ -88,8 +88,8 @@ impl CardPublicKey {
         &self.spki
     }
 
-    /// Tells whether a PKCS#11 object speaks of this key: by its modulus, by its point, bare or in an OCTET STRING, or
-    /// by all of it.
+    /// Returns whether a PKCS#11 attribute holds this key: its modulus, its point (bare or in an OCTET STRING), or its
+    /// SubjectPublicKeyInfo.
     pub(super) fn is(&self, public: &[u8]) -> bool {
         let significant = |bytes: &[u8]| bytes.iter().skip_while(|byte| **byte == 0).copied().collect::<Vec<_>>();
         let modulus = Vec::<UintRef<'_>>::from_der(&self.key)
@@ -102,7 +102,7 @@ impl CardPublicKey {
             || modulus.is_some_and(|modulus| modulus == significant(public))
     }
 
-    /// Tells whether `signature` is this key's over `message`.
+    /// Verifies `signature` over `message`.
     #[must_use]
     pub fn verifies(&self, message: &[u8], signature: &[u8]) -> bool {
         UnparsedPublicKey::new(self.algorithm.verification(), &self.key).verify(message, signature).is_ok()
@@ -113,7 +113,7 @@ impl CardPublicKey {
         let key = parsed
             .subject_public_key
             .as_bytes()
-            .ok_or_else(|| unsupported("a public key that is not whole bytes".into()))?
+            .ok_or_else(|| unsupported("the public key is not a whole number of bytes".into()))?
             .to_vec();
         let spki = parsed.to_der().map_err(|e| unsupported(e.to_string()))?;
         let algorithm = match parsed.algorithm.oid {
@@ -208,7 +208,7 @@ mod tests {
         }
     }
 
-    /// A public key of so many bits; nobody has its private key, as it need not even be a product of two primes.
+    /// Builds a public key of this size. It has no private key: the modulus need not be a product of two primes.
     fn rsa_spki(bits: usize) -> Vec<u8> {
         let mut modulus = vec![0xff; bits.div_ceil(8)];
         modulus[0] >>= modulus.len() * 8 - bits;

@@ -1,4 +1,4 @@
-//! Why a card did not do what was asked, and what the person can do about it.
+//! Card errors.
 
 use std::fmt;
 use std::io;
@@ -6,154 +6,131 @@ use std::path::PathBuf;
 
 use super::pin::{PinError, PinShape};
 
-/// A failure at the card. The text is for the person at the terminal: whose fault it is and what to do.
+/// A card operation failed. The message is for the person at the terminal and names the cause and the remedy.
 #[derive(Debug, thiserror::Error)]
 pub enum CardError {
-    /// The PKCS#11 module is missing, cannot be loaded or does not start. Whether a card is there is not known.
+    /// The PKCS#11 module is missing or fails to load or initialize. A card may or may not be present.
     #[error(
-        "no PKCS#11 module {} at `{}`: install the card's software for this system, or check the path given with --pkcs11-module",
+        "no PKCS#11 module {} at `{}`: install the card's software for this system, or check the module's path",
         if path.exists() { "that can be loaded is" } else { "is installed" },
         path.display()
     )]
     NoModule {
         /// The path given.
         path: PathBuf,
-        /// What the loader said.
         #[source]
         source: cryptoki::error::Error,
     },
-    /// No token answers the selection.
-    #[error("no card matches {wanted}; present: {present}. Insert the card, check the reader, or select another token")]
+    /// No token matches the selection.
+    #[error(
+        "no card matches {wanted}; cards present: {present}. Insert the card, check the reader, or select another token"
+    )]
     NoToken {
-        /// The selection, in words.
+        /// A description of the selection.
         wanted: String,
-        /// The tokens that are there, in words.
+        /// A description of the tokens that are present.
         present: String,
     },
-    /// More than one token answers the selection.
-    #[error(
-        "several cards match {wanted}: {matching}. Select one with --token-label, --token-serial or --slot, or remove the others"
-    )]
+    /// More than one token matches the selection.
+    #[error("several cards match {wanted}: {matching}. Select one of them, or remove the others")]
     SeveralTokens {
-        /// The selection, in words.
+        /// A description of the selection.
         wanted: String,
-        /// The tokens that match, in words.
+        /// A description of the tokens that match.
         matching: String,
     },
     /// The token has no such object.
-    #[error("card {token} has no {what} {wanted}. It has: {present}. Name one with {}", object_option(what))]
+    #[error("card {token} has no {what} {wanted}. It has: {present}")]
     NoObject {
         token: String,
-        /// Certificate or private key.
-        what: &'static str,
-        /// The selection, in words.
+        what: ObjectKind,
+        /// A description of the selection.
         wanted: String,
-        /// What there is of the kind, in words.
+        /// A description of the token's objects of this kind.
         present: String,
     },
-    /// More than one object answers the selection.
-    #[error("card {token} has more than one {what} {wanted}: {matching}. Name one with {}", object_option(what))]
+    /// More than one object matches the selection.
+    #[error("card {token} has more than one {what} {wanted}: {matching}. Select one by its id or label")]
     SeveralObjects {
         token: String,
-        /// Certificate or private key.
-        what: &'static str,
-        /// The selection, in words.
+        what: ObjectKind,
+        /// A description of the selection.
         wanted: String,
-        /// Those that answer it, in words.
+        /// A description of the objects that match.
         matching: String,
     },
-    /// The card was made but never certified.
+    /// The card was created but never certified.
     #[error("card `{}` holds no certificate yet", path.display())]
     NoCertificate {
         /// The card file.
         path: PathBuf,
     },
-    /// The card refused the PIN and counted a try.
+    /// The card rejected the PIN and counted a try.
     #[error("wrong PIN: {tries}")]
-    WrongPin {
-        /// How many tries are left.
-        tries: TriesLeft,
-    },
-    /// The card accepts no PIN any more.
+    WrongPin { tries: TriesLeft },
+    /// The card no longer accepts any PIN.
     #[error("the card's PIN is LOCKED after too many wrong tries: {remedy}")]
-    Locked {
-        /// What unlocks it.
-        remedy: Remedy,
-    },
-    /// The PIN cannot be this card's; no try was used unless the token itself said so.
-    #[error("this card's PIN has {min} to {max} characters; the PIN given was not tried")]
+    Locked { remedy: Remedy },
+    /// The PIN has the wrong length for this card. No try was used, unless the token itself reported the error.
+    #[error("this card's PIN has {min} to {max} characters; the PIN that was entered was not tried")]
     PinLength {
         /// Shortest PIN of this card.
         min: usize,
         /// Longest PIN of this card.
         max: usize,
     },
-    /// The PIN does not have the form of this kind of card's PINs; no try was used.
-    #[error("this card's PIN is {shape}; the PIN given was not tried")]
+    /// The PIN has the wrong format for this kind of card. No try was used.
+    #[error("this card's PIN is {shape}; the PIN that was entered was not tried")]
     PinShape {
-        /// The form that it must have.
+        /// The required format.
         shape: PinShape,
     },
-    /// The token says that the PIN must be set or changed before use.
-    #[error("the card's PIN must be set or changed first, with the tool of whoever issued the card")]
+    /// The token reports that the PIN must be set or changed before use.
+    #[error("the card's PIN must be set or changed first; use the card issuer's tool")]
     PinNotReady,
-    /// The reader's own keys did not do.
+    /// PIN entry on the reader's keypad failed.
     #[error(
-        "card {token}: the reader or its module did not take the PIN from the reader's keys; no PIN was tried. Give it with --pin-file, or type it here"
+        "card {token}: PIN entry on the reader's keypad failed, and no PIN was tried. Enter the PIN on this computer \
+         instead"
     )]
     ReaderEntry {
         token: String,
-        /// What the module said.
         #[source]
         source: cryptoki::error::Error,
     },
-    /// The person gave up at the reader.
+    /// The person cancelled the PIN entry at the reader.
     #[error("the PIN entry was cancelled at the reader")]
     Cancelled,
-    /// No PIN could be had.
+    /// The PIN could not be obtained.
     #[error(transparent)]
     Pin(#[from] PinError),
-    /// The card went away.
-    #[error("card {token} was removed or does not answer: insert it again and repeat")]
+    /// The card was removed.
+    #[error("card {token} was removed or does not respond: insert it and try again")]
     TokenRemoved { token: String },
-    /// The token cannot sign in the way its key needs.
-    #[error("card {token} does not offer {mechanism}: the module is not fit for this card")]
+    /// The token lacks the mechanism that its key needs.
+    #[error("card {token} does not support {mechanism}: use a PKCS#11 module that is made for this card")]
     UnsupportedMechanism {
         token: String,
         /// PKCS#11 name of the mechanism.
         mechanism: &'static str,
     },
-    /// A key that no card of ours has.
-    #[error("the card's key is not usable here ({problem}): RSA of 2048 to 4096 bits or P-384 is needed")]
-    UnsupportedKey {
-        /// What it is instead.
-        problem: String,
-    },
+    /// The key's algorithm or size is not supported.
+    #[error("the card's key is not supported ({problem}): it must be RSA of 2048 to 4096 bits, or P-384")]
+    UnsupportedKey { problem: String },
     /// The certificate cannot be read.
     #[error("the card's certificate is malformed: {problem}")]
-    BadCertificate {
-        /// What is wrong with it.
-        problem: String,
-    },
-    /// The key and the certificate do not belong together, or the card was exchanged meanwhile.
-    #[error(
-        "the card's key does not belong to its certificate: the card was exchanged meanwhile, or is not fit for use"
-    )]
+    BadCertificate { problem: String },
+    /// The key does not match the certificate, or the card was swapped during the operation.
+    #[error("the card's key does not match its certificate: the card was swapped during the operation, or is faulty")]
     KeyMismatch,
-    /// More than a card is ever asked to sign.
-    #[error("a message of {size} bytes is no statement (at most {limit})")]
-    MessageTooLarge {
-        /// Its size.
-        size: usize,
-        /// The limit.
-        limit: usize,
-    },
-    /// Any other answer of the PKCS#11 module.
+    /// The message exceeds the size of any statement.
+    #[error("the message has {size} bytes, and a card signs statements of at most {limit} bytes")]
+    MessageTooLarge { size: usize, limit: usize },
+    /// The PKCS#11 module returned any other error.
     #[error("the card or its module failed while {doing}")]
     Token {
-        /// What was tried.
+        /// The operation, as a gerund.
         doing: &'static str,
-        /// What the module said.
         #[source]
         source: cryptoki::error::Error,
     },
@@ -161,54 +138,58 @@ pub enum CardError {
     #[error("card file `{}` could not be {doing}", path.display())]
     File {
         path: PathBuf,
-        /// What was tried, as a participle.
+        /// The operation, as a past participle.
         doing: &'static str,
-        /// What the system said.
         #[source]
         source: io::Error,
     },
-    /// The file is no card file.
+    /// The file is not a card file.
     #[error("`{}` is not a trial card: {problem}", path.display())]
-    NotACard {
-        path: PathBuf,
-        /// What is wrong with it.
-        problem: String,
-    },
+    NotACard { path: PathBuf, problem: String },
     /// Others on this machine could read or change the card.
-    #[error("card file `{}` has mode {mode:04o}: others can reach it; `chmod 600` it", path.display())]
+    #[error("card file `{}` has mode {mode:04o}, so other users can access it; run `chmod 600` on it", path.display())]
     Exposed {
         path: PathBuf,
         /// Its permission bits.
         mode: u32,
     },
-    /// Another process uses the card file and does not finish.
+    /// Another process holds the card file's lock for too long.
     #[error("card file `{}` is in use by another process: try again when it is done", path.display())]
     Busy { path: PathBuf },
-    /// The cryptographic library failed on sound input; not the person's fault.
+    /// The cryptographic library failed on valid input.
     #[error("the cryptographic library failed while {doing}")]
     Crypto {
-        /// What was tried.
+        /// The operation, as a gerund.
         doing: &'static str,
     },
 }
 
-fn object_option(what: &str) -> &'static str {
-    match what {
-        "certificate" => "--object-id or --object-label",
-        _ => "--private-key-id or --private-key-label",
+/// The class of an object on a token.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ObjectKind {
+    Certificate,
+    PrivateKey,
+}
+
+impl fmt::Display for ObjectKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Certificate => "certificate",
+            Self::PrivateKey => "private key",
+        })
     }
 }
 
-/// How many wrong PINs a card still takes.
+/// The number of PIN tries that a card has left.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum TriesLeft {
-    /// Exactly so many.
+    /// The exact number.
     Exactly(u32),
     /// One: `CKF_USER_PIN_FINAL_TRY`.
     Last,
     /// Fewer than at first: `CKF_USER_PIN_COUNT_LOW`.
     Few,
-    /// The token does not say.
+    /// The token does not report it.
     Unknown,
 }
 
@@ -218,17 +199,17 @@ impl fmt::Display for TriesLeft {
             Self::Exactly(1) | Self::Last => f.write_str("one try is left, and another wrong PIN locks the card"),
             Self::Exactly(tries) => write!(f, "{tries} tries are left"),
             Self::Few => f.write_str("few tries are left before the card locks"),
-            Self::Unknown => f.write_str("the card does not say how many tries are left"),
+            Self::Unknown => f.write_str("the card does not report how many tries are left"),
         }
     }
 }
 
-/// Who can make a locked card usable again.
+/// The remedy for a locked card.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Remedy {
-    /// A real card: only its issuer.
+    /// A real card, which only its issuer can unlock.
     Issuer,
-    /// A trial card: nobody.
+    /// A trial card, which cannot be unlocked.
     NewTrialCard,
 }
 
@@ -236,7 +217,8 @@ impl fmt::Display for Remedy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Issuer => {
-                "a My Number Card is reset by its holder in person at a municipal office (the user-authentication PIN also at a convenience-store terminal), an HPKI card by its issuer"
+                "the holder of a My Number Card resets it in person at a municipal office (or, for the \
+                 user-authentication PIN, at a convenience-store terminal); an HPKI card is reset by its issuer"
             }
             Self::NewTrialCard => "a trial card cannot be unlocked; create a new one and bind it",
         })

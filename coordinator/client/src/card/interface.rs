@@ -1,4 +1,4 @@
-//! What every card can do, and what it says about itself.
+//! The [`Card`] trait and a card's description.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use super::pin::Pin;
 
 /// A card that signs with the key of the certificate it holds, once the right PIN is given.
 pub trait Card: Send {
-    /// Says which card this is and how its PIN stands, without using a try.
+    /// Describes the card and the state of its PIN, without using a try.
     fn describe(&self) -> CardDescription;
 
     /// Returns the DER of the certificate whose key signs; needs no PIN.
@@ -26,12 +26,11 @@ pub trait Card: Send {
     /// one try of the PIN.
     ///
     /// # Errors
-    /// [`CardError::WrongPin`], [`CardError::Locked`], [`CardError::PinLength`] and [`CardError::PinShape`] (which
-    /// used no try) and whatever else
-    /// keeps the card from signing.
+    /// [`CardError::WrongPin`] or [`CardError::Locked`]; [`CardError::PinLength`] or [`CardError::PinShape`], which use
+    /// no try; or any other failure of the card.
     fn sign(&mut self, pin: &Pin, message: &[u8]) -> Result<Vec<u8>, CardError>;
 
-    /// Says which algorithm the card's certificate stands for.
+    /// Returns the algorithm of the key in the card's certificate.
     ///
     /// # Errors
     /// As [`Card::certificate`], and [`CardError::UnsupportedKey`].
@@ -40,20 +39,18 @@ pub trait Card: Send {
     }
 }
 
-/// Which card it is, in words for the person who is about to type a PIN.
+/// A description of a card, for the person who is about to type its PIN.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CardDescription {
-    /// Token label, or the words that name a trial card.
+    /// The token's label, or the name of a trial card.
     pub name: String,
     /// File, or token serial and module.
     pub location: String,
-    /// Whether it is a software card, fit for trials only.
+    /// True for a software card, which is for trials only.
     pub trial: bool,
-    /// What it stands in for, when the card says so; a PKCS#11 token does not.
+    /// The kind of card, if it reports one. A PKCS#11 token does not.
     pub kind: Option<AuthenticatorKind>,
-    /// How its PIN stands.
     pub pin_state: PinState,
-    /// Where its PIN is typed.
     pub pin_entry: PinEntry,
 }
 
@@ -67,14 +64,14 @@ impl fmt::Display for CardDescription {
     }
 }
 
-/// How close a card's PIN is to being locked.
+/// The state of a card's PIN retry counter.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PinState {
-    /// The card does not say, or is not there.
+    /// The card does not report it, or is not present.
     Unknown,
-    /// No wrong PIN since the last right one, as far as the token's flags tell.
+    /// The token's flags show no wrong PIN since the last correct one.
     Fresh,
-    /// So many tries are left.
+    /// The number of tries that are left.
     Tries(u32),
     /// At least one wrong PIN was given since the last right one.
     CountLow,
@@ -88,21 +85,21 @@ impl fmt::Display for PinState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unknown => f.write_str("PIN state unknown"),
-            Self::Fresh => f.write_str("PIN not mistyped lately"),
+            Self::Fresh => f.write_str("no wrong PIN was entered recently"),
             Self::Tries(1) | Self::FinalTry => f.write_str("last try: one more wrong PIN locks the card"),
             Self::Tries(tries) => write!(f, "{tries} tries left"),
-            Self::CountLow => f.write_str("a wrong PIN was given lately"),
+            Self::CountLow => f.write_str("a wrong PIN was entered recently"),
             Self::Locked => f.write_str("LOCKED"),
         }
     }
 }
 
-/// Where the PIN is typed.
+/// The device on which the PIN is typed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PinEntry {
     /// On this machine.
     Here,
-    /// On the reader's own keys (`CKF_PROTECTED_AUTHENTICATION_PATH`): this machine never sees it.
+    /// On the reader's keypad (`CKF_PROTECTED_AUTHENTICATION_PATH`); this machine never sees it.
     Reader,
 }
 
@@ -112,10 +109,7 @@ pub const MESSAGE_SIZE_MAX: usize = 16 * 1024;
 /// Largest certificate read from a card, in bytes; the real ones are under 2 KiB.
 pub const CERTIFICATE_SIZE_MAX: usize = 8 * 1024;
 
-/// Refuses what is too large to be a statement.
-///
-/// # Errors
-/// [`CardError::MessageTooLarge`] above [`MESSAGE_SIZE_MAX`].
+/// Rejects a message of more than [`MESSAGE_SIZE_MAX`] bytes.
 pub(super) fn check_message(message: &[u8]) -> Result<(), CardError> {
     if message.len() > MESSAGE_SIZE_MAX {
         return Err(CardError::MessageTooLarge { size: message.len(), limit: MESSAGE_SIZE_MAX });

@@ -1,4 +1,4 @@
-//! The holder's card: what proves, with a PIN, that it is the holder who opens a session.
+//! The holder's card, which authenticates the holder with a PIN when a session is opened.
 //!
 //! [`Card`] has two implementations. [`Pkcs11Card`] reaches a token through its vendor's or OpenSC's PKCS#11 module;
 //! [`SoftwareCard`] is a file that behaves like a card and calls itself a trial card. [`open_card`] chooses one by name.
@@ -13,7 +13,7 @@ mod pkcs11;
 mod software;
 
 pub use algorithm::{CardAlgorithm, CardPublicKey};
-pub use error::{CardError, Remedy, TriesLeft};
+pub use error::{CardError, ObjectKind, Remedy, TriesLeft};
 pub use interface::{CERTIFICATE_SIZE_MAX, Card, CardDescription, MESSAGE_SIZE_MAX, PinEntry, PinState};
 pub use open::{open_card, readers_for};
 pub use pin::{PIN_LENGTH_MAX, Pin, PinError, PinPrompt, PinShape};

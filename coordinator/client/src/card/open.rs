@@ -11,11 +11,7 @@ use super::pin::PinPrompt;
 use super::pkcs11::{Pkcs11Card, Pkcs11Options, readers};
 use super::software::SoftwareCard;
 
-/// Opens `mnc`, `hpki` or a trial card's file. `prompt` asks for a PIN that the reader
-/// does not accept.
-///
-/// # Errors
-/// Whatever keeps the card from being opened, as a [`CardError`].
+/// Opens `mnc`, `hpki` or a trial card's file. `prompt` asks for the PIN if entry on the reader's keypad fails.
 pub fn open_card(card: &Path, prompt: Option<PinPrompt>) -> Result<Box<dyn Card>, CardError> {
     match kind_of(card) {
         Some(kind) => Ok(Box::new(Pkcs11Card::open(&Pkcs11Options::of_kind(kind))?.with_prompt(prompt))),
@@ -32,7 +28,7 @@ pub fn readers_for(card: &Path) -> BTreeSet<String> {
 
 fn kind_of(card: &Path) -> Option<AuthenticatorKind> {
     match card.to_str() {
-        // A file of that name is what the word has always meant.
+        // An existing file of that name takes precedence.
         _ if card.exists() => None,
         Some("mnc") => Some(AuthenticatorKind::MyNumberCard),
         Some("hpki") => Some(AuthenticatorKind::HpkiCard),

@@ -13,20 +13,20 @@ use super::error::CardError;
 use crate::files::{self, owner_only};
 use crate::text::half_width;
 
-/// A card's PIN; wiped on drop, unprintable, neither `Clone` nor serializable.
+/// A card's PIN. It is zeroized on drop, and cannot be printed, cloned or serialized.
 pub struct Pin(Zeroizing<String>);
 
 /// Asks the holder for a PIN with this question.
 pub type PinPrompt = fn(&str) -> Result<Pin, PinError>;
 
-/// Why something is no PIN, or none could be had.
+/// A PIN is malformed or cannot be obtained.
 #[derive(Debug, thiserror::Error)]
 pub enum PinError {
     /// Empty, too long, or with control characters.
     #[error("the PIN must be 1 to {PIN_LENGTH_MAX} bytes of UTF-8 without control characters")]
     Malformed,
     /// Others on this machine could read the file.
-    #[error("PIN file `{}` has mode {mode:04o}: others can read it; `chmod 600` it", path.display())]
+    #[error("PIN file `{}` has mode {mode:04o}, so other users can read it; run `chmod 600` on it", path.display())]
     Exposed {
         path: PathBuf,
         /// Its permission bits.
@@ -36,30 +36,26 @@ pub enum PinError {
     #[error("PIN file `{}` cannot be read", path.display())]
     File {
         path: PathBuf,
-        /// What the system said.
         #[source]
         source: io::Error,
     },
-    /// Nobody is there to type it.
-    #[error("no PIN: standard input is not a terminal; give `--pin-file FILE`")]
+    /// There is no terminal to prompt on.
+    #[error("cannot ask for the PIN: standard input is not a terminal")]
     NoTerminal,
     /// The person typed two different PINs for a new card.
-    #[error("the two PINs differ: nothing was made")]
+    #[error("the two PINs differ; no card was created")]
     Different,
-    /// The terminal failed, or the person gave up.
+    /// The terminal failed, or the person cancelled.
     #[error("the PIN could not be read from the terminal")]
     Prompt(#[source] io::Error),
 }
 
 impl Pin {
-    /// Takes a PIN of 1 to [`PIN_LENGTH_MAX`] bytes without control characters. What a given card accepts is narrower,
-    /// and its own to say.
+    /// Accepts a PIN of 1 to [`PIN_LENGTH_MAX`] bytes without control characters. Each card applies stricter rules of
+    /// its own.
     ///
-    /// No card has full-width letters and digits in its PIN: a keyboard that is set to Japanese types them, and each
-    /// wrong PIN costs a try.
-    ///
-    /// # Errors
-    /// [`PinError::Malformed`].
+    /// Full-width letters and digits are converted to ASCII: a Japanese keyboard layout produces them, no card's PIN
+    /// contains them, and each wrong PIN costs a try.
     pub fn new(pin: String) -> Result<Self, PinError> {
         let typed = Zeroizing::new(pin);
         // Full capacity from the start, as below.
@@ -71,8 +67,8 @@ impl Pin {
         Ok(Self(pin))
     }
 
-    /// Reads it from a file that only its owner can read. Spaces, marks and empty lines around it do not count: a card
-    /// that is shown a wrong PIN locks after some.
+    /// Reads a PIN from a file that only its owner can read. Surrounding spaces, byte order marks and empty lines are
+    /// ignored, because a few wrong PINs lock a card.
     ///
     /// # Errors
     /// [`PinError::Exposed`], [`PinError::File`] or [`PinError::Malformed`].
@@ -99,12 +95,12 @@ impl Pin {
         Ok(first)
     }
 
-    /// Stands for a PIN that the person types on the reader itself; no other card accepts it.
+    /// Returns a placeholder for a PIN that is typed on the reader's keypad. Cards without a keypad reject it.
     pub fn on_reader() -> Self {
         Self(Zeroizing::new(String::new()))
     }
 
-    /// Whether it is typed on the reader; such a PIN has no text.
+    /// Returns whether the PIN is typed on the reader; such a PIN has no text.
     pub(super) fn is_on_reader(&self) -> bool {
         self.0.is_empty()
     }
@@ -114,7 +110,8 @@ impl Pin {
     }
 }
 
-/// The form of a card's PIN. Three wrong tries lock a My Number Card, and modules pass on whatever they are given.
+/// The format of a card's PIN. It is checked here because modules pass any PIN on, and three wrong tries lock a My
+/// Number Card.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PinShape {
     /// The user-authentication PIN of a My Number Card.
@@ -131,14 +128,15 @@ impl PinShape {
         }
     }
 
-    /// Goes by the issuer: tokens' labels differ from module to module, and one module reads several kinds of card.
+    /// Decides by the certificate's issuer, because token labels differ between modules and one module reads several
+    /// kinds of card.
     pub(super) fn of_certificate(der: &[u8]) -> Self {
         let issuer = x509_cert::Certificate::from_der(der).map(|parsed| parsed.tbs_certificate.issuer.to_string());
         let is_jpki = issuer.is_ok_and(|issuer| issuer.split(',').any(|part| part == JPKI_AUTHENTICATION));
         if is_jpki { Self::FourDigits } else { Self::Ascii }
     }
 
-    /// Refuses a PIN that could only cost a try.
+    /// Rejects a PIN of the wrong format, which would only cost a try.
     pub(super) fn check(self, pin: &Pin) -> Result<(), CardError> {
         let text = pin.as_str();
         let fits = match self {
@@ -153,7 +151,7 @@ impl fmt::Display for PinShape {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::FourDigits => "4 digits (the PIN for user authentication, not the signature password)",
-            Self::Ascii => "written in Latin letters, digits and signs",
+            Self::Ascii => "made of ASCII letters, digits and symbols",
         })
     }
 }
@@ -167,7 +165,7 @@ impl fmt::Debug for Pin {
     }
 }
 
-/// Longest PIN taken, in bytes; real cards take 16 at most, tokens seldom more than this.
+/// Longest accepted PIN, in bytes. Real cards allow at most 16, and tokens seldom more than this.
 pub const PIN_LENGTH_MAX: usize = 64;
 
 /// Longest PIN file: the longest PIN in UTF-16, with some empty lines.

@@ -1,5 +1,5 @@
-//! Certificates as CAs, Windows and older tools give them: PEM with any text before it, DER, PKCS#7, one or several in
-//! a file.
+//! Certificate files as CAs, Windows and older tools write them: PEM with any leading text, DER or PKCS#7, with one or
+//! several certificates.
 
 use std::path::Path;
 
@@ -16,22 +16,19 @@ use crate::error::chain;
 /// Reads all certificates of a file, in their order; there is at least one.
 ///
 /// # Errors
-/// As [`read`], and [`FileError::Malformed`] with the name of what it is instead.
+/// As [`read`], and [`FileError::Malformed`], which says what the file holds instead.
 pub fn read_certificates(path: &Path) -> Result<Vec<Certificate>, FileError> {
     let bytes = read(path, WHAT, CERTIFICATES_BYTES_MAX)?;
     let found = certificates(&bytes).and_then(|found| {
         let parse = |der: &Vec<u8>| {
-            Certificate::parse(der).map_err(|error| format!("a certificate in it is refused: {}", chain(&error)))
+            Certificate::parse(der).map_err(|error| format!("a certificate in it is invalid: {}", chain(&error)))
         };
         found.iter().map(parse).collect::<Result<Vec<_>, _>>()
     });
     found.map_err(|reason| malformed(path, WHAT, &reason))
 }
 
-/// As [`read_certificates`], without judging their content: for TLS, whose CAs use other algorithms than HPKI.
-///
-/// # Errors
-/// As [`read_certificates`].
+/// As [`read_certificates`], without parsing them. This is for TLS, whose CAs use other algorithms than HPKI.
 pub fn read_certificates_der(path: &Path) -> Result<Vec<Vec<u8>>, FileError> {
     certificates(&read(path, WHAT, CERTIFICATES_BYTES_MAX)?).map_err(|reason| malformed(path, WHAT, &reason))
 }
@@ -52,11 +49,8 @@ pub fn read_authority(path: &Path) -> Result<Certificate, FileError> {
     only(path, Certificate::is_ca, "of a CA")
 }
 
-/// Reads the certificates of a file and gives them as PEM, for TLS, which takes nothing else. What is none stays as it
-/// is, to be refused there.
-///
-/// # Errors
-/// As [`read`].
+/// Reads the certificates of a file and returns them as PEM, which TLS requires. Other content is returned unchanged,
+/// for the TLS library to reject.
 pub fn read_as_pem(path: &Path, what: &'static str, limit: usize) -> Result<Vec<u8>, FileError> {
     let bytes = read(path, what, limit)?;
     let encode = |der: &Vec<u8>| ::pem::encode(&::pem::Pem::new("CERTIFICATE", der.as_slice()));
@@ -66,18 +60,18 @@ pub fn read_as_pem(path: &Path, what: &'static str, limit: usize) -> Result<Vec<
 fn only(path: &Path, is_wanted: impl Fn(&Certificate) -> bool, whose: &str) -> Result<Certificate, FileError> {
     let all = read_certificates(path)?;
     let mut wanted: Vec<&Certificate> = all.iter().filter(|certificate| is_wanted(certificate)).collect();
-    // The same one twice is one.
+    // Duplicates count once.
     wanted.dedup_by_key(|certificate| certificate.hash());
     match wanted[..] {
         [one] => Ok(one.clone()),
         [] => {
             let other = all.first().map(|certificate| certificate.subject().to_string()).unwrap_or_default();
-            Err(malformed(path, WHAT, &format!("no certificate in it is one {whose}; there is one of {other}")))
+            Err(malformed(path, WHAT, &format!("it has no certificate {whose}; its first certificate is for {other}")))
         }
         _ => {
             let names: Vec<String> = wanted.iter().map(|certificate| certificate.subject().to_string()).collect();
             let reason = format!(
-                "it has {} certificates {whose}; name a file with one of them: {}",
+                "it has {} certificates {whose}; use a file with only one of them: {}",
                 wanted.len(),
                 names.join("; ")
             );
@@ -86,7 +80,7 @@ fn only(path: &Path, is_wanted: impl Fn(&Certificate) -> bool, whose: &str) -> R
     }
 }
 
-/// The DER of each certificate, or what the file is.
+/// Returns the DER of each certificate, or a description of what the file holds instead.
 fn certificates(bytes: &[u8]) -> Result<Vec<Vec<u8>>, String> {
     if bytes.first() == Some(&super::DER_SEQUENCE) {
         return from_der(bytes);
@@ -95,14 +89,14 @@ fn certificates(bytes: &[u8]) -> Result<Vec<Vec<u8>>, String> {
         return Err("it is a Java key store; export the certificate from it with keytool -exportcert -rfc".to_owned());
     }
     let blocks = blocks(bytes).map_err(|fault| match fault {
-        PemFault::CutOff { label } => format!("its part `{label}` has no end"),
-        PemFault::Damaged { label } => format!("its part `{label}` is damaged"),
+        PemFault::CutOff { label } => format!("its PEM block `{label}` has no END line"),
+        PemFault::Damaged { label } => format!("its PEM block `{label}` is damaged"),
     })?;
     let mut found = Vec::new();
     for block in &blocks {
         match block.label.as_str() {
             "PKCS7" | "PKCS #7 SIGNED DATA" | "CMS" => found.extend(from_der(&block.der)?),
-            // What OpenSSL says of its trust follows the certificate.
+            // OpenSSL appends its trust settings to the certificate.
             "TRUSTED CERTIFICATE" => found.push(first_value(&block.der).to_vec()),
             label if label.ends_with("CERTIFICATE") => found.push(block.der.to_vec()),
             _ => {}
@@ -114,7 +108,7 @@ fn certificates(bytes: &[u8]) -> Result<Vec<Vec<u8>>, String> {
         (true, None) => match super::pem::bare(bytes) {
             Some(der) => from_der(&der),
             None if super::pem::is_web_page(bytes) => Err("it is a web page".to_owned()),
-            None => Err("neither DER nor PEM nor PKCS#7".to_owned()),
+            None => Err("it is neither DER nor PEM nor PKCS#7".to_owned()),
         },
     }
 }
@@ -233,15 +227,15 @@ mod tests {
             (Vec::new(), "neither DER"),
             (b"hello".to_vec(), "neither DER"),
             (pem("PRIVATE KEY", &[0x30, 0]).into(), "PEM PRIVATE KEY"),
-            (pem("CERTIFICATE", &[0x30, 1, 0]).into(), "is refused"),
+            (pem("CERTIFICATE", &[0x30, 1, 0]).into(), "is invalid"),
             (vec![0xfe, 0xed, 0xfe, 0xed, 0, 0], "Java key store"),
-            (pem("CERTIFICATE", &holder).into(), "one of CN=Haruka Minami"),
+            (pem("CERTIFICATE", &holder).into(), "is for CN=Haruka Minami"),
         ];
         for (content, expected) in rows {
             let said = read_authority(&place.put("file", &content)).expect_err(expected).to_string();
             assert!(said.contains(expected), "{said}");
         }
         let said = read_authority(&place.put("two", [ca, root].concat().as_bytes())).expect_err("two").to_string();
-        assert!(said.contains("it has 2 certificates of a CA; name a file with one of them: CN="), "{said}");
+        assert!(said.contains("it has 2 certificates of a CA; use a file with only one of them: CN="), "{said}");
     }
 }

@@ -1,4 +1,4 @@
-//! CRLs as CAs and people hand them over: one or many in a file, or a directory of such files.
+//! CRL files: one or many CRLs in a file, or a directory of such files.
 
 use std::path::Path;
 
@@ -7,11 +7,11 @@ use warifu_protocol::limits::CRL_SET_BYTES_MAX;
 
 use super::{FileError, files_in, malformed, pem, read};
 
-/// Reads every CRL of a file, in DER or PEM, or of the files in a directory whose names end in `.crl` or `.crls`. There
-/// is at least one; they are not looked at.
+/// Reads every CRL of a file, in DER or PEM, or of the files in a directory whose names end in `.crl` or `.crls`.
+/// Returns at least one. The CRLs are not parsed.
 ///
 /// # Errors
-/// As [`read`], and [`FileError::Malformed`] with the name of what it is instead.
+/// As [`read`], and [`FileError::Malformed`], which says what the file holds instead.
 pub fn read_crls(path: &Path) -> Result<Vec<Vec<u8>>, FileError> {
     if !path.is_dir() {
         return crls_in(&read(path, WHAT, FILE_BYTES_MAX)?).map_err(|reason| malformed(path, WHAT, &reason));
@@ -27,7 +27,7 @@ pub fn read_crls(path: &Path) -> Result<Vec<Vec<u8>>, FileError> {
     Ok(found)
 }
 
-/// The DER of each CRL in these bytes, or what they are.
+/// Returns the DER of each CRL in these bytes, or a description of what they hold instead.
 pub fn crls_in(bytes: &[u8]) -> Result<Vec<Vec<u8>>, String> {
     if bytes.first() == Some(&super::DER_SEQUENCE) {
         let several = CrlSet::objects(bytes).map(|found| found.into_iter().map(<[u8]>::to_vec).collect());
@@ -42,7 +42,7 @@ pub fn crls_in(bytes: &[u8]) -> Result<Vec<Vec<u8>>, String> {
         (true, None) => match pem::bare(bytes) {
             Some(der) => crls_in(&der),
             None if pem::is_web_page(bytes) => Err("it is a web page".to_owned()),
-            None => Err("neither DER nor PEM".to_owned()),
+            None => Err("it is neither DER nor PEM".to_owned()),
         },
     }
 }
@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_or_many_lists_are_read_from_files_and_directories_and_what_is_none_is_named() {
+    fn one_or_many_crls_are_read_from_files_and_directories_and_other_content_is_named() {
         let place = tempfile::tempdir().expect("a temporary directory");
         let put = |name: &str, content: &[u8]| {
             let path = place.path().join(name);

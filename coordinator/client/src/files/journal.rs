@@ -1,4 +1,4 @@
-//! A file of lines, each durable before it is acted on.
+//! An append-only file of lines, each durable before it is acted on.
 
 use std::fs::File;
 use std::io::{self, Seek as _, SeekFrom, Write as _};
@@ -6,22 +6,22 @@ use std::path::PathBuf;
 
 use super::{FileError, MODE_SECRET, replace, system};
 
-/// Empty lines that are written ahead: a write that makes a file longer also waits for the file system's own journal.
+/// Preallocated empty lines. A write that extends a file also waits for the file system's own journal.
 const ROOM_BYTES: usize = 64 * 1024;
 
-/// Its readers stop at the first line that is empty or cut off.
+/// An open journal. Readers stop at the first line that is empty or truncated.
 #[derive(Debug)]
 pub struct Journal {
     path: PathBuf,
     file: File,
-    /// Where the next line goes, over whatever a failed write has left.
+    /// The offset of the next line, which overwrites whatever a failed write left.
     end: u64,
     /// Empty lines after that.
     room: usize,
 }
 
 impl Journal {
-    /// Starts with nothing in it, in place of the one that may be there, for its owner alone.
+    /// Creates an empty journal that only its owner can read, replacing any existing one.
     pub fn start(path: PathBuf) -> Result<Self, FileError> {
         replace(&path, b"", MODE_SECRET)?;
         let file = File::options().write(true).open(&path).map_err(|source| system("open", &path, source))?;

@@ -1,4 +1,4 @@
-//! Files of the command: read within bounds, secrets kept from others, replaced durably.
+//! File access with size limits, owner-only secrets and durable replacement.
 
 use std::borrow::Cow;
 use std::fs::{self, File, OpenOptions, TryLockError};
@@ -32,44 +32,46 @@ pub const MODE_SECRET: u32 = 0o600;
 /// Mode of files that anybody may read.
 pub const MODE_PUBLIC: u32 = 0o644;
 
-/// Why a file cannot be used.
+/// A file cannot be read, written or used.
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {
-    /// The system refused.
+    /// The operating system returned an error.
     #[error("cannot {action} `{}`", path.display())]
     System {
-        /// What was tried.
+        /// The operation, as a verb.
         action: &'static str,
-        /// On which file.
         path: PathBuf,
-        /// What the system said.
         #[source]
         source: io::Error,
     },
-    /// More bytes than such a file may have.
+    /// The file exceeds the size limit for its kind.
     #[error("`{}` has more than the {limit} bytes allowed for a file of this kind ({what})", path.display())]
     TooLarge {
         path: PathBuf,
-        /// What it should hold.
+        /// The expected content.
         what: &'static str,
         limit: usize,
     },
     /// Others on this machine could have read the secret.
-    #[error("`{}` has mode {mode:04o}: others can read it; `chmod 600` it, or replace the {what} if somebody may have", path.display())]
+    #[error(
+        "`{}` has mode {mode:04o}, so other users can read it; run `chmod 600` on it, and replace the {what} if \
+         somebody may have read it",
+        path.display()
+    )]
     Exposed {
         path: PathBuf,
-        /// What it holds.
+        /// The kind of secret.
         what: &'static str,
         /// Its permission bits.
         mode: u32,
     },
-    /// Not what it should be.
+    /// The file does not have the expected content.
     #[error("`{}` does not hold the expected {what}: {reason}", path.display())]
     Malformed {
         path: PathBuf,
-        /// What it should hold.
+        /// The expected content.
         what: &'static str,
-        /// What is wrong, with the place where it is.
+        /// The problem and its position.
         reason: String,
     },
 }
@@ -88,7 +90,7 @@ pub fn read(path: &Path, what: &'static str, limit: usize) -> Result<Vec<u8>, Fi
     Ok(bytes)
 }
 
-/// Reads text of at most `limit` bytes, as [`text::decode`] takes it.
+/// Reads text of at most `limit` bytes, in the encodings that [`text::decode`] accepts.
 ///
 /// # Errors
 /// As [`read`], and [`FileError::Malformed`] for other text.
@@ -126,7 +128,7 @@ pub fn read_json<T: DeserializeOwned>(path: &Path, what: &'static str, limit: us
 /// Reads a JSON value from a file's bytes, which may be secret.
 ///
 /// # Errors
-/// What is wrong with them, with the line.
+/// A description of the problem, with its line number.
 pub fn from_json<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
     let text = text::decode(bytes).ok_or(text::NO_TEXT)?;
     let value = serde_json::from_str(&text).map_err(|error| error.to_string());
@@ -136,18 +138,15 @@ pub fn from_json<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
     value
 }
 
-/// Reads a secret text as [`read_secret`] does, without the mark that Windows may put before it.
-///
-/// # Errors
-/// As [`read_secret`].
+/// Reads a secret text as [`read_secret`] does, without the byte order mark that Windows may add.
 pub fn read_secret_text(path: &Path, what: &'static str, limit: usize) -> Result<Zeroizing<Vec<u8>>, FileError> {
     let bytes = read_secret(path, what, limit)?;
     let text = text::decode(&bytes).map(|text| Zeroizing::new(text.into_owned().into_bytes()));
     Ok(text.unwrap_or(bytes))
 }
 
-/// The only line of a file that holds a secret to be typed: nobody types the marks, line ends and empty lines that
-/// programs put around it. `None` for more lines, and for what is no text.
+/// Returns the only line of a PIN or passphrase file, without byte order marks, line ends and empty lines. Returns
+/// `None` if there are several lines, or the file is not text.
 pub fn only_line(bytes: &[u8]) -> Option<Zeroizing<String>> {
     let text = Zeroizing::new(text::decode(bytes)?.into_owned());
     let mut lines = text.split(['\r', '\n']).filter(|line| !line.trim().is_empty());
@@ -155,18 +154,13 @@ pub fn only_line(bytes: &[u8]) -> Option<Zeroizing<String>> {
     lines.next().is_none().then(|| Zeroizing::new(line.to_owned()))
 }
 
-/// Refuses a place where no file can be made, before anything is done for the file's sake.
-///
-/// # Errors
-/// [`FileError::System`].
+/// Checks that a file can be created at `path`, before any work is done for it.
 pub fn check_place(path: &Path) -> Result<(), FileError> {
     NamedTempFile::new_in(directory(path)).map(drop).map_err(|source| system("create", path, source))
 }
 
-/// Writes a new file, durable when this returns. An existing file is never overwritten, and half a file does not stay.
-///
-/// # Errors
-/// [`FileError::System`].
+/// Writes a new file, durable when this returns. An existing file is never overwritten, and a partly written one is
+/// removed.
 pub fn write_new(path: &Path, content: &[u8], mode: u32) -> Result<(), FileError> {
     let write = || -> io::Result<()> {
         let mut file = owner_only::create_new(path, mode)?;
@@ -181,10 +175,7 @@ pub fn write_new(path: &Path, content: &[u8], mode: u32) -> Result<(), FileError
     write().map_err(|source| system("create", path, source))
 }
 
-/// Puts a file in place of the one that may be there, whole or not at all and durable when this returns.
-///
-/// # Errors
-/// [`FileError::System`].
+/// Creates or replaces a file atomically. It is durable when this returns.
 pub fn replace(path: &Path, content: &[u8], mode: u32) -> Result<(), FileError> {
     let write = || -> io::Result<()> {
         let mut file = NamedTempFile::new_in(directory(path))?;
@@ -221,7 +212,7 @@ pub fn read_der(path: &Path, what: &'static str, label: &str, limit: usize) -> R
     match (blocks.iter().find(|block| block.label == label), blocks.first()) {
         (Some(found), _) => Ok(found.der.to_vec()),
         (None, Some(other)) => Err(malformed(path, what, &format!("it holds a PEM {}", other.label))),
-        (None, None) => Err(malformed(path, what, "neither DER nor PEM")),
+        (None, None) => Err(malformed(path, what, "it is neither DER nor PEM")),
     }
 }
 
@@ -229,9 +220,6 @@ pub fn read_der(path: &Path, what: &'static str, label: &str, limit: usize) -> R
 /// unlocks.
 ///
 /// The lock is on a file of its own, `.NAME.lock`, since the file itself is replaced as a whole.
-///
-/// # Errors
-/// [`FileError::System`].
 pub fn try_lock_beside(path: &Path) -> Result<Option<FileLock>, FileError> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let lock_path = directory(path).join(format!(".{name}.lock"));
@@ -256,33 +244,24 @@ impl Drop for FileLock {
     }
 }
 
-/// The file exists already and is not overwritten.
+/// Returns the error for a file that already exists and must not be overwritten.
 #[must_use]
 pub fn exists(path: &Path) -> FileError {
     system("create", path, io::Error::from(io::ErrorKind::AlreadyExists))
 }
 
 /// Removes a file.
-///
-/// # Errors
-/// [`FileError::System`].
 pub fn remove(path: &Path) -> Result<(), FileError> {
     fs::remove_file(path).map_err(|source| system("remove", path, source))
 }
 
 /// Moves a file to another place of the same volume; a file that is there is replaced.
-///
-/// # Errors
-/// [`FileError::System`].
 pub fn move_to(path: &Path, to: &Path) -> Result<(), FileError> {
     fs::rename(path, to).map_err(|source| system("move", path, source))
 }
 
-/// The files of a directory whose names have one of these endings, in any case, in their order. Hidden ones are left
-/// out: Macs put a `._NAME` beside each file on other systems' disks.
-///
-/// # Errors
-/// [`FileError::System`].
+/// Lists, sorted, the files of a directory that have one of these extensions, in any case. Hidden files are skipped:
+/// macOS puts a `._NAME` beside each file on other systems' disks.
 pub fn files_in(path: &Path, endings: &[&str]) -> Result<Vec<PathBuf>, FileError> {
     let failed = |source| system("list the directory", path, source);
     let mut found = Vec::new();
@@ -299,45 +278,33 @@ pub fn files_in(path: &Path, endings: &[&str]) -> Result<Vec<PathBuf>, FileError
     Ok(found)
 }
 
-/// Whether a directory holds nothing.
-///
-/// # Errors
-/// [`FileError::System`].
+/// Returns whether a directory is empty.
 pub fn is_empty_directory(path: &Path) -> Result<bool, FileError> {
     fs::read_dir(path).map(|mut entries| entries.next().is_none()).map_err(|source| system("list", path, source))
 }
 
-/// The path from the root.
-///
-/// # Errors
-/// [`FileError::System`].
+/// Returns the canonical absolute path.
 pub fn absolute(path: &Path) -> Result<PathBuf, FileError> {
     fs::canonicalize(path).map_err(|source| system("find", path, source))
 }
 
-/// Makes a directory for its owner alone, with those above it.
-///
-/// # Errors
-/// [`FileError::System`].
+/// Creates a directory and its parents, accessible only to the owner.
 pub fn make_directory(path: &Path) -> Result<(), FileError> {
     owner_only::make_directory(path).map_err(|source| system("create the directory", path, source))
 }
 
-/// Keeps others out of a directory that exists, whoever made it and however.
-///
-/// # Errors
-/// [`FileError::System`].
+/// Restricts an existing directory to its owner.
 pub fn restrict_directory(path: &Path) -> Result<(), FileError> {
-    owner_only::restrict_directory(path).map_err(|source| system("keep others out of", path, source))
+    owner_only::restrict_directory(path).map_err(|source| system("restrict access to", path, source))
 }
 
-/// The file is not what it should be.
+/// Builds a [`FileError::Malformed`].
 #[must_use]
 pub fn malformed(path: &Path, what: &'static str, reason: &str) -> FileError {
     FileError::Malformed { path: path.to_owned(), what, reason: reason.to_owned() }
 }
 
-/// The system refused.
+/// Builds a [`FileError::System`].
 pub fn system(action: &'static str, path: &Path, source: io::Error) -> FileError {
     FileError::System { action, path: path.to_owned(), source }
 }
@@ -353,7 +320,7 @@ fn sync_directory(path: &Path) -> io::Result<()> {
     owner_only::sync_directory(directory(path))
 }
 
-/// Gives a temporary file its name. Where somebody has the old file open, Windows refuses for as long as that takes.
+/// Renames a temporary file into place. Windows refuses while another process has the old file open, so this retries.
 fn persist(mut file: NamedTempFile, path: &Path) -> io::Result<()> {
     let end = Instant::now() + REPLACE_WAIT;
     loop {
@@ -369,14 +336,14 @@ fn persist(mut file: NamedTempFile, path: &Path) -> io::Result<()> {
     }
 }
 
-/// A reader is done sooner.
+/// Longer than a reader keeps the file open.
 const REPLACE_WAIT: Duration = Duration::from_secs(2);
 const REPLACE_POLL: Duration = Duration::from_millis(20);
 
-/// What DOS wrote after the last line, and programs for medical fees still write.
+/// The DOS end-of-file character, which medical billing software still writes.
 pub const END_OF_FILE: char = '\u{1a}';
 
-/// First byte of a DER SEQUENCE, which every certificate, list and request is.
+/// First byte of a DER SEQUENCE, with which every certificate, CRL and CSR begins.
 const DER_SEQUENCE: u8 = 0x30;
 
 #[cfg(all(test, unix))]

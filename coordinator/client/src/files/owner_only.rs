@@ -1,10 +1,10 @@
-//! What keeps a file from everybody but its owner: a mode on Unix, an access list on Windows.
+//! Owner-only access to files: a mode on Unix, an access control list on Windows.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::path::Path;
 
-/// Makes a new file; with a mode that lets nobody else in, nobody else ever could read it.
+/// Creates a file. With an owner-only mode, its content is never readable by others.
 pub(super) fn create_new(path: &Path, mode: u32) -> io::Result<File> {
     let mut options = OpenOptions::new();
     options.write(true).create_new(true);
@@ -38,8 +38,8 @@ pub(super) fn set_mode(file: &File, path: &Path, mode: u32) -> io::Result<()> {
     }
 }
 
-/// The mode of a file that others can reach. On Windows it cannot be told from here, and what this program made is its
-/// owner's alone.
+/// Returns the file's mode if other users can access it. Windows is not checked; the secret files that this crate
+/// creates there are owner-only.
 pub fn exposed(file: &File) -> io::Result<Option<u32>> {
     #[cfg(unix)]
     {
@@ -52,7 +52,7 @@ pub fn exposed(file: &File) -> io::Result<Option<u32>> {
     }
 }
 
-/// Makes a directory, with those above it; what is in it is the owner's alone.
+/// Creates a directory and its parents, accessible only to the owner.
 pub(super) fn make_directory(path: &Path) -> io::Result<()> {
     let mut builder = fs::DirBuilder::new();
     builder.recursive(true);
@@ -66,7 +66,7 @@ pub(super) fn make_directory(path: &Path) -> io::Result<()> {
     builder.create(path)
 }
 
-/// Keeps others out of a directory that exists.
+/// Restricts an existing directory to its owner.
 pub(super) fn restrict_directory(path: &Path) -> io::Result<()> {
     #[cfg(unix)]
     {
@@ -78,7 +78,7 @@ pub(super) fn restrict_directory(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Makes the names in a directory durable, where the system lets programs do that.
+/// Makes a directory's entries durable, where the system supports that.
 pub fn sync_directory(directory: &Path) -> io::Result<()> {
     #[cfg(unix)]
     {
@@ -128,7 +128,7 @@ mod windows {
         Ok(())
     }
 
-    /// Lets the user who runs this program in, and nobody else. The system's own program does it, by its full path.
+    /// Grants access to the current user only, by running the system's `icacls` from its full path.
     fn icacls(path: &Path, rights: &str) -> io::Result<()> {
         let missing = |name: &str| io::Error::other(format!("the environment has no {name}"));
         let system = env::var_os("SystemRoot").ok_or_else(|| missing("SystemRoot"))?;
@@ -138,6 +138,6 @@ mod windows {
         command.arg(path).args(["/inheritance:r", "/grant:r", &format!("{user}:{rights}")]);
         command.arg("/remove:g").args(EVERYBODY).arg("/q");
         let status = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).status()?;
-        if status.success() { Ok(()) } else { Err(io::Error::other("icacls cannot keep others from it")) }
+        if status.success() { Ok(()) } else { Err(io::Error::other("icacls failed to restrict access")) }
     }
 }

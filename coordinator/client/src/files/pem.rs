@@ -1,7 +1,6 @@
-//! PEM as people save it: with a text before it, in any width, from any editor.
+//! A tolerant PEM parser, which accepts leading text, any line width, and any editor's encoding.
 //!
-//! The crates that read PEM leave copies of what they read behind, and some stop at a line that is longer than 64
-//! characters.
+//! The PEM crates leave copies of their input in memory, and some reject lines of more than 64 characters.
 
 use base64::Engine as _;
 use base64::alphabet::STANDARD;
@@ -18,29 +17,29 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 );
 
 const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
-/// By then a web page has said what it is.
+/// The number of leading bytes that are searched for HTML markers.
 const WEB_PAGE_HEAD_BYTES: usize = 1024;
 
-/// What stands between two lines of dashes.
+/// A PEM block.
 pub struct Block {
-    /// What it is called there.
+    /// The label of its BEGIN line.
     pub label: String,
     /// Its bytes.
     pub der: Zeroizing<Vec<u8>>,
-    /// The header `DEK-Info` of a key that OpenSSL encrypted in its traditional way: the cipher and its vector.
+    /// The `DEK-Info` header of a key in OpenSSL's traditional encryption: the cipher and its IV.
     pub encryption: Option<String>,
 }
 
-/// Why a text that has PEM in it cannot be read.
+/// A PEM text is malformed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum PemFault {
-    /// A part has no end.
+    /// A block has no END line.
     CutOff { label: String },
-    /// A part is no base64.
+    /// A block is not valid base64.
     Damaged { label: String },
 }
 
-/// Reads every block of a text; none if it is no PEM.
+/// Reads every block of a text. A text that is not PEM has none.
 pub fn blocks(text: &[u8]) -> Result<Vec<Block>, PemFault> {
     let text = without_zeros(text);
     let (mut blocks, mut rest) = (Vec::new(), text.as_slice());
@@ -66,20 +65,21 @@ pub fn blocks(text: &[u8]) -> Result<Vec<Block>, PemFault> {
     Ok(blocks)
 }
 
-/// Reads base64 that nothing stands around, as it is copied out of a web page or a directory. `None` if it gives no DER.
+/// Decodes base64 without BEGIN and END lines, as copied from a web page or a directory service. Returns `None` unless
+/// the result looks like DER.
 pub fn bare(text: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
     let text = without_zeros(text);
     let digits = text.strip_prefix(UTF8_MARK).unwrap_or(&text);
     decode(digits).filter(|der| der.first() == Some(&super::DER_SEQUENCE))
 }
 
-/// Whether this is a page of the web, which servers give in the place of a file that they do not have.
+/// Returns whether this is an HTML page, which servers return in place of a missing file.
 pub fn is_web_page(text: &[u8]) -> bool {
     let text = without_zeros(text.get(..WEB_PAGE_HEAD_BYTES).unwrap_or(text)).to_ascii_lowercase();
     split(&text, b"<html").or_else(|| split(&text, b"<!doctype")).is_some()
 }
 
-/// Splits before and after the first place where `mark` stands.
+/// Splits around the first occurrence of `mark`.
 fn split<'a>(text: &'a [u8], mark: &[u8]) -> Option<(&'a [u8], &'a [u8])> {
     let place = text.windows(mark.len()).position(|part| part == mark)?;
     Some((&text[..place], &text[place + mark.len()..]))

@@ -10,7 +10,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use warifu_protocol::{Blob, PublicKey};
 use zeroize::Zeroizing;
 
-/// Which signature algorithm a new key is for.
+/// The signature algorithm of a key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum KeyKind {
@@ -20,7 +20,7 @@ pub enum KeyKind {
     P256,
 }
 
-/// A private key; wiped on drop, unprintable, written only as part of a file that its owner alone can read.
+/// A private key. It is zeroized on drop, cannot be printed, and is written only to owner-only files.
 pub enum LocalKey {
     /// Ed25519.
     Ed25519(Box<SigningKey>),
@@ -33,43 +33,34 @@ pub enum LocalKey {
     },
 }
 
-/// Why a key cannot be made, read or used.
+/// A key cannot be generated, read or used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LocalKeyError {
-    /// Not the private key that its kind names.
+    /// The bytes are not a private key of the stated kind.
     #[error("the private key is not a valid {kind:?} key")]
-    Malformed {
-        /// What it should be.
-        kind: KeyKind,
-    },
-    /// The cryptographic library failed on sound input.
+    Malformed { kind: KeyKind },
+    /// The cryptographic library failed on valid input.
     #[error("the cryptographic library failed while {doing}")]
     Crypto {
-        /// What was tried.
+        /// The operation, as a gerund.
         doing: &'static str,
     },
 }
 
 impl LocalKey {
-    /// Makes a key from the system's random numbers.
-    ///
-    /// # Errors
-    /// [`LocalKeyError::Crypto`].
+    /// Generates a key from the system's random number generator.
     pub fn generate(kind: KeyKind) -> Result<Self, LocalKeyError> {
         match kind {
             KeyKind::Ed25519 => Ok(Self::Ed25519(Box::new(SigningKey::generate(&mut rand_core::OsRng)))),
             KeyKind::P256 => {
                 let document = EcdsaKeyPair::generate_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &SystemRandom::new())
-                    .map_err(|_| LocalKeyError::Crypto { doing: "making a P-256 key" })?;
+                    .map_err(|_| LocalKeyError::Crypto { doing: "generating a P-256 key" })?;
                 Self::from_secret(kind, document.as_ref())
             }
         }
     }
 
-    /// Takes a key out of [`LocalKey::secret`].
-    ///
-    /// # Errors
-    /// [`LocalKeyError::Malformed`].
+    /// Parses the output of [`LocalKey::secret`].
     pub fn from_secret(kind: KeyKind, secret: &[u8]) -> Result<Self, LocalKeyError> {
         let malformed = LocalKeyError::Malformed { kind };
         match kind {
@@ -84,7 +75,7 @@ impl LocalKey {
         }
     }
 
-    /// Which algorithm it is for.
+    /// Returns the key's algorithm.
     #[must_use]
     pub const fn kind(&self) -> KeyKind {
         match self {
@@ -93,7 +84,7 @@ impl LocalKey {
         }
     }
 
-    /// The public half.
+    /// Returns the public key.
     ///
     /// # Panics
     /// Never: the point of a P-256 pair is a point of the curve.
@@ -137,7 +128,7 @@ impl fmt::Debug for LocalKey {
     }
 }
 
-/// The form of a key inside a secret file, for the types of this program that are such files.
+/// The serialized form of a key inside a secret file.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Stored {
@@ -145,7 +136,7 @@ struct Stored {
     secret: SecretText,
 }
 
-/// Base64 of a secret, wiped on drop.
+/// Base64 of a secret, zeroized on drop.
 struct SecretText(Zeroizing<String>);
 
 impl Serialize for SecretText {

@@ -1,4 +1,4 @@
-//! Keys that lie in files on this machine: of officers, terminals and sessions.
+//! The keys of officers, terminals and sessions, which are stored in files on this machine.
 
 mod local;
 mod officer;

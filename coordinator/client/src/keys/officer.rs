@@ -13,12 +13,12 @@ use super::local::{KeyKind, LocalKey, LocalKeyError};
 use super::passphrase::Passphrase;
 use crate::files::{self, FileError, MODE_SECRET};
 
-/// What an officer's key file shows without its passphrase.
+/// An officer's key file. The officer's entry can be read without the passphrase.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OfficerKeyFile {
     format: Format,
-    /// Who the officer is, as the genesis names them.
+    /// The officer's entry, as the genesis has it.
     pub officer: OfficerEntry,
     kdf: Kdf,
     salt: Blob,
@@ -26,23 +26,21 @@ pub struct OfficerKeyFile {
     sealed_key: Blob,
 }
 
-/// An officer's opened key: approves orders and founds clusters.
+/// An officer's decrypted key, which approves orders and signs a genesis.
 #[derive(Debug)]
 pub struct OfficerKey {
     officer: OfficerEntry,
     key: LocalKey,
 }
 
-/// Why an officer's key cannot be made, read or used.
+/// An officer's key cannot be created, read or used.
 #[derive(Debug, thiserror::Error)]
 pub enum OfficerKeyError {
-    /// Its file.
     #[error(transparent)]
     File(#[from] FileError),
     /// The passphrase is wrong, or the file was changed.
-    #[error("the passphrase does not open the key of officer {officer}, or its file was changed")]
+    #[error("the passphrase does not open the key of officer {officer}: it is wrong, or the key file was modified")]
     Passphrase { officer: Name },
-    /// The key itself.
     #[error(transparent)]
     Key(#[from] LocalKeyError),
 }
@@ -60,11 +58,8 @@ enum Kdf {
 }
 
 impl OfficerKeyFile {
-    /// Makes a new Ed25519 key and its file (mode 0600), and returns the key open. An existing file is never
+    /// Generates an Ed25519 key, writes its file (mode 0600), and returns the decrypted key. An existing file is never
     /// overwritten.
-    ///
-    /// # Errors
-    /// See [`OfficerKeyError`].
     pub fn create(
         path: &Path,
         id: Name,
@@ -74,7 +69,7 @@ impl OfficerKeyFile {
         let key = LocalKey::generate(KeyKind::Ed25519)?;
         let failed = |doing| OfficerKeyError::Key(LocalKeyError::Crypto { doing });
         let mut salt = vec![0; SALT_BYTES];
-        aws_lc_rs::rand::fill(&mut salt).map_err(|_| failed("drawing random bytes"))?;
+        aws_lc_rs::rand::fill(&mut salt).map_err(|_| failed("generating random bytes"))?;
         let mut file = Self {
             format: Format::V1,
             officer: OfficerEntry { id, role, key: key.public() },
@@ -97,22 +92,16 @@ impl OfficerKeyFile {
     }
 
     /// Reads the file.
-    ///
-    /// # Errors
-    /// [`OfficerKeyError::File`].
     pub fn read(path: &Path) -> Result<Self, OfficerKeyError> {
         let bytes = files::read_secret(path, WHAT, KEY_FILE_BYTES_MAX)?;
         let file: Self = files::from_json(&bytes).map_err(|reason| files::malformed(path, WHAT, &reason))?;
         if file.salt.len() != SALT_BYTES || file.nonce.len() != NONCE_LEN {
-            return Err(files::malformed(path, WHAT, "salt or nonce has the wrong length").into());
+            return Err(files::malformed(path, WHAT, "its salt or nonce has the wrong length").into());
         }
         Ok(file)
     }
 
-    /// Opens the key. Takes about a third of a second, as every guess of the passphrase does.
-    ///
-    /// # Errors
-    /// [`OfficerKeyError::Passphrase`].
+    /// Decrypts the key. This takes about a third of a second, as every guess of the passphrase does.
     pub fn open(&self, passphrase: &Passphrase) -> Result<OfficerKey, OfficerKeyError> {
         let as_written = || self.unseal(&passphrase.as_written()?);
         self.unseal(passphrase)
@@ -142,30 +131,24 @@ impl OfficerKeyFile {
 }
 
 impl OfficerKey {
-    /// Who the officer is.
+    /// Returns the officer's entry.
     #[must_use]
     pub const fn officer(&self) -> &OfficerEntry {
         &self.officer
     }
 
     /// Approves an order. The officer must have been shown [`OrderBody::describe`] first.
-    ///
-    /// # Errors
-    /// [`LocalKeyError`].
     pub fn approve(&self, body: &OrderBody) -> Result<Approval, LocalKeyError> {
         Ok(Approval { officer: self.officer.id.clone(), signature: self.key.sign(&body.message())? })
     }
 
     /// Signs a genesis. The officer must have been shown it first.
-    ///
-    /// # Errors
-    /// [`LocalKeyError`].
     pub fn sign_genesis(&self, body: &GenesisBody) -> Result<GenesisSignature, LocalKeyError> {
         Ok(GenesisSignature { officer: self.officer.id.clone(), signature: self.key.sign(&body.message())? })
     }
 }
 
-/// What the file holds, in messages.
+/// The name of the file's content in messages.
 const WHAT: &str = "officer's key file";
 
 /// Largest key file read; real ones have under 1 KiB.

@@ -7,48 +7,45 @@ use zeroize::Zeroizing;
 
 use crate::files::{self, FileError};
 
-/// Shortest passphrase of a new key, in characters. With the iterations of the key file a shorter one could be tried
-/// out.
+/// Shortest passphrase of a new key, in characters. A shorter one could be found by brute force despite the key file's
+/// iterations.
 pub(super) const PASSPHRASE_CHARS_MIN: usize = 8;
 /// Longest passphrase, in bytes.
 const PASSPHRASE_BYTES_MAX: usize = 1024;
 /// The longest in UTF-16, with some empty lines.
 const PASSPHRASE_FILE_BYTES_MAX: usize = 3 * PASSPHRASE_BYTES_MAX;
 
-/// A passphrase; wiped on drop, unprintable.
+/// A passphrase. It is zeroized on drop and cannot be printed.
 pub struct Passphrase {
     text: Zeroizing<String>,
-    /// What its file holds beside it. The first release took that for a part of it, and made keys so.
+    /// The file's text with its spaces and byte order mark. The first release encrypted keys under this form.
     written: Option<Zeroizing<String>>,
 }
 
-/// Why there is no passphrase.
+/// A passphrase is malformed or cannot be obtained.
 #[derive(Debug, thiserror::Error)]
 pub enum PassphraseError {
     /// Too short, too long, or with control characters.
     #[error(
-        "a passphrase has {PASSPHRASE_CHARS_MIN} characters or more, at most {PASSPHRASE_BYTES_MAX} bytes, and no control characters; in a file it stands alone"
+        "a passphrase must have {PASSPHRASE_CHARS_MIN} characters or more, at most {PASSPHRASE_BYTES_MAX} bytes, and \
+         no control characters; a passphrase file must have only one line"
     )]
     Malformed,
-    /// Its file.
     #[error(transparent)]
     File(#[from] FileError),
-    /// Nobody is there to type it.
-    #[error("no passphrase: standard input is not a terminal; give `--passphrase-file FILE`")]
+    /// There is no terminal to prompt on.
+    #[error("cannot ask for the passphrase: standard input is not a terminal")]
     NoTerminal,
     /// Two different ones were typed for a new key.
-    #[error("the two passphrases differ: nothing was made")]
+    #[error("the two passphrases differ; no key was created")]
     Different,
-    /// The terminal failed, or the person gave up.
+    /// The terminal failed, or the person cancelled.
     #[error("the passphrase could not be read from the terminal")]
     Prompt(#[source] io::Error),
 }
 
 impl Passphrase {
-    /// Takes a passphrase.
-    ///
-    /// # Errors
-    /// [`PassphraseError::Malformed`].
+    /// Validates a passphrase.
     pub fn new(text: String) -> Result<Self, PassphraseError> {
         let text = Zeroizing::new(text);
         let fits = text.chars().count() >= PASSPHRASE_CHARS_MIN && text.len() <= PASSPHRASE_BYTES_MAX;
@@ -69,7 +66,7 @@ impl Passphrase {
         self.text == other.text
     }
 
-    /// Takes that of a file, without the spaces and marks that programs write around it.
+    /// Parses a passphrase file, ignoring surrounding spaces and byte order marks.
     pub(super) fn from_file(bytes: &[u8]) -> Result<Self, PassphraseError> {
         let line = files::only_line(bytes).ok_or(PassphraseError::Malformed)?;
         let passphrase = Self::new(line.trim().to_owned())?;
@@ -78,7 +75,7 @@ impl Passphrase {
         Ok(Self { written: written.map(|text| Zeroizing::new(text.to_owned())), ..passphrase })
     }
 
-    /// The passphrase as the first release read it from its file, if that was another one.
+    /// Returns the passphrase as the first release read it from its file, if that differs.
     pub(super) fn as_written(&self) -> Option<Self> {
         Some(Self { text: self.written.clone()?, written: None })
     }

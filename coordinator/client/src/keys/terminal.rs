@@ -1,4 +1,4 @@
-//! A terminal's key: the machine's own, used without a person.
+//! A terminal's key, which identifies the machine and is used unattended.
 
 use std::path::Path;
 
@@ -11,8 +11,8 @@ use crate::files::{self, FileError, MODE_SECRET};
 /// The terminal's identifier and key, in a file that its owner alone can read.
 ///
 /// # Security
-/// The file is not encrypted, since the machine uses it unattended: it proves which machine a session is at, and opens
-/// nothing without a card. A TPM-held key takes its place where there is one.
+/// The file is not encrypted, because the machine uses it unattended. The key proves which machine a session is on, and
+/// cannot open a session without a card. A TPM-held key takes its place where there is one.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TerminalKey {
@@ -31,10 +31,7 @@ enum Format {
 }
 
 impl TerminalKey {
-    /// Draws an identifier and makes a key.
-    ///
-    /// # Errors
-    /// [`LocalKeyError::Crypto`].
+    /// Generates a random identifier and a key.
     pub fn generate(kind: KeyKind) -> Result<Self, LocalKeyError> {
         Ok(Self { format: Format::V1, terminal: TerminalId::new(rand::random()), key: LocalKey::generate(kind)? })
     }
@@ -48,22 +45,19 @@ impl TerminalKey {
     }
 
     /// Reads the file.
-    ///
-    /// # Errors
-    /// See [`FileError`].
     pub fn load(path: &Path) -> Result<Self, FileError> {
         let bytes = files::read_secret(path, WHAT, KEY_FILE_BYTES_MAX)?;
         files::from_json(&bytes).map_err(|reason| files::malformed(path, WHAT, &reason))
     }
 
-    /// What an officer enrols.
+    /// Returns the public key, which an officer enrols.
     #[must_use]
     pub fn public(&self) -> PublicKey {
         self.key.public()
     }
 }
 
-/// What the file holds, in messages.
+/// The name of the file's content in messages.
 const WHAT: &str = "terminal's key file";
 
 /// Largest key file read; real ones have under 1 KiB.

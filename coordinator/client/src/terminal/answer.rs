@@ -1,4 +1,4 @@
-//! Whether an answer is the signed document that was asked for.
+//! Verification that a coordinator's response is the requested document, correctly signed.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -10,10 +10,10 @@ use warifu_protocol::{AnchorKind, Request};
 
 use super::error::TerminalError;
 
-/// Builds the signed document again from the terminal's own document and request, the certificate in the answer and the
-/// signature value, and demands that it is the answer byte for byte; that the signature holds under the certificate's
-/// key; and that the certificate chains to a pinned CA at the signing time, over one of `intermediates` if not
-/// directly. A document carries no certificate but the holder's.
+/// Rebuilds the signed document from the terminal's own document and request and from the response's certificate and
+/// signature value. The result must equal the response byte for byte, the signature must verify under the certificate's
+/// key, and the certificate must chain to a pinned CA at the signing time, directly or through one of `intermediates`.
+/// A document carries only the holder's certificate.
 ///
 /// Returns the holder's certificate.
 ///
@@ -49,10 +49,11 @@ pub(super) fn check_in_place(
         certificate: certificate.der(),
     };
     let key = certificate.key();
-    let suite = key.suite().ok_or_else(|| refused("its certificate is of a key that no cluster signs with"))?;
+    let suite =
+        key.suite().ok_or_else(|| refused("its certificate has a type of key that Warifu does not sign with"))?;
     let rendered = render_with(&fields, suite).map_err(|error| refused(&error.to_string()))?;
     key.verify_threshold(&rendered.signed_info, signature)
-        .map_err(|_| refused("the signature does not hold under its certificate"))?;
+        .map_err(|_| refused("the signature does not verify under its certificate"))?;
     if gap.fill(document, &rendered.signature_element(signature)) != signed {
         return Err(refused("it is not the document that was sent, with the signature added"));
     }
@@ -60,8 +61,8 @@ pub(super) fn check_in_place(
     Ok(certificate)
 }
 
-/// The certificate that the answer's signature carries. Where it stands in an honest answer is known by the id beside
-/// it; any other answer is read for the sake of saying what is wrong.
+/// Extracts the certificate from the response's signature. In a correct response it follows a known id; any other
+/// response is parsed in order to report what is wrong with it.
 fn certificate_of(signed: &str, request: &Request) -> Result<Vec<u8>, TerminalError> {
     let refused = |reason: &str| TerminalError::Answer { reason: reason.to_owned() };
     let opening =
@@ -104,7 +105,7 @@ mod tests {
     use crate::keys::{KeyKind, LocalKey};
     use crate::terminal::Prepared;
 
-    /// A holder whose key is whole, for want of a cluster.
+    /// A holder with an unsplit key, in place of a cluster.
     struct Signer {
         key: SigningKey,
         certificate: Vec<u8>,

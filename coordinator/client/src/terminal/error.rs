@@ -1,4 +1,4 @@
-//! What can go wrong at a terminal.
+//! Errors of sessions and signing at a terminal.
 
 use std::path::PathBuf;
 
@@ -13,23 +13,23 @@ use crate::error::{ErrorKind, chain};
 use crate::files::FileError;
 use crate::keys::LocalKeyError;
 
-/// Why a session is not opened, or a document not signed.
+/// A session cannot be opened, or a document cannot be signed.
 #[derive(Debug, thiserror::Error)]
 pub enum TerminalError {
     #[error(transparent)]
     File(#[from] FileError),
-    /// A key.
     #[error(transparent)]
     Key(#[from] LocalKeyError),
-    /// The card.
     #[error(transparent)]
     Card(#[from] CardError),
     #[error(transparent)]
     Api(#[from] ApiError),
-    /// No signing time of this machine would be taken.
+    /// The nodes would refuse every signing time from this machine's clock.
     #[error(
-        "this machine's clock is {} s {} the sites' clocks: set it (let Windows or NTP do it), then log in again. No card was asked",
-        ahead_millis.unsigned_abs().div_ceil(1000), if *ahead_millis > 0 { "ahead of" } else { "behind" }
+        "this machine's clock is {} s {} the nodes' clocks: synchronize it (with Windows or NTP), then log in again. \
+         The card was not asked to sign",
+        ahead_millis.unsigned_abs().div_ceil(1000),
+        if *ahead_millis > 0 { "ahead of" } else { "behind" }
     )]
     Clock {
         /// Negative when it is behind.
@@ -38,93 +38,85 @@ pub enum TerminalError {
     /// The document cannot be signed.
     #[error("the document cannot be signed")]
     Document(#[from] DocumentError),
-    /// The prescription in a dispensing is not as a doctor signed it.
+    /// The doctor's signature on the prescription in a dispensing does not verify.
     #[error(
-        "the dispensing is not signed: {}. Ask for the prescription as it was signed; a pharmacist who answers for it signs all the same with \
-         --accept-unverified-prescription",
+        "the dispensing is not signed: {}. Ask for the prescription exactly as it was signed, or have the pharmacist \
+         take responsibility and accept it unverified",
         chain(problem)
     )]
-    Prescription {
-        /// What is wrong with it.
-        problem: PrescriptionProblem,
-    },
-    /// There is a file where the signed document was to go.
-    #[error("`{}` {}", path.display(), if *is_signed { "is this document, signed already: use it" } else { "exists and is kept: name another file" })]
+    Prescription { problem: PrescriptionProblem },
+    /// The output file already exists.
+    #[error(
+        "`{}` {}",
+        path.display(),
+        if *is_signed { "already holds this document, signed: use that file" }
+        else { "already exists and was not overwritten: choose another output file" }
+    )]
     OutputExists {
         path: PathBuf,
-        /// Whether it is the same document with its signature.
+        /// True if it holds the same document with its signature.
         is_signed: bool,
     },
     /// The cluster does not sign this document.
     #[error("the document is not signed: {}", problem.detail)]
     Refused { problem: Box<Problem> },
-    /// The session is past its end.
-    #[error("session {session} ended at {not_after}; log in again")]
-    SessionEnded {
-        session: SessionId,
-        /// Its end.
-        not_after: UnixMillis,
-    },
-    /// All numbers of the session are used.
-    #[error("session {session} was opened for {max} documents, and all its numbers are used; log in again")]
+    /// The session has expired.
+    #[error("session {session} expired at {not_after}; log in again")]
+    SessionEnded { session: SessionId, not_after: UnixMillis },
+    /// The session has used all its sequence numbers.
+    #[error("session {session} has reached its limit of {max} documents; log in again")]
     SessionSpent { session: SessionId, max: u32 },
-    /// Too few nodes obey the end of the session, and the log does not have it.
+    /// Too few nodes have confirmed that the session is closed, and the closing is not in the log.
     #[error(
-        "session {session} is not closed yet and may still sign: too few sites have said that they obey. Nothing is lost: end it again"
+        "session {session} is not closed yet and may still sign: too few nodes have confirmed that it is closed. \
+         Nothing is lost; close it again"
     )]
     SessionNotClosed { session: SessionId },
-    /// A login was to write over the key of another session.
+    /// A login would overwrite the key of another open session.
     #[error(
-        "`{}` has the key of session {session}, which is open until {not_after}: end it with `warifu terminal logout --session`, or name \
-         another file with --out",
+        "`{}` holds the key of session {session}, which is open until {not_after}: log out of that session, or choose \
+         another session file",
         path.display()
     )]
-    SessionThere {
-        path: PathBuf,
-        session: SessionId,
-        /// Its end.
-        not_after: UnixMillis,
-    },
+    SessionThere { path: PathBuf, session: SessionId, not_after: UnixMillis },
     /// Not among the holder's open sessions.
-    #[error(
-        "session {session} is not one of the holder's open sessions; leave --end away to see them. Nothing was ended"
-    )]
+    #[error("session {session} is not one of the holder's open sessions; no session was ended")]
     SessionNotOpen { session: SessionId },
     /// Another process uses the session file.
     #[error("the session file is in use by another process: try again when it is done")]
     SessionBusy,
-    /// The coordinator opened another session than the terminal asked for.
-    #[error("the coordinator answered for session {found}, not {expected}; it is at fault, and nothing of it was kept")]
+    /// The coordinator opened a different session from the one that the terminal requested.
+    #[error(
+        "the coordinator is faulty: it responded for session {found} instead of {expected}; the session was discarded"
+    )]
     SessionMismatch {
-        /// Session in the answer.
+        /// The session in the response.
         found: SessionId,
         /// Session of the statement.
         expected: SessionId,
     },
-    /// The answer does not hold.
-    #[error("the coordinator's answer is refused: {reason}; it is at fault, and nothing was written")]
-    Answer {
-        /// What is wrong with it.
-        reason: String,
-    },
-    /// The certificate in the answer cannot be read.
-    #[error("the certificate in the coordinator's answer is refused; nothing was written")]
+    /// The response failed verification.
+    #[error("the coordinator's response is invalid: {reason}; the coordinator is at fault, and nothing was written")]
+    Answer { reason: String },
+    /// The certificate in the response cannot be parsed.
+    #[error("the certificate in the coordinator's response is invalid; nothing was written")]
     Certificate(#[from] CertificateError),
-    /// A genesis of another cluster.
-    #[error("session {session} is one of cluster {expected}, and the genesis of cluster {found}")]
+    /// The genesis belongs to another cluster.
+    #[error("session {session} belongs to cluster {expected}, but the genesis is for cluster {found}")]
     WrongCluster {
         session: SessionId,
         expected: ClusterId,
-        /// The genesis's.
+        /// The cluster of the genesis.
         found: ClusterId,
     },
     /// A pinned CA cannot be read.
     #[error("a CA that the cluster pins cannot be read")]
     Anchor(#[from] AnchorError),
-    /// The certificate in the answer is of no pinned CA.
+    /// The certificate in the response does not chain to a pinned CA.
     #[error(
-        "the certificate in the coordinator's answer is of no CA that this terminal knows to be pinned; nothing was written. If CAs were added, \
-         sign again with the cluster's current --roster; if there is a CA between, with --intermediate"
+        "the certificate in the coordinator's response does not chain to any pinned CA that this terminal knows; \
+         nothing was written. If CAs were added, sign again with the cluster's current roster; if there is an \
+         intermediate CA, supply its certificate"
     )]
     Path(#[from] PathError),
 }
@@ -141,15 +133,15 @@ impl TerminalError {
         }
     }
 
-    /// Whether the cluster has decided about the very request that was sent: it will not be signed. After all else, a
-    /// lost answer or one that is at fault, it may be signed or have been.
+    /// Returns whether the cluster definitely refused this request. After any other error, such as a lost or invalid
+    /// response, the request may have been signed or may still be.
     #[must_use]
     pub fn is_definite(&self) -> bool {
         matches!(self, Self::Refused { problem } if problem.status < SERVER_ERROR_STATUS)
     }
 }
 
-/// First HTTP status of the server's own failures, which leave open what was done.
+/// The lowest HTTP status of server errors, after which the outcome is unknown.
 pub(super) const SERVER_ERROR_STATUS: u16 = 500;
 
 #[cfg(test)]

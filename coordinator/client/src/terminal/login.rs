@@ -16,19 +16,19 @@ use crate::card::{Card, CardError, Pin};
 use crate::files;
 use crate::keys::{LocalKey, LocalKeyError, TerminalKey};
 
-/// What the holder delegates to the session's key.
+/// The authority that the holder delegates to the session's key.
 #[derive(Clone, Debug)]
 pub struct LoginTerms {
     pub cluster: ClusterId,
     /// The holder's credential.
     pub credential: CredentialId,
-    /// Where the terminal stands.
+    /// The terminal's facility.
     pub facility: Name,
-    /// From when.
+    /// The start of the session.
     pub not_before: UnixMillis,
-    /// For how many milliseconds; policy allows at most 18 hours.
+    /// The session's lifetime. The policy allows at most 18 hours.
     pub life_millis: u64,
-    /// For how many documents.
+    /// The most documents that the session may sign.
     pub max_signatures: u32,
 }
 
@@ -71,8 +71,8 @@ pub fn prepare(
     })
 }
 
-/// How many milliseconds this machine's clock is ahead of the sites' (negative: behind), by the median of what they
-/// say. Nothing if none says it.
+/// Returns how many milliseconds this machine's clock is ahead of the median of the nodes' clocks (negative: behind),
+/// or `None` if no node reports its time.
 #[must_use]
 pub fn clock_ahead(status: &StatusAnswer, now: UnixMillis) -> Option<i64> {
     let signed = |at: UnixMillis| i64::try_from(at.0).unwrap_or(i64::MAX);
@@ -90,7 +90,8 @@ pub fn clock_ahead(status: &StatusAnswer, now: UnixMillis) -> Option<i64> {
 /// machine's clock.
 ///
 /// # Errors
-/// [`TerminalError::Clock`] when it is further from the sites' clocks than the cluster's policy lets a signing time be.
+/// [`TerminalError::Clock`] if it differs from the nodes' clocks by more than the cluster's policy allows for a signing
+/// time.
 pub fn check_clock(status: &StatusAnswer, now: UnixMillis, skew_millis_max: u64) -> Result<(), TerminalError> {
     match clock_ahead(status, now) {
         Some(ahead_millis) if ahead_millis.unsigned_abs() > skew_millis_max.saturating_add(STATUS_AGE_MILLIS_MAX) => {
@@ -100,8 +101,8 @@ pub fn check_clock(status: &StatusAnswer, now: UnixMillis, skew_millis_max: u64)
     }
 }
 
-/// Whether the sites refuse documents of this suite from a clock that is so far ahead (negative: behind), whatever the
-/// policy allows. An unknown suite refuses none.
+/// Returns whether the nodes refuse documents of this suite from a clock that is this far ahead (negative: behind),
+/// whatever the policy allows. Returns false for an unknown suite.
 #[must_use]
 pub fn suite_refuses_clock(suite: Option<&str>, ahead_millis: i64) -> bool {
     let limit =
@@ -110,13 +111,13 @@ pub fn suite_refuses_clock(suite: Option<&str>, ahead_millis: i64) -> bool {
     suite.is_some_and(|suite| !suite.has_nonces()) && ahead_millis.unsigned_abs() > limit
 }
 
-/// The sites' times in a coordinator's status are about a second old, which makes this machine's clock look ahead.
+/// The nodes' times in a coordinator's status are about a second old, which makes this machine's clock look ahead.
 const STATUS_AGE_MILLIS: u64 = 1_500;
-/// How old what a coordinator says of its sites may be.
+/// The greatest age of the node reports in a coordinator's status.
 const STATUS_AGE_MILLIS_MAX: u64 = 5_000;
 
-/// Keeps the session in its file and then makes the `call` that opens it. After a refusal the file is as it was before.
-/// It stays if the outcome is unknown: then the session can still be used and closed.
+/// Writes the session to its file, then awaits the `call` that opens it. A refusal restores the file. If the outcome is
+/// unknown the file is kept, so that the session can still be used and closed.
 ///
 /// # Errors
 /// As [`SessionFile::in_the_way`], [`TerminalError::Api`] or [`TerminalError::SessionMismatch`].
@@ -128,10 +129,10 @@ pub async fn open_session(
     let Statement { terminal, credential, not_before, .. } = secret.statement;
     let before = SessionFile::in_the_way(path, terminal, credential, not_before)?;
     match &before {
-        Some(before) => before.give_way(secret)?,
+        Some(before) => before.overwrite_with(secret)?,
         None => SessionFile::create(path, secret)?,
     }
-    let undo = || before.as_ref().map_or_else(|| files::remove(path), SessionFile::put_back);
+    let undo = || before.as_ref().map_or_else(|| files::remove(path), SessionFile::restore);
     let answer = match call.await {
         Ok(answer) => answer,
         Err(error) => {
@@ -149,34 +150,25 @@ pub async fn open_session(
     Ok(answer)
 }
 
-/// Whether a login was refused, by the cluster or on the way there. A server's own failure leaves open whether the
-/// session was opened.
+/// Returns whether the cluster or an intermediary refused the login. After a server's own failure the session may or
+/// may not be open.
 fn is_refusal(problem: &Problem) -> bool {
     problem.status < SERVER_ERROR_STATUS || !["outcome-unknown", "internal", "about:blank"].contains(&problem.code())
 }
 
 /// The session key's request to end its session.
-///
-/// # Errors
-/// [`LocalKeyError`].
 pub fn close(session: SessionId, key: &LocalKey) -> Result<SessionClosing, LocalKeyError> {
     Ok(SessionClosing { session, signature: key.sign(&closing_message(session))? })
 }
 
 /// The card's request to end a session that it opened, for a holder who does not have the session's key.
-///
-/// # Errors
-/// [`CardError`].
 pub fn close_by_card(session: SessionId, card: &mut dyn Card, pin: &Pin) -> Result<CardClosing, CardError> {
     let card_certificate = Blob(card.certificate()?);
     let card_signature = Blob(card.sign(pin, &card_closing_message(session))?);
     Ok(CardClosing { session, card_certificate, card_signature })
 }
 
-/// The card's question for the open sessions of a credential, asked at `at`.
-///
-/// # Errors
-/// [`CardError`].
+/// Has the card sign a query, dated `at`, for the open sessions of a credential.
 pub fn enquire(
     cluster: ClusterId,
     credential: CredentialId,
@@ -190,7 +182,7 @@ pub fn enquire(
     Ok(SignedEnquiry { enquiry, card_certificate, card_signature })
 }
 
-/// A card as a coordinator is asked about it. Its certificate is read without a PIN.
+/// Builds the request that identifies a card to a coordinator. The certificate is read without a PIN.
 pub fn show(card: &mut dyn Card, intermediates: Vec<Blob>) -> Result<CardShown, CardError> {
     Ok(CardShown { card_certificate: Blob(card.certificate()?), intermediates })
 }

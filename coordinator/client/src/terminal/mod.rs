@@ -1,7 +1,7 @@
 //! Sessions and signing at the terminal, the clinic's or pharmacy's machine.
 //!
-//! The terminal trusts nobody with what is signed: it renders the statement for the card itself, computes each
-//! document's digest itself, and rebuilds the signed document from its own parts before it takes an answer for one.
+//! The terminal trusts nobody with what is signed. It renders the card's statement itself, computes each document's
+//! digest itself, and rebuilds the signed document before it accepts a response.
 
 mod answer;
 mod error;

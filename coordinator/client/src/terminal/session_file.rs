@@ -20,12 +20,13 @@ use crate::keys::{LocalKey, danger_plain};
 /// A session with the key that signs its requests.
 ///
 /// # Security
-/// Whoever has it signs as the holder within the session's bounds; the file has mode 0600 and is removed at logout.
+/// Anybody who has it can sign as the holder within the session's limits. The file has mode 0600 and is removed at
+/// logout.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SessionSecret {
     format: Format,
-    /// What the card signed.
+    /// The statement that the card signed.
     pub statement: Statement,
     /// The session's key.
     #[serde(with = "danger_plain")]
@@ -35,32 +36,32 @@ pub struct SessionSecret {
     /// The CAs that holders' certificates must chain to, as the cluster was known at the login or
     /// [later](Self::follow).
     pub anchors: Vec<AnchorEntry>,
-    /// How far a signing time may lie from the nodes' clocks, by the policy that was known then. A file without it
-    /// repeats no request.
+    /// The greatest difference between a signing time and the nodes' clocks, by the policy known at that time. A file
+    /// without this field repeats no request.
     #[serde(default)]
     pub clock_skew_millis_max: u64,
-    /// Requests that were sent, or were about to be, and got no definite answer; the oldest first, at most
-    /// `PENDING_MAX`.
+    /// Requests that were sent, or were about to be, and got no definite response. The oldest is first, and there are
+    /// at most `PENDING_MAX`.
     #[serde(default)]
     pub pending: Vec<SignedRequest>,
 }
 
-/// Where the number of a request comes from.
+/// The origin of a request's sequence number.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Numbering {
     /// It was not used before.
     New,
-    /// The request was sent before, and nobody knows what came of it: it is the same one again.
+    /// The same request was sent before and its outcome is unknown, so it is repeated.
     Again,
-    /// A request for the same document was sent before, and nobody knows what came of it; the cluster takes its signing
-    /// time no more.
+    /// A request for the same document was sent before and its outcome is unknown, but its signing time is now too old
+    /// for the cluster.
     InPlaceOf {
         /// Its number.
         seq: u32,
     },
 }
 
-/// A document that is ready to be sent, or why it will not be.
+/// A document that is ready to be sent, or the reason why it cannot be.
 pub(crate) type PreparedDraft = Result<(Prepared, Numbering), TerminalError>;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -78,7 +79,7 @@ impl SessionSecret {
         Self { format: Format::V1, statement, key, next_seq: 1, anchors, clock_skew_millis_max, pending: Vec::new() }
     }
 
-    /// Takes the CAs and the policy of the cluster as it is known now.
+    /// Updates the pinned CAs and the policy from the current cluster record.
     ///
     /// # Errors
     /// [`TerminalError::WrongCluster`] when it is not the session's.
@@ -104,8 +105,8 @@ impl SessionSecret {
     /// Takes the next `count` numbers.
     ///
     /// # Errors
-    /// [`TerminalError::SessionEnded`] past the session's end, [`TerminalError::SessionSpent`] past its last number;
-    /// then none is taken.
+    /// [`TerminalError::SessionEnded`] after the session's expiry, [`TerminalError::SessionSpent`] past its last
+    /// number. No number is taken in either case.
     pub fn take_seqs(&mut self, count: u32, now: UnixMillis) -> Result<u32, TerminalError> {
         self.check_open(now)?;
         let max = self.statement.max_signatures;
@@ -140,7 +141,7 @@ impl SessionSecret {
         Ok((draft, numbering))
     }
 
-    /// Takes another signature for a pending request.
+    /// Replaces the signature of a pending request.
     fn replace(&mut self, signed: &SignedRequest) {
         let same = |pending: &&mut SignedRequest| pending.request.seq == signed.request.seq;
         if let Some(pending) = self.pending.iter_mut().rev().find(same) {
@@ -165,7 +166,7 @@ fn is_for_same_document(one: &Request, other: &Request) -> bool {
     (one.kind, &one.document_id, one.digest) == (other.kind, &other.document_id, other.digest)
 }
 
-/// A session's file, held against other processes, so that no number is ever used for two documents.
+/// A session's file, locked against other processes so that no sequence number is ever used for two documents.
 #[derive(Debug)]
 pub struct SessionFile {
     path: PathBuf,
@@ -184,16 +185,13 @@ impl SessionFile {
         files::write_new(path, &files::json_bytes(secret), MODE_SECRET)
     }
 
-    /// Writes a new session into the file of this one.
-    ///
-    /// # Errors
-    /// [`FileError::System`].
-    pub fn give_way(&self, secret: &SessionSecret) -> Result<(), FileError> {
+    /// Overwrites this session's file with a new session.
+    pub fn overwrite_with(&self, secret: &SessionSecret) -> Result<(), FileError> {
         files::replace(&self.path, &files::json_bytes(secret), MODE_SECRET)
     }
 
-    /// The session in whose file a login may put the next one: one that is over, or that the login itself ends, being
-    /// the same holder's at the same terminal. `None` where there is no file.
+    /// Returns the session at `path` if a login may replace it: it has expired, or the login itself ends it because it
+    /// has the same credential and terminal. Returns `None` if there is no file.
     ///
     /// # Errors
     /// [`TerminalError::SessionThere`] for another session, [`TerminalError::SessionBusy`] for one that is signing, and
@@ -218,15 +216,12 @@ impl SessionFile {
         Err(TerminalError::SessionThere { path: path.to_owned(), session: file.secret.session(), not_after })
     }
 
-    /// Writes the session as it was read, in the place of the one that took its file.
-    ///
-    /// # Errors
-    /// [`FileError::System`].
-    pub fn put_back(&self) -> Result<(), FileError> {
+    /// Restores this session's file after another session has overwritten it.
+    pub fn restore(&self) -> Result<(), FileError> {
         self.save()
     }
 
-    /// Reads a session and holds its file.
+    /// Reads a session and locks its file.
     ///
     /// # Errors
     /// [`TerminalError::SessionBusy`] while another process holds it, or [`TerminalError::File`].
@@ -237,8 +232,8 @@ impl SessionFile {
         Ok(Self { path: path.to_owned(), secret, _lock: lock, journal: None })
     }
 
-    /// From now on requests are added to a journal beside the file, which takes one durable write and not a whole new
-    /// file. What a former process left in it is taken over. The journal holds no secret.
+    /// Appends further requests to a journal beside the file, which costs one durable write instead of a new file.
+    /// Entries that an earlier process left are recovered. The journal holds no secret.
     ///
     /// # Errors
     /// [`FileError::System`] or [`FileError::Malformed`].
@@ -269,8 +264,8 @@ impl SessionFile {
         journal.append(&lines)
     }
 
-    /// Takes the next `count` numbers, durably: after a crash they are not used again, for what was sent under them is
-    /// not known.
+    /// Reserves the next `count` sequence numbers durably. They are not reused after a crash, because it is unknown
+    /// what was sent under them.
     ///
     /// # Errors
     /// As [`SessionSecret::take_seqs`], or [`TerminalError::File`].
@@ -280,8 +275,8 @@ impl SessionFile {
         Ok(first)
     }
 
-    /// The request to send for a document, durable before this returns. Until it is [settled](Self::settle), the same
-    /// document gets the same request again, as long as the cluster takes its signing time.
+    /// Returns the request to send for a document, durable before this returns. Until it is [settled](Self::settle),
+    /// the same document gets the same request, as long as the cluster accepts its signing time.
     ///
     /// # Errors
     /// As [`Prepared::of`] and [`SessionSecret::take_seqs`], or [`TerminalError::File`].
@@ -289,12 +284,12 @@ impl SessionFile {
         self.prepare_all([draft], now, false)?.pop().expect("one for one")
     }
 
-    /// As [`Self::prepare`], for several documents with one write, and [signed together](Prepared::sign_together) if the
-    /// sites take that.
+    /// As [`Self::prepare`], for several documents with one write. They are [signed together](Prepared::sign_together)
+    /// if the nodes support that.
     ///
     /// # Errors
-    /// [`TerminalError::File`] or [`TerminalError::Key`]: then nothing may be sent. What is wrong with a document is its
-    /// own outcome.
+    /// [`TerminalError::File`] or [`TerminalError::Key`], after which nothing may be sent. A problem with one document
+    /// is returned in that document's result.
     pub fn prepare_all(
         &mut self,
         drafts: impl IntoIterator<Item = Draft>,
@@ -317,29 +312,24 @@ impl SessionFile {
     }
 
     /// Forgets a request, durably: its document is signed and kept, or was refused.
-    ///
-    /// # Errors
-    /// [`FileError::System`].
     pub fn settle(&mut self, request: &SignedRequest) -> Result<(), FileError> {
         self.forget(request);
         self.save()
     }
 
-    /// As [`Self::settle`], durable with the next write: for whoever keeps the document or its refusal by other means.
+    /// As [`Self::settle`], but durable only with the next write. This is for callers that store the document or its
+    /// refusal themselves.
     pub fn forget(&mut self, request: &SignedRequest) {
         self.secret.pending.retain(|pending| pending.request.seq != request.request.seq);
     }
 
     /// Reads a session as [`Self::open`] does, waiting for a process that uses its file, since documents are signed in
     /// a second or two.
-    ///
-    /// # Errors
-    /// As [`Self::open`].
     pub async fn open_in_turn(path: &Path) -> Result<Self, TerminalError> {
-        let end = Instant::now() + TURN_WAIT;
+        let end = Instant::now() + LOCK_WAIT;
         loop {
             match Self::open(path) {
-                Err(TerminalError::SessionBusy) if Instant::now() < end => sleep(TURN_POLL).await,
+                Err(TerminalError::SessionBusy) if Instant::now() < end => sleep(LOCK_POLL).await,
                 outcome => return outcome,
             }
         }
@@ -349,24 +339,24 @@ impl SessionFile {
         files::replace(&self.path, &files::json_bytes(&self.secret), MODE_SECRET)
     }
 
-    /// Removes the file and the key in it, if this answer to the session's end says that it is over.
+    /// Removes the file and its key if the response confirms that the session is closed.
     ///
     /// # Errors
-    /// [`TerminalError::SessionNotClosed`] while neither enough nodes nor the log say so: then all is kept, to close it
-    /// again. [`TerminalError::File`].
+    /// [`TerminalError::SessionNotClosed`] if neither enough nodes nor the log confirm it; the file is then kept, so
+    /// that the session can be closed again. [`TerminalError::File`].
     pub fn end(self, answer: &OrderAnswer) -> Result<(), TerminalError> {
         check_ended(self.secret.session(), answer)?;
         Ok(files::remove(&self.path)?)
     }
 }
 
-/// Whether an answer to a session's end says that it is over: enough nodes obey, or the log has it.
+/// Checks that a response confirms the closing of a session: enough nodes enforce it, or it is in the log.
 pub fn check_ended(session: SessionId, answer: &OrderAnswer) -> Result<(), TerminalError> {
     let is_incomplete = answer.stop.as_ref().is_some_and(|stop| stop.state == StopReportState::Incomplete);
     if is_incomplete && answer.index.is_none() { Err(TerminalError::SessionNotClosed { session }) } else { Ok(()) }
 }
 
-/// Where the journal of a session's file is.
+/// Returns the path of a session file's journal.
 pub fn journal_path(path: &Path) -> PathBuf {
     path.with_extension("journal")
 }
@@ -374,18 +364,18 @@ pub fn journal_path(path: &Path) -> PathBuf {
 /// A line for each document that a session may sign, of less than 1 KiB.
 const JOURNAL_BYTES_MAX: usize = SESSION_SIGNATURES_MAX as usize * 1024;
 
-/// What the file holds, in messages.
+/// The name of the file's content in messages.
 const WHAT: &str = "session file";
 
-/// Most requests without a definite answer that are remembered; one more, and the oldest is forgotten. Three of the
-/// largest calls at once, and little beside the file's bound.
+/// Most requests without a definite response that are remembered; beyond that, the oldest is dropped. It allows three
+/// full batches at once and fits well within the file's size limit.
 const PENDING_MAX: usize = 3 * SIGN_BATCH_MAX;
 
-/// How long a command waits for others that sign in the same session; each of them gives up on the cluster sooner.
-const TURN_WAIT: Duration = Duration::from_secs(30);
+/// Longest wait for other processes that sign in the same session. Their requests time out sooner.
+const LOCK_WAIT: Duration = Duration::from_secs(30);
 
-/// How often it looks: short beside a signature.
-const TURN_POLL: Duration = Duration::from_millis(20);
+/// Interval between attempts to take the lock.
+const LOCK_POLL: Duration = Duration::from_millis(20);
 
 /// Largest session file: some pinned CA certificates of 8 KiB each, and `PENDING_MAX` requests of less than 1 KiB each.
 const SESSION_FILE_BYTES_MAX: usize = 512 * 1024;

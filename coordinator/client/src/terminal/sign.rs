@@ -1,4 +1,4 @@
-//! Having documents signed in an open session.
+//! Signing documents in an open session.
 
 use warifu_api::{ApiClient, DocumentToSign, DocumentsToSign, SignBody, SignDocument, SignResult};
 use warifu_document::signature::check_prescription_inside;
@@ -10,22 +10,22 @@ use super::answer::check_in_place;
 use super::error::TerminalError;
 use crate::keys::{LocalKey, LocalKeyError};
 
-/// A document to sign, with what the caller says to it.
+/// A document to sign, with the caller's options.
 #[derive(Clone, Debug)]
 pub struct Draft {
     /// The document.
     pub xml: String,
-    /// What it must be.
+    /// The kind that the document must have.
     pub kind: DocumentKind,
-    /// The caller's own reference. Without one it is the id that stands in the document, or else one that is made of
-    /// what is signed.
+    /// The caller's own reference. The default is the id in the document, or else one derived from the document's
+    /// digest.
     pub reference: Option<DocumentId>,
-    /// Sign a dispensing though the doctor's signature in it does not hold.
+    /// Sign a dispensing even if the doctor's signature in it does not verify.
     pub accept_unverified_prescription: bool,
 }
 
 impl Draft {
-    /// A document of which nothing is said.
+    /// Creates a draft with the default options.
     #[must_use]
     pub const fn new(xml: String, kind: DocumentKind) -> Self {
         Self { xml, kind, reference: None, accept_unverified_prescription: false }
@@ -39,9 +39,9 @@ pub struct Prepared {
     pub xml: String,
     /// The request.
     pub request: SignedRequest,
-    /// The pharmacist answers for the prescription in it, whether or not the doctor's signature holds.
+    /// The pharmacist takes responsibility for the prescription in it, whether or not the doctor's signature verifies.
     pub accept_unverified_prescription: bool,
-    /// Where its signature goes.
+    /// The position of the signature in the document.
     pub(super) gap: Gap,
 }
 
@@ -52,15 +52,12 @@ pub struct SignedDocument {
     pub xml: String,
     /// The holder's certificate.
     pub certificate: Certificate,
-    /// Sets of sites that the coordinator asked; 1 if nothing went wrong.
+    /// The number of sets of nodes that the coordinator tried; 1 if nothing went wrong.
     pub attempts: u32,
 }
 
 impl Prepared {
-    /// As [`Self::of`], of a document of which nothing is said.
-    ///
-    /// # Errors
-    /// As [`Self::of`].
+    /// As [`Self::of`], with the default options.
     pub fn new(
         xml: String,
         kind: DocumentKind,
@@ -89,12 +86,12 @@ impl Prepared {
         let embedding = Embedding::new(xml, kind)?;
         let digest = embedding.digest();
         let document_id =
-            reference.or_else(|| embedding.document_id().cloned()).unwrap_or_else(|| made_reference(digest));
+            reference.or_else(|| embedding.document_id().cloned()).unwrap_or_else(|| derived_reference(digest));
         let signing_time = UnixMillis(now.0 - now.0 % MILLIS_PER_SECOND);
         let request = Request { session, seq, kind, document_id, digest, signing_time };
         embedding.check(request.hash())?;
         if kind == DocumentKind::Dispensing && !accept_unverified_prescription {
-            // Whether the certificate's CA issued it, the coordinator looks.
+            // The coordinator checks whether the certificate's CA issued it.
             check_prescription_inside(embedding.xml().as_bytes(), &[])
                 .map_err(|problem| TerminalError::Prescription { problem })?;
         }
@@ -103,11 +100,8 @@ impl Prepared {
         Ok(Self { xml, request: SignedRequest { request, signature }, accept_unverified_prescription, gap })
     }
 
-    /// Puts one signature of the session's key in the place of one for each, so that a site verifies one. Only where the
-    /// coordinator's status says that the sites take it.
-    ///
-    /// # Errors
-    /// [`LocalKeyError`].
+    /// Replaces the documents' individual session-key signatures with a single one, so that a node verifies only one.
+    /// Use it only if the coordinator's status reports that the nodes support it.
     pub fn sign_together(documents: &mut [&mut Self], key: &LocalKey) -> Result<(), LocalKeyError> {
         let requests = documents.iter().map(|document| document.request.request.clone()).collect();
         let signed = SignedRequest::sign_all(requests, |message| key.sign(message))?;
@@ -116,17 +110,12 @@ impl Prepared {
     }
 
     /// As [`Self::sign_under`], for a holder whose certificate a pinned CA issued itself.
-    ///
-    /// # Errors
-    /// See [`TerminalError`].
     pub async fn sign(&self, client: &ApiClient, anchors: &[TrustAnchor]) -> Result<SignedDocument, TerminalError> {
         self.sign_under(client, anchors, &[]).await
     }
 
-    /// Has it signed, and checks the answer as [`check_answer`](super::check_answer) does. May be repeated when the outcome is unknown.
-    ///
-    /// # Errors
-    /// See [`TerminalError`].
+    /// Has the document signed, and checks the response as [`check_answer`](super::check_answer) does. It may be
+    /// repeated if the outcome is unknown.
     pub async fn sign_under(
         &self,
         client: &ApiClient,
@@ -155,8 +144,8 @@ impl Prepared {
     }
 }
 
-/// Has documents signed in one call, and checks each answer by itself; there are as many outcomes as documents, in
-/// their order.
+/// Has documents signed in one request, and checks each result separately. Returns one result for each document, in
+/// order.
 ///
 /// # Errors
 /// [`TerminalError::Api`] or [`TerminalError::Answer`] when nothing is known of any of them.
@@ -175,7 +164,7 @@ pub async fn sign_all(
             .zip(accept)
             .map(|(document, accept)| DocumentToSign { accept_unverified_prescription: accept, ..document.into() });
         match client.sign_documents(&DocumentsToSign { documents: said.collect() }).await {
-            // A coordinator of before knows no such field, and does not look at the prescription either.
+            // An older coordinator rejects this field, and does not check the prescription either.
             Err(error)
                 if error.problem().is_some_and(|problem| problem.detail.contains("accept_unverified_prescription")) =>
             {
@@ -188,19 +177,19 @@ pub async fn sign_all(
     }
     .results;
     if results.len() != documents.len() {
-        return Err(TerminalError::Answer { reason: "it is not one result for each document".to_owned() });
+        return Err(TerminalError::Answer { reason: "it does not have one result for each document".to_owned() });
     }
     Ok(documents.iter().zip(results).map(|(document, result)| document.check(result, anchors, intermediates)).collect())
 }
 
-/// A reference for a document that has none: the same for the same document, so that a request whose answer was lost is
-/// known again.
-fn made_reference(digest: DocumentDigest) -> DocumentId {
-    hex::encode(&digest.as_bytes()[..MADE_REFERENCE_BYTES]).parse().expect("hexadecimal digits are allowed")
+/// Derives a reference for a document that has none. It is deterministic, so that a request whose response was lost is
+/// recognized.
+fn derived_reference(digest: DocumentDigest) -> DocumentId {
+    hex::encode(&digest.as_bytes()[..DERIVED_REFERENCE_BYTES]).parse().expect("hexadecimal digits are allowed")
 }
 
 /// As many as a UUID has.
-const MADE_REFERENCE_BYTES: usize = 16;
+const DERIVED_REFERENCE_BYTES: usize = 16;
 
 /// The SigningTime of a request is in whole seconds.
 const MILLIS_PER_SECOND: u64 = 1000;

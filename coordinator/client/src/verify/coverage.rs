@@ -1,4 +1,4 @@
-//! What no signature covers.
+//! The parts of a document that no signature covers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -69,7 +69,7 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// What canonicalization drops of a covered element, all its comments unless they are covered too.
+    /// Lists what canonicalization drops from a covered element, including its comments unless they are covered too.
     fn push_dropped(&mut self, element: NodeId, path: &str, comments: bool) {
         self.push_declarations(element, path);
         let tree = self.document.tree();

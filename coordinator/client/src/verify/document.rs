@@ -1,4 +1,4 @@
-//! A whole document.
+//! Verification of a whole document.
 
 use uppsala::NodeId;
 use warifu_document::signature::{Covered, Findings, SigningTime, archived_certificates, check_signature, instant};
@@ -7,10 +7,11 @@ use warifu_pki::Certificate;
 use warifu_protocol::{DocumentKind, UnixMillis};
 
 use super::coverage::uncovered;
-use super::report::{Report, SignatureReport, SignerReport, TrustReport, Verdict, error_chain};
+use super::report::{Report, SignatureReport, SignerReport, TrustReport, Verdict};
 use super::trust::check_trust;
+use crate::error::chain;
 
-/// What to check a document against.
+/// The trust anchors and the time to verify a document against.
 #[derive(Debug, Clone, Default)]
 pub struct VerifyOptions {
     /// Trusted CA certificates; with none, chains are not checked.
@@ -21,15 +22,15 @@ pub struct VerifyOptions {
 
 /// Checks a prescription or dispensing document and all its signatures.
 ///
-/// It is valid when it has the signature of its own kind and every signature in it holds: value, References,
-/// certificate, licence and, when `options` name trusted certificates, the chain to one of them. Nothing is fetched;
-/// timestamps and revocation are not looked at.
+/// The document is valid if it has the signature of its own kind and every signature in it passes all checks: value,
+/// References, certificate, licence and, if `options` has trusted certificates, the chain to one of them. Nothing is
+/// fetched, and timestamps and revocation are not checked.
 #[must_use]
 pub fn verify(xml: &[u8], options: &VerifyOptions) -> Report {
     let report = to_utf8(xml).and_then(|text| verify_document(&XmlDocument::parse(text.as_bytes())?, options));
     report.unwrap_or_else(|error| {
         let verdict = if error.is_form() { Verdict::Unsupported } else { Verdict::Invalid };
-        Report::refused(verdict, error_chain(&error))
+        Report::refused(verdict, chain(&error))
     })
 }
 
@@ -57,7 +58,7 @@ fn verify_document(document: &XmlDocument<'_>, options: &VerifyOptions) -> Resul
             SignaturePlace::Prescription | SignaturePlace::Dispensing => format!("the {kind} is not signed"),
         })
     } else {
-        Some("a Signature stands where the format has none".to_owned())
+        Some("the document has a Signature element where the format allows none".to_owned())
     };
     // The worst verdict counts.
     let of_signatures = signatures.iter().map(|signature| signature.verdict).max().unwrap_or(Verdict::Invalid);
@@ -73,7 +74,7 @@ fn verify_document(document: &XmlDocument<'_>, options: &VerifyOptions) -> Resul
     })
 }
 
-/// Where a document of this kind may hold signatures, in the order in which they are made.
+/// Returns the places where a document of this kind may hold signatures, in signing order.
 const fn places(kind: DocumentKind) -> &'static [SignaturePlace] {
     match kind {
         DocumentKind::Prescription => &[SignaturePlace::Prescription],
@@ -81,7 +82,7 @@ const fn places(kind: DocumentKind) -> &'static [SignaturePlace] {
     }
 }
 
-/// Checks one signature; gives what it covers, which is nothing when it does not hold.
+/// Checks one signature. Returns its report and what it covers, which is nothing unless it is valid.
 fn verify_signature(
     document: &XmlDocument<'_>,
     place: SignaturePlace,
@@ -105,7 +106,7 @@ fn verify_signature(
             let found = check_trust(certificate, &intermediates, &options.anchors, at);
             report.trust = match &found {
                 Ok(anchor) => TrustReport::Chained { anchor: anchor.subject().to_string() },
-                Err(problem) => TrustReport::Refused { reason: error_chain(problem) },
+                Err(problem) => TrustReport::Refused { reason: chain(problem) },
             };
             found?;
         }
@@ -116,10 +117,12 @@ fn verify_signature(
             report.conclude(Verdict::Valid);
             report.note = match findings.signing_time {
                 Some(SigningTime::WithoutZone(_)) => Some(
-                    "SigningTime has no time zone and is taken as Japan's: the instant of the certificate's check is unsure by hours",
+                    "SigningTime has no time zone and is read as Japan Standard Time, so the time at which the \
+                     certificate was checked may be off by hours",
                 ),
                 Some(SigningTime::Unsaid) if options.at.is_none() => Some(
-                    "it does not say when it was made: the certificate was checked for its first instant; --at names another",
+                    "the signature states no signing time, so the certificate was checked at the start of its \
+                     validity period",
                 ),
                 _ => None,
             };
@@ -129,9 +132,9 @@ fn verify_signature(
             if problem.is_form() {
                 report.conclude(Verdict::Unsupported);
                 report.note =
-                    Some("this form is not checked here; nothing was found that speaks against the signature");
+                    Some("Warifu cannot check this form of signature; the checks that did run found no fault");
             }
-            report.problem = Some(error_chain(&problem));
+            report.problem = Some(chain(&problem));
             (report, Vec::new())
         }
     }

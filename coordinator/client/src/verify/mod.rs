@@ -1,4 +1,5 @@
-//! Offline verification: who signed a prescription or dispensing, with which licence, when, and which parts nobody signed.
+//! Offline verification of a prescription or dispensing: its signers, their licences, the signing times, and the
+//! unsigned parts.
 //!
 //! A document is untrusted throughout. Its signatures are checked by [`warifu_document::signature`].
 

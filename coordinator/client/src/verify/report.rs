@@ -1,6 +1,5 @@
-//! What was found, for people and for programs.
+//! The verification report, as text and as JSON.
 
-use std::error::Error;
 use std::fmt;
 
 use serde::Serialize;
@@ -10,30 +9,30 @@ use warifu_pki::Certificate;
 use warifu_protocol::DocumentKind;
 use warifu_protocol::note::is_hidden;
 
-/// What came of a check, the worst last.
+/// The result of a check, ordered from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
-    /// Everything holds.
+    /// Every check passed.
     Valid,
-    /// It is made in a way that is not checked here, which says nothing against it.
+    /// The form is one that Warifu cannot check. This does not mean that it is invalid.
     Unsupported,
-    /// Something does not hold or is missing.
+    /// A check failed, or a required part is missing.
     Invalid,
 }
 
 /// The verdict on one document. Its JSON form is the output of `warifu verify --json`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Report {
-    /// Whether the document has the signature of its own kind and every signature holds.
+    /// True if the document has the signature of its own kind and every signature is valid.
     pub valid: bool,
-    /// The same, with what is not valid told apart.
+    /// The verdict, which also distinguishes invalid from unsupported.
     pub verdict: Verdict,
-    /// What is wrong with the document as a whole.
+    /// A problem with the document as a whole.
     pub problem: Option<String>,
-    /// What it is; `None` when it could not be read.
+    /// The document's kind; `None` if it could not be read.
     pub kind: Option<DocumentKind>,
-    /// The identifier that it gives itself, which no signature covers.
+    /// The document's own identifier, which no signature covers.
     pub document_id: Option<String>,
     /// Each signature, in the order in which they were made.
     pub signatures: Vec<SignatureReport>,
@@ -49,25 +48,25 @@ pub struct SignatureReport {
     pub place: String,
     /// Path of the element that it is to cover.
     pub covers: String,
-    /// Whether it is the doctor's (prescription) or the pharmacist's (dispensing).
+    /// The kind that it signs: a prescription (doctor) or a dispensing (pharmacist).
     pub kind: DocumentKind,
-    /// Whether every check passed.
+    /// True if every check passed.
     pub valid: bool,
-    /// The same, with what is not valid told apart.
+    /// The verdict, which also distinguishes invalid from unsupported.
     pub verdict: Verdict,
     /// The first check that failed.
     pub problem: Option<String>,
-    /// What else should be known of the verdict.
+    /// A caveat to the verdict.
     pub note: Option<&'static str>,
-    /// How it was made.
+    /// The signature algorithm.
     pub algorithm: Option<&'static str>,
-    /// Who signed.
+    /// The signer's certificate.
     pub signer: Option<SignerReport>,
-    /// SigningTime, in UTC: what the signer says, proved by nothing here.
+    /// SigningTime in UTC, as the signer claims it. It is not verified.
     pub claimed_signing_time: Option<String>,
     /// The instant for which the certificates were checked.
     pub checked_at: Option<String>,
-    /// Whether somebody trusted vouches for the certificate.
+    /// The result of validating the certificate chain.
     pub trust: TrustReport,
 }
 
@@ -90,7 +89,7 @@ pub struct SignerReport {
     pub sha256: String,
 }
 
-/// What is known of the chain of certificates.
+/// The result of validating a certificate chain.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case", tag = "status")]
 pub enum TrustReport {
@@ -100,10 +99,7 @@ pub enum TrustReport {
     /// An earlier check failed.
     NotReached,
     /// It chains to none of the trusted certificates.
-    Refused {
-        /// Why not.
-        reason: String,
-    },
+    Refused { reason: String },
     /// It chains to this one. Revocation is not checked.
     Chained {
         /// Subject of the trusted certificate.
@@ -114,9 +110,9 @@ pub enum TrustReport {
 /// A part of the document that no valid signature covers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct UncoveredPart {
-    /// Where it stands, in the manner of XPath and with prefixes as written.
+    /// The part's XPath-like location, with prefixes as written.
     pub path: String,
-    /// How many bytes it has in UTF-8; for an attribute, in its value.
+    /// The part's size in UTF-8; for an attribute, the size of its value.
     pub bytes: usize,
 }
 
@@ -179,9 +175,9 @@ impl SignerReport {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let kind = self.kind.map_or_else(|| "document".to_owned(), |kind| kind.to_string());
-        writeln!(f, "{} {kind} {}", self.verdict, harmless(self.document_id.as_deref().unwrap_or("without id")))?;
+        writeln!(f, "{} {kind} {}", self.verdict, sanitized(self.document_id.as_deref().unwrap_or("without id")))?;
         if let Some(problem) = &self.problem {
-            writeln!(f, "  problem      {}", harmless(problem))?;
+            writeln!(f, "  problem      {}", sanitized(problem))?;
         }
         for signature in &self.signatures {
             write!(f, "{signature}")?;
@@ -189,7 +185,7 @@ impl fmt::Display for Report {
         if !self.uncovered.is_empty() {
             writeln!(f, "Not covered by any valid signature:")?;
             for part in &self.uncovered {
-                writeln!(f, "  {} ({} bytes)", harmless(&part.path), part.bytes)?;
+                writeln!(f, "  {} ({} bytes)", sanitized(&part.path), part.bytes)?;
             }
         }
         Ok(())
@@ -198,8 +194,8 @@ impl fmt::Display for Report {
 
 impl fmt::Display for SignatureReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut line = |name: &str, text: &str| writeln!(f, "  {name:<12} {}", harmless(text));
-        let (doubt, holds) = if self.valid { ("", "") } else { ("claims to be ", " (not proved)") };
+        let mut line = |name: &str, text: &str| writeln!(f, "  {name:<12} {}", sanitized(text));
+        let (doubt, holds) = if self.valid { ("", "") } else { ("claims to be ", " (not verified)") };
         line("signature", &format!("{} {}", self.verdict, self.place))?;
         if let Some(problem) = &self.problem {
             line("  problem", problem)?;
@@ -220,9 +216,9 @@ impl fmt::Display for SignatureReport {
         if let Some(time) = &self.claimed_signing_time {
             line("  signed at", &format!("{time} (claimed by the signer; no timestamp was verified)"))?;
         }
-        let at = self.checked_at.as_deref().unwrap_or("no time");
+        let at = self.checked_at.as_deref().unwrap_or("an unknown time");
         let trust = match &self.trust {
-            TrustReport::NotAsked => "not checked; a CA's certificate is given with --trust".to_owned(),
+            TrustReport::NotAsked => "not checked, since no trusted CA certificate was given".to_owned(),
             TrustReport::NotReached => "not checked, since an earlier check failed".to_owned(),
             TrustReport::Refused { reason } => format!("refused at {at}: {reason}"),
             TrustReport::Chained { anchor } => format!("chains to {anchor}, valid at {at}; revocation not checked"),
@@ -242,17 +238,6 @@ impl fmt::Display for Verdict {
 }
 
 /// Replaces what could move a terminal's cursor or turn the direction of writing: the texts come from the document.
-fn harmless(text: &str) -> String {
+fn sanitized(text: &str) -> String {
     text.chars().map(|character| if is_hidden(character) { '\u{fffd}' } else { character }).collect()
-}
-
-/// An error with its causes on one line.
-pub(super) fn error_chain(error: &dyn Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text = format!("{text}: {error}");
-        cause = error.source();
-    }
-    text
 }

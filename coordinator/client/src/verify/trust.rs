@@ -46,7 +46,7 @@ fn load_file(path: &Path) -> anyhow::Result<Vec<Certificate>> {
     for certificate in &found {
         ensure!(
             certificate.is_ca(),
-            "{} holds a certificate that is not a CA's: {}",
+            "{} holds a certificate that is not a CA certificate: {}",
             path.display(),
             certificate.subject()
         );
@@ -54,8 +54,8 @@ fn load_file(path: &Path) -> anyhow::Result<Vec<Certificate>> {
     Ok(found)
 }
 
-/// Checks that `certificate` chains to one of `anchors` at the instant `at`; gives the anchor. Revocation is not looked
-/// at.
+/// Checks that `certificate` chains to one of `anchors` at the instant `at`, and returns that anchor. Revocation is not
+/// checked.
 ///
 /// The policies of the HPKI differ from CA to CA, and the user has chosen the anchors, so any policy that the path
 /// names is accepted.

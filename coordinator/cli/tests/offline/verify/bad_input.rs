@@ -9,7 +9,7 @@ use super::tampering::element_range;
 const KIND: DocumentKind = DocumentKind::Prescription;
 const DSIG: &str = "http://www.w3.org/2000/09/xmldsig#";
 
-/// One row: what is wrong, the document, and a part of the refusal.
+/// One row: a name, the document, and a part of the expected problem.
 type Row = (&'static str, String, &'static str);
 
 fn assert_refused(rows: Vec<Row>) {
@@ -60,12 +60,12 @@ fn wrapped_signatures_are_refused() {
         (
             "the signature elsewhere",
             good.replace(&signature, "").replace("</Document>", &format!("{signature}</Document>")),
-            "where the format has none",
+            "where the format allows none",
         ),
         (
             "a second signature elsewhere",
             good.replace("</Document>", &format!("<xs:Signature xmlns:xs=\"{DSIG}\"/></Document>")),
-            "where the format has none",
+            "where the format allows none",
         ),
         (
             "a second signature beside it",
@@ -111,13 +111,13 @@ fn a_dispensing_cannot_pass_off_its_prescription_s_signature_as_its_own() {
     let inner_start = xml.find("<xs:Signature ").unwrap();
     let inner = xml[inner_start..xml.find("</xs:Signature>").unwrap() + "</xs:Signature>".len()].to_owned();
     assert_refused(vec![
-        ("exchanged", xml.replace(&outer, "@").replace(&inner, &outer).replace('@', &inner), "none of the parts"),
+        ("exchanged", xml.replace(&outer, "@").replace(&inner, &outer).replace('@', &inner), "not allowed to cover"),
         (
             "the inner one moved out",
             xml.replace(&outer, "")
                 .replace(&inner, "")
                 .replace("<DispensingSign>", &format!("<DispensingSign>{inner}")),
-            "none of the parts",
+            "not allowed to cover",
         ),
     ]);
 }
@@ -140,20 +140,20 @@ fn references_are_held_to_the_three_parts() {
         ["2001/10/xml-exc-c14n#", "TR/1999/REC-xslt-19991116", "2000/09/xmldsig#enveloped-signature"]
             .map(|algorithm| format!("Transform Algorithm=\"http://www.w3.org/{algorithm}\""));
     let cases = [
-        ("the whole document", uri, " URI=\"\"", "none of the parts"),
-        ("no URI", uri, "", "none of the parts"),
-        ("another element", uri, " URI=\"#PrescriptionManagement\"", "none of the parts"),
-        ("nothing", uri, " URI=\"#\"", "none of the parts"),
-        ("a file", uri, " URI=\"file:///etc/passwd\"", "none of the parts"),
-        ("an XPointer", uri, " URI=\"#xpointer(/)\"", "none of the parts"),
-        ("another Type", "01903#SignedProperties", "01903#Other", "another Type"),
-        ("SHA-1 as digest", sha256, "http://www.w3.org/2000/09/xmldsig#sha1", "broken hash"),
+        ("the whole document", uri, " URI=\"\"", "not allowed to cover"),
+        ("no URI", uri, "", "not allowed to cover"),
+        ("another element", uri, " URI=\"#PrescriptionManagement\"", "not allowed to cover"),
+        ("nothing", uri, " URI=\"#\"", "not allowed to cover"),
+        ("a file", uri, " URI=\"file:///etc/passwd\"", "not allowed to cover"),
+        ("an XPointer", uri, " URI=\"#xpointer(/)\"", "not allowed to cover"),
+        ("another Type", "01903#SignedProperties", "01903#Other", "the wrong Type"),
+        ("SHA-1 as digest", sha256, "http://www.w3.org/2000/09/xmldsig#sha1", "hash function is broken"),
         ("an unknown digest", sha256, "http://www.w3.org/2001/04/xmlenc#ripemd160", "not accepted"),
-        ("SHA-1 in the method", method, "2000/09/xmldsig#rsa-sha1", "broken hash"),
-        ("ECDSA with SHA-1", method, "2001/04/xmldsig-more#ecdsa-sha1", "broken hash"),
+        ("SHA-1 in the method", method, "2000/09/xmldsig#rsa-sha1", "hash function is broken"),
+        ("ECDSA with SHA-1", method, "2001/04/xmldsig-more#ecdsa-sha1", "hash function is broken"),
         ("HMAC in the method", method, "2001/04/xmldsig-more#hmac-sha256", "not accepted"),
         ("prehashed Ed25519", "#eddsa-ed25519", "#eddsa-ed25519ph", "not accepted"),
-        ("the method of another key", method, "2001/04/xmldsig-more#rsa-sha256", "value does not hold"),
+        ("the method of another key", method, "2001/04/xmldsig-more#rsa-sha256", "value is invalid"),
         ("an XSLT transform", &exclusive, &xslt, "not accepted"),
         ("an enveloped transform", &exclusive, &enveloped, "not accepted"),
         ("no algorithm", " Algorithm=\"http://www.w3.org/2021/04/xmldsig-more#eddsa-ed25519\"", "", "an Algorithm"),
@@ -207,7 +207,7 @@ fn what_is_not_a_document_is_refused_with_the_reason() {
     assert_refused(vec![
         ("empty", String::new(), "empty"),
         ("not XML", "hello".to_owned(), "well-formed"),
-        ("huge", " ".repeat(DOCUMENT_BYTES_MAX + 1), "may have"),
+        ("huge", " ".repeat(DOCUMENT_BYTES_MAX + 1), "the limit is"),
         ("truncated", good[..good.len() - 20].to_owned(), "well-formed"),
         ("a DTD", after_declaration("<!DOCTYPE Document>"), "DTD"),
         (
@@ -219,8 +219,8 @@ fn what_is_not_a_document_is_refused_with_the_reason() {
         ("a processing instruction", after_declaration("<?x y?>"), "processing instruction"),
         ("another document", "<Document><Other/></Document>".to_owned(), "neither"),
         ("base64 that is none", good.replace("<xs:X509Certificate>MII", "<xs:X509Certificate>M*I"), "base64"),
-        ("an element in the value", good.replace("</xs:SignatureValue>", "<x/></xs:SignatureValue>"), "text alone"),
-        ("an empty value", empty_value(&good), "value does not hold"),
+        ("an element in the value", good.replace("</xs:SignatureValue>", "<x/></xs:SignatureValue>"), "only text"),
+        ("an empty value", empty_value(&good), "value is invalid"),
         (
             "a SigningTime that is none",
             good.replace("+00:00</xa:SigningTime>", "+99:00</xa:SigningTime>"),
@@ -246,6 +246,6 @@ fn the_report_cannot_drive_the_terminal() {
     let xml =
         ca.doctor().sign_replacing(&sample::prescription(PRESCRIPTION_ID), KIND, uri, "URI=\"#\u{9b}31m\u{202e}\"");
     let text = check(&xml).to_string();
-    assert!(text.contains("none of the parts"), "{text}");
+    assert!(text.contains("not allowed to cover"), "{text}");
     assert!(!text.contains(['\u{9b}', '\u{202e}']), "{text:?}");
 }

@@ -52,7 +52,7 @@ fn trusted_files_must_hold_ca_certificates() {
     let rows: [(Vec<u8>, Result<usize, &str>); 6] = [
         (bundle.into_bytes(), Ok(2)),
         (ca.der.clone(), Ok(1)),
-        (ca.doctor().certificate, Err("not a CA's")),
+        (ca.doctor().certificate, Err("not a CA certificate")),
         (pem::encode(&pem::Pem::new("PRIVATE KEY", vec![1, 2, 3])).into_bytes(), Err("holds a PEM PRIVATE KEY")),
         (Vec::new(), Err("neither DER nor PEM")),
         (vec![b'x'; CERTIFICATES_BYTES_MAX + 1], Err("more than")),
@@ -84,7 +84,7 @@ fn the_text_says_who_what_when_and_what_is_uncovered() {
         "[Medical Doctor]",
         "Ed25519",
         "2026-04-01T00:00:00Z (claimed by the signer; no timestamp was verified)",
-        "trust      not checked; a CA's certificate is given with --trust",
+        "trust      not checked, since no trusted CA certificate was given",
         "Not covered by any valid signature:",
         "/Document/Prescription/PrescriptionManagement",
     ] {

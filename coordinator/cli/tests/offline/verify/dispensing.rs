@@ -1,4 +1,4 @@
-//! Before a pharmacist signs, the doctor's signature in the dispensing is looked at.
+//! The doctor's signature in a dispensing is verified before the pharmacist signs.
 
 use warifu_client::keys::{KeyKind, LocalKey};
 use warifu_client::terminal::{Draft, Prepared, TerminalError};
@@ -11,7 +11,7 @@ use super::tampering::replace_byte;
 
 const XSD: &str = "xmlns:xsd=\"http://www.w3.org/2001/XMLSchema\"";
 
-/// What the check says of a dispensing, and the terminal before it sends one.
+/// Checks a dispensing directly, and as the terminal does before it sends one.
 fn refusal(xml: &str, ca: &Ca) -> Option<String> {
     let found = check_prescription_inside(xml.as_bytes(), &[ca.certificate()])
         .err()
@@ -27,10 +27,7 @@ fn refusal(xml: &str, ca: &Ca) -> Option<String> {
         error.to_string()
     });
     if let (Some(found), Some(of_terminal)) = (&found, &of_terminal) {
-        assert!(
-            of_terminal.contains(found) && of_terminal.contains("--accept-unverified-prescription"),
-            "{of_terminal}"
-        );
+        assert!(of_terminal.contains(found) && of_terminal.contains("accept it unverified"), "{of_terminal}");
     }
     // The terminal does not know the CAs.
     let is_for_terminal = found.as_ref().is_some_and(|found| !found.contains("not issued by the CA"));
@@ -74,7 +71,8 @@ fn a_dispensing_of_a_prescription_that_does_not_hold_is_refused_with_the_cause()
             "a changed prescription",
             changed,
             Some(
-                "the doctor's signature in the dispensing does not hold: the signed document element is not what was signed",
+                "the doctor's signature in the dispensing is invalid: the signed document element is not what was \
+                 signed",
             ),
         ),
         (
@@ -85,12 +83,12 @@ fn a_dispensing_of_a_prescription_that_does_not_hold_is_refused_with_the_cause()
         (
             "one that a pharmacist signed",
             of(&signed_prescription(&ca.pharmacist())),
-            Some("a prescription is signed by Medical Doctor or Dentist"),
+            Some("a prescription must be signed by Medical Doctor or Dentist"),
         ),
         (
             "a signature that is not checked here",
             good.replace("2021/04/xmldsig-more#eddsa-ed25519", "2000/09/xmldsig#rsa-sha1"),
-            Some("is of a form that is not checked here: SignatureMethod uses the broken hash"),
+            Some("has a form that Warifu cannot check: SignatureMethod uses"),
         ),
         ("a doctor of another generation of the CA", of(&signed_prescription(&namesake.doctor())), None),
         (
@@ -108,7 +106,7 @@ fn a_dispensing_of_a_prescription_that_does_not_hold_is_refused_with_the_cause()
     }
 }
 
-/// What is refused is what `warifu verify` would say afterwards, and the other way round.
+/// The check refuses exactly what `warifu verify` would reject afterwards.
 #[test]
 fn what_the_pharmacist_is_warned_of_is_what_would_be_found_afterwards() {
     let ca = Ca::new("Trial CA");

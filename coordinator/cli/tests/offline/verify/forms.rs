@@ -16,7 +16,7 @@ use super::tampering::replace_byte;
 
 const INCLUSIVE_11: &str = "http://www.w3.org/2006/12/xml-c14n11";
 
-/// What varies from one software to the next.
+/// The choices in which implementations differ.
 #[derive(Clone)]
 struct Form {
     /// Prefix of XML Signature, with its colon; empty for a default namespace.
@@ -24,7 +24,7 @@ struct Form {
     signed_info: (&'static str, &'static str),
     /// Transforms of the first Reference: names and parameters.
     document: &'static [(&'static str, &'static str)],
-    /// Whether KeyInfo is covered.
+    /// True if KeyInfo is covered.
     key_info: bool,
     /// Certificates in KeyInfo before the signer's.
     before: Vec<Vec<u8>>,
@@ -268,7 +268,7 @@ fn what_is_unsure_about_a_valid_signature_is_said() {
             "2026-04-01T00:00:00Z",
             "no time zone",
         ),
-        ("", None, "2026-01-01T00:00:00Z", "does not say when"),
+        ("", None, "2026-01-01T00:00:00Z", "states no signing time"),
     ];
     for (signing_time, claimed, checked, note) in rows {
         let report = check(&sign(&doctor, &unsigned, &Form { signing_time, ..LIKE_THE_SERVICE }));
@@ -282,7 +282,7 @@ fn what_is_unsure_about_a_valid_signature_is_said() {
     }
 }
 
-/// Forms that are left out. The word for them is not the one for a forgery, unless there is one.
+/// Forms that Warifu cannot check are UNSUPPORTED, and INVALID only if they are also forged.
 #[test]
 fn a_form_that_is_not_checked_here_is_called_so_and_a_forgery_in_it_is_still_a_forgery() {
     let doctor = Ca::new("Trial CA").doctor();
@@ -295,7 +295,11 @@ fn a_form_that_is_not_checked_here_is_called_so_and_a_forgery_in_it_is_still_a_f
     };
     let after_declaration = |text: &str| signed.replacen("?>", &format!("?>{text}"), 1);
     let rows = [
-        ("SHA-1 in the method", signed.replace(&method, "http://www.w3.org/2000/09/xmldsig#rsa-sha1"), "broken hash"),
+        (
+            "SHA-1 in the method",
+            signed.replace(&method, "http://www.w3.org/2000/09/xmldsig#rsa-sha1"),
+            "hash function is broken",
+        ),
         ("RSA-PSS", signed.replace(&method, "http://www.w3.org/2007/05/xmldsig-more#sha256-rsa-MGF1"), "not accepted"),
         (
             "XPath",
@@ -318,12 +322,12 @@ fn a_form_that_is_not_checked_here_is_called_so_and_a_forgery_in_it_is_still_a_f
         (
             "a further Reference",
             doctor.sign_altered(&unsigned, DocumentKind::Prescription, further),
-            "a further Reference points at `#Document`",
+            "an additional Reference points at `#Document`",
         ),
         (
             "no XAdES",
             signed.replace("QualifyingProperties", "Properties").replace(uri::SIGNED_PROPERTIES_TYPE, "urn:other"),
-            "none of XAdES",
+            "is not XAdES",
         ),
         ("a processing instruction", after_declaration("<?xml-stylesheet href=\"a.xsl\"?>"), "processing instruction"),
         ("a DTD", after_declaration("<!DOCTYPE Document>"), "DTD"),
@@ -348,7 +352,7 @@ fn a_certificate_must_be_signed_for_in_one_way_or_another() {
     let unsigned = sample::prescription(PRESCRIPTION_ID);
     let report = check(&sign(&ca.doctor(), &unsigned, &Form { named: None, key_info: false, ..LIKE_THE_SERVICE }));
     assert!(
-        report.verdict == Verdict::Invalid && problems(&report).contains("nothing that is signed names"),
+        report.verdict == Verdict::Invalid && problems(&report).contains("does not identify the signer's certificate"),
         "{report}"
     );
 }

@@ -1,4 +1,4 @@
-//! Who may sign, when, and who vouches for it.
+//! Roles, validity periods and certificate chains.
 
 use warifu_client::verify::{Report, TrustReport, VerifyOptions, verify};
 use warifu_protocol::{DocumentKind, UnixMillis};
@@ -32,7 +32,7 @@ fn a_licence_for_the_other_document_is_refused() {
         };
         let report = check(&xml);
         assert_eq!(report.valid, valid, "{roles:?} {kind}: {report}");
-        assert!(valid || problems(&report).contains("is signed by"), "{report}");
+        assert!(valid || problems(&report).contains("must be signed by"), "{report}");
     }
 }
 
@@ -79,13 +79,13 @@ fn a_chain_to_a_trusted_ca_is_needed_when_one_is_given() {
     assert_eq!(signature.trust, TrustReport::Refused { reason: reason.clone() });
     let text = report.to_string();
     assert!(
-        text.contains(&format!("refused at 2026-04-01T00:00:00Z: {reason}")) && !text.contains("--trust"),
+        text.contains(&format!("refused at 2026-04-01T00:00:00Z: {reason}")) && !text.contains("no trusted CA"),
         "{text}"
     );
 
     let untold = check(&xml);
     assert_eq!(untold.signatures[0].trust, TrustReport::NotAsked);
-    assert!(untold.to_string().contains("not checked; a CA's certificate is given with --trust"), "{untold}");
+    assert!(untold.to_string().contains("not checked, since no trusted CA certificate was given"), "{untold}");
     let nurse = ca.signer(ed25519(), &["General Nurse"]);
     let early = check_with(&signed_prescription(&nurse), &[&ca], None);
     assert_eq!(early.signatures[0].trust, TrustReport::NotReached);
@@ -133,5 +133,5 @@ fn a_certificate_signed_with_sha_1_is_refused() {
     certificate.tbs_certificate.signature.oid = certificate.signature_algorithm.oid;
     doctor.certificate = certificate.to_der().unwrap();
     let report = check(&signed_prescription(&doctor));
-    assert!(!report.valid && problems(&report).contains("broken hash"), "{report}");
+    assert!(!report.valid && problems(&report).contains("hash function is broken"), "{report}");
 }

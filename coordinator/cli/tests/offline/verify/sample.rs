@@ -1,4 +1,4 @@
-//! The service's own sample, which lies outside the project.
+//! The service's own sample, which is not in the repository.
 
 use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::XmlDocument;

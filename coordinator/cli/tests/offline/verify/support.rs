@@ -83,7 +83,7 @@ pub(crate) fn ed25519() -> KeyPair {
     KeyPair::generate_for(&rcgen::PKCS_ED25519).unwrap()
 }
 
-/// A holder with a whole key, as only a test may have.
+/// A holder with an unsplit key, as only a test may have.
 pub(crate) struct Signer {
     key: KeyPair,
     pub(crate) certificate: Vec<u8>,

@@ -38,7 +38,7 @@ fn every_kind_of_key_is_verified() {
             &value[1..]
         );
         let report = check(&tampered);
-        assert!(!report.valid && problems(&report).contains("value does not hold"), "{report}");
+        assert!(!report.valid && problems(&report).contains("value is invalid"), "{report}");
     }
 }
 

@@ -12,7 +12,7 @@ use cryptoki::session::{Session, UserType};
 use cryptoki::slot::Slot;
 use cryptoki::types::AuthPin;
 
-use super::classify::{Circumstances, TokenFlags, classify};
+use super::classify::{FailureContext, TokenFlags, classify};
 use super::module::Module;
 use super::objects::{CardCertificate, choose_key, ids_of_public_key, private_keys};
 use super::select::{ObjectSelector, Pkcs11Options, SLOTS_MAX, TokenName, find_certificate, find_token};
@@ -36,9 +36,9 @@ pub struct Pkcs11Card {
     token: TokenName,
     certificate: CardCertificate,
     key: CardPublicKey,
-    /// Which private key, where that is asked for.
+    /// The private key, if one was selected explicitly.
     private_key: Option<ObjectSelector>,
-    /// Whether somebody is at this program's terminal, who can type a PIN that a reader does not take.
+    /// Asks for the PIN if entry on the reader's keypad fails.
     prompt: Option<PinPrompt>,
 }
 
@@ -60,7 +60,7 @@ impl Pkcs11Card {
         Ok(Self { module, path, slot, token, certificate, key, private_key, prompt: None })
     }
 
-    /// Sets who is asked when the reader does not accept the PIN itself; by default that is an error.
+    /// Sets the prompt that is used if PIN entry on the reader's keypad fails. By default that failure is an error.
     #[must_use]
     pub fn with_prompt(self, prompt: Option<PinPrompt>) -> Self {
         Self { prompt, ..self }
@@ -71,13 +71,13 @@ impl Pkcs11Card {
     }
 
     fn failed(&self, doing: &'static str, failure: Error) -> CardError {
-        let circumstances = Circumstances {
+        let context = FailureContext {
             doing,
             token: self.token.to_string(),
             flags: self.flags().unwrap_or_default(),
             mechanism: mechanism_name(self.key.algorithm()),
         };
-        classify(failure, circumstances)
+        classify(failure, context)
     }
 
     fn log_in(&self, session: &Session, pin: &Pin) -> Result<(), CardError> {
@@ -88,7 +88,7 @@ impl Pkcs11Card {
             other => other,
         };
         outcome.map_err(|e| match self.failed("logging in to the card", e) {
-            // No wrong PIN, and no card that has gone: some modules announce a reader's keys and do not read them.
+            // The PIN was not wrong and the card is present: some modules announce a keypad and do not read it.
             CardError::Token { source, .. } if pin.is_on_reader() => {
                 CardError::ReaderEntry { token: self.token.to_string(), source }
             }
@@ -102,7 +102,7 @@ impl Pkcs11Card {
         let private_key = self.find_private_key(session).map_err(failed)??;
         let algorithm = self.key.algorithm();
         if wants_pin_each_time(session, private_key) {
-            // The PIN is due between the beginning and the end of the operation, which the module then has to do whole.
+            // The PIN is due after the operation has started, so the module has to hash as well as sign.
             let mechanism = match algorithm {
                 CardAlgorithm::RsaSha256 => Mechanism::Sha256RsaPkcs,
                 CardAlgorithm::EcdsaP384Sha384 => Mechanism::EcdsaSha384,
@@ -119,7 +119,7 @@ impl Pkcs11Card {
         session.sign(&mechanism, private_key, &algorithm.card_input(message)).map_err(failed)
     }
 
-    /// Finds the certificate's private key; the session must be logged in, for before that a card may show none.
+    /// Finds the certificate's private key. The session must be logged in, because a card may hide its keys until then.
     fn find_private_key(&self, session: &Session) -> Result<Result<ObjectHandle, CardError>, Error> {
         let (keys, public_ids) = (private_keys(session)?, ids_of_public_key(session, &self.key)?);
         Ok(choose_key(&keys, self.private_key.as_ref(), &self.certificate, &self.key, &public_ids, &self.token))
@@ -147,7 +147,7 @@ impl Card for Pkcs11Card {
         check_message(message)?;
         let typed;
         let pkcs11 = self.module.lock();
-        let flags = self.flags().map_err(|e| self.failed("looking at the card", e))?;
+        let flags = self.flags().map_err(|e| self.failed("reading the card's status", e))?;
         let check =
             |pin| flags.check_pin(pin).and_then(|()| PinShape::of_certificate(&self.certificate.der).check(pin));
         check(pin)?;
@@ -155,7 +155,7 @@ impl Card for Pkcs11Card {
             pkcs11.open_ro_session(self.slot).map_err(|e| self.failed("opening a session with the card", e))?;
         let pin = match self.log_in(&session, pin) {
             Err(CardError::ReaderEntry { .. }) if let Some(prompt) = self.prompt => {
-                typed = prompt(&format!("The reader did not take the PIN. PIN for {}: ", self.describe()))?;
+                typed = prompt(&format!("PIN entry on the reader failed. PIN for {}: ", self.describe()))?;
                 check(&typed)?;
                 self.log_in(&session, &typed)?;
                 &typed
@@ -166,7 +166,7 @@ impl Card for Pkcs11Card {
             }
         };
         let signed = self.sign_logged_in(&session, pin, message);
-        // A card that went away meanwhile is logged out already, and the outcome of signing says so.
+        // A card that was removed is already logged out, and the result of signing reports that.
         let _ = session.logout();
         let signature = signed?;
         if !self.key.verifies(message, &signature) {
@@ -199,12 +199,12 @@ pub fn readers(module: &Path) -> Result<BTreeSet<String>, CardError> {
     })
 }
 
-/// The PIN for the module, or nothing where the person types it on the reader.
+/// Returns the PIN for the module, or `None` if the person types it on the reader.
 fn typed_here(pin: &Pin) -> Option<AuthPin> {
     (!pin.is_on_reader()).then(|| AuthPin::from(pin.as_str()))
 }
 
-/// Whether the key has `CKA_ALWAYS_AUTHENTICATE`, as signing keys of HPKI cards do.
+/// Returns whether the key has `CKA_ALWAYS_AUTHENTICATE`, as signing keys of HPKI cards do.
 fn wants_pin_each_time(session: &Session, key: ObjectHandle) -> bool {
     let attributes = session.get_attributes(key, &[AttributeType::AlwaysAuthenticate]).unwrap_or_default();
     attributes.contains(&Attribute::AlwaysAuthenticate(true))

@@ -1,4 +1,4 @@
-//! What a PKCS#11 return value means for the person at the terminal.
+//! Translation of PKCS#11 return values into [`CardError`]s.
 
 use cryptoki::error::{Error, RvError};
 use cryptoki::slot::TokenInfo;
@@ -7,7 +7,7 @@ use crate::card::error::{CardError, Remedy, TriesLeft};
 use crate::card::interface::{PinEntry, PinState};
 use crate::card::pin::Pin;
 
-/// What a token says about its PIN (PKCS #11 v3.1 section 3.2, `CK_TOKEN_INFO`).
+/// A token's PIN flags and limits (PKCS #11 v3.1 section 3.2, `CK_TOKEN_INFO`).
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub(super) struct TokenFlags {
     /// `CKF_USER_PIN_LOCKED`.
@@ -74,26 +74,26 @@ impl TokenFlags {
     }
 }
 
-/// What was going on when the module answered with a failure.
-pub(super) struct Circumstances {
-    /// What was tried, as a gerund.
+/// The context of a module's failure.
+pub(super) struct FailureContext {
+    /// The operation, as a gerund.
     pub(super) doing: &'static str,
     pub(super) token: String,
     /// The token's flags **after** the failure.
     pub(super) flags: TokenFlags,
-    /// What the token may be unable to do.
+    /// The mechanism to name if the token does not support the operation.
     pub(super) mechanism: &'static str,
 }
 
-/// Turns a module's failure into an error that says what to do.
-pub(super) fn classify(failure: Error, circumstances: Circumstances) -> CardError {
-    let Circumstances { doing, token, flags, mechanism } = circumstances;
+/// Converts a module's failure into an error that names the remedy.
+pub(super) fn classify(failure: Error, context: FailureContext) -> CardError {
+    let FailureContext { doing, token, flags, mechanism } = context;
     let Error::Pkcs11(value, _) = failure else {
         return CardError::Token { doing, source: failure };
     };
     match value {
         RvError::PinLocked => CardError::Locked { remedy: Remedy::Issuer },
-        // The try that locks a card is answered as a wrong PIN by most cards; only the flag tells.
+        // Most cards report the try that locks them as a wrong PIN; only the flag shows the lock.
         RvError::PinIncorrect if flags.locked => CardError::Locked { remedy: Remedy::Issuer },
         RvError::PinIncorrect | RvError::PinInvalid => CardError::WrongPin { tries: flags.tries_left() },
         RvError::PinLenRange => CardError::PinLength { min: flags.pin_length_min, max: flags.pin_length_max },
@@ -121,9 +121,8 @@ mod tests {
     use super::*;
 
     fn classified(value: RvError, flags: TokenFlags) -> CardError {
-        let circumstances =
-            Circumstances { doing: "testing", token: "`JPKI`".into(), flags, mechanism: "CKM_RSA_PKCS" };
-        classify(Error::Pkcs11(value, Function::Login), circumstances)
+        let context = FailureContext { doing: "testing", token: "`JPKI`".into(), flags, mechanism: "CKM_RSA_PKCS" };
+        classify(Error::Pkcs11(value, Function::Login), context)
     }
 
     const PLAIN: TokenFlags = TokenFlags {

@@ -23,8 +23,8 @@ pub(super) struct Module {
 }
 
 impl Module {
-    /// The module at this path, loaded if it is not yet. A failure is not remembered, so that software which is
-    /// installed later is found.
+    /// Returns the module at this path, loading it if necessary. A failure is not cached, so software that is installed
+    /// later is found.
     pub(super) fn load(path: &Path) -> Result<Arc<Self>, CardError> {
         // A bare name is for the system's loader to find.
         let key = path.canonicalize().unwrap_or_else(|_| path.to_owned());
@@ -42,7 +42,7 @@ impl Module {
         Ok(Arc::clone(modules.entry(key).or_insert(Arc::new(Self { pkcs11: ReentrantMutex::new(pkcs11), is_ours }))))
     }
 
-    /// Waits for this thread's turn. Sessions must be closed before the guard is dropped.
+    /// Locks the module. Sessions must be closed before the guard is dropped.
     pub(super) fn lock(&self) -> ReentrantMutexGuard<'_, Pkcs11> {
         self.pkcs11.lock()
     }
@@ -53,7 +53,7 @@ impl Module {
         let pkcs11 = self.lock();
         match search(&pkcs11) {
             Err(CardError::Token { .. }) if self.is_ours => {
-                // What matters is whether it starts again.
+                // Only the result of the next initialization matters.
                 let _ = pkcs11.clone().finalize();
                 initialize(&pkcs11).map_err(|source| CardError::Token { doing: "restarting the module", source })?;
                 search(&pkcs11)
@@ -72,7 +72,8 @@ impl Drop for Module {
     }
 }
 
-/// Finalizes and unloads the modules, at the end of the process; a module that a card still uses goes with that card.
+/// Finalizes and unloads the modules when the process exits. A module that a card still uses is unloaded when that card
+/// is dropped.
 pub fn unload_modules() {
     if let Some(mut modules) = MODULES.try_lock_for(UNLOAD_WAIT) {
         modules.clear();
@@ -83,5 +84,5 @@ fn initialize(pkcs11: &Pkcs11) -> Result<(), Error> {
     pkcs11.initialize(CInitializeArgs::new(CInitializeFlags::OS_LOCKING_OK))
 }
 
-/// A module that hangs while it is loaded must not keep the process from ending.
+/// A module that hangs while loading must not keep the process from exiting.
 const UNLOAD_WAIT: Duration = Duration::from_secs(2);

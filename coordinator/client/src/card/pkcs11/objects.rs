@@ -1,8 +1,8 @@
-//! What is on a token: its certificates, its keys, and which key is whose.
+//! The certificates and keys on a token, and the matching of a key to its certificate.
 //!
-//! Modules differ in what they tell. OpenSC gives a certificate and its key one `CKA_ID`; the modules of HPKI cards and
-//! of the J-LIS client do not, and some refuse single attributes. So a key is known by its public half first, and by
-//! names only where nothing speaks against them.
+//! Modules differ in what they expose. OpenSC gives a certificate and its key one `CKA_ID`; the modules of HPKI cards
+//! and of the J-LIS client do not, and some refuse single attributes. A key is therefore matched by its public key
+//! first, and by its id only if no attribute contradicts the match.
 
 use std::fmt;
 
@@ -16,9 +16,9 @@ use x509_cert::ext::pkix::{BasicConstraints, KeyUsage};
 
 use super::select::{ObjectSelector, TokenName};
 use crate::card::algorithm::{CardAlgorithm, CardPublicKey};
-use crate::card::error::CardError;
+use crate::card::error::{CardError, ObjectKind};
 
-/// A certificate as it stands on a token.
+/// A certificate object on a token.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct CardCertificate {
     pub(super) id: Vec<u8>,
@@ -28,7 +28,7 @@ pub(super) struct CardCertificate {
     not_after: Option<UnixMillis>,
 }
 
-/// What a certificate's key is for.
+/// The purpose of a certificate's key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Usage {
     /// Logging in, or anything.
@@ -41,7 +41,7 @@ enum Usage {
     Unknown,
 }
 
-/// A private key as it stands on a token. A module may leave any of this out.
+/// A private key object on a token. A module may omit any of these attributes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct PrivateKey {
     pub(super) handle: ObjectHandle,
@@ -51,7 +51,7 @@ pub(super) struct PrivateKey {
     public: Option<Vec<u8>>,
 }
 
-/// What an object is called.
+/// An object's id and label.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 struct Names {
     id: Vec<u8>,
@@ -87,18 +87,18 @@ impl fmt::Display for CardCertificate {
             Usage::Authority => "of a CA",
             Usage::Unknown => "unreadable",
         };
-        write!(f, "{}, {usage}", in_words(&self.id, &self.label))?;
+        write!(f, "{}, {usage}", describe(&self.id, &self.label))?;
         self.not_after.map_or(Ok(()), |end| write!(f, " until {end}"))
     }
 }
 
 impl fmt::Display for PrivateKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&in_words(&self.names.id, &self.names.label))
+        f.write_str(&describe(&self.names.id, &self.names.label))
     }
 }
 
-fn in_words(id: &[u8], label: &str) -> String {
+fn describe(id: &[u8], label: &str) -> String {
     let id = if id.is_empty() { "no id".to_owned() } else { format!("id {}", hex::encode(id)) };
     if label.is_empty() { id } else { format!("{id} `{}`", label.escape_debug()) }
 }
@@ -115,7 +115,7 @@ pub(super) fn certificates(session: &Session) -> Result<Vec<CardCertificate>, Er
     Ok(found)
 }
 
-/// Takes the certificate that is asked for: without a word the one that logs in.
+/// Selects the requested certificate, by default the authentication certificate.
 pub(super) fn choose_certificate(
     certificates: &[CardCertificate],
     selector: Option<&ObjectSelector>,
@@ -126,7 +126,7 @@ pub(super) fn choose_certificate(
     let matching = match selector {
         Some(selector) => certificates.iter().filter(|one| selector.matches(&one.id, &one.label)).collect(),
         None => match of_usage(Usage::Authentication) {
-            // Whether it is fit the sites say.
+            // The nodes decide whether it is suitable.
             none if none.is_empty() => with_id(&USER_AUTHENTICATION),
             several if several.len() > 1 => {
                 let usual: Vec<_> = several.iter().copied().filter(|one| one.id == USER_AUTHENTICATION).collect();
@@ -136,7 +136,7 @@ pub(super) fn choose_certificate(
         },
     };
     let wanted = selector.map_or_else(|| "for authentication".to_owned(), ToString::to_string);
-    only(&matching, "certificate", wanted, certificates, token).cloned()
+    only(&matching, ObjectKind::Certificate, wanted, certificates, token).cloned()
 }
 
 /// Reads the private keys that the session may see: after a login, all of them.
@@ -164,8 +164,9 @@ pub(super) fn ids_of_public_key(session: &Session, key: &CardPublicKey) -> Resul
     Ok(ids)
 }
 
-/// Takes the private key of a certificate: the one that is asked for; else the one with its public key; else, of those
-/// that may be it, the one with the id of its public key or of the certificate; else the only one.
+/// Selects a certificate's private key. In order of preference: the requested key; the key with the certificate's
+/// public key; among the remaining candidates, the one with the id of that public key or of the certificate; the only
+/// candidate.
 pub(super) fn choose_key(
     keys: &[PrivateKey],
     selector: Option<&ObjectSelector>,
@@ -175,7 +176,7 @@ pub(super) fn choose_key(
     token: &TokenName,
 ) -> Result<ObjectHandle, CardError> {
     let chosen = |matching: &[&PrivateKey], wanted: String| {
-        only(matching, "private key", wanted, keys, token).map(|key| key.handle)
+        only(matching, ObjectKind::PrivateKey, wanted, keys, token).map(|key| key.handle)
     };
     if let Some(selector) = selector {
         let matching: Vec<_> = keys.iter().filter(|one| selector.matches(&one.names.id, &one.names.label)).collect();
@@ -196,13 +197,13 @@ pub(super) fn choose_key(
         |ids: &[Vec<u8>]| possible.iter().copied().filter(|one| ids.contains(&one.names.id)).collect::<Vec<_>>();
     let by_id =
         [of_ids(public_ids), of_ids(std::slice::from_ref(&certificate.id))].into_iter().find(|found| found.len() == 1);
-    let wanted = format!("of the certificate with {}", in_words(&certificate.id, &certificate.label));
+    let wanted = format!("of the certificate with {}", describe(&certificate.id, &certificate.label));
     chosen(&by_id.unwrap_or(possible), wanted)
 }
 
 fn only<'a, T: fmt::Display>(
     matching: &[&'a T],
-    what: &'static str,
+    what: ObjectKind,
     wanted: String,
     all: &[T],
     token: &TokenName,
@@ -212,7 +213,7 @@ fn only<'a, T: fmt::Display>(
     match matching {
         [one] => Ok(one),
         [] if all.is_empty() => {
-            Err(CardError::NoObject { token, what, wanted, present: "none that it shows".to_owned() })
+            Err(CardError::NoObject { token, what, wanted, present: "none that is visible".to_owned() })
         }
         [] => Err(CardError::NoObject { token, what, wanted, present: list(&mut all.iter()) }),
         several => Err(CardError::SeveralObjects { token, what, wanted, matching: list(&mut several.iter().copied()) }),
@@ -237,7 +238,7 @@ pub(super) fn trimmed(label: &str) -> String {
     label.trim_matches([' ', '\0']).to_owned()
 }
 
-/// What an object tells of its public key.
+/// Reads an object's public key, in whichever form the module exposes it.
 fn public_half(session: &Session, handle: ObjectHandle) -> Result<Option<Vec<u8>>, Error> {
     for attribute in [AttributeType::Modulus, AttributeType::EcPoint, AttributeType::PublicKeyInfo] {
         if let Some(Attribute::Modulus(value) | Attribute::EcPoint(value) | Attribute::PublicKeyInfo(value)) =
@@ -256,7 +257,7 @@ fn objects(session: &Session, class: ObjectClass) -> Result<Vec<ObjectHandle>, E
     Ok(found)
 }
 
-/// Reads one attribute by itself: a module that refuses one of several may tell nothing of the others.
+/// Reads one attribute at a time, because a module that refuses one attribute of a request may return none of them.
 fn read(session: &Session, handle: ObjectHandle, attribute: AttributeType) -> Result<Option<Attribute>, Error> {
     match session.get_attributes(handle, &[attribute]) {
         Ok(found) => Ok(found.into_iter().next()),
@@ -273,5 +274,5 @@ fn read(session: &Session, handle: ObjectHandle, attribute: AttributeType) -> Re
 
 /// `CKA_ID` of the user-authentication certificate of the My Number Card, as OpenSC numbers it.
 const USER_AUTHENTICATION: [u8; 1] = [1];
-/// Objects of one class that are looked at; a card has under ten.
+/// Most objects of one class that are examined; a card has fewer than ten.
 const OBJECTS_MAX: usize = 64;

@@ -1,4 +1,4 @@
-//! Which token.
+//! Selection of a token, and of the objects on it.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -7,20 +7,20 @@ use cryptoki::context::Pkcs11;
 use cryptoki::slot::Slot;
 use warifu_protocol::AuthenticatorKind;
 
-use super::classify::{Circumstances, TokenFlags, classify};
+use super::classify::{FailureContext, TokenFlags, classify};
 use super::objects::{CardCertificate, certificates, choose_certificate, trimmed};
 use crate::card::error::CardError;
 
-/// Which card to open.
+/// The options that select a card.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Pkcs11Options {
     /// The shared library to load. It runs inside this process: name one that you trust.
     pub module: PathBuf,
-    /// Which token; without it a My Number Card as OpenSC labels it, or else the only card.
+    /// The token. The default is a My Number Card as OpenSC labels it, or else the only card.
     pub token: Option<TokenSelector>,
-    /// Which certificate on it; without it the one for authentication.
+    /// The certificate. The default is the authentication certificate.
     pub certificate: Option<ObjectSelector>,
-    /// Which private key; without it the certificate's.
+    /// The private key. The default is the certificate's.
     pub private_key: Option<ObjectSelector>,
 }
 
@@ -39,7 +39,7 @@ impl Pkcs11Options {
     }
 }
 
-/// Modules of the My Number Card: what J-LIS installs.
+/// Modules of the My Number Card, as J-LIS installs them.
 const MNC_MODULES: &[&str] = if cfg!(windows) {
     &[r"C:\Program Files\JPKI\JPKIPKCS11Auth64.dll"]
 } else if cfg!(target_os = "macos") {
@@ -65,7 +65,7 @@ const OPENSC_MODULES: &[&str] = if cfg!(windows) {
     ]
 };
 
-/// How a token is chosen among those present.
+/// A criterion that selects one of the tokens that are present.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum TokenSelector {
     /// By label. OpenSC shows a card with two PINs as two tokens named `LABEL (NAME OF THE PIN)`; the plain label means
@@ -100,7 +100,7 @@ impl fmt::Display for TokenSelector {
     }
 }
 
-/// How an object is chosen on a token.
+/// A criterion that selects an object on a token.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ObjectSelector {
     /// By `CKA_ID`.
@@ -127,7 +127,7 @@ impl fmt::Display for ObjectSelector {
     }
 }
 
-/// What a person calls a token.
+/// The identity of a token, as messages show it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct TokenName {
     pub(super) label: String,
@@ -147,10 +147,10 @@ impl fmt::Display for TokenName {
     }
 }
 
-/// Finds the one token that answers the selection.
+/// Finds the one token that matches the selection.
 ///
-/// Where several do, the one that shows the wanted certificate is taken: of the two tokens that OpenSC makes of a My
-/// Number Card only the one for user authentication shows its certificate without a PIN.
+/// If several match, the one that exposes the wanted certificate is chosen. OpenSC presents a My Number Card as two
+/// tokens, and only the one for user authentication exposes its certificate without a PIN.
 pub(super) fn find_token(pkcs11: &Pkcs11, options: &Pkcs11Options) -> Result<(Slot, TokenName), CardError> {
     let present = present(pkcs11)?;
     let matching_label = |selector: &TokenSelector| {
@@ -176,16 +176,16 @@ pub(super) fn find_token(pkcs11: &Pkcs11, options: &Pkcs11Options) -> Result<(Sl
             matching = vec![token.clone()];
         }
     }
-    let wanted = options.token.as_ref().map_or_else(|| "the default choice".to_owned(), ToString::to_string);
+    let wanted = options.token.as_ref().map_or_else(|| "the default selection".to_owned(), ToString::to_string);
     match <[_; 1]>::try_from(matching) {
         Ok([token]) => Ok(token),
-        Err(none) if none.is_empty() => Err(CardError::NoToken { wanted, present: in_words(&present) }),
-        Err(several) => Err(CardError::SeveralTokens { wanted, matching: in_words(&several) }),
+        Err(none) if none.is_empty() => Err(CardError::NoToken { wanted, present: describe(&present) }),
+        Err(several) => Err(CardError::SeveralTokens { wanted, matching: describe(&several) }),
     }
 }
 
-/// The tokens that are there. One that does not say that it was initialized counts if it shows a certificate: some
-/// modules never say so.
+/// Lists the tokens that are present. A token that is not flagged as initialized counts if it exposes a certificate,
+/// because some modules never set the flag.
 fn present(pkcs11: &Pkcs11) -> Result<Vec<(Slot, TokenName)>, CardError> {
     let slots =
         pkcs11.get_slots_with_token().map_err(|source| CardError::Token { doing: "listing the cards", source })?;
@@ -217,19 +217,19 @@ pub(super) fn find_certificate(
     selector: Option<&ObjectSelector>,
 ) -> Result<CardCertificate, CardError> {
     let failed = |failure| {
-        let circumstances = Circumstances {
+        let context = FailureContext {
             doing: "reading the card's certificate",
             token: token.to_string(),
             flags: TokenFlags::default(),
             mechanism: "reading of certificates",
         };
-        classify(failure, circumstances)
+        classify(failure, context)
     };
     let session = pkcs11.open_ro_session(slot).map_err(failed)?;
     choose_certificate(&certificates(&session).map_err(failed)?, selector, token)
 }
 
-fn in_words(tokens: &[(Slot, TokenName)]) -> String {
+fn describe(tokens: &[(Slot, TokenName)]) -> String {
     if tokens.is_empty() {
         return "none".to_owned();
     }
@@ -239,7 +239,7 @@ fn in_words(tokens: &[(Slot, TokenName)]) -> String {
 /// Token label of the My Number Card (OpenSC).
 pub const TOKEN_LABEL_DEFAULT: &str = "JPKI";
 
-/// Slots looked at; OpenSC offers four for each of at most 16 readers.
+/// Most slots that are examined; OpenSC offers four for each of at most 16 readers.
 pub(super) const SLOTS_MAX: usize = 64;
 
 #[cfg(test)]

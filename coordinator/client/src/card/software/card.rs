@@ -26,16 +26,15 @@ use crate::card::pin::{Pin, PinShape};
 /// counter.
 ///
 /// # Security
-/// For trials only. Whoever can copy the file can guess the few digits of its PIN as often as they like, on any
-/// machine, or put an old copy with a full counter back; that is why it is no substitute for a card and says so
-/// wherever it is described.
+/// For trials only. Anybody who can copy the file can guess its short PIN offline without limit, or restore an old copy
+/// with a full counter. It is no substitute for a card, and its description says so.
 #[derive(Debug)]
 pub struct SoftwareCard {
     storage: Storage,
 }
 
 impl SoftwareCard {
-    /// Makes a new card at `path` (mode 0600) with a fresh key and no certificate, and returns the DER of its
+    /// Creates a card at `path` (mode 0600) with a new key and no certificate, and returns the DER of its
     /// SubjectPublicKeyInfo.
     ///
     /// The PIN has [`TRIAL_PIN_LENGTH_MIN`] to [`TRIAL_PIN_LENGTH_MAX`] characters. An existing file is never
@@ -85,9 +84,6 @@ impl SoftwareCard {
 
     /// The card's key and certificate in PEM, for other programs; the key is encrypted (PKCS#8, PBES2) under the PIN.
     /// One call is one try of it.
-    ///
-    /// # Errors
-    /// As [`Card::sign`].
     pub fn export(&self, pin: &Pin) -> Result<Zeroizing<String>, CardError> {
         let failed = || CardError::Crypto { doing: "encrypting the card's key" };
         let (private_key, _) = self.unlock(pin)?;
@@ -169,7 +165,7 @@ impl Card for SoftwareCard {
     }
 }
 
-/// A try that is already counted, with the card locked against others; the only road to the private key.
+/// A try that is already counted, with the card's file locked. It is the only way to reach the private key.
 struct SpentTry<'a> {
     locked: super::storage::Locked<'a>,
     envelope: Envelope,
@@ -190,7 +186,7 @@ impl SpentTry<'_> {
     }
 }
 
-/// What OpenSSL takes when nothing is said; the PIN of a trial card protects nothing.
+/// OpenSSL's default; the PIN of a trial card protects nothing.
 const EXPORT_ITERATIONS: u32 = 2_048;
 
 /// A PIN that cannot be this card's costs no try.
@@ -204,7 +200,7 @@ fn check_pin_length(pin: &Pin) -> Result<(), CardError> {
 
 /// Returns a fresh private key as PKCS#8 and its public key as SubjectPublicKeyInfo.
 fn generate(algorithm: CardAlgorithm) -> Result<(Zeroizing<Vec<u8>>, Vec<u8>), CardError> {
-    let failed = |_| CardError::Crypto { doing: "making the card's key" };
+    let failed = |_| CardError::Crypto { doing: "generating the card's key" };
     let (private_key, spki): (_, PublicKeyX509Der<'_>) = match algorithm {
         CardAlgorithm::RsaSha256 => {
             let pair = rsa::KeyPair::generate(KeySize::Rsa2048).map_err(failed)?;
@@ -249,7 +245,7 @@ pub const TRIAL_PIN_LENGTH_MIN: usize = 4;
 /// Longest PIN of a trial card: as the longest PIN of the My Number Card.
 pub const TRIAL_PIN_LENGTH_MAX: usize = 16;
 
-/// How a trial card introduces itself.
+/// The name in a trial card's description.
 const TRIAL_NAME: &str = "TRIAL card (software, for trials only)";
 
 #[cfg(test)]

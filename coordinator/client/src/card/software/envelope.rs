@@ -1,4 +1,4 @@
-//! What stands in a trial card's file, and the encryption of the key in it.
+//! The format of a trial card's file, and the encryption of the key in it.
 
 use std::num::NonZeroU32;
 
@@ -15,8 +15,8 @@ use crate::card::interface::CERTIFICATE_SIZE_MAX;
 use crate::card::pin::Pin;
 use crate::files::from_json;
 
-/// The file's content. The counter is plain: whoever may write the file owns the card anyway, which is why it is for
-/// trials only.
+/// The file's content. The counter is unprotected: anybody who can write the file controls the card, which is why it is
+/// for trials only.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Envelope {
@@ -47,7 +47,7 @@ impl Envelope {
         pin: &Pin,
     ) -> Result<Self, CardError> {
         let mut salt = vec![0; SALT_SIZE];
-        aws_lc_rs::rand::fill(&mut salt).map_err(|_| CardError::Crypto { doing: "drawing random bytes" })?;
+        aws_lc_rs::rand::fill(&mut salt).map_err(|_| CardError::Crypto { doing: "generating random bytes" })?;
         let mut envelope = Self {
             notice: NOTICE.to_owned(),
             format: Format::V1,
@@ -84,21 +84,21 @@ impl Envelope {
     /// Reads a file's bytes; the error says what is wrong with them.
     pub(super) fn parse(bytes: &[u8]) -> Result<Self, String> {
         if bytes.len() > ENVELOPE_SIZE_MAX {
-            return Err(format!("larger than {ENVELOPE_SIZE_MAX} bytes"));
+            return Err(format!("it is larger than {ENVELOPE_SIZE_MAX} bytes"));
         }
         let envelope: Self = from_json(bytes)?;
         let key = CardPublicKey::from_spki(&envelope.spki).map_err(|e| e.to_string())?;
         if key.algorithm() != envelope.algorithm() {
-            return Err("its key is not of the algorithm it names".into());
+            return Err("its key does not match its algorithm".into());
         }
         if envelope.tries_left > PIN_TRIES {
-            return Err(format!("more than {PIN_TRIES} tries left"));
+            return Err(format!("it has more than {PIN_TRIES} tries left"));
         }
         if envelope.salt.len() != SALT_SIZE || envelope.nonce.len() != NONCE_LEN {
-            return Err("salt or nonce of the wrong length".into());
+            return Err("its salt or nonce has the wrong length".into());
         }
         if envelope.certificate.len() > CERTIFICATE_SIZE_MAX {
-            return Err(format!("a certificate larger than {CERTIFICATE_SIZE_MAX} bytes"));
+            return Err(format!("its certificate is larger than {CERTIFICATE_SIZE_MAX} bytes"));
         }
         Ok(envelope)
     }
@@ -131,7 +131,7 @@ impl Envelope {
         RandomizedNonceKey::new(&AES_256_GCM_SIV, &*key).ok()
     }
 
-    /// Binds what the card is to its key: a `mnc` cannot be turned into a `hpki_card` by editing the file.
+    /// Binds the card's kind to its key, so that editing the file cannot turn a `mnc` into a `hpki_card`.
     fn aad(&self) -> Aad<Vec<u8>> {
         let bound = (AAD_DOMAIN, self.kind, self.algorithm, &self.spki);
         Aad::from(serde_json::to_vec(&bound).expect("strings and numbers always encode"))
@@ -187,10 +187,10 @@ mod base64_text {
 /// Largest card file read, in bytes: the largest certificate and an RSA key in base64, and room to spare.
 pub(super) const ENVELOPE_SIZE_MAX: usize = 32 * 1024;
 
-/// What the first line of the file tells whoever opens it.
+/// The warning at the top of the file.
 const NOTICE: &str = "TRIAL CARD: for trials only. It stands in for a real card and is no more secure than this file.";
 
-/// Iterations of PBKDF2-HMAC-SHA256, as OWASP advises for it; they make a guess dear, but four digits stay guessable.
+/// Iterations of PBKDF2-HMAC-SHA256, as OWASP advises. They make each guess expensive, but four digits stay guessable.
 const PBKDF2_ITERATIONS: NonZeroU32 = NonZeroU32::new(600_000).expect("not zero");
 
 /// Salt, in bytes (NIST SP 800-132 section 5.1 asks for 16 at least).

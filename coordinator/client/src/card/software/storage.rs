@@ -1,4 +1,4 @@
-//! The card's file: read whole, replaced durably and at once, used by one try at a time.
+//! A trial card's file, which is replaced atomically and durably, and locked for each PIN try.
 
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -10,7 +10,7 @@ use super::envelope::{ENVELOPE_SIZE_MAX, Envelope};
 use crate::card::error::CardError;
 use crate::files::{self, FileError, MODE_SECRET, owner_only};
 
-/// Where a card is.
+/// The location of a card's file.
 #[derive(Debug)]
 pub(super) struct Storage {
     path: PathBuf,
@@ -37,7 +37,7 @@ impl Storage {
         &self.path
     }
 
-    /// Reads the card as it stands, without the lock: for what needs no PIN.
+    /// Reads the card without the lock, for operations that need no PIN.
     pub(super) fn read(&self) -> Result<Envelope, CardError> {
         let file = File::open(&self.path).map_err(|e| self.error("opened", e))?;
         if let Some(mode) = owner_only::exposed(&file).map_err(|e| self.error("opened", e))? {
@@ -69,7 +69,7 @@ impl Storage {
         Ok(lock.map(|lock| Locked { storage: self, _lock: lock }))
     }
 
-    /// What went wrong with the file, as the card's own error.
+    /// Converts a file error into a card error.
     fn failed(&self, doing: &'static str, error: FileError) -> CardError {
         match error {
             FileError::System { source, .. } => self.error(doing, source),
@@ -100,8 +100,8 @@ impl Locked<'_> {
     }
 }
 
-/// How long a try waits for others, which take well under a second each; then the person is told.
+/// Longest wait for the lock. Each try holds it for well under a second.
 const LOCK_WAIT: Duration = Duration::from_secs(10);
 
-/// How often it looks; short beside the time a person takes to type.
+/// Interval between attempts to take the lock.
 const LOCK_POLL: Duration = Duration::from_millis(20);
