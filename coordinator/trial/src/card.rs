@@ -18,10 +18,7 @@ pub enum TrialCardError {
     TrialPki(#[from] TrialPkiError),
 }
 
-/// Makes a trial My Number Card at `path` and certifies it. Returns the DER of its certificate.
-///
-/// # Errors
-/// See [`TrialCardError`].
+/// Creates a trial My Number Card at `path` and certifies it. Returns the DER of its certificate.
 pub fn new_trial_my_number_card(
     path: &Path,
     algorithm: CardAlgorithm,
@@ -31,10 +28,7 @@ pub fn new_trial_my_number_card(
     new_trial_card_at(path, algorithm, ca, pin, None)
 }
 
-/// As [`new_trial_my_number_card`], for a card that is on the list of this distribution point when it is revoked.
-///
-/// # Errors
-/// See [`TrialCardError`].
+/// As [`new_trial_my_number_card`], with a CRL distribution point.
 pub fn new_trial_card_at(
     path: &Path,
     algorithm: CardAlgorithm,

@@ -1,4 +1,4 @@
-//! Settings of an agent at this cluster's clinic.
+//! The configuration of an agent at this cluster's clinic.
 
 use std::path::Path;
 
@@ -8,8 +8,8 @@ use super::holder::Holder;
 use super::local::LocalCluster;
 
 impl LocalCluster {
-    /// Settings for an agent with its state in `directory` and this terminal's key, on any free port. Nobody is asked
-    /// anything.
+    /// Returns the configuration of an agent with its state in `directory` and this terminal's key. It listens on any
+    /// free port and opens no browser.
     ///
     /// # Panics
     /// Never: the clinic's name is a name.
@@ -40,7 +40,8 @@ impl LocalCluster {
 }
 
 impl Holder {
-    /// What an agent has to know of this holder, whose PIN it reads from its file. It finds the credential by the card.
+    /// Returns this holder's entry for an agent, which reads the PIN from its file and finds the credential by the
+    /// card.
     ///
     /// # Panics
     /// When `name` is no name.

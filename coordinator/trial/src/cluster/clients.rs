@@ -36,7 +36,7 @@ pub struct ClientIdentity {
 }
 
 impl ClientIdentity {
-    /// Makes a key and a self-signed certificate in `directory`: whom the coordinator lets in follows from the key
+    /// Creates a key and a self-signed certificate in `directory`. The coordinator authorizes clients by their keys
     /// alone.
     ///
     /// # Errors

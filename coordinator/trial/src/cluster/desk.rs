@@ -1,4 +1,4 @@
-//! What the CA's desk of a local cluster does: every order is approved by as many officers as the genesis asks for.
+//! The CA's desk of a local cluster. Every order is approved by as many officers as the genesis requires.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -33,8 +33,8 @@ pub struct NewHolder {
 }
 
 impl LocalCluster {
-    /// Writes an order for the object's present version, has it approved and submits it; does so again when the object
-    /// was changed meanwhile.
+    /// Plans an order for the object's current version, has it approved and submits it. It retries if the object has
+    /// changed meanwhile.
     ///
     /// # Errors
     /// [`LocalClusterError::Order`] with the cluster's refusal.
@@ -58,7 +58,7 @@ impl LocalCluster {
         }
     }
 
-    /// Takes a request for one order along the desk's path. It does not wait for a stop, and returns an incomplete one.
+    /// Plans, approves and submits one order. It does not wait for a stop, and returns an incomplete one.
     async fn carry_out(&self, request: Request, timeout: Duration) -> Result<OrderAnswer, LocalClusterError> {
         let (genesis, files) = (self.genesis(), &self.identity(Self::CLIENT_CA).files);
         let connection = Connection {
@@ -90,9 +90,6 @@ impl LocalCluster {
     }
 
     /// Imports a holder's RSA key, which is in use when this returns.
-    ///
-    /// # Errors
-    /// See [`LocalClusterError`].
     pub async fn import(&self, holder: &NewHolder, key: SecretKey) -> Result<CredentialId, LocalClusterError> {
         let credential = CredentialId::new(rand::random());
         let enrolment = Enrolment { credential, holder: holder.holder.clone(), subject: holder.subject.clone() };
@@ -102,10 +99,7 @@ impl LocalCluster {
         Ok(credential)
     }
 
-    /// Brings empty lists of both trial CAs into the log; `number` must grow from call to call.
-    ///
-    /// # Errors
-    /// See [`LocalClusterError`].
+    /// Submits empty CRLs of both trial CAs. `number` must increase from call to call.
     pub async fn publish_crls(&self, number: u64) -> Result<(), LocalClusterError> {
         let (from, until) = list_times(now());
         for list in [self.hpki.crl(number, &[], from, until)?, self.jpki.crl(number, &[], from, until)?] {
@@ -115,9 +109,6 @@ impl LocalCluster {
     }
 
     /// Enrols a facility and a terminal in it.
-    ///
-    /// # Errors
-    /// See [`LocalClusterError`].
     pub async fn enrol_facility(
         &self,
         facility: &Name,
@@ -128,10 +119,7 @@ impl LocalCluster {
         self.enrol_terminal(facility, terminal, key).await
     }
 
-    /// Enrols a terminal at a facility that is there.
-    ///
-    /// # Errors
-    /// See [`LocalClusterError`].
+    /// Enrols a terminal at an existing facility.
     pub async fn enrol_terminal(
         &self,
         facility: &Name,
@@ -171,11 +159,8 @@ impl LocalCluster {
         Ok(credentials)
     }
 
-    /// Has the sites sign the credential's CSR, has the trial CA certify it with these hcRoles, and installs the
+    /// Has the nodes sign the credential's CSR, has the trial CA certify it with these hcRoles, and installs the
     /// certificate.
-    ///
-    /// # Errors
-    /// See [`LocalClusterError`].
     pub async fn certify(&self, credential: CredentialId, roles: &[&str]) -> Result<(), LocalClusterError> {
         let client = self.client(Self::CLIENT_CA, ORDER_DEADLINE)?;
         let csr = client.csr(credential).await?.der;
@@ -186,9 +171,6 @@ impl LocalCluster {
     }
 
     /// Binds a My Number Card: the card signs, and as many officers approve as the genesis asks for.
-    ///
-    /// # Errors
-    /// See [`LocalClusterError`].
     pub async fn bind(
         &self,
         credential: CredentialId,
@@ -202,9 +184,6 @@ impl LocalCluster {
     }
 
     /// Writes the CA that holders' certificates chain to, for `warifu verify --trust`.
-    ///
-    /// # Errors
-    /// [`LocalClusterError::File`].
     pub fn write_trust_anchor(&self, path: &Path) -> Result<(), LocalClusterError> {
         let text = pem::encode(&pem::Pem::new("CERTIFICATE", self.hpki.certificate_der()));
         Ok(warifu_client::files::write_new(path, text.as_bytes(), warifu_client::files::MODE_PUBLIC)?)
@@ -219,12 +198,11 @@ const ORDER_DEADLINE: Duration = Duration::from_secs(15);
 const DEALING_DEADLINE: Duration = Duration::from_secs(40);
 /// Longer than the genesis gives a ceremony before it is restarted, so that one restart is survived.
 const CEREMONY_DEADLINE: Duration = Duration::from_secs(45);
-/// How often a ceremony is looked at.
+/// Interval at which a ceremony is polled.
 const CEREMONY_POLL: Duration = Duration::from_millis(100);
 /// Code of the refusal of an order for a version that has moved on.
 const VERSION_MOVED: &str = "object-version-moved";
-/// How often an order is written anew for a moved version: the version that was read may come from nodes a little
-/// behind.
+/// Most retries of an order whose version has moved. The version may have been read from nodes that lag a little.
 const VERSION_TRIES: u32 = 10;
 /// Time for such nodes to catch up.
 const VERSION_PAUSE: Duration = Duration::from_millis(100);

@@ -1,4 +1,4 @@
-//! What can go wrong with a cluster on this machine.
+//! Errors of the local cluster.
 
 use std::io;
 use std::path::PathBuf;
@@ -18,16 +18,16 @@ use warifu_protocol::{CredentialId, GenesisError, NodeId};
 use crate::card::TrialCardError;
 use crate::pki::TrialPkiError;
 
-/// Why a local cluster cannot be founded, started or used.
+/// A local cluster cannot be founded, started or used.
 #[derive(Debug, thiserror::Error)]
 pub enum LocalClusterError {
     #[error(transparent)]
     File(#[from] FileError),
     /// The directory holds something already.
-    #[error("`{}` is not empty: give a new directory", path.display())]
+    #[error("`{}` is not empty: choose a new directory", path.display())]
     NotEmpty { path: PathBuf },
     /// A node's keys.
-    #[error("the keys of node {node} cannot be made")]
+    #[error("cannot generate the keys of node {node}")]
     NodeKeys {
         node: NodeId,
         #[source]
@@ -45,11 +45,11 @@ pub enum LocalClusterError {
     /// A trial CA.
     #[error(transparent)]
     TrialPki(#[from] TrialPkiError),
-    /// A key that a holder has already.
-    #[error("a holder's key cannot be made")]
+    /// A holder's existing key, for a trial import.
+    #[error("cannot generate a holder's key")]
     SecondKey(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// A TLS certificate.
-    #[error("a TLS certificate for {whom} cannot be made")]
+    #[error("cannot create a TLS certificate for {whom}")]
     Certificate {
         whom: &'static str,
         #[source]
@@ -59,12 +59,11 @@ pub enum LocalClusterError {
     #[error(transparent)]
     Draft(#[from] FoundingError),
     /// The signed genesis.
-    #[error("the genesis is refused")]
+    #[error("the genesis is invalid")]
     Genesis(#[from] GenesisError),
     /// No free port.
-    #[error("no {wanted} free ports on loopback between {from} and {to}")]
+    #[error("fewer than {wanted} loopback ports are free between {from} and {to}")]
     Ports {
-        /// How many were wanted.
         wanted: usize,
         /// First port tried.
         from: u16,
@@ -72,17 +71,15 @@ pub enum LocalClusterError {
         to: u16,
     },
     /// A process cannot be started.
-    #[error("`{}` cannot be started as {process}", program.display())]
+    #[error("cannot start `{}` as {process}", program.display())]
     Spawn {
         process: String,
-        /// Which program.
         program: PathBuf,
-        /// What the system said.
         #[source]
         source: io::Error,
     },
-    /// A process ended by itself.
-    #[error("{process} ended by itself ({status}); the end of its log {}:\n{tail}", log.display())]
+    /// A process exited unexpectedly.
+    #[error("{process} exited unexpectedly ({status}); its log {} ends with:\n{tail}", log.display())]
     Ended {
         process: String,
         status: String,
@@ -91,14 +88,13 @@ pub enum LocalClusterError {
         /// The last lines of it.
         tail: String,
     },
-    /// The cluster does not get ready.
+    /// The cluster did not become ready in time.
     #[error("the cluster was not ready within {deadline:?}: {reason}; logs are in {}", logs.display())]
     NotReady {
-        /// How long was waited.
         deadline: Duration,
-        /// What was missing at last.
+        /// The last unmet condition.
         reason: String,
-        /// Where logs are.
+        /// The directory of the logs.
         logs: PathBuf,
     },
     /// No such node.
@@ -114,7 +110,7 @@ pub enum LocalClusterError {
     Credential(#[from] CredentialError),
     #[error(transparent)]
     Crl(#[from] UnreadableCrl),
-    /// Making a trial card.
+    /// Creating a trial card.
     #[error(transparent)]
     TrialCard(#[from] TrialCardError),
     /// Using a card.
@@ -123,11 +119,7 @@ pub enum LocalClusterError {
     /// A terminal.
     #[error(transparent)]
     Terminal(#[from] TerminalError),
-    /// A key ceremony does not end.
-    #[error("the key ceremony of credential {credential} did not end within {deadline:?}")]
-    Ceremony {
-        credential: CredentialId,
-        /// How long was waited.
-        deadline: Duration,
-    },
+    /// A key ceremony did not finish in time.
+    #[error("the key ceremony of credential {credential} did not finish within {deadline:?}")]
+    Ceremony { credential: CredentialId, deadline: Duration },
 }

@@ -22,7 +22,7 @@ use crate::card::new_trial_my_number_card;
 #[derive(Debug)]
 pub struct Holder {
     pub credential: CredentialId,
-    /// Where they work.
+    /// The holder's facility.
     pub facility: Name,
     /// Name of the API client at that facility.
     pub client: &'static str,
@@ -39,22 +39,19 @@ pub struct Holder {
 /// A session with the client to use it by.
 #[derive(Debug)]
 pub struct OpenSession {
-    /// The session's file, held.
+    /// The session's file, locked.
     pub file: SessionFile,
-    /// Where the file is.
+    /// The path of the session's file.
     pub path: PathBuf,
     /// The client of its facility.
     pub client: ApiClient,
-    /// The CAs that answers must chain to.
+    /// The CAs that the certificates in responses must chain to.
     pub anchors: Vec<TrustAnchor>,
 }
 
 impl Holder {
-    /// Makes a trial My Number Card and its PIN in `directory`, and takes a terminal's key into use. Nothing is
+    /// Creates a trial My Number Card and its PIN in `directory`, and saves the terminal's key there. Nothing is
     /// enrolled or bound.
-    ///
-    /// # Errors
-    /// See [`LocalClusterError`].
     pub fn equip(
         cluster: &LocalCluster,
         directory: &Path,
@@ -83,25 +80,16 @@ impl Holder {
     }
 
     /// The card's PIN, as the holder would type it.
-    ///
-    /// # Errors
-    /// [`LocalClusterError::Card`].
     pub fn pin(&self) -> Result<Pin, LocalClusterError> {
         Ok(Pin::from_file(&self.pin_file).map_err(warifu_client::card::CardError::from)?)
     }
 
     /// The card, in the reader.
-    ///
-    /// # Errors
-    /// [`LocalClusterError::Card`].
     pub fn card(&self) -> Result<SoftwareCard, LocalClusterError> {
         Ok(SoftwareCard::open(&self.card_file)?)
     }
 
     /// Opens a session with the card's PIN and keeps it in the file `path`.
-    ///
-    /// # Errors
-    /// See [`LocalClusterError`].
     pub async fn log_in(
         &self,
         cluster: &LocalCluster,
@@ -137,9 +125,6 @@ impl OpenSession {
     }
 
     /// Has a document signed under the next number, and checks the answer.
-    ///
-    /// # Errors
-    /// See [`LocalClusterError`].
     pub async fn sign(&mut self, xml: String, kind: DocumentKind) -> Result<SignedDocument, LocalClusterError> {
         let seq = self.file.take_seqs(1, now())?;
         let prepared = Prepared::new(xml, kind, self.session(), seq, &self.file.secret.key, now())?;
@@ -147,9 +132,6 @@ impl OpenSession {
     }
 
     /// Closes the session.
-    ///
-    /// # Errors
-    /// See [`LocalClusterError`].
     pub async fn log_out(self) -> Result<(), LocalClusterError> {
         let closing = close(self.session(), &self.file.secret.key)?;
         let answer = self.client.close_session(&closing).await?;

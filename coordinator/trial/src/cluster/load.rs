@@ -1,4 +1,4 @@
-//! Documents that keep coming, whatever happens.
+//! A constant-rate load of documents to sign.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,23 +15,23 @@ use warifu_protocol::{DocumentId, DocumentKind};
 
 use crate::cluster::{LocalClusterError, OpenSession};
 
-/// An open loop: each document has its instant, and comes at it whether or not the one before it is signed.
+/// An open-loop load: each document is sent at its scheduled time, whether or not the previous one is signed.
 #[derive(Debug)]
 pub struct Load {
     stop: watch::Sender<bool>,
     running: JoinHandle<Vec<Attempt>>,
 }
 
-/// What became of one document.
+/// The outcome for one document.
 #[derive(Clone, Debug)]
 struct Attempt {
     scheduled: Instant,
     ended: Instant,
-    /// Sets of sites that the coordinator asked, or why it was not signed.
+    /// The number of sets of nodes that the coordinator tried, or the error.
     outcome: Result<u32, String>,
 }
 
-/// The load in figures.
+/// The statistics of a load.
 #[derive(Clone, PartialEq, Debug, Default, Serialize)]
 pub struct LoadSummary {
     /// Documents a second, by schedule.
@@ -40,27 +40,28 @@ pub struct LoadSummary {
     pub attempted: u64,
     /// Documents that were not signed.
     pub failed: u64,
-    /// Documents for which the coordinator had to ask more than one set of sites.
+    /// Documents for which the coordinator had to try more than one set of nodes.
     pub retried: u64,
     /// Documents that came and were signed while nodes were down.
     pub signed_during_outage: u64,
     /// Longest time between one success and the next, in milliseconds.
     pub longest_gap_millis: f64,
-    /// Half of the documents were signed within this time from their instant, in milliseconds.
+    /// Median latency from a document's scheduled time, in milliseconds.
     pub latency_p50_millis: f64,
-    /// Of a hundred documents, 99 were.
+    /// 99th percentile of that latency, in milliseconds.
     pub latency_p99_millis: f64,
-    /// How long nodes were down, in seconds.
+    /// The duration of the outage, in seconds.
     pub outage_seconds: f64,
-    /// Why the first document that was not signed was not.
+    /// The error of the first document that failed.
     pub first_failure: Option<String>,
 }
 
 impl Load {
-    /// Begins: `RATE` prescriptions a second in this session, until [`Load::stop`] or until its numbers are spent.
+    /// Starts sending `RATE` prescriptions a second in this session, until [`Load::stop`] or until the reserved
+    /// sequence numbers are used up.
     ///
     /// # Errors
-    /// When the session has not numbers enough for `SECONDS_MAX`.
+    /// Fails if the session has too few sequence numbers for `SECONDS_MAX`.
     pub fn start(mut session: OpenSession) -> Result<Self, LocalClusterError> {
         let first_seq = session.file.take_seqs(RATE * SECONDS_MAX, now())?;
         let (stop, stopped) = watch::channel(false);
@@ -68,8 +69,8 @@ impl Load {
         Ok(Self { stop, running })
     }
 
-    /// Sends no more, waits for what is on its way, and gives the figures. The outage is from the first instant to the
-    /// second.
+    /// Stops sending, waits for the requests in flight, and returns the statistics. `outage` is the start and end of
+    /// the outage.
     ///
     /// # Panics
     /// When the load's own task panicked.
@@ -87,7 +88,7 @@ async fn run(session: OpenSession, first_seq: u32, stopped: watch::Receiver<bool
     let mut attempts = JoinSet::new();
     for seq in first_seq..first_seq + RATE * SECONDS_MAX {
         let scheduled = ticks.tick().await;
-        // It also ends with whoever began it.
+        // The load also stops when its `Load` is dropped.
         if *stopped.borrow() || stopped.has_changed().is_err() {
             break;
         }
@@ -163,7 +164,7 @@ pub const RATE: u32 = 25;
 /// Longest load in seconds: numbers of the session are reserved for so long.
 pub const SECONDS_MAX: u32 = 50;
 
-/// To a millisecond: more is noise.
+/// Returns the duration in seconds, rounded to a millisecond.
 #[must_use]
 pub fn rounded(duration: Duration) -> f64 {
     (duration.as_secs_f64() * 1000.0).round() / 1000.0

@@ -25,16 +25,16 @@ use super::process::Process;
 use super::{COORDINATOR_COMMAND, NODE_COMMAND};
 use crate::pki::{TrialHpki, TrialJpki, create_https};
 
-/// What to found.
+/// The options for founding a local cluster.
 #[derive(Clone, Debug)]
 pub struct LocalClusterOptions {
-    /// Where everything lies; absent or empty.
+    /// The directory for all files. It must be absent or empty.
     pub directory: PathBuf,
     pub nodes: u8,
     pub threshold: u8,
-    /// Terms; the defaults are those of a real cluster.
+    /// The policy; its defaults are those of a real cluster.
     pub policy: Policy,
-    /// The `warifu` program, with its feature `embedded`.
+    /// The `warifu` binary, built with the feature `embedded`.
     pub program: PathBuf,
 }
 
@@ -71,9 +71,9 @@ struct NodeProcess {
     directory: PathBuf,
     http: SocketAddr,
     founded: bool,
-    /// What its next start has in its environment beside what everybody has.
+    /// Additional environment variables for its next start.
     environment: Vec<(OsString, OsString)>,
-    /// The command that runs its program, if it is not run as it is.
+    /// The command that wraps the daemon; empty if it is run directly.
     launcher: Vec<OsString>,
     process: Option<Process>,
 }
@@ -98,18 +98,12 @@ impl LocalCluster {
     /// Client: the operator.
     pub const CLIENT_OPERATIONS: &str = "operations";
 
-    /// Makes keys, trial CAs, genesis and configurations. Nothing is started.
-    ///
-    /// # Errors
-    /// See [`LocalClusterError`].
+    /// Creates keys, trial CAs, the genesis and the configuration files. Nothing is started.
     pub fn found(options: &LocalClusterOptions) -> Result<Self, LocalClusterError> {
         Self::found_with_coordinators(options, 1)
     }
 
     /// As [`Self::found`], with several coordinators, which the same clients may use.
-    ///
-    /// # Errors
-    /// See [`LocalClusterError`].
     pub fn found_with_coordinators(options: &LocalClusterOptions, coordinators: u8) -> Result<Self, LocalClusterError> {
         let directory = empty_directory(&options.directory)?;
         let ids: Vec<NodeId> = (1..=options.nodes).filter_map(NodeId::new).collect();
@@ -181,9 +175,6 @@ impl LocalCluster {
     }
 
     /// Starts every process that is not running.
-    ///
-    /// # Errors
-    /// [`LocalClusterError::Spawn`].
     pub fn start(&mut self) -> Result<(), LocalClusterError> {
         let stopped: Vec<NodeId> =
             self.nodes.iter().filter(|(_, node)| node.process.is_none()).map(|(&id, _)| id).collect();
@@ -193,10 +184,7 @@ impl LocalCluster {
         (0..self.coordinators.len()).try_for_each(|place| self.start_coordinator(place))
     }
 
-    /// Starts the coordinator at this place, from 0. Nothing happens to one that is running, and where there is none.
-    ///
-    /// # Errors
-    /// [`LocalClusterError::Spawn`].
+    /// Starts the coordinator at this index. Does nothing if it is running or does not exist.
     pub fn start_coordinator(&mut self, place: usize) -> Result<(), LocalClusterError> {
         let Some(CoordinatorProcess { directory, process: None, .. }) = self.coordinators.get(place) else {
             return Ok(());
@@ -209,7 +197,7 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// Kills the coordinator at this place, from 0 (SIGKILL). Nothing happens to one that is not running.
+    /// Kills the coordinator at this index (SIGKILL). Does nothing if it is not running.
     pub fn kill_coordinator(&mut self, place: usize) {
         if let Some(process) = self.coordinators.get_mut(place).and_then(|coordinator| coordinator.process.take()) {
             process.kill();
@@ -251,8 +239,7 @@ impl LocalCluster {
         }
     }
 
-    /// Asks a node to stop in order, and kills it if it has not stopped after a while. Nothing happens to one that is
-    /// not running.
+    /// Asks a node to shut down gracefully, and kills it after a timeout. Does nothing if it is not running.
     pub fn stop_node(&mut self, id: NodeId) {
         if let Some(mut process) = self.nodes.get_mut(&id).and_then(|node| node.process.take()) {
             process.ask_to_stop();
@@ -266,32 +253,32 @@ impl LocalCluster {
         Some(self.nodes.get(&id)?.process.as_ref()?.id())
     }
 
-    /// The process id of a coordinator that is running, by its place from 0.
+    /// Returns the process id of the coordinator at this index, if it is running.
     #[must_use]
     pub fn coordinator_process(&self, place: usize) -> Option<u32> {
         Some(self.coordinators.get(place)?.process.as_ref()?.id())
     }
 
-    /// Waits for the end of a node that somebody has told to stop, and kills it after `deadline`. Returns how it ended,
-    /// if it ended by itself.
+    /// Waits for a node that was told to stop, and kills it after `deadline`. Returns its exit status if it exited by
+    /// itself.
     pub fn node_ended(&mut self, id: NodeId, deadline: Duration) -> Option<ExitStatus> {
         self.nodes.get_mut(&id)?.process.take()?.wait_stopped(Instant::now() + deadline)
     }
 
-    /// As [`Self::node_ended`], for the coordinator at this place, from 0.
+    /// As [`Self::node_ended`], for the coordinator at this index.
     pub fn coordinator_ended(&mut self, place: usize, deadline: Duration) -> Option<ExitStatus> {
         self.coordinators.get_mut(place)?.process.take()?.wait_stopped(Instant::now() + deadline)
     }
 
-    /// What a node has in its environment from its next start on, beside what this process has.
+    /// Sets additional environment variables for a node, from its next start on.
     pub fn set_node_environment(&mut self, id: NodeId, environment: Vec<(OsString, OsString)>) {
         if let Some(node) = self.nodes.get_mut(&id) {
             node.environment = environment;
         }
     }
 
-    /// Says where a node's `/metrics` are once its configuration was changed, and which command runs its program from
-    /// its next start on: that command's process must become the program's, as `ip netns exec` does it.
+    /// Records the new address of a node's `/metrics`, and the command that wraps its daemon from the next start on.
+    /// That command must `exec` the daemon, as `ip netns exec` does.
     pub fn move_node(&mut self, id: NodeId, http: SocketAddr, launcher: Vec<OsString>) {
         if let Some(node) = self.nodes.get_mut(&id) {
             (node.http, node.launcher) = (http, launcher);
@@ -340,7 +327,7 @@ impl LocalCluster {
         self.wait_ready(deadline).await
     }
 
-    /// Refuses a node's process that has ended by itself, with the end of its log.
+    /// Fails, with the tail of its log, if the node's process has exited by itself.
     ///
     /// # Errors
     /// [`LocalClusterError::Ended`], or [`LocalClusterError::NoNode`] for one that was not started or was killed.
@@ -349,18 +336,12 @@ impl LocalCluster {
         process.ok_or(LocalClusterError::NoNode { node: id })?.check()
     }
 
-    /// Refuses to go on when a process has ended by itself.
-    ///
-    /// # Errors
-    /// [`LocalClusterError::Ended`].
+    /// Fails if any process has exited by itself.
     pub fn check_processes(&mut self) -> Result<(), LocalClusterError> {
         self.check_processes_but(&BTreeSet::new())
     }
 
-    /// As [`Self::check_processes`], but these nodes may end.
-    ///
-    /// # Errors
-    /// [`LocalClusterError::Ended`].
+    /// As [`Self::check_processes`], but these nodes may exit.
     pub fn check_processes_but(&mut self, but: &BTreeSet<NodeId>) -> Result<(), LocalClusterError> {
         let nodes =
             self.nodes.iter_mut().filter(|(id, _)| !but.contains(id)).filter_map(|(_, node)| node.process.as_mut());
@@ -390,10 +371,7 @@ impl LocalCluster {
         self.client_of(0, name, deadline)
     }
 
-    /// As [`Self::client`], of the coordinator at this place, from 0.
-    ///
-    /// # Errors
-    /// As [`Self::client`].
+    /// As [`Self::client`], for the coordinator at this index.
     ///
     /// # Panics
     /// For any other name, and where there is no coordinator.
@@ -435,7 +413,7 @@ impl LocalCluster {
         self.directory.join("clients").join(CA_FILE)
     }
 
-    /// Where a coordinator has its configuration and identity, by its place from 0.
+    /// Returns the directory with the configuration and identity of the coordinator at this index.
     #[must_use]
     pub fn coordinator_directory(&self, coordinator: usize) -> Option<&Path> {
         self.coordinators.get(coordinator).map(|coordinator| coordinator.directory.as_path())
@@ -459,7 +437,7 @@ impl LocalCluster {
         self.directory.join(GENESIS_FILE)
     }
 
-    /// Where everything lies.
+    /// Returns the directory that holds all of the cluster's files.
     #[must_use]
     pub fn directory(&self) -> &Path {
         &self.directory
@@ -496,7 +474,7 @@ impl LocalCluster {
         Process::start_in(name.to_owned(), program, arguments, &directory.join(LOG_FILE), environment)
     }
 
-    /// What is not ready yet, if anything.
+    /// Returns the first unmet condition of readiness, if any.
     fn missing(&self, status: &StatusAnswer) -> Option<String> {
         let mut leaders = Vec::new();
         for id in self.running() {
@@ -508,8 +486,8 @@ impl LocalCluster {
                 Some(node) => return Some(format!("node {id} is not confirmed: {}", node.reasons.join("; "))),
                 None => {
                     return Some(format!(
-                        "node {id} does not answer: {}",
-                        report.unreachable.as_deref().unwrap_or("no answer")
+                        "node {id} does not respond: {}",
+                        report.unreachable.as_deref().unwrap_or("no response")
                     ));
                 }
             }
@@ -518,14 +496,14 @@ impl LocalCluster {
         if leaders.len() == 1 { None } else { Some("the nodes do not agree on a leader".to_owned()) }
     }
 
-    /// What the coordinator says of a process that has been replaced since says nothing about the one that runs.
+    /// Finds a report about a node's earlier process, which says nothing about the running one.
     async fn outdated(&self, status: &StatusAnswer) -> Option<String> {
         for report in &status.nodes {
             let Some(told) = report.status.as_ref().filter(|_| self.node_process(report.node).is_some()) else {
                 continue;
             };
             if self.node_status(report.node).await.is_none_or(|own| own.boot != told.boot || !own.confirmed) {
-                return Some(format!("node {} has not been asked since its start", report.node));
+                return Some(format!("the coordinator has no current status of node {} since its start", report.node));
             }
         }
         None
@@ -669,9 +647,9 @@ const CA_FILE: &str = "ca.pem";
 
 /// The consensus library writes a line for every message at `info`.
 const NODE_LOG_FILTER: &str = "info,openraft=warn";
-/// How often a starting cluster is asked how it is.
+/// Interval at which a starting cluster's status is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// How long one such answer is waited for.
+/// Timeout of one status request.
 const POLL_DEADLINE: Duration = Duration::from_secs(3);
-/// Time that all processes together have to stop in order.
+/// Time for all processes together to shut down gracefully.
 const STOP_DEADLINE: Duration = Duration::from_secs(5);

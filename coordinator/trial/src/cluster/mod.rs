@@ -1,8 +1,8 @@
 //! A whole cluster on this machine: real processes on loopback, in a fresh directory, for trials and tests.
 //!
-//! [`LocalCluster::found`] makes all keys, the genesis and the configurations; [`LocalCluster::start`] starts the
-//! daemons, which are this program re-executing itself as them. Every process ends when the cluster is dropped, and
-//! also when this process is killed: each watches its standard input, whose other end goes away with its parent.
+//! [`LocalCluster::found`] creates all keys, the genesis and the configuration files. [`LocalCluster::start`] starts
+//! the daemons by re-executing the `warifu` binary. Every process exits when the cluster is dropped, and also when this
+//! process is killed, because each daemon watches its standard input for end of file.
 
 mod agent;
 mod clients;
@@ -32,5 +32,6 @@ pub const NODE_COMMAND: &str = "__node";
 /// Hidden command of `warifu` that is the coordinator daemon.
 pub const COORDINATOR_COMMAND: &str = "__coordinator";
 
-/// Flag, taken off before the daemon sees its arguments: end with standard input.
+/// The flag that makes a daemon exit when its standard input closes. It is removed before the daemon parses its
+/// arguments.
 pub const EXIT_WITH_STDIN: &str = "--exit-with-stdin";

@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 
 use super::error::LocalClusterError;
 
-/// Two operators and two security officers, their keys open.
+/// Two operators and two security officers, with their keys decrypted.
 #[derive(Debug)]
 pub struct Officers {
     /// The keys; operators first.
@@ -21,10 +21,7 @@ pub struct Officers {
 }
 
 impl Officers {
-    /// Makes keys in `directory`, under one random passphrase.
-    ///
-    /// # Errors
-    /// See [`LocalClusterError`].
+    /// Creates keys in `directory`, under one random passphrase.
     pub(super) fn create(directory: &Path) -> Result<Self, LocalClusterError> {
         let text = Zeroizing::new(hex::encode(rand::random::<[u8; PASSPHRASE_BYTES]>()));
         let passphrase_file = directory.join("passphrase");
@@ -40,7 +37,7 @@ impl Officers {
         Ok(Self { keys, files: paths, passphrase_file })
     }
 
-    /// What the genesis says of them.
+    /// Returns their entries for the genesis.
     #[must_use]
     pub fn entries(&self) -> Vec<OfficerEntry> {
         self.keys.iter().map(|key| key.officer().clone()).collect()

@@ -1,4 +1,4 @@
-//! Ports that are free now and that nobody takes by chance later.
+//! Allocation of free loopback ports outside the ephemeral range.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
@@ -16,9 +16,6 @@ const PORT_LAST: u16 = 31_999;
 static GIVEN_OUT: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
 
 /// Finds `count` loopback addresses whose port is free over UDP and TCP, and that were not found before.
-///
-/// # Errors
-/// [`LocalClusterError::Ports`].
 pub(super) fn free_addresses(count: usize) -> Result<Vec<SocketAddr>, LocalClusterError> {
     let span = PORT_LAST - PORT_FIRST + 1;
     let start = rand::random::<u16>() % span;

@@ -11,7 +11,8 @@ use std::time::{Duration, Instant};
 
 use super::error::LocalClusterError;
 
-/// A running process, killed on drop. It also ends when its standard input does, so that nothing outlives this program.
+/// A running process, killed on drop. It also exits when its standard input closes, so that it never outlives this
+/// process.
 #[derive(Debug)]
 pub struct Process {
     name: String,
@@ -21,17 +22,11 @@ pub struct Process {
 
 impl Process {
     /// Starts `program` with `arguments`; its output is appended to the file `log`.
-    ///
-    /// # Errors
-    /// [`LocalClusterError::Spawn`].
     pub fn start(name: String, program: &Path, arguments: &[&Path], log: &Path) -> Result<Self, LocalClusterError> {
         Self::start_in(name, program, arguments, log, &[])
     }
 
     /// As [`Self::start`], with these variables in its environment beside this process's own.
-    ///
-    /// # Errors
-    /// [`LocalClusterError::Spawn`].
     pub fn start_in(
         name: String,
         program: &Path,
@@ -65,10 +60,7 @@ impl Process {
         self.child.id()
     }
 
-    /// Refuses a process that ended by itself, with the end of its log.
-    ///
-    /// # Errors
-    /// [`LocalClusterError::Ended`].
+    /// Fails, with the tail of its log, if the process has exited by itself.
     pub fn check(&mut self) -> Result<(), LocalClusterError> {
         match self.child.try_wait() {
             Ok(None) => Ok(()),
@@ -103,7 +95,7 @@ impl Process {
         drop(self.child.stdin.take());
     }
 
-    /// Waits until it has stopped, and kills it at `deadline`. Returns how it ended, if it ended by itself.
+    /// Waits until it has stopped, and kills it at `deadline`. Returns its exit status if it exited by itself.
     pub fn wait_stopped(mut self, deadline: Instant) -> Option<ExitStatus> {
         while Instant::now() < deadline {
             match self.child.try_wait() {
@@ -144,7 +136,7 @@ fn tail(path: &Path) -> String {
 /// As much of a log as an error shows: some ten lines.
 const TAIL_BYTES: u64 = 2048;
 
-/// How often a stopping process is looked at.
+/// Interval at which a stopping process is polled.
 const STOP_POLL: Duration = Duration::from_millis(20);
 
 #[cfg(test)]

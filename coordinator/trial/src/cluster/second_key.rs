@@ -1,4 +1,4 @@
-//! Keys that holders have already, in files as a CA keeps them: for trials of their import.
+//! Holders' existing keys, in files as a CA stores them, for trying the import.
 
 use std::path::Path;
 
@@ -13,8 +13,8 @@ use super::local::LocalCluster;
 use crate::pki::signing_validity;
 
 impl LocalCluster {
-    /// Makes an RSA-2048 key, has the trial CA certify it for a physician, and writes `HOLDER.pem` and `HOLDER.crt`.
-    /// The key is in no other place.
+    /// Generates an RSA-2048 key, has the trial CA certify it for a physician, and writes `HOLDER.pem` and
+    /// `HOLDER.crt`. The key is stored nowhere else.
     ///
     /// # Errors
     /// [`LocalClusterError::SecondKey`], or [`LocalClusterError::File`] when the directory has such a key.

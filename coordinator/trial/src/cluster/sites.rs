@@ -1,4 +1,4 @@
-//! Sites that come and go after the founding.
+//! Nodes that are added or removed after the founding.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -13,7 +13,7 @@ use super::local::{LocalCluster, make_node, write_toml};
 use super::ports::free_addresses;
 
 impl LocalCluster {
-    /// Where `warifu roster export` is to write for sites that come later, and where their configurations look for it.
+    /// Returns the path to which `warifu roster export` should write, and from which added nodes read the roster.
     #[must_use]
     pub fn roster_file(&self) -> PathBuf {
         self.directory().join(ROSTER_FILE)
@@ -25,22 +25,22 @@ impl LocalCluster {
         self.directory().join(format!("node-{id}"))
     }
 
-    /// Where a node's administrator reaches it.
+    /// Returns the path of a node's admin socket.
     #[must_use]
     pub fn admin_socket(&self, id: NodeId) -> PathBuf {
         self.node_directory(id).join("data").join("admin.sock")
     }
 
-    /// How a node says that it is, at its administrator's socket; nothing when it does not answer.
+    /// Returns a node's status from its admin socket, or `None` if it does not respond.
     pub async fn node_status(&self, id: NodeId) -> Option<NodeStatus> {
         status_at(&self.admin_socket(id)).await
     }
 
-    /// Makes keys and configuration of one more site. Returns the file of its entry, for `warifu roster add-node`; it
-    /// is started once the order is applied and the roster exported to [`Self::roster_file`].
+    /// Creates the keys and configuration of another node. Returns the file of its entry, for `warifu roster add-node`.
+    /// Start the node once the order is applied and the roster is exported to [`Self::roster_file`].
     ///
     /// # Errors
-    /// See [`LocalClusterError`]; [`LocalClusterError::File`] when the site is there.
+    /// [`LocalClusterError::File`] if the node already exists.
     pub fn add_site(&mut self, id: NodeId) -> Result<PathBuf, LocalClusterError> {
         let directory = self.node_directory(id);
         let &[quic, http] = free_addresses(2)?.as_slice() else { unreachable!("as many addresses as were asked for") };
@@ -52,16 +52,16 @@ impl LocalCluster {
         Ok(file)
     }
 
-    /// Kills a site that was removed by order and forgets it; its files stay.
+    /// Kills a node that an order has removed, and forgets it. Its files are kept.
     pub fn forget_node(&mut self, id: NodeId) {
         self.kill_node(id);
         self.take_node(id);
     }
 }
 
-/// How the node behind an administrator's socket says that it is; nothing when it does not answer within 2 s.
+/// Returns the status of the node behind an admin socket, or `None` if it does not respond within 2 s.
 pub async fn status_at(socket: &Path) -> Option<NodeStatus> {
-    let asked = tokio::time::timeout(LOOK_DEADLINE, admin::ask(socket, &AdminRequest::Status)).await;
+    let asked = tokio::time::timeout(STATUS_DEADLINE, admin::ask(socket, &AdminRequest::Status)).await;
     match asked.ok()?.ok()? {
         AdminReply::Status(status) => Some(*status),
         _ => None,
@@ -69,5 +69,5 @@ pub async fn status_at(socket: &Path) -> Option<NodeStatus> {
 }
 
 const ROSTER_FILE: &str = "roster.json";
-/// Time for one look at a node.
-const LOOK_DEADLINE: Duration = Duration::from_secs(2);
+/// Timeout of one status request.
+const STATUS_DEADLINE: Duration = Duration::from_secs(2);

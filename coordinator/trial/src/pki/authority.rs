@@ -27,7 +27,7 @@ pub(super) struct Authority {
 }
 
 impl Authority {
-    /// Makes a CA: self-signed for JPKI, under a fresh root for HPKI. The root's key is forgotten at once.
+    /// Creates a CA: self-signed for JPKI, under a new root for HPKI. The root's key is discarded at once.
     pub(super) fn new(kind: AnchorKind, now: UnixMillis) -> Result<Self, TrialPkiError> {
         let what = "CA certificate";
         let make = |source| TrialPkiError::Make { what, source };
@@ -44,7 +44,7 @@ impl Authority {
         Ok(Self { kind, key, certificate: certificate.der().to_vec(), root, params })
     }
 
-    /// Puts together what was kept in files, which has been checked to belong together.
+    /// Assembles a CA from stored parts, which the caller has checked to belong together.
     pub(super) fn from_parts(
         kind: AnchorKind,
         key: KeyPair,
@@ -97,7 +97,7 @@ impl Authority {
             key_identifier_method: KeyIdMethod::Sha256,
         };
         let signed = list.signed_by(&self.issuer());
-        signed.map(|made| made.der().to_vec()).map_err(|source| TrialPkiError::Make { what: "revocation list", source })
+        signed.map(|made| made.der().to_vec()).map_err(|source| TrialPkiError::Make { what: "CRL", source })
     }
 
     fn issuer(&self) -> Issuer<'_, &KeyPair> {
@@ -111,14 +111,14 @@ impl fmt::Debug for Authority {
     }
 }
 
-/// What the three public CAs have in common.
+/// Defines the methods that the three public CA types share.
 macro_rules! authority_methods {
     ($name:ident, $kind:expr) => {
         impl $name {
-            /// What this CA may vouch for.
+            /// The kind of certificates that this CA issues.
             pub const KIND: warifu_protocol::AnchorKind = $kind;
 
-            /// Makes the CA with new RSA-2048 keys; it is valid for ten years from a day before `now`.
+            /// Creates the CA with new RSA-2048 keys. It is valid for ten years from a day before `now`.
             ///
             /// # Errors
             ///
@@ -145,7 +145,7 @@ macro_rules! authority_methods {
                 files::load(Self::KIND, directory).map(Self)
             }
 
-            /// What a genesis pins: the CA itself, with the policy under which it issues.
+            /// Returns the entry that a genesis pins: the CA's certificate and the policy under which it issues.
             #[must_use]
             pub fn anchor(&self) -> warifu_protocol::AnchorEntry {
                 self.0.anchor()
@@ -163,7 +163,7 @@ macro_rules! authority_methods {
                 self.0.root.as_deref()
             }
 
-            /// Issues a revocation list: all of these serials, revoked at `this_update`. Times are cut to the second.
+            /// Issues a CRL that lists these serials as revoked at `this_update`. Times are truncated to the second.
             ///
             /// # Errors
             ///
@@ -179,10 +179,6 @@ macro_rules! authority_methods {
             }
 
             /// As [`Self::crl`], for the certificates that name this distribution point, an address.
-            ///
-            /// # Errors
-            ///
-            /// As [`Self::crl`].
             pub fn crl_at(
                 &self,
                 point: Option<&str>,
@@ -205,7 +201,7 @@ pub(super) struct SubjectKey {
 }
 
 impl SubjectKey {
-    /// A key that sites hold in shares.
+    /// Converts a holder's key, which the nodes hold in shares.
     pub(super) fn of_holder(key: &CertificateKey) -> Result<Self, TrialPkiError> {
         match key {
             CertificateKey::Ed25519(key) => Ok(Self { algorithm: &PKCS_ED25519, bytes: key.to_vec() }),

@@ -1,84 +1,70 @@
-//! What can go wrong with a trial CA.
+//! Errors of the trial CAs.
 
 use std::io;
 use std::path::PathBuf;
 
 use warifu_pki::{CertificateError, CertificateKeyError, CsrError, HcRoleError};
 
-/// Why a trial CA cannot be made, kept or used.
+/// A trial CA cannot be created, stored or used.
 #[derive(Debug, thiserror::Error)]
 pub enum TrialPkiError {
-    /// The certificate library refused.
-    #[error("cannot make a {what}")]
+    /// The certificate library failed.
+    #[error("cannot create a {what}")]
     Make {
-        /// What was to be made.
         what: &'static str,
-        /// Why not.
         #[source]
         source: rcgen::Error,
     },
-    /// The machine gives no random numbers.
-    #[error("the operating system gives no random numbers")]
+    /// The random number generator failed.
+    #[error("the operating system's random number generator failed")]
     Random,
     /// The request for a certificate is not acceptable.
-    #[error("the certificate request is refused")]
+    #[error("the certificate signing request is invalid")]
     Request {
         #[source]
         source: CsrError,
     },
     /// Role names that cannot be certified.
-    #[error("the roles cannot stand in a certificate")]
+    #[error("the roles cannot be encoded in a certificate")]
     Roles {
         #[source]
         source: HcRoleError,
     },
-    /// A public key that cards do not have.
+    /// The card's public key cannot be parsed, or is not supported.
     #[error("the card's public key is not accepted")]
     CardKey {
         #[source]
         source: CertificateKeyError,
     },
-    /// A readable public key that cards do not have.
-    #[error("cards have RSA or P-384 keys, this one is {kind}")]
-    CardKeyKind {
-        /// What it is.
-        kind: &'static str,
-    },
-    /// A validity that ends before it begins.
-    #[error("the validity ends before it begins")]
+    /// The public key is well-formed, but of the wrong algorithm.
+    #[error("a card's key must be RSA or P-384, but this key is {kind}")]
+    CardKeyKind { kind: &'static str },
+    /// The validity period is reversed.
+    #[error("the validity period ends before it begins")]
     Validity,
     /// A file cannot be read or written.
     #[error("cannot {action} {path}")]
     File {
-        /// What was tried.
+        /// The operation, as a verb.
         action: &'static str,
-        /// On which file.
         path: PathBuf,
-        /// Why it failed.
         #[source]
         source: io::Error,
     },
     /// The key file can be read by others.
-    #[error("{path} can be read by others than its owner; run `chmod 600` on it")]
+    #[error("{path} can be read by other users; run `chmod 600` on it")]
     KeyExposed { path: PathBuf },
-    /// A file that is not what it should be.
+    /// A file does not have the expected content.
     #[error("{path} is not a {expected} of a trial CA of this kind")]
-    Content {
-        path: PathBuf,
-        /// What it should hold.
-        expected: &'static str,
-    },
+    Content { path: PathBuf, expected: &'static str },
     /// A certificate file outside the profile.
-    #[error("the certificate in {path} is refused")]
+    #[error("the certificate in {path} is invalid")]
     Certificate {
         path: PathBuf,
         #[source]
         source: CertificateError,
     },
     /// Key and certificate of two different CAs.
-    #[error("key and certificate in {directory} do not belong together")]
-    KeyMismatch {
-        /// Where they lie.
-        directory: PathBuf,
-    },
+    #[error("the key and the certificate in {directory} do not match")]
+    KeyMismatch { directory: PathBuf },
 }

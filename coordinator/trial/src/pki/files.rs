@@ -48,8 +48,8 @@ pub(super) fn load(kind: AnchorKind, directory: &Path) -> Result<Authority, Tria
         return Err(TrialPkiError::KeyMismatch { directory: directory.to_owned() });
     }
     let authority = Authority::from_parts(kind, key, certificate.der().to_vec(), root.map(|root| root.der().to_vec()))?;
-    // A list that it signs must be one of the certificate that was read: that compares name and key identifier, so also
-    // the kind.
+    // A CRL that it signs must verify under the certificate that was read. That compares name and key identifier, and
+    // therefore the kind.
     let list = authority.crl(None, 0, &[], UnixMillis(0), UnixMillis(1000))?;
     if !Crl::parse(&list).is_ok_and(|list| list.verify(&certificate).is_ok()) {
         return Err(TrialPkiError::Content { path: directory.join(CERTIFICATE_FILE), expected: "certificate" });

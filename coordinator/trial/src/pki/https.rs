@@ -1,4 +1,4 @@
-//! The HTTPS certificate of a coordinator for trials. Its CA issues this one and is forgotten.
+//! The HTTPS certificate of a trial coordinator. Its CA issues only this certificate, and its key is then discarded.
 
 use std::path::Path;
 
@@ -17,8 +17,8 @@ use super::files::write_new;
 ///
 /// # Errors
 ///
-/// [`TrialPkiError::Make`] when a name cannot stand in a certificate, [`TrialPkiError::File`] when a file exists
-/// already or cannot be written.
+/// [`TrialPkiError::Make`] if a name cannot be encoded in a certificate, [`TrialPkiError::File`] if a file already
+/// exists or cannot be written.
 pub fn create_https(names: &[String], ca: &Path, certificate: &Path, key: &Path) -> Result<(), TrialPkiError> {
     let failed = |source| TrialPkiError::Make { what: "certificate for these names", source };
     let ca_key = KeyPair::generate().map_err(failed)?;

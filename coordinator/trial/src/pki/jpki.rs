@@ -32,12 +32,7 @@ impl TrialJpki {
         self.issue_card_certificate_at(None, spki, serial, validity)
     }
 
-    /// As [`Self::issue_card_certificate`], for a card that is on the list of this distribution point when it is
-    /// revoked.
-    ///
-    /// # Errors
-    ///
-    /// As [`Self::issue_card_certificate`].
+    /// As [`Self::issue_card_certificate`], with a CRL distribution point.
     pub fn issue_card_certificate_at(
         &self,
         point: Option<&str>,

@@ -1,8 +1,8 @@
-//! Certification authorities for trials: they issue what HPKI and JPKI issue, profile for profile, and call themselves
-//! TRIAL.
+//! Certification authorities for trials. They issue certificates in the profiles of HPKI and JPKI, and have TRIAL in
+//! their names.
 //!
-//! They let a cluster be tried from end to end where no real CA and no real card is at hand. Their keys lie unencrypted
-//! in files and nobody's identity was checked, so a cluster whose genesis pins one of them signs nothing that counts.
+//! They let you try a cluster from end to end without a real CA or card. Their keys are stored unencrypted and they
+//! check nobody's identity, so the signatures of a cluster that pins one of them have no legal value.
 
 mod authority;
 mod error;

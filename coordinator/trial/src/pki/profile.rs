@@ -1,4 +1,4 @@
-//! What the certificates of trial CAs look like.
+//! The certificate profiles of the trial CAs.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use x509_cert::ext::pkix::certpolicy::PolicyInformation;
 
 use super::error::TrialPkiError;
 
-/// From when until when a certificate is valid, both to the second and inside.
+/// A certificate's validity period, to the second and inclusive.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Validity {
     /// First second.
@@ -30,9 +30,9 @@ pub struct Validity {
 /// id-at-serialNumber.
 const SERIAL_NUMBER: [u64; 4] = [2, 5, 4, 5];
 const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
-/// A CA's certificate begins this much before it was made, so that machines whose clocks are behind take it at once.
+/// A CA's certificate is backdated by this much, so that machines whose clocks are behind accept it at once.
 const CA_BACKDATING_MILLIS: u64 = DAY_MILLIS;
-/// How long a CA's certificate is valid: as long as those of JPKI.
+/// The lifetime of a CA's certificate, as in JPKI.
 const CA_LIFE_MILLIS: u64 = 3652 * DAY_MILLIS;
 
 /// The policy under which a CA of this kind issues: the test policy of HPKI signing certificates, the ones of the real
@@ -87,7 +87,7 @@ pub(super) fn end_entity(
     Ok(params)
 }
 
-/// Where lists are published, an address.
+/// Builds a CRL distribution point from an address.
 pub(super) fn point(address: &str) -> CrlDistributionPoint {
     CrlDistributionPoint { uris: vec![address.to_owned()] }
 }
@@ -186,7 +186,7 @@ pub fn signing_validity(now: UnixMillis) -> Validity {
     Validity { not_before: start, not_after: start.plus(5 * 365 * 24 * HOUR_MILLIS) }
 }
 
-/// thisUpdate and nextUpdate of a trial list made now: a minute ago, and 96 hours later as the real lists have it.
+/// Returns thisUpdate and nextUpdate of a trial CRL issued now: a minute ago, and 96 hours later as in real CRLs.
 #[must_use]
 pub const fn list_times(now: UnixMillis) -> (UnixMillis, UnixMillis) {
     let from = now.minus(60 * 1000);

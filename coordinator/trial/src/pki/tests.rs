@@ -1,4 +1,4 @@
-//! What trial CAs issue is held against the checks that nodes make, and against openssl.
+//! Checks the output of the trial CAs with the nodes' own validation, and with openssl.
 
 #![expect(clippy::unwrap_used, reason = "tests")]
 
@@ -179,7 +179,7 @@ fn a_directory_that_is_not_such_a_ca_is_refused() {
 
 #[test]
 #[ignore = "needs openssl"]
-fn openssl_accepts_every_chain_and_list() {
+fn openssl_accepts_every_chain_and_crl() {
     let directory = tempfile::tempdir().unwrap();
     let write = |name: &str, label: &str, ders: &[&[u8]]| {
         let text: String = ders.iter().map(|der| pem::encode(&Pem::new(label, *der))).collect();
