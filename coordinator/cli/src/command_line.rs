@@ -160,7 +160,10 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
     runtime.block_on(async {
         match command {
             #[cfg(feature = "embedded")]
-            Command::Quickstart(args) => return Ok(crate::quickstart::run(*args).await?),
+            Command::Quickstart(args) => {
+                let succeeded = crate::quickstart::run(*args).await?;
+                return Ok(if succeeded { Exit::Done } else { Exit::Refused });
+            }
             Command::Genesis(group) => genesis::run(group.command, Console::new(group.json))?,
             Command::Officer(group) => officer::run(group.command, Console::new(group.json)).await?,
             Command::Credential(group) => credential::run(group.command, Console::new(group.json)).await?,

@@ -18,7 +18,6 @@ use super::keep;
 use super::report::Recorder;
 use super::story::{Plan, SIGNED_DIRECTORY, Told, read_prescription, tell};
 use crate::console::Console;
-use crate::error::Exit;
 
 /// Try the whole story on this machine: a cluster of real processes, a prescription, a dispensing, an outage under load
 #[derive(clap::Args, Debug)]
@@ -55,7 +54,7 @@ pub(crate) struct QuickstartArgs {
 ///
 /// # Errors
 /// [`QuickstartError`] for what is wrong before anything is started.
-pub(crate) async fn run(args: QuickstartArgs) -> Result<Exit, QuickstartError> {
+pub(crate) async fn run(args: QuickstartArgs) -> Result<bool, QuickstartError> {
     let console = Console::new(args.json);
     let threshold = threshold(args.nodes, args.threshold)?;
     let document = match &args.document {
@@ -106,7 +105,7 @@ pub(crate) async fn run(args: QuickstartArgs) -> Result<Exit, QuickstartError> {
             remove_all_but_signed(&directory);
         }
     }
-    Ok(if is_success { Exit::Done } else { Exit::Refused })
+    Ok(is_success)
 }
 
 /// Shows what can be done with the cluster, for as long as nobody stops it.
