@@ -23,16 +23,22 @@ use crate::commands::status;
 use crate::commands::terminal::{self, TerminalCommand};
 use crate::commands::trial_ca::{self, TrialCaCommand};
 use crate::commands::verify::{self, VerifyArgs};
-use crate::console::{Console, unwritten};
+use crate::console::{Console, output_error};
 use crate::error::{CommandError, Exit};
 use crate::hints::Hint as _;
 
-/// Threshold remote signing of e-prescriptions for the Japanese health-care PKI.
-///
-/// Exit codes: 0 done, 1 refused or invalid, 2 wrong usage, 3 the cluster cannot be reached or the outcome is unknown.
+/// Threshold remote signing of e-prescriptions for HPKI, Japan's health-care PKI
 #[derive(Parser, Debug)]
 #[command(name = "warifu", version, arg_required_else_help = true)]
-#[command(after_help = "Begin with:\n  warifu quickstart")]
+#[command(after_help = "Commands that change the cluster create an order: a file that officers sign with `warifu \
+    officer approve` and send with `warifu officer submit`. Pass --approve-with to do all three steps at once.\n\n\
+    Exit codes:\n  \
+    0  Success\n  \
+    1  The request was refused or is invalid\n  \
+    2  Usage error\n  \
+    3  The cluster is unreachable, or the outcome is unknown\n\n\
+    To try Warifu on this machine, run:\n  \
+    warifu quickstart")]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
@@ -40,68 +46,80 @@ struct Arguments {
 
 #[derive(clap::Subcommand, Debug)]
 enum Command {
-    /// Try the whole story on this machine: a cluster, a prescription, a dispensing, an outage
+    /// Run a trial cluster on this machine, sign documents and simulate an outage
     #[cfg(feature = "embedded")]
     Quickstart(Box<crate::quickstart::QuickstartArgs>),
-    /// Found a cluster
+    /// Create, sign and check the genesis file that founds a cluster
     Genesis(Group<GenesisCommand>),
-    /// Keys of officers, and what they do with orders
+    /// Manage officer keys, and approve and submit orders
     Officer(Group<OfficerCommand>),
-    /// Holders' credentials
+    /// Manage holders' signing keys, certificates and cards
     Credential(Group<CredentialCommand>),
-    /// Nodes, coordinators and officers
+    /// Manage the cluster's nodes, coordinators and officers
+    #[command(after_help = "A roster change needs the approval of two security officers and the consent of t sites, \
+        where t is the signing threshold.")]
     Roster(Group<RosterCommand>),
-    /// The policy
+    /// Show or change the cluster policy
+    #[command(after_help = "A policy change needs the approval of two security officers and the consent of t sites, \
+        where t is the signing threshold.")]
     Policy(Group<PolicyCommand>),
-    /// The pinned CAs
+    /// Change the pinned CAs (trust anchors)
+    #[command(
+        after_help = "A change of the pinned CAs needs the approval of two security officers and the consent of \
+        t sites, where t is the signing threshold."
+    )]
     Anchors(Group<AnchorsCommand>),
-    /// Clinics and pharmacies
+    /// Enrol clinics and pharmacies
     Facility(Group<FacilityCommand>),
-    /// Certificate revocation lists
+    /// Upload, fetch and list certificate revocation lists (CRLs)
     Crl(Group<CrlCommand>),
-    /// Holders' sessions, as officers see them
+    /// List and close holders' sessions as an officer
     Session(Group<SessionCommand>),
-    /// Cards
+    /// Inspect smart cards and create trial cards
     Card(Group<CardCommand>),
-    /// The clinic's or pharmacy's machine
+    /// Log in, sign and run the agent at a clinic or pharmacy
     Terminal(Group<TerminalCommand>),
-    /// Verify the signatures of a prescription or dispensing; needs no cluster
+    /// Verify the signatures of a prescription or dispensing record offline
     Verify(VerifyArgs),
-    /// Receipts of what was stopped
+    /// Verify and update the nodes' receipts for an order that stops signing
     Receipts(Group<ReceiptsCommand>),
-    /// How the cluster is; exit code 3 when it cannot sign
+    /// Show the health of the cluster
+    #[command(after_help = "Exits with code 3 if the cluster cannot sign.\n\n\
+        Example:\n  \
+        warifu status --api https://coordinator:8443 --ca ca.pem --cert operations.pem \\\n    \
+        --key operations.key")]
     Status {
-        /// Print JSON
+        /// Print the status as JSON
         #[arg(long)]
         json: bool,
         #[command(flatten)]
         connection: ConnectionArgs,
     },
-    /// CAs for TRIALS only
+    /// Create trial CAs and issue certificates and CRLs (NOT for production)
     TrialCa(Group<TrialCaCommand>),
-    /// What a shell needs to complete commands and options
+    /// Generate shell completions
     Completions(CompletionsArgs),
-    /// The node daemon's own code, for quickstart
+    /// Run the embedded node daemon (used by quickstart)
     #[cfg(feature = "embedded")]
     #[command(name = warifu_trial::cluster::NODE_COMMAND, hide = true, disable_help_flag = true)]
     Node(Daemon),
-    /// The coordinator daemon's own code, for quickstart
+    /// Run the embedded coordinator daemon (used by quickstart)
     #[cfg(feature = "embedded")]
     #[command(name = warifu_trial::cluster::COORDINATOR_COMMAND, hide = true, disable_help_flag = true)]
     Coordinator(Daemon),
 }
 
-/// Commands of one subject.
+/// The subcommands of one noun.
 #[derive(clap::Args, Debug)]
 struct Group<C: clap::Subcommand> {
-    /// Print data as JSON; texts for people go to standard error
+    /// Print the result as JSON; messages go to standard error
     #[arg(long, global = true)]
     json: bool,
     #[command(subcommand)]
     command: C,
 }
 
-/// Arguments for a daemon, as its own program takes them.
+/// Arguments that are passed unchanged to an embedded daemon.
 #[cfg(feature = "embedded")]
 #[derive(clap::Args, Debug)]
 struct Daemon {
@@ -109,18 +127,18 @@ struct Daemon {
     arguments: Vec<OsString>,
 }
 
-/// The command line of `warifu`, for what describes or checks it.
+/// Returns the definition of the command line, for completions and tests.
 #[must_use]
 pub fn command() -> clap::Command {
     Arguments::command()
 }
 
-/// Runs `warifu` with these arguments, the program's name first.
+/// Runs `warifu`. The first argument is the program name.
 pub fn run_main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     let arguments = match Arguments::try_parse_from(arguments) {
         Ok(arguments) => arguments,
         Err(error) => {
-            // A closed terminal cannot be told.
+            // A failure to write the error cannot be reported.
             let _ = if error.use_stderr() {
                 // It quotes the argument, which may be a file's name.
                 write!(std::io::stderr(), "{}", printable::lines(&error.to_string()))
@@ -137,10 +155,10 @@ pub fn run_main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Command::Coordinator(daemon) => crate::commands::coordinator::run(daemon.arguments),
         Command::Verify(args) => verify::run(&args).unwrap_or_else(|error| fail(&format!("{error:#}"), Exit::Refused)),
         command => match run_command(command) {
-            Ok(exit) => match unwritten() {
-                // Whatever was asked is done.
+            Ok(exit) => match output_error() {
+                // The command itself succeeded.
                 Some(error) if exit == Exit::Done => {
-                    fail(&format!("what came of it could not be written: {error}"), Exit::Unknown)
+                    fail(&format!("the command succeeded, but its output could not be written: {error}"), Exit::Unknown)
                 }
                 _ => exit.into(),
             },
@@ -195,7 +213,7 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
 }
 
 fn fail(text: &str, exit: Exit) -> ExitCode {
-    Console::new(false).complain(text);
+    Console::new(false).error(text);
     exit.into()
 }
 

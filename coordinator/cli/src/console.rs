@@ -1,6 +1,6 @@
-//! Talking to the person: facts to standard output, questions and progress to standard error.
+//! Terminal input and output. Results go to standard output; prompts and progress go to standard error.
 //!
-//! Everything that leaves here is made [`printable`], so callers pass names and answers as they are.
+//! All output is made [`printable`] here, so callers need not escape names or responses.
 
 use std::io::{self, BufRead, IsTerminal, Write};
 use std::sync::OnceLock;
@@ -14,49 +14,45 @@ use warifu_client::text::half_width;
 use warifu_core::printable;
 use warifu_desk::Progress;
 
-/// Why nothing was done: the person did not agree.
+/// A confirmation prompt was declined or failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ConfirmError {
-    /// The person said no.
     #[error("not confirmed: nothing was done")]
     Declined,
-    /// Nobody is there to ask.
-    #[error("nobody to ask: standard input is not a terminal; give `--yes` to confirm what is shown")]
+    #[error("cannot ask for confirmation: standard input is not a terminal; pass `--yes` to confirm")]
     NoTerminal,
-    /// The terminal failed.
-    #[error("the answer could not be read")]
+    #[error("cannot read the confirmation")]
     Input(#[source] io::Error),
 }
 
-/// How a command talks. Every command writes through it, so that `--json` output is one JSON value and nothing else.
+/// The output of a command. Every command writes through it, so that `--json` output is exactly one JSON value.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Console {
     json: bool,
 }
 
 impl Console {
-    /// With `json`, standard output carries JSON only; texts for people go to standard error.
+    /// With `json`, standard output carries only JSON, and messages go to standard error.
     #[must_use]
     pub(crate) const fn new(json: bool) -> Self {
         Self { json }
     }
 
-    /// Whether standard output carries JSON.
+    /// Returns true if standard output carries JSON.
     #[must_use]
     pub(crate) const fn is_json(self) -> bool {
         self.json
     }
 
-    /// Writes one line for people; a line break in it is escaped. A reader that has gone away is no error of the
-    /// command.
-    pub(crate) fn say(self, text: impl AsRef<str>) {
+    /// Prints one line, escaping any line break in it. Ignores a closed pipe.
+    pub(crate) fn print(self, text: impl AsRef<str>) {
         let text = printable::line(text.as_ref());
         let _ = if self.json { writeln!(io::stderr(), "{text}") } else { writeln!(io::stdout(), "{text}") };
     }
 
-    /// As [`Self::say`], for a text whose line breaks are the program's own.
-    pub(crate) fn say_lines(self, text: impl AsRef<str>) {
-        text.as_ref().split('\n').for_each(|line| self.say(line));
+    /// As [`Self::print`], for a text whose line breaks are the program's own.
+    pub(crate) fn print_lines(self, text: impl AsRef<str>) {
+        text.as_ref().split('\n').for_each(|line| self.print(line));
     }
 
     /// Writes a warning of one line to standard error.
@@ -64,8 +60,8 @@ impl Console {
         let _ = writeln!(io::stderr(), "warning: {}", printable::line(text.as_ref()));
     }
 
-    /// Writes what went wrong to standard error.
-    pub(crate) fn complain(self, text: impl AsRef<str>) {
+    /// Writes an error to standard error.
+    pub(crate) fn error(self, text: impl AsRef<str>) {
         let _ = writeln!(io::stderr(), "error: {}", printable::message(text.as_ref()));
     }
 
@@ -74,7 +70,7 @@ impl Console {
         let _ = writeln!(io::stderr(), "hint: {}", printable::line(text.as_ref()));
     }
 
-    /// Writes the command's data: as JSON, or as `text` makes it for people.
+    /// Prints the command's result: `data` as JSON, or else the output of `text`.
     ///
     /// # Panics
     /// Never for this program's types: they hold no map with keys that are no text.
@@ -96,10 +92,7 @@ impl Console {
         }
     }
 
-    /// Asks for a `yes` unless it was given beforehand.
-    ///
-    /// # Errors
-    /// See [`ConfirmError`].
+    /// Prompts for confirmation, unless `yes` is set.
     pub(crate) fn confirm(self, question: &str, yes: bool) -> Result<(), ConfirmError> {
         if yes {
             return Ok(());
@@ -118,7 +111,7 @@ impl Console {
 /// An activity is a spinner on standard error, if that is a terminal.
 impl Progress for Console {
     fn note(&self, text: &str) {
-        without_spinner(|| self.say(text));
+        without_spinner(|| self.print(text));
     }
 
     fn warn(&self, text: &str) {
@@ -153,23 +146,23 @@ fn new_spinner() -> ProgressBar {
 /// A process has one terminal, and so one spinner.
 static SPINNER: Mutex<Option<ProgressBar>> = Mutex::new(None);
 
-/// Writes a command's data. A reader that has read enough is no error; a full disk is, at the end of the command.
+/// Writes to standard output. Ignores a closed pipe, and records any other error for [`output_error`].
 pub(crate) fn put(data: &[u8]) {
     if let Err(error) = io::stdout().write_all(data)
         && error.kind() != io::ErrorKind::BrokenPipe
     {
-        let _ = UNWRITTEN.set(error);
+        let _ = OUTPUT_ERROR.set(error);
     }
 }
 
-/// Why some of a command's data is lost, if it is.
-pub(crate) fn unwritten() -> Option<&'static io::Error> {
-    UNWRITTEN.get()
+/// Returns the first error in writing to standard output.
+pub(crate) fn output_error() -> Option<&'static io::Error> {
+    OUTPUT_ERROR.get()
 }
 
-static UNWRITTEN: OnceLock<io::Error> = OnceLock::new();
+static OUTPUT_ERROR: OnceLock<io::Error> = OnceLock::new();
 
-/// A table in the form that all commands have.
+/// Formats a table in the style that all commands share.
 #[must_use]
 pub(crate) fn table<const N: usize>(header: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> String {
     let mut table = Table::new();

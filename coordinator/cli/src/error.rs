@@ -1,4 +1,4 @@
-//! How a command ends.
+//! The errors and exit codes of commands.
 
 use std::process::ExitCode;
 
@@ -22,24 +22,19 @@ use warifu_trial::pki::TrialPkiError;
 
 use crate::console::ConfirmError;
 
-/// Why a command failed.
+/// The error of a command.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CommandError {
-    /// Founding a cluster.
     #[error(transparent)]
     Genesis(#[from] FoundingError),
-    /// Officers and orders.
     #[error(transparent)]
     Order(#[from] OrderError),
-    /// The CA's desk.
     #[error(transparent)]
     Credential(#[from] CredentialError),
-    /// A card.
     #[error(transparent)]
     TrialCard(#[from] TrialCardError),
-    #[error("the card's certificate is refused")]
+    #[error("the card's certificate is invalid")]
     CardCertificate(#[source] CertificateError),
-    /// A terminal.
     #[error(transparent)]
     Terminal(#[from] TerminalError),
     #[error(transparent)]
@@ -68,39 +63,36 @@ pub(crate) enum CommandError {
     Crl(#[from] UnreadableCrl),
     #[error(transparent)]
     Receipt(#[from] ReceiptError),
-    #[error("the holder's subject is wrong")]
+    #[error("the holder's subject is invalid")]
     Subject(#[from] SubjectFieldsError),
     /// The arguments contradict each other, or the cluster's state.
     #[error("{0}")]
     Usage(String),
     /// Generated keys are in memory only, so they must be dealt at once.
-    #[error("RSA keys are made, dealt and forgotten in one run: give the officers' keys with --approve-with")]
+    #[error("RSA keys are generated, dealt and zeroized in a single run: pass the officers' keys with --approve-with")]
     KeysNotKept,
     /// Keys or their certificates are not in the cluster after their import.
     #[error("{count} key(s) are not in use: keep the files that the report marks KEEP")]
     NotInUse { count: usize },
-    /// Officers were to approve the binding of a further card at once.
+    /// The binding of an additional card was to be submitted without a bound card's approval.
     #[error(
-        "the holder has a card already ({cards}), and it agrees to a further one before any officer approves: write the order with --order-out, and \
+        "the holder already has a card ({cards}), which must approve an additional card before any officer does: write the order with --order-out, and \
          have that card sign it with `warifu credential agree`. If it is lost, suspend it first (`warifu credential suspend-card`)"
     )]
     CardMustAgree { cards: String },
-    #[error("the seed could not be read")]
+    #[error("cannot read the seed")]
     SeedInput(#[source] std::io::Error),
     #[error(
-        "no seed: standard input is not a terminal; give `--seed FILE`, or `--seed -` to read it from standard input"
+        "no seed: standard input is not a terminal; pass `--seed FILE`, or `--seed -` to read it from standard input"
     )]
     NoSeed,
-    /// A trial CA.
     #[error(transparent)]
     TrialCa(#[from] TrialPkiError),
-    /// Reaching a coordinator.
     #[error(transparent)]
     Connection(#[from] ConnectionError),
-    /// The system gives the program no threads.
-    #[error("the program cannot start")]
+    /// The async runtime could not be created.
+    #[error("cannot start the async runtime")]
     Runtime(#[source] std::io::Error),
-    /// Quickstart.
     #[cfg(feature = "embedded")]
     #[error(transparent)]
     Quickstart(#[from] crate::quickstart::QuickstartError),
@@ -115,7 +107,7 @@ pub(crate) enum Exit {
     Refused = 1,
     /// Wrong usage.
     Usage = 2,
-    /// The cluster cannot be reached or is not able now; what was asked may or may not have been done.
+    /// The cluster is unreachable or unavailable, so the outcome is unknown.
     Unknown = 3,
 }
 
@@ -159,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_may_have_been_done_in_part_is_no_refusal() {
+    fn a_partial_outcome_exits_as_unknown() {
         let missing = || vec!["node 4: no answer".to_owned()];
         let answer = || {
             Box::new(warifu_api::OrderAnswer { index: None, applied: warifu_protocol::wire::Applied::Done, stop: None })

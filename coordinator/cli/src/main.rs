@@ -1,4 +1,4 @@
-//! `warifu`: the one command for people.
+//! The `warifu` binary.
 
 use std::process::ExitCode;
 

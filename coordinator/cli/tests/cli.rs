@@ -1,4 +1,4 @@
-//! The command line: what people are told, and with which exit code, when something is wrong.
+//! The command line's messages and exit codes, without a cluster.
 
 #![cfg(feature = "embedded")]
 #![expect(clippy::unwrap_used, reason = "tests")]
@@ -59,7 +59,7 @@ impl Desk {
         String::from_utf8(output.stdout).unwrap()
     }
 
-    /// The words end with this exit code, and the person is told this.
+    /// Asserts that the command exits with `code` and prints `says` to standard error.
     #[track_caller]
     fn refuses(&self, words: &str, code: i32, says: &str) {
         let output = self.run(words);
@@ -115,7 +115,7 @@ fn approval(orders: &str, officer: &str) -> String {
     format!("officer approve --order {orders} {key} --genesis genesis.toml --yes")
 }
 
-/// Where a coordinator should be, and every connection ends at once.
+/// Returns the URL of a listener that closes every connection immediately.
 fn nowhere() -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -138,14 +138,14 @@ fn assert_says(text: &str, parts: &[&str]) {
 }
 
 #[test]
-fn wrong_usage_is_said_with_exit_code_2() {
+fn a_usage_error_exits_with_code_2() {
     let desk = Desk::new();
     let genesis = "genesis new --name t --threshold 2 --node n --coordinator c --officer o --out g";
     let login = format!("terminal login --credential {CREDENTIAL} --facility f --terminal-key k --genesis g --out s");
     for (words, says) in [
         ("", "Usage"),
         ("sign", "unrecognized subcommand"),
-        ("genesis new --name Trial", "a name is 1 to 64 characters"),
+        ("genesis new --name Trial", "a name must be 1 to 64 characters"),
         (&format!("{genesis} --anchor web:1.2:f"), "none of hpki-signing"),
         (&format!("{genesis} --anchor hpki-signing:x:f"), "no policy OID"),
         ("officer new-key --id o --role king --out k", "possible values"),
@@ -160,7 +160,7 @@ fn wrong_usage_is_said_with_exit_code_2() {
         ("terminal enrol --terminal 00 --public-key ed25519:00 --facility f --genesis g", "hexadecimal digits"),
         ("quickstart --nodes 2", "3 to 15"),
         ("quickstart --nodes 5 --threshold 2", "a majority"),
-        ("quickstart --nodes 5 --threshold 5", "one site may fail"),
+        ("quickstart --nodes 5 --threshold 5", "one node may fail"),
     ] {
         desk.refuses(words, 2, says);
     }
@@ -198,7 +198,7 @@ fn files_that_are_not_what_they_should_be_are_refused_by_name() {
         ("credential enrol --csv empty --genesis genesis.toml", "0 holders"),
         (
             "credential enrol --holder h --common-name A --serial-number 1_2 --genesis genesis.toml",
-            "the holder's subject is wrong",
+            "the holder's subject is invalid",
         ),
         (&install("rubbish"), "neither DER nor PEM"),
         (&install("c1/identity.key"), "holds a PEM PRIVATE KEY"),
@@ -242,7 +242,7 @@ fn a_genesis_is_signed_by_every_officer_once_and_only_by_them() {
     let desk = Desk::new();
     desk.found();
     desk.refuses("genesis check genesis.toml", 1, "officer op-1 has not signed");
-    desk.refuses(&sign_genesis("op-1"), 1, "give `--yes`");
+    desk.refuses(&sign_genesis("op-1"), 1, "pass `--yes`");
     for (id, _) in OFFICERS {
         desk.must(&format!("{} --yes", sign_genesis(id)));
     }
@@ -273,11 +273,11 @@ fn an_order_is_approved_by_officers_of_the_right_role_who_see_it_in_words() {
     let unasked = approve("op-1").replace(" --yes", "");
     desk.refuses(&approve("so-1"), 1, "approvals by officers of the role operator");
     desk.refuses(&wrong, 1, "the passphrase does not open");
-    desk.refuses(&unasked, 1, "give `--yes`");
+    desk.refuses(&unasked, 1, "pass `--yes`");
     desk.refuses(enrol, 1, "cannot create `order.json`");
     desk.refuses("credential agree --order order.json --card absent", 1, "card file");
     let said = desk.must(&approve("op-1"));
-    assert_says(&said, &["ENROL FACILITY 1310000001", "SHA-256 of what is approved"]);
+    assert_says(&said, &["ENROL FACILITY 1310000001", "SHA-256 of the order"]);
     desk.refuses(&approve("op-1"), 1, "has approved this order already");
 
     let other = Desk::founded();
@@ -286,7 +286,7 @@ fn an_order_is_approved_by_officers_of_the_right_role_who_see_it_in_words() {
 }
 
 #[test]
-fn an_officer_reads_whose_key_an_order_ends_or_that_nobody_has_said_so() {
+fn an_officer_sees_the_holder_of_a_stopped_credential_or_a_warning() {
     let desk = Desk::founded();
     write_client(&desk);
     let enrol = "credential enrol --holder dr-1 --common-name Ishi --serial-number 77 --genesis genesis.toml --order-out enrol.json";
@@ -346,7 +346,7 @@ fn a_list_of_holders_is_shown_before_anybody_approves_and_split_where_it_is_long
 
     let enrol = "credential enrol --csv holders.csv --genesis genesis.toml --order-out o.json";
     let said = desk.must(enrol);
-    assert!(said.contains("NOT CHECKED whether somebody of the list has a credential"), "{said}");
+    assert!(said.contains("NOT CHECKED whether any listed holder already has a credential"), "{said}");
     assert!(said.contains("officer approve --order o-1.json o-2.json o-3.json"), "{said}");
     let approved = desk.must(&approval("o-1.json o-2.json o-3.json", "op-1"));
     assert_says(&approved, &["ENROL 256 credential(s)", "for holder h-600: C=JP, CN=Holder 600"]);
@@ -375,7 +375,7 @@ fn json_output_is_json_and_nothing_else() {
 }
 
 #[test]
-fn a_reader_that_goes_away_changes_no_exit_code_and_a_full_disk_is_said() {
+fn a_closed_pipe_keeps_the_exit_code_and_a_full_disk_is_reported() {
     let desk = Desk::founded();
     let run = |words: &str, output: std::process::Stdio| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_warifu"));
@@ -561,7 +561,7 @@ fn the_environments_proxy_is_used_and_a_setting_takes_its_place() {
 fn enrolling_without_a_suite_warns_that_the_national_service_does_not_take_it() {
     let desk = Desk::new();
     let enrol = "credential enrol --holder dr-1 --common-name A --serial-number 1 --genesis genesis.toml --dry-run";
-    desk.refuses(enrol, 0, "warning: the national e-prescription service does not take Ed25519");
+    desk.refuses(enrol, 0, "warning: the national e-prescription service does not accept Ed25519");
     assert!(desk.run(&format!("{enrol} --suite ed25519")).stderr.is_empty());
 }
 

@@ -1,4 +1,4 @@
-//! The whole story with real processes, and that nothing of it outlives its parent.
+//! The quickstart with real processes, none of which outlives its parent.
 
 #![cfg(feature = "embedded")]
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
@@ -19,7 +19,7 @@ use der::{Decode as _, Encode as _};
 use independent_verifiers::{jdk_verdicts, xml_sec_accepts};
 use warifu_testkit::must_signal;
 
-/// Two whole stories at once are more than a small machine has time for.
+/// Serializes the full runs: a small machine cannot do two at once.
 fn alone() -> MutexGuard<'static, ()> {
     static TURN: Mutex<()> = Mutex::new(());
     TURN.lock().unwrap_or_else(PoisonError::into_inner)
@@ -201,7 +201,7 @@ fn xml_sec_agrees(prescription: &str, dispensing: &str) {
     assert!(!xml_sec_accepts(&false_dispensing, &two, "Dispensing"));
 }
 
-/// The JDK accepts the story's documents and the CSV that the agent signed with the RSA key, and none that was altered.
+/// The JDK accepts the quickstart's documents and the CSV that the agent signed with the RSA key, and none that was altered.
 fn the_jdk_agrees(place: &Path) {
     for (file, element, signatures) in [
         ("signed/prescription.xml", "PrescriptionDocument", 1),
@@ -295,6 +295,6 @@ fn an_interrupt_ends_every_process_and_fails() {
     let output = parent.output();
     assert_eq!(output.status.code(), Some(1));
     let told = String::from_utf8_lossy(&output.stderr);
-    assert!(told.contains("stopped: every process was ended"), "{told}");
+    assert!(told.contains("interrupted: all processes were stopped"), "{told}");
     assert_eq!(daemons(directory.path()), 0);
 }

@@ -1,5 +1,5 @@
-//! Whoever has a release can go on: what it stored opens with today's programs, its own command works with them, and its
-//! daemons work beside today's while sites are upgraded.
+//! Compatibility with earlier releases: their stores open with the current binaries, their CLI works against the
+//! current daemons, and their daemons work beside the current ones during an upgrade.
 
 #![cfg(feature = "embedded")]
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
@@ -22,7 +22,7 @@ const TODAY: &str = env!("CARGO_BIN_EXE_warifu");
 /// be run while the child of another test has it open.
 static ALONE: Mutex<()> = Mutex::new(());
 
-/// Which parts run the release's own program; the others run today's.
+/// The components that run the release's binary. The others run the current one.
 #[derive(Default)]
 struct Released<'a> {
     sites: &'a [u8],

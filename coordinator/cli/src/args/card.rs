@@ -1,4 +1,4 @@
-//! How a command is told which card to use and where its PIN comes from.
+//! Options that select a card and the source of its PIN.
 
 use std::env;
 use std::fmt;
@@ -12,53 +12,53 @@ use warifu_client::card::{
 use warifu_core::printable;
 use warifu_protocol::AuthenticatorKind;
 
-/// Which card to use. The PIN is asked for at the terminal, or read from a file; it is never an argument.
+/// Selects a card. The PIN comes from a prompt or a file, never from an argument.
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct CardArgs {
-    /// `mnc` for a My Number Card or `hpki` for an HPKI card, by the software that its issuer installs; or a trial
-    /// card's file
+    /// Card to use: `mnc` (My Number Card) or `hpki` (HPKI card), both through their issuer's software, or a trial card
+    /// file
     #[arg(long, value_name = "mnc|hpki|FILE", required_unless_present = "pkcs11_module", conflicts_with_all = PKCS11_ARGUMENTS)]
     card: Option<PathBuf>,
 
-    /// PKCS#11 module that reaches the card, for example OpenSC's opensc-pkcs11.so
+    /// Use the card through this PKCS#11 module, such as OpenSC's opensc-pkcs11.so
     #[arg(long, value_name = "PATH")]
     pkcs11_module: Option<PathBuf>,
 
-    /// Label of the card's token [default: JPKI, or else the only card]
+    /// Select the PKCS#11 token by label [default: JPKI, or the only token present]
     #[arg(long, value_name = "LABEL", requires = "pkcs11_module")]
     token_label: Option<String>,
 
-    /// Serial number of the card's token, when labels do not tell cards apart
+    /// Select the PKCS#11 token by serial number
     #[arg(long, value_name = "SERIAL", requires = "pkcs11_module", conflicts_with = "token_label")]
     token_serial: Option<String>,
 
-    /// Number of the slot that holds the card
+    /// Select the PKCS#11 token by slot number
     #[arg(long, value_name = "NUMBER", requires = "pkcs11_module", conflicts_with_all = ["token_label", "token_serial"])]
     slot: Option<u64>,
 
-    /// Id of the certificate on the card, in hexadecimal [default: the certificate for authentication]
+    /// Select the card's certificate by hexadecimal ID [default: the authentication certificate]
     #[arg(long, value_name = "HEX", requires = "pkcs11_module")]
     object_id: Option<HexBytes>,
 
-    /// Label of the certificate on the card, in place of its id
+    /// Select the card's certificate by label
     #[arg(long, value_name = "LABEL", requires = "pkcs11_module", conflicts_with = "object_id")]
     object_label: Option<String>,
 
-    /// Id of the private key on the card, in hexadecimal [default: the certificate's key]
+    /// Select the card's private key by hexadecimal ID [default: the certificate's key]
     #[arg(long, value_name = "HEX", requires = "pkcs11_module")]
     private_key_id: Option<HexBytes>,
 
-    /// Label of the private key on the card, in place of its id
+    /// Select the card's private key by label
     #[arg(long, value_name = "LABEL", requires = "pkcs11_module", conflicts_with = "private_key_id")]
     private_key_label: Option<String>,
 
-    /// File with the card's PIN, readable by its owner only; without it the PIN is asked for
+    /// Read the card's PIN from this file instead of prompting; only its owner may have access
     #[arg(long, value_name = "FILE")]
     pin_file: Option<PathBuf>,
 }
 
 impl CardArgs {
-    /// Names a trial card's file, as `--card FILE --pin-file FILE` would.
+    /// Selects a trial card file, like `--card FILE --pin-file FILE`.
     #[must_use]
     pub(crate) fn for_trial_card(card: PathBuf, pin_file: Option<PathBuf>) -> Self {
         Self {
@@ -75,13 +75,9 @@ impl CardArgs {
         }
     }
 
-    /// Opens the card that the arguments name.
+    /// Opens the selected card.
     ///
-    /// # Errors
-    /// Whatever keeps the card from being opened, as a [`CardError`].
-    ///
-    /// # Panics
-    /// When neither a card file nor a module is named, which the argument parser excludes.
+    /// Panics if neither a card nor a module is selected, which the argument parser prevents.
     pub(crate) fn open(&self) -> Result<Box<dyn Card>, CardError> {
         if let Some(card) = &self.card {
             return open_card(card, Some(prompt_pin));
@@ -90,8 +86,8 @@ impl CardArgs {
         Ok(Box::new(Pkcs11Card::open(&options)?.with_prompt(Some(prompt_pin))))
     }
 
-    /// Gets the PIN for `card`: from `--pin-file`, else from the environment, else from the person at the terminal, who
-    /// is told which card it is and how its PIN stands.
+    /// Reads the PIN for `card` from `--pin-file`, the environment or a prompt, in that order. The prompt names the
+    /// card and the state of its PIN.
     ///
     /// # Errors
     /// [`CardError::Locked`] before anybody types anything; [`CardError::Pin`].
@@ -124,8 +120,8 @@ pub(crate) fn prompt_pin(question: &str) -> Result<Pin, PinError> {
     Pin::new(rpassword::prompt_password(printable::line(question)).map_err(PinError::Prompt)?)
 }
 
-/// What makes no sense for a trial card; named one by one, as `requires` alone is waived by the conflict with the
-/// module.
+/// The options that conflict with `--card`. Each is listed, because clap waives `requires` when the required option
+/// conflicts.
 const PKCS11_ARGUMENTS: [&str; 8] = [
     "pkcs11_module",
     "token_label",
@@ -155,7 +151,7 @@ impl FromStr for HexBytes {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         match hex::decode(text) {
             Ok(bytes) if (1..=Self::LENGTH_MAX).contains(&bytes.len()) => Ok(Self(bytes)),
-            _ => Err(format!("1 to {} bytes as hexadecimal digits are needed, such as 01", Self::LENGTH_MAX)),
+            _ => Err(format!("expected 1 to {} bytes as hexadecimal digits, such as 01", Self::LENGTH_MAX)),
         }
     }
 }
@@ -166,12 +162,12 @@ impl fmt::Display for HexBytes {
     }
 }
 
-/// How a card is recognised
+/// The type of a card.
 #[derive(clap::ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum CardKind {
-    /// My Number Card, user-authentication certificate
+    /// My Number Card, with its user authentication certificate
     Mnc,
-    /// HPKI card, authentication certificate
+    /// HPKI card, with its authentication certificate
     #[value(name = "hpki_card", alias = "hpki-card")]
     HpkiCard,
 }

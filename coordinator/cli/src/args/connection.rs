@@ -1,4 +1,4 @@
-//! How commands reach a coordinator.
+//! Options for the connection to a coordinator.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -6,31 +6,31 @@ use std::time::Duration;
 use warifu_api::{ApiClient, Proxy};
 use warifu_client::connection::{Connection, ConnectionError};
 
-/// Which coordinator to call, and as whom.
+/// The coordinator's address and the client's TLS identity.
 #[derive(clap::Args, Clone, Debug, Default)]
-#[command(next_help_heading = "Connection")]
+#[command(next_help_heading = "Connection options")]
 pub(crate) struct ConnectionArgs {
-    /// Base URL of the coordinator, https://host:port
+    /// Coordinator URL, such as https://coordinator:8443
     #[arg(long, value_name = "URL", env = "WARIFU_API")]
     pub(crate) api: Option<String>,
 
-    /// PEM file of the CA that certified the coordinator
+    /// CA certificate that verifies the coordinator (PEM)
     #[arg(long, value_name = "FILE", env = "WARIFU_CA")]
     pub(crate) ca: Option<PathBuf>,
 
-    /// PEM file of the client certificate
+    /// Client certificate (PEM)
     #[arg(long, value_name = "FILE", env = "WARIFU_CERT")]
     pub(crate) cert: Option<PathBuf>,
 
-    /// PEM file of the client's private key, readable by its owner only
+    /// Client private key (PEM); only its owner may have access
     #[arg(long, value_name = "FILE", env = "WARIFU_KEY")]
     pub(crate) key: Option<PathBuf>,
 
-    /// HTTP proxy for the coordinator, or `none` [default: HTTPS_PROXY, unless NO_PROXY names the host]
+    /// HTTP proxy for the coordinator, or `none` [default: HTTPS_PROXY, unless NO_PROXY lists the host]
     #[arg(long, value_name = "URL", env = "WARIFU_PROXY", hide_env_values = true)]
     pub(crate) proxy: Option<Proxy>,
 
-    /// Seconds to wait for an answer
+    /// Request timeout in seconds
     #[arg(long, value_name = "SECONDS", default_value_t = DEADLINE_SECONDS, value_parser = clap::value_parser!(u64).range(1..=600))]
     pub(crate) timeout: u64,
 }
@@ -43,14 +43,11 @@ impl ConnectionArgs {
         Connection { url: api, ca, certificate: cert, key, proxy, timeout: Duration::from_secs(timeout) }
     }
 
-    /// Makes the client; nothing is sent.
-    ///
-    /// # Errors
-    /// See [`ConnectionError`].
+    /// Creates the client without connecting.
     pub(crate) fn client(&self) -> Result<ApiClient, ConnectionError> {
         self.connection().client()
     }
 }
 
-/// Long enough for a call that has to wait for an election.
+/// Long enough for a request that must wait for a leader election.
 const DEADLINE_SECONDS: u64 = 15;

@@ -1,4 +1,4 @@
-//! The files of RSA keys that exist already.
+//! Options that name the files of existing RSA keys.
 
 use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
@@ -8,32 +8,32 @@ use zeroize::Zeroizing;
 
 use crate::console;
 
-/// RSA keys that exist already
+/// The files of the RSA keys to import.
 #[derive(clap::Args, Debug, Default)]
 pub(crate) struct RsaKeyArgs {
-    /// An RSA key, or a directory of them: PKCS#1, PKCS#8 or PKCS#12, in files that their owner alone can read. A file
-    /// is called by the identifier of its holder, unless --holder names one
+    /// RSA key file (PKCS#1, PKCS#8 or PKCS#12), or a directory of them; only the owner may have access. Each file must
+    /// be named after its holder ID, unless you pass --holder
     #[arg(long, value_name = "FILE|DIR")]
     rsa_key: Vec<PathBuf>,
-    /// A list of holders, as `credential enrol` takes it. Each has a key in a file called by the holder's identifier. A
-    /// column `passphrase` gives each file its own; with certificates, `holder` and `passphrase` are enough
+    /// Holder list for the key files, in the format of `credential enrol --csv`. An optional `passphrase` column gives
+    /// each file its own passphrase. For keys with certificates, the columns `holder` and `passphrase` are enough
     #[arg(long, value_name = "FILE", requires = "rsa_key")]
     key_list: Option<PathBuf>,
-    /// With --key-list: take values as they stand, also those that a spreadsheet seems to have damaged
+    /// With --key-list: accept values that look damaged by a spreadsheet
     #[arg(long, requires = "key_list")]
     as_written: bool,
-    /// The key's certificate and those of its CAs, unless they are in the key's file or beside it under the same name
-    /// (.crt, .cer, .pem, .p7b)
+    /// Certificate of the key or of its CAs (repeatable). Not needed if they are in the key file, or in a .crt, .cer,
+    /// .pem or .p7b file of the same name
     #[arg(long, value_name = "FILE", requires = "rsa_key")]
     certificate: Vec<PathBuf>,
-    /// File with the passphrase of the keys, readable by its owner only; without it the passphrase is asked for, once
-    /// for all of them
+    /// Read the passphrase of the RSA keys from this file instead of prompting once for all keys; only its owner may
+    /// have access
     #[arg(long, value_name = "FILE", requires = "rsa_key")]
     key_passphrase_file: Option<PathBuf>,
 }
 
 impl RsaKeyArgs {
-    /// Whether there are keys to read.
+    /// Returns true if the arguments name any RSA key.
     #[must_use]
     pub(crate) const fn is_given(&self) -> bool {
         !self.rsa_key.is_empty()
@@ -52,7 +52,7 @@ impl RsaKeyArgs {
     }
 }
 
-/// Takes the keys' passphrase from this file, or else from the terminal.
+/// Reads the keys' passphrase from `file`, or prompts for it.
 pub(crate) fn key_passphrase(file: Option<&Path>) -> KeyPassphrase {
     file.map_or(KeyPassphrase::Prompt(prompt), |path| KeyPassphrase::File(path.to_owned()))
 }

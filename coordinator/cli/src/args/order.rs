@@ -17,53 +17,50 @@ use super::stop::StopArgs;
 use crate::console::Console;
 use crate::error::{CommandError, Exit};
 
-/// Where an order goes: to a file for the officers, or through their approvals straight to the cluster.
+/// Options of every command that creates an order. The order is written to a file, or approved and submitted
+/// immediately.
 #[derive(clap::Args, Clone, Debug)]
-#[command(next_help_heading = "Order")]
+#[command(next_help_heading = "Order options")]
 pub(crate) struct OrderArgs {
-    /// The cluster's signed genesis.toml
+    /// Signed genesis file of the cluster
     #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
     pub(crate) genesis: PathBuf,
 
-    /// The orders that changed the cluster since, as `warifu roster export` writes them; needed when sites, officers
-    /// or approvals have changed
+    /// Roster file from `warifu roster export`; required once nodes, officers or approval rules have changed
     #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
     pub(crate) roster: Option<PathBuf>,
 
-    /// Where to write the order for the officers to approve; `order-<id>.json` unless given
+    /// Write the order to this file for officers to approve [default: `order-<id>.json`]
     #[arg(long, value_name = "FILE", conflicts_with = "approve_with")]
     pub(crate) order_out: Option<PathBuf>,
 
-    /// Hours for which the order may be submitted
+    /// Hours until the order expires
     #[arg(long, value_name = "HOURS", default_value_t = VALID_HOURS, value_parser = clap::value_parser!(u64).range(1..=VALID_HOURS_MAX))]
     pub(crate) valid_hours: u64,
 
-    /// Version of the object that the order changes; without it the coordinator is asked
+    /// Current version of the object that the order changes [default: ask the coordinator]
     #[arg(long, value_name = "NUMBER")]
     pub(crate) object_version: Option<u64>,
 
-    /// Approve at once with these officers' keys and submit
+    /// Approve the order with these officer key files and submit it immediately
     #[arg(long, value_name = "KEY", num_args = 1..)]
     pub(crate) approve_with: Vec<PathBuf>,
 
-    /// With --approve-with: approve without asking
+    /// With --approve-with: skip the confirmation prompt
     #[arg(long)]
     pub(crate) yes: bool,
 
-    /// What to do when it stops somebody
     #[command(flatten)]
     pub(crate) stop: StopArgs,
 
-    /// The key's passphrase
     #[command(flatten)]
     pub(crate) passphrase: PassphraseArgs,
 
-    /// How to reach the coordinator
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
 }
 
-/// What a command that writes an order says in JSON.
+/// The JSON output of a command that creates an order.
 #[derive(Serialize)]
 struct Written {
     order: OrderId,
@@ -103,7 +100,7 @@ impl OrderArgs {
             return self.write(&desk.cluster, plan.orders(), console);
         }
         if plan.orders().iter().any(|order| order.0.body.command.class().needs_consent()) {
-            let reason = "this order needs the consent of sites before it is submitted: omit --approve-with and follow the steps";
+            let reason = "this order needs the consent of sites before it is submitted: omit --approve-with and follow the printed steps";
             return Err(CommandError::Usage(reason.to_owned()));
         }
         let client = desk.connection.client()?;
@@ -124,7 +121,7 @@ impl OrderArgs {
         let lookup = HolderLookup::new(&desk.connection, &[])?;
         for order in plan.orders() {
             let Review { description, holders, .. } = desk.review(order, &lookup).await;
-            description.iter().chain(&holders).for_each(|line| console.say(line));
+            description.iter().chain(&holders).for_each(|line| console.print(line));
         }
         Ok(())
     }
@@ -135,7 +132,7 @@ impl OrderArgs {
         !self.approve_with.is_empty()
     }
 
-    /// Writes each order to its file: none of them if one of the files exists.
+    /// Writes each order to its file. Writes nothing if any of the files exists.
     fn write(&self, cluster: &ClusterRecord, orders: &[OrderFile], console: Console) -> Result<(), CommandError> {
         let numbered = |place: usize, path: &Path| match orders.len() {
             1 => path.to_owned(),
@@ -158,7 +155,7 @@ impl OrderArgs {
             order.save_new(path)?;
         }
         if let Some(order) = orders.first() {
-            console.say_lines(next_steps(cluster, order, &paths));
+            console.print_lines(next_steps(cluster, order, &paths));
         }
         let written = orders.iter().zip(paths).map(|(order, path)| Written {
             order: order.0.body.id,
@@ -185,30 +182,30 @@ pub(crate) fn applied_text(Outcome { order, answer }: &Outcome) -> String {
     format!("order {order} was applied{place}")
 }
 
-/// Writes approved orders whose outcome is unknown to files, so that they can be sent again: new ones would ask for the
-/// same twice.
+/// Saves approved orders whose outcome is unknown, so that they can be resubmitted. New orders could apply the change
+/// twice.
 fn keep(plan: &Plan, console: Console) {
     let option = match plan.attachment() {
         Attachment::None => "",
         Attachment::Crls(_) => " --crl FILE",
-        // What belongs to them is in this process only.
+        // Their attachments exist only in this process.
         Attachment::Packets(_) | Attachment::RsaKeys { .. } => return,
     };
     let mut paths = Vec::new();
     for order in plan.orders() {
         let path = PathBuf::from(format!("order-{}.json", order.0.body.id));
         if let Err(error) = order.save_new(&path) {
-            return console.say(format!("the approved order could not be kept: {}", chain(&error)));
+            return console.print(format!("the approved order could not be saved: {}", chain(&error)));
         }
         paths.push(path.display().to_string());
     }
-    console.say(format!(
-        "approved, and kept for sending again: warifu officer submit --order {}{option}",
+    console.print(format!(
+        "the approved order was saved; to retry, run: warifu officer submit --order {}{option}",
         paths.join(" ")
     ));
 }
 
-/// What an officer is asked who has read so many orders.
+/// Returns the confirmation prompt for `count` orders.
 #[must_use]
 pub(crate) fn approval_question(count: usize) -> String {
     if count == 1 { "Approve this order?".to_owned() } else { format!("Approve these {count} orders?") }
@@ -226,7 +223,7 @@ fn next_steps(cluster: &ClusterRecord, order: &OrderFile, paths: &[PathBuf]) -> 
     let has = if paths.len() == 1 { "it has" } else { "each has" };
     let consent = if order.0.body.command.class().needs_consent() {
         format!(
-            "\nthen at {} sites, each at its own node: warifu-node admin --socket SOCKET consent --order {files}",
+            "\nthen at {} sites, each on its own node: warifu-node admin --socket SOCKET consent --order {files}",
             cluster.threshold.0
         )
     } else {
@@ -239,6 +236,6 @@ fn next_steps(cluster: &ClusterRecord, order: &OrderFile, paths: &[PathBuf]) -> 
 }
 
 const HOUR_MILLIS: u64 = 60 * 60 * 1000;
-/// A day: the officers may sit at different places.
+/// One day, because the officers may work at different places.
 const VALID_HOURS: u64 = 24;
 const VALID_HOURS_MAX: u64 = limits::ORDER_MILLIS_MAX / HOUR_MILLIS;

@@ -12,24 +12,20 @@ use crate::error::CommandError;
 /// Environment variable that may hold the passphrase. For tests only: other processes of the same user can read it.
 const PASSPHRASE_ENVIRONMENT: &str = "WARIFU_PASSPHRASE";
 
-/// Where a passphrase comes from.
+/// The source of an officer's passphrase.
 #[derive(clap::Args, Clone, Debug, Default)]
 pub(crate) struct PassphraseArgs {
-    /// File with the passphrase of the officer's key, readable by its owner only; without it the passphrase is asked
-    /// for
+    /// Read the passphrase of the officer key from this file instead of prompting; only its owner may have access
     #[arg(long, value_name = "FILE")]
     pub(crate) passphrase_file: Option<PathBuf>,
 }
 
 impl PassphraseArgs {
-    /// Gets the passphrase of an existing key: from the file, else from the environment, else from the person.
-    ///
-    /// # Errors
-    /// See [`PassphraseError`].
-    pub(crate) fn existing(&self, whose: &str) -> Result<Passphrase, PassphraseError> {
+    /// Reads the passphrase of an existing key from the file, the environment or a prompt, in that order.
+    pub(crate) fn existing(&self, owner: &str) -> Result<Passphrase, PassphraseError> {
         match self.given()? {
             Some(passphrase) => Ok(passphrase),
-            None => prompt(&format!("Passphrase of {whose}: ")),
+            None => prompt(&format!("Passphrase of {owner}: ")),
         }
     }
 
@@ -39,16 +35,13 @@ impl PassphraseArgs {
         Ok(file.open(&self.existing(&format!("officer {} ({})", file.officer.id, path.display()))?)?)
     }
 
-    /// Gets the passphrase of a key that is being made; a person types it twice.
-    ///
-    /// # Errors
-    /// See [`PassphraseError`].
-    pub(crate) fn new_one(&self, whose: &str) -> Result<Passphrase, PassphraseError> {
+    /// Reads the passphrase for a new key. The prompt asks for it twice.
+    pub(crate) fn for_new_key(&self, owner: &str) -> Result<Passphrase, PassphraseError> {
         if let Some(passphrase) = self.given()? {
             return Ok(passphrase);
         }
-        let first = prompt(&format!("Passphrase for {whose}: "))?;
-        let second = prompt("the same passphrase again: ")?;
+        let first = prompt(&format!("Passphrase for {owner}: "))?;
+        let second = prompt("Enter the passphrase again: ")?;
         if first.is_same_as(&second) { Ok(first) } else { Err(PassphraseError::Different) }
     }
 

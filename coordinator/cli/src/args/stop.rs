@@ -1,4 +1,4 @@
-//! The submission of a plan, with the options for orders that stop something.
+//! The submission of a plan, with the options for orders that stop signing.
 
 use std::path::PathBuf;
 
@@ -12,15 +12,15 @@ use warifu_protocol::StopCommand;
 use crate::console::Console;
 use crate::error::CommandError;
 
-/// What is done after something was stopped.
+/// Options for orders that stop signing, such as a suspension or a revocation.
 #[derive(clap::Args, Clone, Debug, Default)]
-#[command(next_help_heading = "Stopping")]
+#[command(next_help_heading = "Options for orders that stop signing (such as suspend or revoke)")]
 pub(crate) struct StopArgs {
-    /// For what stops somebody: do not wait until nothing that was given before can be completed
+    /// Do not wait until signatures that were already in progress can no longer be completed
     #[arg(long)]
     pub(crate) no_wait: bool,
 
-    /// For what stops somebody: write the nodes' receipts to this file
+    /// Write the nodes' signed receipts to this file
     #[arg(long, value_name = "FILE")]
     pub(crate) receipts: Option<PathBuf>,
 }
@@ -40,7 +40,9 @@ impl StopArgs {
     ) -> Result<Vec<Outcome>, CommandError> {
         let count = plan.orders().len();
         if count > 1 && self.receipts.is_some() {
-            return Err(CommandError::Usage("--receipts belongs to one order: submit it alone".to_owned()));
+            return Err(CommandError::Usage(
+                "--receipts works with a single order only: submit that order separately".to_owned(),
+            ));
         }
         let result = plan.submit(client, self.wait(), &console).await;
         let report = match &result {
@@ -52,12 +54,12 @@ impl StopArgs {
             let stop = StopCommand::Order(order.0.clone());
             let file = ReceiptsFile { stop, receipts: report.receipts.clone(), gone: report.gone.clone() };
             files::write_new(path, &files::json_bytes(&file), MODE_PUBLIC)?;
-            console.say(format!("receipts written to {}", path.display()));
+            console.print(format!("receipts written to {}", path.display()));
         }
         result.map_err(|SubmitError { applied, order, error }| {
             if count > 1 {
                 let applied = applied.len();
-                console.say(format!(
+                console.print(format!(
                     "{applied} of {count} orders were applied; order {order} was not, and those after it were not sent"
                 ));
             }

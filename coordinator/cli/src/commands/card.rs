@@ -1,4 +1,4 @@
-//! `warifu card`: looking at cards, and making trial cards.
+//! `warifu card`: inspecting cards and creating trial cards.
 
 use std::path::PathBuf;
 
@@ -15,72 +15,74 @@ use crate::args::{CardArgs, prompt_pin};
 use crate::console::{Console, table};
 use crate::error::CommandError;
 
-/// Cards
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum CardCommand {
-    /// Show which card is there, its certificate, and how its PIN stands; needs no PIN
+    /// Show a card's certificate and PIN status, without asking for the PIN
+    #[command(after_help = "Examples:\n  \
+        warifu card show --card mnc\n  \
+        warifu card show --pkcs11-module opensc-pkcs11.so")]
     Show {
-        /// The card
         #[command(flatten)]
         card: Box<CardArgs>,
     },
-    /// Make a TRIAL card in a file, certified by a trial CA; it locks after three wrong PINs
-    #[command(
-        after_help = "Example:\n  warifu trial-ca new --kind jpki --dir trial-jpki\n  warifu card new-trial --out card.json --kind mnc --trial-ca trial-jpki"
-    )]
+    /// Create a TRIAL card in a file, certified by a trial CA
+    #[command(after_help = "The card locks after three wrong PINs.\n\n\
+        Examples:\n  \
+        warifu trial-ca new --kind jpki --dir trial-jpki\n  \
+        warifu card new-trial --out card.json --kind mnc --trial-ca trial-jpki")]
     NewTrial(Box<NewTrialArgs>),
-    /// Write the key and certificate of a TRIAL card in PEM, for other programs; the card's PIN is the key's passphrase
-    #[command(
-        after_help = "Example:\n  warifu card export card.json --out card.pem\n  openssl pkey -in card.pem -noout -text"
-    )]
+    /// Export the key and certificate of a TRIAL card as PEM
+    #[command(after_help = "The exported key is encrypted with the card's PIN as its passphrase.\n\n\
+        Examples:\n  \
+        warifu card export card.json --out card.pem\n  \
+        openssl pkey -in card.pem -noout -text")]
     Export {
-        /// The trial card's file
+        /// Trial card file
         card: PathBuf,
-        /// Where to write them
+        /// Write the key and certificate to this file
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
-        /// File with the card's PIN, readable by its owner only; without it the PIN is asked for
+        /// Read the card's PIN from this file instead of prompting; only its owner may have access
         #[arg(long, value_name = "FILE")]
         pin_file: Option<PathBuf>,
     },
 }
 
-/// A new trial card
 #[derive(clap::Args, Debug)]
 pub(crate) struct NewTrialArgs {
-    /// Where to write the card
+    /// Write the card to this file
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
-    /// Which card it stands in for
+    /// Type of card to simulate
     #[arg(long, value_enum)]
     kind: CardKind,
-    /// Directory of the trial CA that certifies it
+    /// Directory of the trial CA that issues the card's certificate
     #[arg(long, value_name = "DIR")]
     trial_ca: PathBuf,
-    /// ECDSA P-384 as the next cards have it, in place of RSA
+    /// Use ECDSA P-384, like the next generation of cards, instead of RSA
     #[arg(long)]
     p384: bool,
-    /// For an HPKI card: the holder's name in Latin letters
+    /// HPKI card only: holder's name in Latin letters
     #[arg(long, required_if_eq("kind", "hpki_card"))]
     common_name: Option<String>,
-    /// For an HPKI card: the serial number in the holder's subject
+    /// HPKI card only: serial number in the certificate subject
     #[arg(long, required_if_eq("kind", "hpki_card"))]
     serial_number: Option<String>,
-    /// For an HPKI card: the organization in the holder's subject
+    /// HPKI card only: organization in the certificate subject
     #[arg(long)]
     organization: Option<String>,
-    /// For an HPKI card: a licence, such as 'Medical Doctor'
+    /// HPKI card only: holder's licence, such as 'Medical Doctor' (repeatable)
     #[arg(long = "role", required_if_eq("kind", "hpki_card"))]
     roles: Vec<String>,
-    /// For a My Number Card: the address of the list that it is on when it is revoked, where its CA has several
+    /// My Number Card only: CRL distribution point, for a CA that publishes several CRLs
     #[arg(long, value_name = "URL")]
     crl_point: Option<String>,
-    /// File with the new card's PIN, readable by its owner only; without it the PIN is asked for
+    /// Read the new card's PIN from this file instead of prompting; only its owner may have access
     #[arg(long, value_name = "FILE")]
     pin_file: Option<PathBuf>,
 }
 
-/// A card, in JSON: no serial number, which is personal data.
+/// The JSON output of `card show`. It omits the serial number, which is personal data.
 #[derive(Serialize)]
 struct Shown {
     name: String,
@@ -93,10 +95,7 @@ struct Shown {
     not_after: UnixMillis,
 }
 
-/// Runs one of the commands.
-///
-/// # Errors
-/// See [`CommandError`].
+/// Runs a subcommand.
 pub(crate) fn run(command: CardCommand, console: Console) -> Result<(), CommandError> {
     match command {
         CardCommand::Show { card } => show(&card, console),
@@ -141,7 +140,7 @@ fn show(args: &CardArgs, console: Console) -> Result<(), CommandError> {
             ["", ""],
             [
                 row("card", &shown.name),
-                row("at", &shown.location),
+                row("location", &shown.location),
                 row("PIN", &shown.pin),
                 row("certificate (SHA-256)", &shown.certificate),
                 row("issued by", &shown.issuer),

@@ -1,18 +1,19 @@
-//! `warifu completions`.
+//! `warifu completions`: shell completion scripts.
 
 use clap::Command;
 use clap_complete::Shell;
 
 use crate::console::put;
 
-/// What `warifu completions` takes.
 #[derive(clap::Args, Debug)]
-#[command(after_help = "Examples:\n  source <(warifu completions bash)\n  \
-                        warifu completions fish > ~/.config/fish/completions/warifu.fish\n\n\
-                        The Debian package installs them.")]
+#[command(after_help = "The Debian package already installs the completions.\n\n\
+    Examples:\n  \
+    source <(warifu completions bash)\n  \
+    warifu completions fish > ~/.config/fish/completions/warifu.fish")]
 pub(crate) struct CompletionsArgs {
+    /// Shell to generate completions for
     shell: Shell,
-    /// Whose commands
+    /// Program to generate completions for
     #[arg(value_enum, default_value_t = Program::Warifu)]
     program: Program,
 }
@@ -26,7 +27,7 @@ enum Program {
     WarifuCoordinator,
 }
 
-/// Prints the completions of a program; `warifu` is this one's command line.
+/// Prints the completion script. `warifu` is this program's own command line.
 pub(crate) fn run(args: &CompletionsArgs, warifu: Command) {
     let mut command = match args.program {
         Program::Warifu => warifu,

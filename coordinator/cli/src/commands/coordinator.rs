@@ -1,4 +1,4 @@
-//! The coordinator daemon as this program runs it.
+//! `warifu __coordinator`: the embedded coordinator daemon.
 
 use std::ffi::OsString;
 use std::io::{Read as _, Write as _};
@@ -12,14 +12,14 @@ use warifu_trial::cluster::EXIT_WITH_STDIN;
 
 use crate::error::Exit;
 
-/// Runs the coordinator with these arguments, the program's name left away; with `--exit-with-stdin` among them the
-/// process ends when its standard input does. It holds nothing that would have to be written first.
+/// Runs the coordinator. `arguments` omits the program name. With `--exit-with-stdin` the process exits when its
+/// standard input closes, which is safe because the coordinator has no state to flush.
 pub(crate) fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     let (watch, arguments): (Vec<OsString>, Vec<OsString>) =
         arguments.into_iter().partition(|argument| argument.to_str() == Some(EXIT_WITH_STDIN));
     if !watch.is_empty() {
         thread::spawn(|| {
-            // Whatever comes or goes wrong, the end is the end.
+            // A read error counts as the end of the input.
             let _ = std::io::stdin().read_to_end(&mut Vec::new());
             process::exit(0);
         });
@@ -28,7 +28,7 @@ pub(crate) fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     let arguments = match Args::try_parse_from(std::iter::once(program).chain(arguments)) {
         Ok(arguments) => arguments,
         Err(error) => {
-            // A closed terminal cannot be told.
+            // A failure to write the error cannot be reported.
             let _ = error.print();
             return Exit::Usage.into();
         }

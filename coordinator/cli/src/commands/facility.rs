@@ -6,23 +6,20 @@ use crate::args::OrderArgs;
 use crate::console::Console;
 use crate::error::CommandError;
 
-/// Clinics and pharmacies
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum FacilityCommand {
     /// Enrol a clinic or pharmacy
+    #[command(after_help = "Example:\n  \
+        warifu facility enrol 1310000001 --genesis genesis.toml --approve-with op-1.key")]
     Enrol {
-        /// Its identifier, for instance the ten-digit institution code
+        /// Facility ID, such as the ten-digit institution code
         facility: Name,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
 }
 
 /// Runs a command on facilities.
-///
-/// # Errors
-/// See [`CommandError`].
 pub(crate) async fn run(command: FacilityCommand, console: Console) -> Result<(), CommandError> {
     let FacilityCommand::Enrol { facility, order } = command;
     order.order(OrderCommand::EnrolFacility { facility }, console).await

@@ -22,122 +22,127 @@ use crate::args::{ConnectionArgs, PassphraseArgs, StopArgs, applied_text, approv
 use crate::console::Console;
 use crate::error::CommandError;
 
-/// Keys of officers, and what they do with orders
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum OfficerCommand {
-    /// Make an officer's key and print the entry for the genesis
+    /// Generate an officer key and print its public entry (TOML)
     #[command(after_help = "Example:\n  warifu officer new-key --id op-1 --role operator --out op-1.key > op-1.toml")]
     NewKey {
-        /// Name of the officer: 1 to 64 characters of a-z 0-9 - _ .
+        /// Officer ID: 1 to 64 characters of a-z 0-9 - _ .
         #[arg(long)]
         id: Name,
-        /// What the officer may approve
+        /// Role, which determines the orders that the officer may approve
         #[arg(long, value_enum)]
         role: Role,
-        /// Where to write the key
+        /// Write the encrypted key to this file
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
-        /// The key's passphrase
         #[command(flatten)]
         passphrase: PassphraseArgs,
     },
-    /// Print the public entry of an officer's key; needs no passphrase
+    /// Print the public entry of an officer key, without asking for its passphrase
     Show {
-        /// The officer's key
+        /// Officer's key file
         #[arg(long, value_name = "FILE")]
         key: PathBuf,
     },
-    /// Show an order in words, with whose it is, and approve it
+    /// Review an order and approve it with an officer key
     #[command(
-        after_help = "An order names a credential, not a person. Whose it is, a coordinator says if one is given, or a file that was brought over; without either the order can be approved all the same.\n\nExamples:\n  warifu officer approve --order order.json --key op-1.key --genesis genesis.toml\n  warifu officer approve --order order.json --key op-1.key --genesis genesis.toml --api https://coordinator:8443 --ca ca.pem --cert ca-desk.pem --client-key ca-desk.key\n  warifu credential show 6f1e... --json > about.json    # where there is a network; then, where there is none:\n  warifu officer approve --order order.json --key op-1.key --genesis genesis.toml --about about.json"
+        after_help = "An order names a credential ID, not a person. To see the holder, connect to a coordinator \
+        or pass --about. You can also approve offline without either.\n\n\
+        Examples:\n  \
+        warifu officer approve --order order.json --key op-1.key --genesis genesis.toml\n  \
+        # Look up the holder at a coordinator\n  \
+        warifu officer approve --order order.json --key op-1.key --genesis genesis.toml \\\n    \
+        --api https://coordinator:8443 --ca ca.pem --cert ca-desk.pem --client-key ca-desk.key\n  \
+        # Export the holder's details online, then approve offline\n  \
+        warifu credential show 6f1e... --json > about.json\n  \
+        warifu officer approve --order order.json --key op-1.key --genesis genesis.toml \\\n    \
+        --about about.json"
     )]
     Approve {
-        /// The order; the approval is added to this file. Several are approved together
+        /// Order files to approve together; the approval is added to each file
         #[arg(long, value_name = "FILE", required = true, num_args = 1..)]
         order: Vec<PathBuf>,
-        /// The officer's key
+        /// Officer's key file
         #[arg(long, value_name = "FILE")]
         key: PathBuf,
-        /// The cluster's signed genesis.toml
+        /// Signed genesis file of the cluster
         #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
         genesis: PathBuf,
-        /// The orders that changed the cluster since, as `warifu roster export` writes them
+        /// Roster file from `warifu roster export`, with the changes since the genesis
         #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
         roster: Option<PathBuf>,
-        /// Approve without asking
+        /// Skip the confirmation prompt
         #[arg(long)]
         yes: bool,
-        /// The key's passphrase
         #[command(flatten)]
         passphrase: PassphraseArgs,
-        /// Where to look up whose the order is
         #[command(flatten)]
         lookup: LookupArgs,
     },
-    /// Send an approved order to the cluster; safe to repeat when the outcome is unknown
-    #[command(
-        after_help = "Example:\n  warifu officer submit --order order.json --api https://coordinator:8443 --ca ca.pem --cert ca-desk.pem --key ca-desk.key"
-    )]
+    /// Submit approved orders to the cluster
+    #[command(after_help = "If the outcome is unknown (exit code 3), it is safe to submit the same order again.\n\n\
+        Example:\n  \
+        warifu officer submit --order order.json --api https://coordinator:8443 --ca ca.pem \\\n    \
+        --cert ca-desk.pem --key ca-desk.key")]
     Submit {
-        /// The approved order; several are sent one after the other
+        /// Approved order files, submitted in the given sequence
         #[arg(long, value_name = "FILE", required = true, num_args = 1..)]
         order: Vec<PathBuf>,
-        /// For an order that announces CRLs: the CRLs, DER or PEM, or directories of them
+        /// For a CRL order: the CRL files (DER or PEM), or directories of them
         #[arg(long, value_name = "FILE|DIR", num_args = 1..)]
         crl: Vec<PathBuf>,
-        /// For an order that imports a key: its sealed packets, brought to every site until all have confirmed
+        /// For an Ed25519 import: the file of sealed packets, which are sent until every node confirms
         #[arg(long, value_name = "FILE", conflicts_with = "crl")]
         packets: Option<PathBuf>,
-        /// For an order that deals RSA keys: their files, or directories of them
+        /// For an RSA import: the key files, or directories of them
         #[arg(long, value_name = "FILE|DIR", num_args = 1.., requires = "genesis", conflicts_with_all = ["crl", "packets"])]
         rsa_key: Vec<PathBuf>,
-        /// File with the passphrase of these keys; without it the passphrase is asked for
+        /// Read the passphrase of the RSA keys from this file instead of prompting
         #[arg(long, value_name = "FILE", requires = "rsa_key")]
         key_passphrase_file: Option<PathBuf>,
-        /// The list that gives each of these keys its own passphrase, as for `credential import`
+        /// Holder list with a passphrase for each RSA key, as for `credential import`
         #[arg(long, value_name = "FILE", requires = "rsa_key")]
         key_list: Option<PathBuf>,
-        /// With --rsa-key: the cluster's signed genesis.toml
+        /// With --rsa-key: signed genesis file of the cluster
         #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
         genesis: Option<PathBuf>,
-        /// With --rsa-key: the orders that changed the cluster since, as `warifu roster export` writes them
+        /// With --rsa-key: roster file from `warifu roster export`
         #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
         roster: Option<PathBuf>,
-        /// What to do when it stops somebody
         #[command(flatten)]
         stop: StopArgs,
-        /// How to reach the coordinator
         #[command(flatten)]
         connection: ConnectionArgs,
     },
 }
 
-/// Where to look up whose an order is. Nothing of it is needed to approve: officers may sit where there is no network
+/// Sources for the holder of a credential. All are optional, because officers may work offline.
 #[derive(clap::Args, Clone, Debug)]
-#[command(next_help_heading = "Whose it is")]
+#[command(next_help_heading = "Holder lookup options")]
 pub(crate) struct LookupArgs {
-    /// What `warifu credential show --json` wrote, or the approved order that enrolled the credential, which proves
-    /// whose it is
+    /// File that identifies the holder: output of `warifu credential show --json`, or the approved enrolment order,
+    /// which also proves it
     #[arg(long, value_name = "FILE", num_args = 1..)]
     about: Vec<PathBuf>,
 
-    /// Base URL of a coordinator to ask, https://host:port
+    /// Coordinator URL, such as https://coordinator:8443
     #[arg(long, value_name = "URL", env = "WARIFU_API")]
     api: Option<String>,
 
-    /// PEM file of the CA that certified the coordinator
+    /// CA certificate that verifies the coordinator (PEM)
     #[arg(long, value_name = "FILE", env = "WARIFU_CA")]
     ca: Option<PathBuf>,
 
-    /// PEM file of the client certificate
+    /// Client certificate (PEM)
     #[arg(long, value_name = "FILE", env = "WARIFU_CERT")]
     cert: Option<PathBuf>,
 
-    /// PEM file of the client's private key; `--key` is the officer's
+    /// Client private key (PEM); not the officer key, which is --key
     #[arg(long, value_name = "FILE", env = "WARIFU_KEY")]
     client_key: Option<PathBuf>,
 
-    /// HTTP proxy for the coordinator, or `none` [default: HTTPS_PROXY, unless NO_PROXY names the host]
+    /// HTTP proxy for the coordinator, or `none` [default: HTTPS_PROXY, unless NO_PROXY lists the host]
     #[arg(long, value_name = "URL", env = "WARIFU_PROXY", hide_env_values = true)]
     proxy: Option<Proxy>,
 }
@@ -152,13 +157,13 @@ impl LookupArgs {
 /// Roles of EN 419 241-1
 #[derive(clap::ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Role {
-    /// Decides on keys, roster, policy and anchors
+    /// Approves changes to keys, the roster, the policy and pinned CAs
     SecurityOfficer,
-    /// Runs the machines
+    /// Operates the servers
     Administrator,
-    /// Enrols, certifies, binds, revokes
+    /// Enrols holders, installs certificates, binds cards and revokes credentials
     Operator,
-    /// Reads
+    /// Has read-only access
     Auditor,
 }
 
@@ -173,14 +178,11 @@ impl From<Role> for OfficerRole {
     }
 }
 
-/// Runs one of the commands.
-///
-/// # Errors
-/// See [`OrderError`].
+/// Runs a subcommand.
 pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(), CommandError> {
     match command {
         OfficerCommand::NewKey { id, role, out, passphrase } => {
-            let passphrase = passphrase.new_one(&format!("the new key of officer {id}"))?;
+            let passphrase = passphrase.for_new_key(&format!("the new key of officer {id}"))?;
             print_entry(console, OfficerKeyFile::create(&out, id, role.into(), &passphrase)?.officer());
         }
         OfficerCommand::Show { key } => print_entry(console, &OfficerKeyFile::read(&key)?.officer),
@@ -255,14 +257,14 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
 
 /// Shows everything that an officer reads before the key is used.
 fn show(Review { description, changes, warnings, holders, digest }: Review, console: Console) {
-    description.iter().for_each(|line| console.say(line));
+    description.iter().for_each(|line| console.print(line));
     if !changes.is_empty() {
-        console.say("against the cluster as it is known here:");
-        changes.iter().for_each(|line| console.say(format!("  {line}")));
+        console.print("changes to the cluster, according to the local genesis and roster:");
+        changes.iter().for_each(|line| console.print(format!("  {line}")));
     }
     warnings.iter().for_each(|warning| console.warn(warning));
-    holders.iter().for_each(|line| console.say(line));
-    console.say(format!("SHA-256 of what is approved: {digest}"));
+    holders.iter().for_each(|line| console.print(line));
+    console.print(format!("SHA-256 of the order: {digest}"));
 }
 
 fn load_orders(paths: &[PathBuf]) -> Result<Vec<OrderFile>, CommandError> {

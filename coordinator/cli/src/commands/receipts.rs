@@ -13,43 +13,43 @@ use crate::args::ConnectionArgs;
 use crate::console::Console;
 use crate::error::CommandError;
 
-/// Receipts of what was stopped
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum ReceiptsCommand {
-    /// Check the receipts in a file against the roster; needs no cluster; exit code 1 when they do not prove the stop
-    #[command(
-        after_help = "It says what is proved: nothing, that the key CANNOT SIGN, or that it is GONE.\n\nExamples:\n  warifu receipts verify receipts.json --genesis genesis.toml\n  warifu receipts verify receipts.json --genesis genesis.toml --roster roster.json --revision 3"
-    )]
+    /// Verify a receipts file against the roster, offline
+    #[command(after_help = "The command reports what the receipts prove: nothing, that the key CANNOT SIGN, or that \
+        the key is GONE. It exits with code 1 if they prove nothing.\n\n\
+        Examples:\n  \
+        warifu receipts verify receipts.json --genesis genesis.toml\n  \
+        warifu receipts verify receipts.json --genesis genesis.toml --roster roster.json --revision 3")]
     Verify {
-        /// The receipts, as `--receipts` wrote them
+        /// Receipts file, as written by --receipts
         #[arg(value_name = "FILE")]
         file: PathBuf,
-        /// The cluster's signed genesis.toml
+        /// Signed genesis file of the cluster
         #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
         genesis: PathBuf,
-        /// The orders that changed the cluster since, as `warifu roster export` writes them: of the time when the
-        /// receipts were given
+        /// Roster file from `warifu roster export`, as of the time when the receipts were issued
         #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
         roster: Option<PathBuf>,
-        /// Count by the roster after this many of those orders: for receipts that are older than the last of them
+        /// Apply only this many of the roster's orders, for receipts that predate the later ones
         #[arg(long, value_name = "NUMBER", requires = "roster")]
         revision: Option<u64>,
     },
-    /// Ask the cluster again, and add to the file what nodes have said since
-    #[command(
-        after_help = "For receipts of nodes that were away, and for what is destroyed later by policy.\n\nExample:\n  warifu receipts update revoked.json"
-    )]
+    /// Fetch newer receipts from the cluster and add them to a receipts file
+    #[command(after_help = "Use this command to collect the receipts of nodes that were down, or of a key that the \
+        policy destroyed later.\n\n\
+        Example:\n  \
+        warifu receipts update revoked.json")]
     Update {
-        /// The receipts, as `--receipts` wrote them
+        /// Receipts file, as written by --receipts
         #[arg(value_name = "FILE")]
         file: PathBuf,
-        /// How to reach the coordinator
         #[command(flatten)]
         connection: ConnectionArgs,
     },
 }
 
-/// Runs a command; says whether what was asked for is proved or done.
+/// Runs a subcommand. Returns false if the receipts prove nothing.
 pub(crate) async fn run(command: ReceiptsCommand, console: Console) -> Result<bool, CommandError> {
     match command {
         ReceiptsCommand::Verify { file, genesis, roster, revision } => {
@@ -63,16 +63,20 @@ pub(crate) async fn run(command: ReceiptsCommand, console: Console) -> Result<bo
             let report = connection.client()?.stop(file.stop.id()).await?;
             let updated = file.with(&report);
             files::replace(&path, &files::json_bytes(&updated), MODE_PUBLIC)?;
-            console.say(stop_text(&report));
+            console.print(stop_text(&report));
             console.data(&updated, || {
-                format!("{} receipts, nothing left at {} nodes", updated.receipts.len(), updated.gone.len())
+                format!(
+                    "{} receipts; {} nodes have confirmed that no share is left",
+                    updated.receipts.len(),
+                    updated.gone.len()
+                )
             });
             Ok(true)
         }
     }
 }
 
-/// The cluster after so many of the roster's orders; after all of them if that is not said.
+/// Returns the cluster after the first `revision` orders of the roster, or after all of them.
 fn load_revision(
     genesis: &Genesis,
     roster: Option<&Path>,
@@ -83,7 +87,7 @@ fn load_revision(
     if let Some(revision) = revision {
         let count = usize::try_from(revision).unwrap_or(usize::MAX);
         if count > orders.len() {
-            let reason = format!("the roster has {} orders, there is no revision {revision}", orders.len());
+            let reason = format!("there is no revision {revision}: the roster has only {} orders", orders.len());
             return Err(CommandError::Usage(reason));
         }
         orders.truncate(count);

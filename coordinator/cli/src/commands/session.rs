@@ -1,4 +1,4 @@
-//! `warifu session`: holders' sessions, as officers see them.
+//! `warifu session`: listing and closing holders' sessions as an officer.
 
 use warifu_protocol::{CredentialId, OrderCommand, SessionId};
 
@@ -7,34 +7,32 @@ use crate::args::{ConnectionArgs, OrderArgs};
 use crate::console::Console;
 use crate::error::CommandError;
 
-/// Holders' sessions, as officers see them
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum SessionCommand {
-    /// List the open sessions of a credential; a platform's client sees those at its own facilities
+    /// List the open sessions of a credential
     #[command(
-        after_help = "Example:\n  warifu session list 6f1e... --api https://coordinator:7443 --ca ca.pem --cert ca-desk.pem --key ca-desk.key"
+        after_help = "A platform's client certificate shows only the sessions at that platform's facilities.\n\n\
+        Example:\n  \
+        warifu session list 6f1e... --api https://coordinator:8443 --ca ca.pem --cert ca-desk.pem \\\n    \
+        --key ca-desk.key"
     )]
     List {
-        /// The credential
+        /// Credential ID
         credential: CredentialId,
-        /// How to reach the coordinator
         #[command(flatten)]
         connection: ConnectionArgs,
     },
-    /// Close a session by order
+    /// Close a holder's session with an officer's order
+    #[command(after_help = "Example:\n  warifu session close 41d7... --genesis genesis.toml --order-out close.json")]
     Close {
-        /// The session
+        /// Session ID, as printed by `warifu session list`
         session: SessionId,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
 }
 
 /// Runs a command on sessions.
-///
-/// # Errors
-/// See [`CommandError`].
 pub(crate) async fn run(command: SessionCommand, console: Console) -> Result<(), CommandError> {
     match command {
         SessionCommand::List { credential, connection } => {

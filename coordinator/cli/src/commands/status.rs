@@ -1,4 +1,4 @@
-//! `warifu status`: how the cluster is.
+//! `warifu status`: the health of the cluster.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -12,13 +12,10 @@ use warifu_protocol::health::{LAG_MILLIS_MAX, RefreshProgress};
 use crate::args::ConnectionArgs;
 use crate::console::{Console, table};
 
-/// Remarks of the sites that are shown: with the sites themselves they fill a screen.
+/// The most node messages that are shown, so that the output fits on one screen.
 const REMARKS_MAX: usize = 8;
 
-/// Asks a coordinator how the nodes are and shows it. Returns whether signing is possible.
-///
-/// # Errors
-/// See [`ConnectionError`].
+/// Prints the status that a coordinator reports. Returns true if signing is possible.
 pub(crate) async fn run(connection: &ConnectionArgs, console: Console) -> Result<bool, ConnectionError> {
     let status = connection.client()?.status().await?;
     console.data(&status, || text(&status));
@@ -35,24 +32,24 @@ fn text(status: &StatusAnswer) -> String {
         "clock",
         "audit entries",
         "shares given",
-        "nonces here",
+        "unused nonces",
         "latency",
         "version",
     ];
     let mut lines = vec![
-        format!("cluster {} as coordinator {} ({}) sees it", status.cluster, status.coordinator, status.version),
+        format!("cluster {}, as reported by coordinator {} ({})", status.cluster, status.coordinator, status.version),
         table(header, status.nodes.iter().map(row)),
     ];
     lines.extend(remarks(&status.nodes));
     lines.push(match status.reasons.as_slice() {
         [] if status.signers_ready < u64::from(status.threshold) => format!(
-            "signing is possible in sessions that are open; for later ones {} sites are ready and {} are needed",
+            "signing is possible in sessions that are already open; for new sessions, {} nodes are ready and {} are needed",
             status.signers_ready, status.threshold
         ),
-        [] => format!("signing is possible: {} sites are ready, {} are needed", status.signers_ready, status.threshold),
+        [] => format!("signing is possible: {} nodes are ready, {} are needed", status.signers_ready, status.threshold),
         reasons => format!("SIGNING IS NOT POSSIBLE: {}", reasons.join("; ")),
     });
-    // An older coordinator does not say it.
+    // An older coordinator does not report this.
     lines.extend(status.login_reasons.as_ref().map(|reasons| match reasons.as_slice() {
         [] => "logins are possible".to_owned(),
         reasons if *reasons == status.reasons => "LOGINS ARE NOT POSSIBLE, for the same reason".to_owned(),
@@ -60,7 +57,7 @@ fn text(status: &StatusAnswer) -> String {
     }));
     lines.extend(status.suites.iter().flatten().map(ToString::to_string));
     lines.extend(status.warnings.iter().flatten().map(|text| format!("WARNING: {text}")));
-    lines.extend(status.refused_to_some.iter().flatten().map(|text| format!("REFUSED TO SOME: {text}")));
+    lines.extend(status.refused_to_some.iter().flatten().map(|text| format!("SOME HOLDERS ARE REFUSED: {text}")));
     lines.extend(status.rsa_keys.iter().flatten().map(|at| rsa_keys(*at, status.threshold)));
     lines.extend(status.refresh.iter().flat_map(refresh));
     lines.join("\n")
@@ -74,7 +71,7 @@ fn refresh(RefreshProgress { due, rsa_due, waits_for }: &RefreshProgress) -> Vec
     if !waits_for.is_empty() {
         let sites: Vec<String> = waits_for.iter().map(ToString::to_string).collect();
         let sites = sites.join(", ");
-        lines.push(format!("THE REFRESH OF RSA KEYS WAITS FOR site {sites}: see the runbook rsa-refresh-stalled"));
+        lines.push(format!("THE REFRESH OF RSA KEYS WAITS FOR node {sites}: see the runbook rsa-refresh-stalled"));
     }
     lines
 }
@@ -82,14 +79,14 @@ fn refresh(RefreshProgress { due, rsa_due, waits_for }: &RefreshProgress) -> Vec
 fn rsa_keys(at: RsaKeysAtSites, threshold: u8) -> String {
     let RsaKeysAtSites { sites, keys } = at;
     let few = match sites.cmp(&threshold) {
-        Ordering::Less => ": TOO FEW, they sign no more",
-        Ordering::Equal => ": none may be lost",
+        Ordering::Less => ": TOO FEW, these keys cannot sign",
+        Ordering::Equal => ": no further node may be lost",
         Ordering::Greater => "",
     };
-    format!("{keys} RSA keys rest on {sites} sites, {threshold} of which sign{few}")
+    format!("{keys} RSA keys are held by {sites} nodes, {threshold} are needed to sign{few}")
 }
 
-/// What sites say of themselves, each remark once with the sites that make it.
+/// Lists each distinct health message once, with the nodes that report it.
 fn remarks(nodes: &[NodeReport]) -> Vec<String> {
     let mut sites = BTreeMap::<&str, Vec<String>>::new();
     for (report, status) in nodes.iter().filter_map(|report| Some((report, report.status.as_ref()?))) {
@@ -99,9 +96,9 @@ fn remarks(nodes: &[NodeReport]) -> Vec<String> {
     }
     let more = sites.len().saturating_sub(REMARKS_MAX);
     let mut remarks: Vec<String> =
-        sites.iter().take(REMARKS_MAX).map(|(reason, sites)| format!("site {}: {reason}", sites.join(", "))).collect();
+        sites.iter().take(REMARKS_MAX).map(|(reason, sites)| format!("node {}: {reason}", sites.join(", "))).collect();
     if more > 0 {
-        remarks.push(format!("and {more} more remarks: see `/readyz` of the sites, or `--json`"));
+        remarks.push(format!("and {more} more messages: see the nodes' `/readyz`, or pass `--json`"));
     }
     remarks
 }
@@ -110,7 +107,7 @@ fn row(report: &NodeReport) -> [String; 11] {
     let latency =
         report.latency_micros.map_or_else(|| "-".to_owned(), |micros| format!("{:.1} ms", micros as f64 / 1000.0));
     let Some(node) = &report.status else {
-        let why = report.unreachable.as_deref().unwrap_or("no answer");
+        let why = report.unreachable.as_deref().unwrap_or("no response");
         let none = || "-".to_owned();
         let state = format!("UNREACHABLE: {why}");
         return [
@@ -128,11 +125,11 @@ fn row(report: &NodeReport) -> [String; 11] {
         ];
     };
     let state = match (report.excluded, node.confirmed, report.usable) {
-        (true, _, _) => "EXCLUDED: gave a false signature share or no proof",
+        (true, _, _) => "EXCLUDED: invalid signature share or missing proof",
         _ if report.clock_wrong == Some(true) => "WRONG CLOCK",
         _ if report.lag_millis.is_some_and(|lag| lag >= LAG_MILLIS_MAX) => "LAGS BEHIND THE LOG",
         (false, true, true) => "ready",
-        (false, true, false) => "confirmed, gives no signature share now",
+        (false, true, false) => "confirmed, but not signing now",
         (false, false, _) => "NOT CONFIRMED",
     };
     [
@@ -150,7 +147,8 @@ fn row(report: &NodeReport) -> [String; 11] {
     ]
 }
 
-/// Warns of a role without a spare officer. Prints nothing where the officers cannot be read: platforms may not, and older coordinators do not tell.
+/// Warns of a role without a spare officer. Prints nothing if the officers cannot be read, as with a platform's
+/// certificate or an older coordinator.
 pub(crate) async fn warn_of_reserve(client: &ApiClient, console: Console) {
     if let Ok(answer) = client.officers().await {
         officer_reserve::warnings(&answer.policy, &answer.officers).iter().for_each(|warning| console.warn(warning));
@@ -216,14 +214,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_possible_stands_below_the_sites_and_an_older_coordinator_is_understood() {
+    fn the_summary_follows_the_table_and_supports_an_older_coordinator() {
         let mut status = answer(&[], 0);
-        assert!(text(&status).ends_with("signing is possible: 5 sites are ready, 3 are needed"), "{}", text(&status));
+        assert!(text(&status).ends_with("signing is possible: 5 nodes are ready, 3 are needed"), "{}", text(&status));
         status.login_reasons = Some(vec!["no leader".to_owned()]);
         status.refused_to_some = Some(vec!["cards of one city".to_owned()]);
         let said = text(&status);
         assert!(said.contains("signing is possible") && said.contains("LOGINS ARE NOT POSSIBLE: no leader"), "{said}");
-        assert!(said.ends_with("REFUSED TO SOME: cards of one city"), "{said}");
+        assert!(said.ends_with("SOME HOLDERS ARE REFUSED: cards of one city"), "{said}");
         status.reasons = vec!["no leader".to_owned()];
         let said = text(&status);
         assert!(
@@ -233,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn it_says_how_many_keys_are_due_and_whom_their_refresh_waits_for() {
+    fn reports_keys_due_for_a_refresh_and_the_nodes_it_waits_for() {
         let said = |due, waits_for| {
             text(&StatusAnswer {
                 refresh: Some(RefreshProgress { due, rsa_due: due / 2, waits_for }),
@@ -242,18 +240,18 @@ mod tests {
         };
         assert!(!said(0, Vec::new()).to_lowercase().contains("refresh"));
         assert!(said(8, Vec::new()).ends_with("keys due for a refresh: 8 (RSA: 4)"));
-        assert!(said(8, Vec::from_iter(NodeId::new(5))).contains("THE REFRESH OF RSA KEYS WAITS FOR site 5:"));
+        assert!(said(8, Vec::from_iter(NodeId::new(5))).contains("THE REFRESH OF RSA KEYS WAITS FOR node 5:"));
     }
 
     #[test]
-    fn it_says_on_how_many_sites_rsa_keys_rest_and_when_none_may_be_lost() {
+    fn reports_the_nodes_that_hold_rsa_keys_and_warns_when_none_may_be_lost() {
         let rests = |sites| {
             let status = StatusAnswer { rsa_keys: Some(vec![RsaKeysAtSites { sites, keys: 1_000 }]), ..answer(&[], 0) };
             text(&status).lines().last().unwrap_or_default().to_owned()
         };
-        assert_eq!(rests(4), "1000 RSA keys rest on 4 sites, 3 of which sign");
-        assert_eq!(rests(3), "1000 RSA keys rest on 3 sites, 3 of which sign: none may be lost");
-        assert!(rests(2).ends_with("TOO FEW, they sign no more"), "{}", rests(2));
+        assert_eq!(rests(4), "1000 RSA keys are held by 4 nodes, 3 are needed to sign");
+        assert_eq!(rests(3), "1000 RSA keys are held by 3 nodes, 3 are needed to sign: no further node may be lost");
+        assert!(rests(2).ends_with("TOO FEW, these keys cannot sign"), "{}", rests(2));
     }
 
     #[test]
@@ -292,11 +290,12 @@ mod tests {
     }
 
     #[test]
-    fn hundreds_of_stale_lists_fit_on_a_screen() {
+    fn hundreds_of_stale_crls_fit_on_a_screen() {
         let said = text(&answer(&["all are stale"], 300));
         assert!(said.lines().count() <= 24, "{} lines:\n{said}", said.lines().count());
         assert!(
-            said.contains("site 1, 2, 3, 4, 5: the CRL of CN=City 0 is stale") && said.contains("and 292 more remarks"),
+            said.contains("node 1, 2, 3, 4, 5: the CRL of CN=City 0 is stale")
+                && said.contains("and 292 more messages"),
             "{said}"
         );
     }

@@ -10,19 +10,19 @@ use warifu_trial::pki::{TrialHpki, TrialHpkiAuthentication, TrialJpki, create_ht
 use crate::console::Console;
 use crate::error::CommandError;
 
-/// CAs for TRIALS only: whatever they certify counts for nothing
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum TrialCaCommand {
-    /// Make a CA in a directory
+    /// Create a trial CA in a directory
+    #[command(after_help = "Example:\n  warifu trial-ca new --kind hpki --dir trial-hpki")]
     New {
-        /// What it stands in for
+        /// Type of CA to simulate
         #[arg(long, value_enum)]
         kind: TrialKind,
-        /// The directory; it must not hold a CA yet
+        /// Directory for the CA; must not contain one yet
         #[arg(long, value_name = "DIR")]
         dir: PathBuf,
     },
-    /// Issue the signing certificate for a credential's CSR
+    /// Issue a signing certificate from a credential's CSR
     #[command(
         after_help = "Example:\n  warifu trial-ca certify --dir trial-hpki --csr dr-1.csr --role 'Medical Doctor' --out dr-1.pem"
     )]
@@ -30,72 +30,70 @@ pub(crate) enum TrialCaCommand {
         /// Directory of a trial CA of kind `hpki`
         #[arg(long, value_name = "DIR")]
         dir: PathBuf,
-        /// The CSR, PEM or DER
+        /// CSR from `warifu credential csr` (PEM or DER)
         #[arg(long, value_name = "FILE")]
         csr: PathBuf,
-        /// A licence, such as 'Medical Doctor', 'Dentist' or 'Pharmacist'
+        /// Holder's licence, such as 'Medical Doctor', 'Dentist' or 'Pharmacist' (repeatable)
         #[arg(long = "role", required = true)]
         roles: Vec<String>,
-        /// Where to write the certificate
+        /// Write the certificate to this file
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
     },
-    /// Issue a coordinator's HTTPS certificate, with a CA of its own that clients are given
+    /// Issue an HTTPS certificate for a coordinator, from a new CA for its clients to trust
     #[command(
         after_help = "Example:\n  warifu trial-ca https coordinator-1.example.jp 192.0.2.7 --dir /etc/warifu/coordinator"
     )]
     Https {
-        /// DNS names and addresses under which clients reach it
+        /// DNS names and IP addresses of the coordinator
         #[arg(value_name = "NAME", required = true)]
         names: Vec<String>,
-        /// Where `https.crt`, `https.key` and, for the clients, `https-ca.pem` are written
+        /// Write `https.crt`, `https.key` and the clients' `https-ca.pem` to this directory
         #[arg(long, value_name = "DIR")]
         dir: PathBuf,
     },
-    /// Issue an empty revocation list
+    /// Issue an empty CRL
+    #[command(after_help = "Example:\n  warifu trial-ca crl --kind hpki --dir trial-hpki --number 1 --out hpki.crl")]
     Crl {
-        /// What the CA stands in for
+        /// Type of the trial CA
         #[arg(long, value_enum)]
         kind: TrialKind,
-        /// Directory of the CA
+        /// Directory of the trial CA
         #[arg(long, value_name = "DIR")]
         dir: PathBuf,
-        /// CRLNumber; must grow from list to list
+        /// CRL number; must be higher than that of the previous CRL
         #[arg(long)]
         number: u64,
-        /// Only for the cards that name this distribution point
+        /// Limit the CRL to certificates with this distribution point
         #[arg(long, value_name = "URL")]
         point: Option<String>,
-        /// Where to write the list
+        /// Write the CRL to this file
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
     },
 }
 
-/// What a trial CA stands in for
+/// The type of CA that a trial CA simulates.
 #[derive(clap::ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum TrialKind {
-    /// HPKI CA of signing certificates
+    /// HPKI CA for signing certificates
     Hpki,
-    /// HPKI CA of authentication cards
+    /// HPKI CA for the authentication certificates of cards
     HpkiAuthentication,
-    /// JPKI user-authentication CA of My Number Cards
+    /// JPKI CA for the user authentication certificates of My Number Cards
     Jpki,
 }
 
-/// What was written, in JSON.
+/// The JSON output of every subcommand.
 #[derive(Serialize)]
-struct Made {
+struct Written {
     written: PathBuf,
     policy: Option<String>,
 }
 
-/// Runs one of the commands.
-///
-/// # Errors
-/// See [`CommandError`].
+/// Runs a subcommand.
 pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), CommandError> {
-    let made = match command {
+    let output = match command {
         TrialCaCommand::New { kind, dir } => {
             let anchor = match kind {
                 TrialKind::Hpki => {
@@ -114,7 +112,7 @@ pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), Comma
                     ca.anchor()
                 }
             };
-            Made { written: dir.join("ca.crt"), policy: anchor.policies.into_iter().next() }
+            Written { written: dir.join("ca.crt"), policy: anchor.policies.into_iter().next() }
         }
         TrialCaCommand::Certify { dir, csr, roles, out } => {
             let csr = files::read_der(&csr, "certificate request", "CERTIFICATE REQUEST", CSR_BYTES_MAX)?;
@@ -122,13 +120,13 @@ pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), Comma
             let certificate =
                 TrialHpki::load(&dir)?.issue_signing_certificate(&csr, &roles, signing_validity(now()))?;
             write_pem(&out, "CERTIFICATE", certificate)?;
-            Made { written: out, policy: None }
+            Written { written: out, policy: None }
         }
         TrialCaCommand::Https { names, dir } => {
             let ca = dir.join("https-ca.pem");
             files::make_directory(&dir)?;
             create_https(&names, &ca, &dir.join("https.crt"), &dir.join("https.key"))?;
-            Made { written: ca, policy: None }
+            Written { written: ca, policy: None }
         }
         TrialCaCommand::Crl { kind, dir, number, point, out } => {
             let ((from, until), point) = (list_times(now()), point.as_deref());
@@ -140,12 +138,12 @@ pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), Comma
                 TrialKind::Jpki => TrialJpki::load(&dir)?.crl_at(point, number, &[], from, until)?,
             };
             write_pem(&out, "X509 CRL", list)?;
-            Made { written: out, policy: None }
+            Written { written: out, policy: None }
         }
     };
-    console.data(&made, || {
-        let policy = made.policy.as_ref().map(|policy| format!("; its policy is {policy}")).unwrap_or_default();
-        format!("TRIAL ONLY: {} written{policy}", made.written.display())
+    console.data(&output, || {
+        let policy = output.policy.as_ref().map(|policy| format!("; its policy is {policy}")).unwrap_or_default();
+        format!("TRIAL ONLY: {} written{policy}", output.written.display())
     });
     Ok(())
 }

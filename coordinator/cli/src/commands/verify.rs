@@ -1,4 +1,4 @@
-//! The command line of `warifu verify`.
+//! `warifu verify`: verifying a signed document offline.
 
 use std::fs::File;
 use std::io::{ErrorKind, Read as _, Write as _};
@@ -14,24 +14,26 @@ use warifu_protocol::UnixMillis;
 
 use crate::console::Console;
 
-/// Verify the signatures of an electronic prescription or dispensing.
-///
-/// The verdict is VALID; INVALID when something does not hold or is missing; or UNSUPPORTED when a signature is of a
-/// form that is not checked here, such as one with SHA-1, and nothing else speaks against it.
-///
-/// Exit code 0: the document is signed and every signature is valid; 1: it is not; 2: wrong usage, or a file cannot be
-/// read.
 #[derive(Debug, clap::Args)]
+#[command(after_help = "The verdict is VALID, INVALID (a check failed or something is missing) or UNSUPPORTED (a \
+    signature has a form that Warifu cannot check, such as SHA-1, and no other check failed).\n\n\
+    Exit codes:\n  \
+    0  The document is signed and every signature is valid\n  \
+    1  The document is unsigned, or a signature is not valid\n  \
+    2  Usage error, or a file cannot be read\n\n\
+    Example:\n  \
+    warifu verify signed.xml --trust hpki-ca.pem")]
 pub(crate) struct VerifyArgs {
-    /// The XML document.
+    /// Signed XML document
     pub(crate) file: PathBuf,
-    /// CA certificate that is trusted, PEM or DER, or a directory of such files. Without it, chains are not checked.
+    /// Trusted CA certificate (PEM or DER), or a directory of them. Without this option, certificate chains are not
+    /// checked
     #[arg(long, value_name = "FILE_OR_DIR")]
     pub(crate) trust: Vec<PathBuf>,
-    /// Check certificates at this time (RFC 3339), in place of the signing time that each signature claims.
+    /// Validate certificates at this time (RFC 3339) instead of each signature's claimed signing time
     #[arg(long, value_name = "TIME", value_parser = parse_instant)]
     pub(crate) at: Option<UnixMillis>,
-    /// Print the report as JSON.
+    /// Print the report as JSON
     #[arg(long)]
     pub(crate) json: bool,
 }
@@ -40,13 +42,13 @@ pub(crate) struct VerifyArgs {
 ///
 /// # Errors
 ///
-/// When the report cannot be written. A file that cannot be read is said on standard error and gives exit code 2.
+/// When the report cannot be written. A file that cannot be read is reported on standard error, with exit code 2.
 pub(crate) fn run(args: &VerifyArgs) -> anyhow::Result<ExitCode> {
     let inputs = read_document(&args.file).and_then(|xml| Ok((xml, load_anchors(&args.trust)?)));
     let (xml, anchors) = match inputs {
         Ok(inputs) => inputs,
         Err(error) => {
-            Console::new(false).complain(format!("{error:#}"));
+            Console::new(false).error(format!("{error:#}"));
             return Ok(ExitCode::from(EXIT_UNREADABLE));
         }
     };
@@ -57,7 +59,7 @@ pub(crate) fn run(args: &VerifyArgs) -> anyhow::Result<ExitCode> {
         printable::lines(&report.to_string())
     };
     match std::io::stdout().write_all(text.as_bytes()) {
-        // A reader that has read enough changes nothing of the verdict.
+        // A closed pipe does not change the verdict.
         Err(error) if error.kind() != ErrorKind::BrokenPipe => return Err(error.into()),
         Ok(()) | Err(_) => {}
     }

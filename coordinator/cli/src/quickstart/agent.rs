@@ -1,4 +1,4 @@
-//! The agent of the clinic's machine, beside a cluster that stays up.
+//! The agent that `quickstart --keep` runs beside the cluster.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -10,36 +10,36 @@ use warifu_document::sample;
 use warifu_trial::cluster::LocalClusterError;
 
 use super::error::QuickstartError;
-use super::story::Told;
+use super::scenario::Trial;
 
-/// A running agent, with the file that says how it runs.
+/// A running agent and its files.
 pub(super) struct TrialAgent {
     pub(super) serving: Serving,
     pub(super) config_file: PathBuf,
-    /// The token of a program that may call it.
+    /// The file with an application's token.
     pub(super) token: PathBuf,
     /// A prescription's data, to be signed.
     pub(super) data: PathBuf,
 }
 
-/// What the trial doctor and pharmacist are called; the doctor as in the guide for vendors, whose lines then run here.
+/// The trial holders' names at the agent. The doctor's matches the vendor guide, so that its examples run unchanged.
 pub(super) const DOCTOR: &str = "dr-1";
 const PHARMACIST: &str = "ph-1";
 
 /// Starts the agent at its usual port, or at another one if that is taken, and logs both holders in.
-pub(super) async fn start_agent(told: &Told) -> Result<TrialAgent, QuickstartError> {
-    let cluster = &told.cluster;
+pub(super) async fn start_agent(trial: &Trial) -> Result<TrialAgent, QuickstartError> {
+    let cluster = &trial.cluster;
     let directory = cluster.directory().join("agent");
     files::make_directory(&directory)?;
     // A terminal of its own: a login at the doctor's would end the agent's session.
     let (terminal, terminal_key) =
         (TerminalKey::generate(KeyKind::Ed25519).map_err(LocalClusterError::from)?, directory.join("terminal.key"));
     terminal.save(&terminal_key)?;
-    cluster.enrol_terminal(&told.doctor.facility, terminal.terminal, terminal.public()).await?;
+    cluster.enrol_terminal(&trial.doctor.facility, terminal.terminal, terminal.public()).await?;
     let holders = || {
         vec![
-            told.doctor.at_agent(DOCTOR, Some("試験　医師")),
-            told.pharmacist.at_agent(PHARMACIST, Some("試験　薬剤師")),
+            trial.doctor.at_agent(DOCTOR, Some("試験　医師")),
+            trial.pharmacist.at_agent(PHARMACIST, Some("試験　薬剤師")),
         ]
     };
     let config =
@@ -63,7 +63,7 @@ pub(super) async fn start_agent(told: &Told) -> Result<TrialAgent, QuickstartErr
     Ok(TrialAgent { serving, config_file, token, data })
 }
 
-/// More than its 64 digits.
+/// A token has 64 digits.
 const TOKEN_BYTES_MAX: usize = 1024;
-/// For how long they are logged in at first.
+/// The lifetime of the holders' first sessions.
 const HOURS: u64 = 10;

@@ -1,4 +1,4 @@
-//! The command.
+//! The arguments of `warifu quickstart`, and its setup and cleanup.
 
 use std::env;
 use std::fs;
@@ -16,33 +16,35 @@ use super::agent::start_agent;
 use super::error::QuickstartError;
 use super::keep;
 use super::report::Recorder;
-use super::story::{Plan, SIGNED_DIRECTORY, Told, read_prescription, tell};
+use super::scenario::{Plan, SIGNED_DIRECTORY, Trial, read_prescription, run_scenario};
 use crate::console::Console;
 
-/// Try the whole story on this machine: a cluster of real processes, a prescription, a dispensing, an outage under load
 #[derive(clap::Args, Debug)]
-#[command(
-    after_help = "Examples:\n  warifu quickstart\n  warifu quickstart --nodes 3 --document prescription.xml --out signed.xml\n  warifu quickstart --keep --dir /tmp/warifu"
-)]
+#[command(after_help = "Starts a cluster of real processes, signs a prescription and a dispensing record, then kills \
+    and restarts nodes under load to show that signing continues.\n\n\
+    Examples:\n  \
+    warifu quickstart\n  \
+    warifu quickstart --nodes 3 --document prescription.xml --out signed.xml\n  \
+    warifu quickstart --keep --dir /tmp/warifu")]
 pub(crate) struct QuickstartArgs {
-    /// How many sites
+    /// Number of nodes
     #[arg(long, value_name = "N", default_value_t = 5)]
     pub(crate) nodes: u8,
-    /// How many of them must take part in a signature [default: a majority]
+    /// Number of nodes required to sign [default: a majority]
     #[arg(long, value_name = "T")]
     pub(crate) threshold: Option<u8>,
-    /// The unsigned prescription to sign [default: a sample]
+    /// Unsigned prescription to sign [default: a sample]
     #[arg(long, value_name = "FILE")]
     pub(crate) document: Option<PathBuf>,
-    /// Where to write the signed prescription, as a clinic hands it to the national service [default: into the
-    /// directory]
+    /// Write the signed prescription to this file, as a clinic would send it to the national service [default: a file
+    /// in --dir]
     #[arg(long, value_name = "FILE")]
     pub(crate) out: Option<PathBuf>,
-    /// A new or empty directory for everything; it is not removed [default: a fresh temporary one, of which only the
-    /// signed files stay]
+    /// Keep all files in this new or empty directory [default: a temporary directory, in which only the signed files
+    /// are kept]
     #[arg(long, value_name = "DIR")]
     pub(crate) dir: Option<PathBuf>,
-    /// Stay up afterwards, and print what can be done with the cluster
+    /// Keep the cluster running afterwards, and print commands to try
     #[arg(long)]
     pub(crate) keep: bool,
     /// Print the report as JSON
@@ -50,10 +52,8 @@ pub(crate) struct QuickstartArgs {
     pub(crate) json: bool,
 }
 
-/// Runs quickstart. What goes wrong after the start is in its report and its exit code.
-///
-/// # Errors
-/// [`QuickstartError`] for what is wrong before anything is started.
+/// Runs the quickstart, and returns true if it succeeded. A failure of the scenario is printed with the report, and is
+/// not returned as an error.
 pub(crate) async fn run(args: QuickstartArgs) -> Result<bool, QuickstartError> {
     let console = Console::new(args.json);
     let threshold = threshold(args.nodes, args.threshold)?;
@@ -79,11 +79,11 @@ pub(crate) async fn run(args: QuickstartArgs) -> Result<bool, QuickstartError> {
     let mut recorder = Recorder::new(console);
     let plan = Plan { options, document, out: args.out.clone() };
     let outcome = tokio::select! {
-        outcome = tell(plan, &mut recorder) => outcome,
+        outcome = run_scenario(plan, &mut recorder) => outcome,
         () = interrupted() => Err(QuickstartError::Interrupted),
     };
     let failure = match &outcome {
-        Ok(told) => told.failure.as_ref(),
+        Ok(trial) => trial.failure.as_ref(),
         Err(error) => Some(error),
     };
     let problem = failure.map(|error| chain(error));
@@ -91,16 +91,16 @@ pub(crate) async fn run(args: QuickstartArgs) -> Result<bool, QuickstartError> {
     recorder.finish(problem.clone());
     let is_success = problem.is_none();
     if let Some(problem) = problem {
-        console.complain(problem);
+        console.error(problem);
     }
-    if let Ok(mut told) = outcome {
+    if let Ok(mut trial) = outcome {
         if args.keep {
             tokio::select! {
-                outcome = stay(&mut told, &program, console) => outcome?,
+                outcome = keep_running(&mut trial, &program, console) => outcome?,
                 () = interrupted() => {}
             }
         }
-        told.cluster.stop();
+        trial.cluster.stop();
         if own && !args.keep && is_success {
             remove_all_but_signed(&directory);
         }
@@ -108,16 +108,16 @@ pub(crate) async fn run(args: QuickstartArgs) -> Result<bool, QuickstartError> {
     Ok(is_success)
 }
 
-/// Shows what can be done with the cluster, for as long as nobody stops it.
-async fn stay(told: &mut Told, program: &Path, console: Console) -> Result<(), QuickstartError> {
-    if told.failure.is_some() {
-        // Whoever wants to try the cluster needs no good figures of a busy machine.
-        told.cluster.revive(READY_DEADLINE).await?;
+/// Prints commands to try, and keeps the cluster running until interrupted.
+async fn keep_running(trial: &mut Trial, program: &Path, console: Console) -> Result<(), QuickstartError> {
+    if trial.failure.is_some() {
+        // The cluster is still worth trying if the outage step failed on a busy machine.
+        trial.cluster.revive(READY_DEADLINE).await?;
     }
-    let unsigned = told.cluster.directory().join(keep::UNSIGNED_FILE);
+    let unsigned = trial.cluster.directory().join(keep::UNSIGNED_FILE);
     files::write_new(&unsigned, sample::new_prescription().as_bytes(), MODE_PUBLIC)?;
-    let agent = start_agent(told).await?;
-    console.say_lines(keep::text(told, &agent, program));
+    let agent = start_agent(trial).await?;
+    console.print_lines(keep::text(trial, &agent, program));
     std::future::pending().await
 }
 
@@ -132,7 +132,7 @@ fn threshold(nodes: u8, wanted: Option<u8>) -> Result<u8, QuickstartError> {
         Ok(threshold)
     } else {
         wrong(format!(
-            "--threshold must be {majority} (a majority) to {most} (one site may fail) for {nodes} sites, not {threshold}"
+            "--threshold must be {majority} (a majority) to {most} (one node may fail) for {nodes} nodes, not {threshold}"
         ))
     }
 }
@@ -143,7 +143,7 @@ fn temporary_directory() -> Result<PathBuf, QuickstartError> {
     Ok(path)
 }
 
-/// Removes keys, stores and logs of a trial that is over. What cannot be removed stays; it is worth nothing.
+/// Removes the keys, stores and logs of a finished trial. Ignores failures, because the files have no value.
 fn remove_all_but_signed(directory: &Path) {
     let Ok(entries) = fs::read_dir(directory) else { return };
     for path in entries.filter_map(|entry| Some(entry.ok()?.path())).filter(|path| !path.ends_with(SIGNED_DIRECTORY)) {
@@ -151,9 +151,9 @@ fn remove_all_but_signed(directory: &Path) {
     }
 }
 
-/// A busy machine takes its time.
+/// Long enough for a busy machine.
 const READY_DEADLINE: Duration = Duration::from_secs(120);
-/// Fewest sites: with t = 2, one may fail.
+/// The smallest cluster: with t = 2, one node may fail.
 const NODES_MIN: u8 = 3;
 
 #[cfg(test)]

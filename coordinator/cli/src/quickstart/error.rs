@@ -1,4 +1,4 @@
-//! Why quickstart fails.
+//! The errors of the quickstart.
 
 use std::path::PathBuf;
 
@@ -10,17 +10,14 @@ use warifu_document::DocumentError;
 use warifu_protocol::{DocumentKind, NodeId};
 use warifu_trial::cluster::LocalClusterError;
 
-/// What went wrong, after the steps that are shown.
+/// A failure of the quickstart.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum QuickstartError {
-    /// A size that is no cluster.
+    /// The number of nodes or the threshold is out of range.
     #[error("{reason}")]
-    Size {
-        /// What is wrong and what may be asked for.
-        reason: String,
-    },
+    Size { reason: String },
     /// The program cannot find itself.
-    #[error("the path of this program is not known")]
+    #[error("cannot find the path of the `warifu` binary")]
     Program(#[source] std::io::Error),
     #[error(transparent)]
     File(#[from] FileError),
@@ -32,12 +29,11 @@ pub(crate) enum QuickstartError {
         source: DocumentError,
     },
     /// The dispensing cannot be made around the signed prescription.
-    #[error("no dispensing can be made of the signed prescription")]
+    #[error("cannot create a dispensing record from the signed prescription")]
     Dispensing(#[source] DocumentError),
     /// A signed document that can be given no id.
     #[error("the signed {kind} has no place for the id of the national service")]
     Unregistered {
-        /// Which document.
         kind: DocumentKind,
         #[source]
         source: DocumentError,
@@ -49,27 +45,21 @@ pub(crate) enum QuickstartError {
     /// The agent does not start.
     #[error(transparent)]
     Agent(#[from] AgentError),
-    /// Nobody can log in at the agent.
+    /// A login at the agent failed.
     #[error(transparent)]
     Trouble(#[from] Box<Trouble>),
     /// A signed document that does not verify.
     #[error("the signed {kind} does not verify: {problem}")]
-    Invalid {
-        /// Which document.
-        kind: DocumentKind,
-        /// What is wrong with it.
-        problem: String,
-    },
+    Invalid { kind: DocumentKind, problem: String },
     /// No leader to kill.
-    #[error("no node says who leads")]
+    #[error("no node reports a leader")]
     NoLeader,
     /// Documents that were not signed while nodes were down.
     #[error("{failed} of {attempted} documents were not signed; the first: {first}")]
     LoadFailed {
         failed: u64,
-        /// Of how many.
         attempted: u64,
-        /// Why the first one was not.
+        /// The error of the first failed document.
         first: String,
     },
     /// Nothing was signed during the outage.
@@ -79,11 +69,11 @@ pub(crate) enum QuickstartError {
     #[error("node {node} was restarted but gave no signature share again: {state}")]
     NotBack {
         node: NodeId,
-        /// How it is.
+        /// The node's last reported state.
         state: String,
     },
-    /// The person stopped it.
-    #[error("stopped: every process was ended")]
+    /// The user interrupted the run.
+    #[error("interrupted: all processes were stopped")]
     Interrupted,
 }
 

@@ -1,16 +1,16 @@
-//! What a person can do with a cluster that stays up.
+//! The instructions that `quickstart --keep` prints.
 
 use std::path::Path;
 
 use warifu_trial::cluster::LocalCluster;
 
 use super::agent::{DOCTOR, TrialAgent};
+use super::scenario::{SIGNED_DIRECTORY, Trial};
 use super::shell::word;
-use super::story::{SIGNED_DIRECTORY, Told};
 
-/// The commands, to be pasted as they stand.
-pub(super) fn text(told: &Told, agent: &TrialAgent, program: &Path) -> String {
-    let cluster = &told.cluster;
+/// Returns commands that can be pasted into a shell unchanged.
+pub(super) fn text(trial: &Trial, agent: &TrialAgent, program: &Path) -> String {
+    let cluster = &trial.cluster;
     let (url, directory, program) = (cluster.url(), cluster.directory(), word(program));
     let inside = |path: &str| word(&directory.join(path));
     let client = |client: &str| {
@@ -22,7 +22,7 @@ pub(super) fn text(told: &Told, agent: &TrialAgent, program: &Path) -> String {
         |(certificate, key): &(String, String)| format!("--api {url} --ca {ca} --cert {certificate} --key {key}");
     let (clinic, operations) = (client(LocalCluster::CLIENT_CLINIC), client(LocalCluster::CLIENT_OPERATIONS));
     let (at_clinic, at_operations) = (connection(&clinic), connection(&operations));
-    let doctor = &told.doctor;
+    let doctor = &trial.doctor;
     let (session, signed) = (inside("my-session.json"), inside(&format!("{SIGNED_DIRECTORY}/mine.xml")));
     let login = format!(
         "{program} terminal login --credential {} --facility {} --terminal-key {} --genesis {} --card {} --pin-file {} --max 100 --out {session} {at_clinic}",
@@ -41,13 +41,13 @@ pub(super) fn text(told: &Told, agent: &TrialAgent, program: &Path) -> String {
          coordinator   {url}\n\
          clinic        {} {}\n\
          operations    {} {}\n\
-         the agent     {agent_url}/ for people at the clinic\n\
-         Sign a prescription as the clinic's software does, by the agent of its machine:\n  \
+         the agent     {agent_url}/ (open it in a browser)\n\
+         Sign a prescription through the agent, as a clinic's software does:\n  \
          curl --fail-with-body -sS --noproxy '*' {agent_url}/v1/sign -H \"Authorization: Bearer $(cat {token})\" \
          -d \"{{\\\"holder\\\":\\\"{DOCTOR}\\\",\\\"id\\\":\\\"visit-1\\\",\\\"csv\\\":\\\"$(base64 < {data} | tr -d '\\n')\\\"}}\"\n  \
          {program} terminal sign {data} {signed_by_agent} --holder {DOCTOR} --agent {config}\n\
-         How it is:\n  {program} status {at_operations}\n  curl --noproxy '*' --cacert {ca} --cert {} --key {} {url}/v1/status\n\
-         Its credentials:\n  {program} credential list {at_operations}\n\
+         Show the cluster's status:\n  {program} status {at_operations}\n  curl --noproxy '*' --cacert {ca} --cert {} --key {} {url}/v1/status\n\
+         List the credentials:\n  {program} credential list {at_operations}\n\
          Log in as the doctor, sign a prescription, log out:\n  {login}\n  \
          {program} terminal sign {} --session {session} --kind prescription --out {signed} {at_clinic}\n  \
          {program} verify {signed} --trust {}\n  \
@@ -61,8 +61,8 @@ pub(super) fn text(told: &Told, agent: &TrialAgent, program: &Path) -> String {
         operations.1,
         inside(UNSIGNED_FILE),
         inside(SIGNED_DIRECTORY),
-        told.pharmacist.credential,
-        told.pharmacist.facility,
+        trial.pharmacist.credential,
+        trial.pharmacist.facility,
         directory.display(),
     )
 }

@@ -1,4 +1,5 @@
-//! `warifu quickstart`: the whole story on one machine, with real processes, and an outage under load.
+//! `warifu quickstart`: a trial cluster of real processes on one machine, two signed documents and an outage under
+//! load.
 
 mod agent;
 mod args;
@@ -6,8 +7,8 @@ mod error;
 mod keep;
 mod outage;
 mod report;
+mod scenario;
 mod shell;
-mod story;
 
 pub(crate) use args::{QuickstartArgs, run};
 pub(crate) use error::QuickstartError;

@@ -15,15 +15,15 @@ use super::error::QuickstartError;
 pub(super) struct Outage {
     pub(super) summary: LoadSummary,
     pub(super) killed: Vec<NodeId>,
-    pub(super) back: Back,
+    pub(super) back: Recovery,
 }
 
-/// What became of the nodes that were restarted.
+/// The recovery of the restarted nodes.
 #[derive(Default)]
-pub(super) struct Back {
+pub(super) struct Recovery {
     /// Time from the restart until each had given signature shares again, by node.
     pub(super) times: BTreeMap<NodeId, Duration>,
-    /// Why not all of them are back: [`QuickstartError::NotBack`], or the cluster's.
+    /// The reason that a node did not recover: [`QuickstartError::NotBack`], or a cluster error.
     pub(super) failure: Option<QuickstartError>,
 }
 
@@ -54,7 +54,7 @@ pub(super) async fn run(cluster: &mut LocalCluster, session: OpenSession) -> Res
     Ok(Outage { summary, killed, back })
 }
 
-/// The leader, and as many others as leave the threshold.
+/// Chooses the nodes to kill: the leader, and enough others to leave exactly t running.
 async fn choose(cluster: &LocalCluster, client: &ApiClient) -> Result<Vec<NodeId>, QuickstartError> {
     let status = client.status().await?;
     let newest = status.nodes.iter().filter_map(|report| report.status.as_ref()).max_by_key(|node| node.term);
@@ -65,9 +65,9 @@ async fn choose(cluster: &LocalCluster, client: &ApiClient) -> Result<Vec<NodeId
     Ok(std::iter::once(leader).chain(others).take(count).collect())
 }
 
-/// Waits until every restarted node has given signature shares in its new life, or is known not to.
-async fn wait_back(cluster: &mut LocalCluster, client: &ApiClient, nodes: &[NodeId], since: Instant) -> Back {
-    let mut back = Back::default();
+/// Waits until every restarted node has returned a signature share, or the deadline passes.
+async fn wait_back(cluster: &mut LocalCluster, client: &ApiClient, nodes: &[NodeId], since: Instant) -> Recovery {
+    let mut back = Recovery::default();
     loop {
         let all = match cluster.check_processes() {
             Ok(()) => are_back(nodes, client.status().await.ok().as_ref(), since.elapsed(), &mut back.times),
@@ -76,12 +76,12 @@ async fn wait_back(cluster: &mut LocalCluster, client: &ApiClient, nodes: &[Node
         match all {
             Ok(true) => return back,
             Ok(false) => tokio::time::sleep(POLL_INTERVAL).await,
-            Err(failure) => return Back { failure: Some(failure), ..back },
+            Err(failure) => return Recovery { failure: Some(failure), ..back },
         }
     }
 }
 
-/// Notes which of `nodes` give shares again, so long after the restart. Whether all of them do.
+/// Records which of `nodes` sign again, `elapsed` after the restart. Returns true if all do.
 ///
 /// # Errors
 /// [`QuickstartError::NotBack`] for the first that does not, after [`BACK_DEADLINE`].
@@ -106,7 +106,7 @@ fn are_back(
     }
     let Some(&missing) = nodes.iter().find(|node| !back.contains_key(node)) else { return Ok(true) };
     if elapsed > BACK_DEADLINE {
-        let state = states.remove(&missing).unwrap_or_else(|| "the coordinator does not answer".to_owned());
+        let state = states.remove(&missing).unwrap_or_else(|| "the coordinator does not respond".to_owned());
         return Err(QuickstartError::NotBack { node: missing, state });
     }
     Ok(false)
@@ -114,15 +114,15 @@ fn are_back(
 
 /// Load before the kill.
 const BEFORE: Duration = Duration::from_secs(5);
-/// How long nodes are down: longer than several elections.
+/// The length of the outage: longer than several elections.
 const DOWN: Duration = Duration::from_secs(6);
 /// Load after the restart.
 const AFTER: Duration = Duration::from_secs(5);
 /// By then a restarted node must have been confirmed and asked for shares.
 const BACK_DEADLINE: Duration = Duration::from_secs(25);
-/// How often the nodes are looked at.
+/// The interval between status requests.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// How long one look may take.
+/// The timeout of a status request.
 const STATUS_DEADLINE: Duration = Duration::from_secs(5);
 
 #[cfg(test)]
@@ -134,7 +134,7 @@ mod tests {
 
     use super::*;
 
-    /// How a node is that may sign or not and has given so many shares, or that does not answer.
+    /// Builds a node's report from `(confirmed, shares_given)`, or that of an unreachable node.
     fn report(id: u8, state: Option<(bool, u64)>) -> NodeReport {
         let status = state.map(|(confirmed, shares_given)| NodeStatus {
             node: node(id),
@@ -204,13 +204,13 @@ mod tests {
                     are_back(&[node(1), node(2)], Some(&status), elapsed, &mut back).map_err(|error| error.to_string());
                 (all, back.into_keys().collect::<Vec<_>>())
             };
-            let told = |lacks| format!("node 2 was restarted but gave no signature share again: {lacks}");
+            let message = |lacks| format!("node 2 was restarted but gave no signature share again: {lacks}");
             let seen = if lacks.is_some() { vec![node(1)] } else { vec![node(1), node(2)] };
             assert_eq!(look(early), (Ok(lacks.is_none()), seen.clone()), "{state:?}");
-            assert_eq!(look(late), (lacks.map_or(Ok(true), |lacks| Err(told(lacks))), seen), "{state:?}");
+            assert_eq!(look(late), (lacks.map_or(Ok(true), |lacks| Err(message(lacks))), seen), "{state:?}");
         }
         let silent = are_back(&[node(1)], None, late, &mut BTreeMap::new()).expect_err("nobody answers").to_string();
-        assert!(silent.contains("the coordinator does not answer"), "{silent}");
+        assert!(silent.contains("the coordinator does not respond"), "{silent}");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! What quickstart did.
+//! The report of the quickstart.
 
 use std::path::PathBuf;
 use std::time::Instant;
@@ -14,26 +14,26 @@ use crate::console::{Console, table};
 /// One step.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 pub(crate) struct Step {
-    /// What was done.
+    /// The step's name.
     pub(crate) step: String,
-    /// How long it took, in seconds.
+    /// The duration in seconds.
     pub(crate) seconds: f64,
-    /// What came of it.
+    /// The step's result.
     pub(crate) result: String,
 }
 
 /// The whole run. Its JSON form is the output of `warifu quickstart --json`.
 #[derive(Clone, PartialEq, Debug, Default, Serialize)]
 pub(crate) struct QuickstartReport {
-    /// Whether everything that was promised came true.
+    /// True if every step succeeded.
     pub(crate) success: bool,
-    /// Why not.
+    /// The reason for a failure.
     pub(crate) problem: Option<String>,
     /// The steps, in order.
     pub(crate) steps: Vec<Step>,
     /// The load and the outage, once they were run.
     pub(crate) outage: Option<LoadSummary>,
-    /// Whole time, in seconds.
+    /// The total duration in seconds.
     pub(crate) seconds: f64,
     /// The signed prescription.
     pub(crate) prescription: Option<PathBuf>,
@@ -41,11 +41,11 @@ pub(crate) struct QuickstartReport {
     pub(crate) dispensing: Option<PathBuf>,
     /// The CA that both chain to.
     pub(crate) trust: Option<PathBuf>,
-    /// Where keys, stores and logs are, if they were kept.
+    /// The directory of the keys, stores and logs, if they were kept.
     pub(crate) directory: Option<PathBuf>,
 }
 
-/// Writes steps down while they happen.
+/// Records the steps as they run.
 #[derive(Debug)]
 pub(super) struct Recorder {
     console: Console,
@@ -58,7 +58,7 @@ impl Recorder {
         Self { console, start: Instant::now(), report: QuickstartReport::default() }
     }
 
-    /// Runs a step under a spinner. `result` says what came of it.
+    /// Runs a step under a spinner. `result` describes its outcome.
     pub(super) async fn step<T, E: std::fmt::Display>(
         &mut self,
         name: &str,
@@ -95,7 +95,7 @@ fn text(report: &QuickstartReport) -> String {
         text.push('\n');
         text.push_str(&format!("{label:<14}{value}"));
     };
-    line("whole time", format!("{:.1} s", report.seconds));
+    line("total time", format!("{:.1} s", report.seconds));
     for (label, path) in
         [("prescription", &report.prescription), ("dispensing", &report.dispensing), ("trusted CA", &report.trust)]
     {
@@ -104,7 +104,7 @@ fn text(report: &QuickstartReport) -> String {
         }
     }
     if let (Some(dispensing), Some(trust)) = (&report.dispensing, &report.trust) {
-        line("check it", format!("warifu verify {} --trust {}", word(dispensing), word(trust)));
+        line("verify with", format!("warifu verify {} --trust {}", word(dispensing), word(trust)));
     }
     if let Some(directory) = &report.directory {
         line("files", directory.display().to_string());

@@ -1,8 +1,8 @@
-//! Words of a POSIX shell.
+//! Quoting for a POSIX shell.
 
 use std::path::Path;
 
-/// A path as one word, as it may be pasted into a shell.
+/// Quotes a path so that a shell reads it as one word.
 pub(super) fn word(path: &Path) -> String {
     let text = path.display().to_string();
     let plain = |character: char| character.is_ascii_alphanumeric() || "/._-+:@%,".contains(character);

@@ -1,5 +1,5 @@
-//! Acknowledged means over: a revocation and a closed session under load, with one node cut off that never hears of
-//! them and a coordinator that kept back what it was given before.
+//! No signature begins after a stop is acknowledged. Tests a revocation and a closed session under load, with one node
+//! partitioned and a rogue coordinator that withholds earlier signature shares.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -14,8 +14,8 @@ use warifu_testkit::{node, until};
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions};
 
 use crate::hammer::{Hammer, SharedSession};
-use crate::hoarder::{Begun, Hoarder};
 use crate::partition::Partition;
+use crate::rogue_coordinator::{Begun, RogueCoordinator};
 use crate::{ALONE, Running};
 
 const NODES: u8 = 5;
@@ -33,7 +33,7 @@ const CALL: Duration = Duration::from_secs(20);
 struct Victim {
     session: Arc<SharedSession>,
     hammer: Hammer,
-    hoarder: Hoarder,
+    hoarder: RogueCoordinator,
     hoard: Vec<Begun>,
 }
 
@@ -41,7 +41,7 @@ impl Victim {
     async fn at_work(run: &Running, holder: &Holder, file: &str) -> anyhow::Result<Self> {
         let (session, hammer) = hammered(run, holder, file).await?;
         let view = run.cluster.client(LocalCluster::CLIENT_CA, CALL)?.credential(holder.credential).await?;
-        Ok(Self { session, hammer, hoarder: Hoarder::take_over(&run.cluster, 1, view)?, hoard: Vec::new() })
+        Ok(Self { session, hammer, hoarder: RogueCoordinator::take_over(&run.cluster, 1, view)?, hoard: Vec::new() })
     }
 
     /// Begins signatures that lack nothing but the share of the node that is cut off, or of one that is not.

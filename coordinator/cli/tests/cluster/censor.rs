@@ -76,11 +76,11 @@ async fn a_leader_that_keeps_a_stop_out_of_the_log_is_replaced_and_the_stop_is_l
     }
     let leads = leader(&run.cluster, NodeId::new(2).context("a node id")?).await;
     ensure!(leads != Some(censor), "the censor leads still, and has logged the stop");
-    tell(started.elapsed());
+    print_duration(started.elapsed());
     Ok(())
 }
 
 #[expect(clippy::print_stdout, reason = "a figure that readers of the test want")]
-fn tell(took: Duration) {
+fn print_duration(took: Duration) {
     println!("the stop was logged {:.1} s after it was ordered", took.as_secs_f64());
 }

@@ -10,7 +10,7 @@ use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
 
 use crate::Running;
 
-/// How a command ended.
+/// The exit code and output of a command.
 pub(crate) struct Ended {
     pub(crate) code: Option<i32>,
     pub(crate) out: String,
@@ -30,7 +30,7 @@ impl Ended {
     }
 }
 
-/// Somebody at the CA's desk with all officers' keys at hand.
+/// The CA's desk, with every officer's key.
 pub(crate) struct Desk<'a> {
     pub(crate) run: &'a Running,
 }
@@ -176,7 +176,7 @@ async fn an_officer_ends_a_key_and_anybody_verifies_it_offline() -> anyhow::Resu
     few["receipts"][0]["body"]["held_since"] = Value::from(1);
     std::fs::write(desk.path("tampered.json"), few.to_string())?;
     let tampered = desk.ends(1, &["receipts", "verify", "tampered.json"])?;
-    ensure!(tampered.err.contains("not signed by it"), "{}", tampered.err);
+    ensure!(tampered.err.contains("not signed by that node"), "{}", tampered.err);
     desk.ends(2, &["receipts", "verify"])?;
     desk.ends(2, &["receipts", "verify", "revoked.json", "--revision", "1"])?;
     desk.ends(1, &["receipts", "verify", "nowhere.json"])?;
@@ -197,11 +197,11 @@ async fn an_officer_ends_a_key_and_anybody_verifies_it_offline() -> anyhow::Resu
         proof = desk.json(&["receipts", "verify", "destroyed.json"])?;
     }
     ensure!(proof["level"] == "gone", "a KEK in files cannot prove more: {proof}");
-    let story = desk.json(&["credential", "show", &credential])?;
+    let details = desk.json(&["credential", "show", &credential])?;
     ensure!(
-        story["credential"]["state"] == "destroyed"
-            && story["history"].as_array().is_some_and(|history| history.len() > 5),
-        "{story}"
+        details["credential"]["state"] == "destroyed"
+            && details["history"].as_array().is_some_and(|history| history.len() > 5),
+        "{details}"
     );
 
     let silent = std::net::TcpListener::bind("127.0.0.1:0")?;
@@ -270,7 +270,7 @@ async fn security_officers_and_sites_change_policy_anchors_and_roster_and_termin
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_card_without_a_bound_cards_word_takes_four_officers_and_a_delay() -> anyhow::Result<()> {
+async fn a_card_without_a_bound_cards_approval_needs_four_officers_and_a_delay() -> anyhow::Result<()> {
     let run = crate::running().await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let desk = Desk { run: &run };

@@ -1,5 +1,5 @@
-//! Coordinators side by side know nothing of each other: what one has answered the other answers too, and the end of
-//! one costs nothing at the other.
+//! Coordinators are independent: each gives the same response to a request, and the loss of one does not affect the
+//! other.
 
 use std::time::Duration;
 

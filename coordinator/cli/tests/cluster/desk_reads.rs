@@ -1,4 +1,5 @@
-//! What the CA's desk is told before it approves: whose key an order ends, and who of a list has one already.
+//! The checks that the CA's desk sees before it approves: the holder of a credential, and listed holders who already
+//! have one.
 
 use anyhow::{Context as _, ensure};
 use warifu_protocol::Policy;
@@ -6,7 +7,7 @@ use warifu_protocol::Policy;
 use crate::commands::Desk;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_ends_a_key_reads_whose_it_is() -> anyhow::Result<()> {
+async fn an_officer_sees_the_holder_before_stopping_a_key() -> anyhow::Result<()> {
     let run = crate::running().await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let session = doctor
@@ -84,7 +85,7 @@ async fn a_list_longer_than_an_order_is_enrolled_and_who_has_a_key_is_named() ->
     let listed = desk.json(&["credential", "list", "--limit", "1000"])?;
     ensure!(listed["credentials"].as_array().context("credentials")?.len() == 262, "{listed}");
     let again = desk.ends(0, &["credential", "enrol", "--csv", "many.csv", "--skip-existing"])?.out;
-    ensure!(again.contains("260 are left out"), "{again}");
+    ensure!(again.contains("260 were skipped"), "{again}");
     run.cluster.stop();
     Ok(())
 }

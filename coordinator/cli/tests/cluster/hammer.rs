@@ -1,4 +1,4 @@
-//! Platforms that have documents signed without a pause, and what they were told when.
+//! A load generator: platforms that sign continuously and record each response with its time.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};

@@ -1,5 +1,4 @@
-//! What happens to holders over the years, by the commands that people type: terminals crash, sessions are left open,
-//! certificates end, names change.
+//! A holder's lifecycle through the CLI: crashed terminals, abandoned sessions, expiring certificates and name changes.
 
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
@@ -148,9 +147,9 @@ async fn a_certificate_is_renewed_and_a_name_changed_while_documents_are_signed(
     run.cluster.certify(doctor.credential, &["Medical Doctor"]).await?;
     ensure!(signer(&mut session, 2).await?.contains("TRIAL Yakuzai"), "the same session, under the new name");
 
-    let story = desk.json(&["credential", "show", &id])?;
+    let details = desk.json(&["credential", "show", &id])?;
     let renamed =
-        story["history"].as_array().into_iter().flatten().find(|event| event["change"]["renamed"].is_object());
+        details["history"].as_array().into_iter().flatten().find(|event| event["change"]["renamed"].is_object());
     let renamed = renamed.context("the old name is in the history")?;
     ensure!(
         renamed["change"]["renamed"]["from"]["common_name"] == "TRIAL doctor"

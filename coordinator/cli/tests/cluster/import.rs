@@ -1,5 +1,4 @@
-//! A key that existed before is brought in by the commands that people type, and signs a prescription under the public
-//! key that it had.
+//! An existing key is imported through the CLI, and signs a prescription under its original public key.
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt as _;
@@ -35,7 +34,7 @@ async fn an_imported_key_signs_a_prescription_under_its_own_public_key_and_says_
     must_not_hold_the_seed("what was printed", &written);
     let text = String::from_utf8(written)?;
     anyhow::ensure!(
-        text.contains(&hex::encode(key.verifying_key())) && text.contains("EXISTED WHOLE BEFORE"),
+        text.contains(&hex::encode(key.verifying_key())) && text.contains("EXISTED AS A COMPLETE PRIVATE KEY"),
         "{text}"
     );
 
@@ -92,8 +91,8 @@ async fn an_imported_key_signs_a_prescription_under_its_own_public_key_and_says_
     session.sign(document, DocumentKind::Prescription).await?;
 
     let mut show = warifu(&run.cluster, LocalCluster::CLIENT_CA);
-    let story = String::from_utf8(must_run(show.args(["credential", "show", &credential.to_string()]))?)?;
-    anyhow::ensure!(story.contains("IMPORTED by order") && story.contains("security-1, security-2"), "{story}");
+    let details = String::from_utf8(must_run(show.args(["credential", "show", &credential.to_string()]))?)?;
+    anyhow::ensure!(details.contains("IMPORTED by order") && details.contains("security-1, security-2"), "{details}");
     let mut list = warifu(&run.cluster, LocalCluster::CLIENT_CA);
     let table = String::from_utf8(must_run(list.args(["credential", "list"]))?)?;
     anyhow::ensure!(table.contains("imported"), "{table}");

@@ -5,15 +5,15 @@ mod agent;
 mod censor;
 mod commands;
 mod coordinators;
+mod crls;
 mod desk_reads;
 mod hammer;
-mod hoarder;
 mod holders;
 mod import;
-mod lists;
-mod outlook;
 mod partition;
+mod readiness;
 mod refresh;
+mod rogue_coordinator;
 mod rsa_keys;
 mod sessions;
 mod stopping;
@@ -40,11 +40,11 @@ const PATIENT_SKEW_MILLIS: u64 = 5 * 60 * 1000;
 /// The cluster's t and n: small, since these tests are about the edges and not about losses.
 const THRESHOLD: Threshold = Threshold(2);
 const NODES: u8 = 3;
-/// One at a time of the tests in which no document may fail: each has a load and takes processes away from it, and
-/// another such load beside it would take the rest of a small machine.
+/// Serializes the tests in which no document may fail. Each kills processes under load, and a small machine cannot run
+/// two such loads.
 static ALONE: Mutex<()> = Mutex::const_new(());
 
-/// A running cluster with lists and both facilities' terminals enrolled.
+/// A running cluster with CRLs and both facilities' terminals enrolled.
 struct Running {
     cluster: LocalCluster,
     directory: tempfile::TempDir,
@@ -68,7 +68,7 @@ async fn running_under(policy: Policy) -> anyhow::Result<Running> {
 }
 
 impl Running {
-    /// What a cluster is founded with, in a directory of its own.
+    /// Returns a new directory and the options to found a cluster in it.
     fn options(nodes: u8, threshold: u8) -> anyhow::Result<(tempfile::TempDir, LocalClusterOptions)> {
         let directory = tempfile::tempdir()?;
         let options = LocalClusterOptions {
@@ -81,7 +81,7 @@ impl Running {
         Ok((directory, options))
     }
 
-    /// Starts a founded cluster and brings lists and terminals in.
+    /// Starts a founded cluster and uploads CRLs and enrols terminals.
     async fn start(mut cluster: LocalCluster, directory: tempfile::TempDir) -> anyhow::Result<Self> {
         cluster.start()?;
         cluster.wait_ready(READY).await?;

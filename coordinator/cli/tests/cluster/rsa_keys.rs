@@ -1,5 +1,4 @@
-//! RSA keys come in from a directory as a CA has them, and new ones are made and forgotten, by the commands that people
-//! type.
+//! Importing a directory of RSA keys and generating new ones, through the CLI.
 
 use std::path::Path;
 use std::process::Command;
@@ -79,7 +78,7 @@ async fn signs(run: &Running, holder: &str) -> anyhow::Result<()> {
         directory.join("out"),
     ]);
     let said = String::from_utf8(must_run(&mut sign)?)?;
-    anyhow::ensure!(said.contains("too old to be sent again") && said.contains("as number 3"), "{said}");
+    anyhow::ensure!(said.contains("too old to resend it") && said.contains("as request 3"), "{said}");
     Ok(())
 }
 
@@ -96,7 +95,10 @@ async fn a_directory_of_rsa_keys_is_imported_with_their_certificates_and_again_o
         String::from_utf8(must_run(approved(run, &mut command))?).map_err(anyhow::Error::from)
     };
     let said = import(&run)?;
-    anyhow::ensure!(said.contains("EXISTED WHOLE BEFORE") && said.contains("dr-1") && said.contains("dr-2"), "{said}");
+    anyhow::ensure!(
+        said.contains("EXISTED AS COMPLETE PRIVATE KEYS") && said.contains("dr-1") && said.contains("dr-2"),
+        "{said}"
+    );
     let view = listed(&run, "dr-1")?;
     anyhow::ensure!(
         view["origin"]["imported"]["officers"][1] == "security-2" && view["certificate"].is_string(),

@@ -1,5 +1,4 @@
-//! What a platform or holder may not do, shown on real processes; each refusal by its code, and honest work goes on
-//! beside it.
+//! Forbidden requests of platforms and holders are refused with the right code, while valid requests succeed.
 
 use warifu_client::keys::{KeyKind, LocalKey};
 use warifu_client::terminal::Prepared;

@@ -1,4 +1,4 @@
-//! What a service manager's SIGTERM does to a daemon at work: the daemon ends in order, and no document is lost by it.
+//! A daemon under load shuts down cleanly on SIGTERM, and no document fails.
 
 use std::time::{Duration, Instant};
 

@@ -135,10 +135,10 @@ async fn a_document_whose_answer_was_lost_is_signed_under_the_number_that_it_had
     let pending = terminal.session()?["pending"][0].clone();
     ensure!(pending["request"]["seq"] == 1, "{pending}");
     let nowhere = Ended::of(&mut terminal.command(&sign_to("nowhere/signed.xml")))?;
-    ensure!(nowhere.code == Some(1) && !nowhere.out.contains("was sent"), "{}{}", nowhere.out, nowhere.err);
+    ensure!(nowhere.code == Some(1) && !nowhere.out.contains("no definite response"), "{}{}", nowhere.out, nowhere.err);
     // Signed by the cluster, and then it cannot be put where it was to go.
     let unkept = Ended::of(&mut terminal.command(&sign_to(&"s".repeat(FILE_NAME_BYTES_MAX + 1))))?;
-    ensure!(unkept.code == Some(1) && unkept.out.contains("Number 1 was sent"), "{}{}", unkept.out, unkept.err);
+    ensure!(unkept.code == Some(1) && unkept.out.contains("Request 1, sent at"), "{}{}", unkept.out, unkept.err);
     ensure!(terminal.session()?["pending"] == json!([pending]), "it is not known to be signed");
     let signed = terminal.json(&sign_to("signed.xml"))?;
     ensure!(
@@ -190,8 +190,11 @@ async fn a_clinic_s_own_document_is_signed_under_its_reference_and_one_that_cann
     let taken = Ended::of(&mut terminal.command(&sign_to("other.xml")))?;
     ensure!(taken.code == Some(1) && taken.err.contains("exists and is kept"), "{}", taken.err);
     let refused = [
-        (signed, "the document is signed already"),
-        (own.replace("<PrescriptionSign/>", "<PrescriptionSign>x</PrescriptionSign>"), "must be empty, but holds text"),
+        (signed, "the document is already signed"),
+        (
+            own.replace("<PrescriptionSign/>", "<PrescriptionSign>x</PrescriptionSign>"),
+            "must be empty, but contains text",
+        ),
         (own.replace("<Document ", "<Document xmlns=\"urn:x\" "), "in the namespace `urn:x`"),
     ];
     for (xml, reason) in refused {

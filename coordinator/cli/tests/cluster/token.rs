@@ -20,11 +20,11 @@ use crate::{Running, running};
 fn a_token_over_pkcs11_logs_in_and_its_prescription_verifies() {
     with_softhsm("token::a_token_over_pkcs11_logs_in_and_its_prescription_verifies", |hsm| {
         let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-        runtime.block_on(story(hsm)).expect("the story ends well");
+        runtime.block_on(scenario(hsm)).expect("the scenario succeeds");
     });
 }
 
-async fn story(hsm: &SoftHsm) -> anyhow::Result<()> {
+async fn scenario(hsm: &SoftHsm) -> anyhow::Result<()> {
     let run = running().await?;
     let credential = run.certified("doctor-with-a-token", "Medical Doctor").await?;
     make_card(hsm, &run)?;

@@ -1,5 +1,4 @@
-//! Programs of two versions in one cluster, as processes: nobody's document waits for an upgrade, and a program that is
-//! too old says so.
+//! Two versions in one cluster: signing continues during a rolling upgrade, and a binary that is too old reports it.
 
 use std::ffi::OsString;
 use std::time::Duration;
@@ -70,8 +69,7 @@ async fn five_sites_are_upgraded_one_by_one_under_load_and_an_older_program_says
     write(&run.cluster, &colleague, "after.json").await?;
     run.cluster.set_node_environment(node(4), Vec::new());
     run.cluster.start_node(node(4))?;
-    let (says, knows) =
-        (format!("uses version {} of log entries", LOG_ENTRY_VERSION + 1), format!("knows {LOG_ENTRY_VERSION};"));
+    let (says, knows) = (format!("uses log version {}", LOG_ENTRY_VERSION + 1), format!("up to {LOG_ENTRY_VERSION};"));
     let reasons = async || run.cluster.node_status(node(4)).await.map(|told| told.reasons).unwrap_or_default();
     let says_so = |reason: &String| reason.contains(&says) && reason.contains(&knows);
     until("the older program says what it lacks", async || Ok(reasons().await.iter().any(says_so))).await?;
@@ -87,7 +85,7 @@ async fn five_sites_are_upgraded_one_by_one_under_load_and_an_older_program_says
     let others = run.cluster.node_status(node(1)).await.context("node 1 answers")?;
     assert!(others.applied > later.applied, "the others go on");
     let log = std::fs::read_to_string(run.cluster.node_directory(node(4)).join("log"))?;
-    let warned = log.lines().filter(|line| line.contains("speaks a version that this program does not")).count();
+    let warned = log.lines().filter(|line| line.contains("uses an unsupported protocol version")).count();
     assert!((1..=60).contains(&warned), "newer peers are named once for each connection, not {warned} times");
 
     install(&mut run.cluster, node(4), next())?;
@@ -102,7 +100,7 @@ async fn five_sites_are_upgraded_one_by_one_under_load_and_an_older_program_says
     until("the older program ends on a newer state", async || Ok(run.cluster.check_node(node(4)).is_err())).await?;
     let log = std::fs::read_to_string(run.cluster.node_directory(node(4)).join("log"))?;
     let last = log
-        .rfind("replaced by an older one")
+        .rfind("binary was downgraded")
         .and_then(|place| log.get(place..))
         .context("it says why it does not start")?;
     assert!(last.contains(&says) && last.contains(&knows), "{last}");

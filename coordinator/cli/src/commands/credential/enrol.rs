@@ -1,4 +1,4 @@
-//! Enrolling one holder, or all of a list.
+//! `warifu credential enrol`: enrolling one holder or a holder list.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -19,49 +19,45 @@ use crate::args::{OrderArgs, approval_question, print_outcomes};
 use crate::console::{Console, table};
 use crate::error::CommandError;
 
-/// Who is enrolled
 #[derive(clap::Args, Debug)]
 pub(crate) struct EnrolArgs {
-    /// The CA's identifier of the holder: 1 to 64 characters of a-z 0-9 - _ .
+    /// Holder ID, assigned by the CA: 1 to 64 characters of a-z 0-9 - _ .
     #[arg(long, required_unless_present = "csv", requires_all = ["common_name", "serial_number"])]
     holder: Option<Name>,
-    /// The holder's name in Latin letters
+    /// Holder's name in Latin letters (commonName of the certificate subject)
     #[arg(long, requires = "holder")]
     common_name: Option<String>,
-    /// What tells holders of one name apart, as it stands in the certificate's subject
+    /// Number that distinguishes holders with the same name (serialNumber of the certificate subject)
     #[arg(long, requires = "holder")]
     serial_number: Option<String>,
-    /// Organization in the certificate's subject
+    /// Organization in the certificate subject
     #[arg(long, requires = "holder")]
     organization: Option<String>,
-    /// Country in the certificate's subject
+    /// Country in the certificate subject
     #[arg(long, default_value = COUNTRY)]
     country: String,
-    /// A list of holders as a spreadsheet saves it (CSV or Unicode text), with a header that names the columns
-    /// `holder`, `common_name`, `serial_number` and, if wanted, `organization` and `country`, in any order; without a
-    /// header they stand in this one
+    /// Enrol every holder in this list (CSV or Unicode text from a spreadsheet). The columns are `holder`,
+    /// `common_name`, `serial_number`, and optionally `organization` and `country`. With a header row they may be in
+    /// any order
     #[arg(long, value_name = "FILE", conflicts_with_all = ["holder", "common_name", "serial_number", "organization"])]
     csv: Option<PathBuf>,
-    /// With --csv: leave out who has a credential already, and lines that stand there twice
+    /// With --csv: skip duplicate lines and holders who already have a credential
     #[arg(long, requires = "csv")]
     skip_existing: bool,
-    /// With --csv: take values as they stand, also those that a spreadsheet seems to have damaged
+    /// With --csv: accept values that look damaged by a spreadsheet
     #[arg(long, requires = "csv")]
     as_written: bool,
-    /// What kind of key they get: ed25519, rsa-2048, rsa-3072 or rsa-4096. The sites make an Ed25519 key together, and
-    /// nobody ever has it whole. An RSA key, which every verifier of today takes, is made here, cut into shares and
-    /// forgotten; for that, give --approve-with [default: ed25519]
+    /// Key type: rsa-2048, rsa-3072, rsa-4096 or ed25519; RSA requires --approve-with [default: ed25519]
     #[arg(long)]
     suite: Option<Suite>,
-    /// Show who would be enrolled, and write no order
+    /// List the holders that would be enrolled, without creating an order
     #[arg(long)]
     dry_run: bool,
-    /// The order
     #[command(flatten)]
     order: OrderArgs,
 }
 
-/// What a dry run says in JSON.
+/// The JSON output of a dry run.
 #[derive(Serialize)]
 struct Preview<'a> {
     holders: Vec<PreviewLine<'a>>,
@@ -69,7 +65,6 @@ struct Preview<'a> {
     orders: usize,
 }
 
-/// One holder of it.
 #[derive(Serialize)]
 struct PreviewLine<'a> {
     line: usize,
@@ -81,19 +76,20 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
     let Selection { holders, left_out } = match &args.csv {
         Some(path) => {
             let list = read_holder_list(path, args.as_written)?;
-            console.say(format!("{}: {}", path.display(), list.reading));
+            console.print(format!("{}: {}", path.display(), list.reading));
             let known = enrolled(args, &list.holders, console).await?;
             select(list, &known, args.skip_existing)
                 .map_err(|faults| CredentialError::Lines { path: path.clone(), faults })?
         }
         None => Selection { holders: one(args)?, left_out: Vec::new() },
     };
-    left_out.iter().for_each(|left| console.say(format!("left out: {left}")));
+    left_out.iter().for_each(|left| console.print(format!("skipped: {left}")));
     if holders.is_empty() && left_out.is_empty() {
         return Err(CredentialError::NoHolders.into());
     }
     let suite = args.suite.unwrap_or_else(|| {
-        console.warn("the national e-prescription service does not take Ed25519, the default: give `--suite rsa-2048`");
+        console
+            .warn("the national e-prescription service does not accept Ed25519, the default: pass `--suite rsa-2048`");
         Suite::Ed25519
     });
     let per_order = if suite == Suite::Ed25519 { CEREMONY_CREDENTIALS_MAX } else { DEALING_KEYS_MAX };
@@ -102,7 +98,7 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
         return Ok(());
     }
     if holders.is_empty() {
-        console.data(&[(); 0], || format!("nobody is left to enrol: {} are left out", left_out.len()));
+        console.data(&[(); 0], || format!("no holders to enrol: {} were skipped", left_out.len()));
         return Ok(());
     }
     if suite != Suite::Ed25519 && !args.order.submits() {
@@ -111,7 +107,7 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
     let (desk, enrolments) = (args.order.desk()?, enrolments(holders));
     if !console.is_json() {
         for one in &enrolments {
-            console.say(format!("holder {} gets credential {}", one.holder, one.credential));
+            console.print(format!("holder {} gets credential {}", one.holder, one.credential));
         }
     }
     let count = enrolments.len();
@@ -120,7 +116,7 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
         Suite::Ed25519 => args.order.run(&desk, Request::GenerateEd25519(enrolments), console).await,
     };
     if outcome.is_err() && count > per_order && args.order.submits() {
-        console.say("the same command with --skip-existing goes on with those who are not enrolled yet");
+        console.print("to enrol the remaining holders, run the same command with --skip-existing");
     }
     outcome
 }
@@ -142,7 +138,7 @@ async fn enrol_rsa(
         order.show(desk, &plan, console).await?;
         if outcomes.is_empty() {
             for Enrolment { holder, subject, .. } in enrolments.iter().skip(part.len()) {
-                console.say(format!("a further order of the same kind follows for holder {holder}, {subject}"));
+                console.print(format!("a later order of the same kind enrols holder {holder}, {subject}"));
             }
             console.confirm(&approval_question(enrolments.len().div_ceil(DEALING_KEYS_MAX)), order.yes)?;
             officers =
@@ -165,8 +161,8 @@ fn one(args: &EnrolArgs) -> Result<Vec<ListedHolder>, CredentialError> {
     Ok(vec![ListedHolder { line: 1, holder: holder.clone(), subject }])
 }
 
-/// Credentials of those who are listed, as the coordinator knows them. Whoever only writes an order may do so without
-/// one, and is told what was not looked at.
+/// Looks up the existing credentials of the listed holders. If the order is only written to a file, a failed lookup is
+/// reported and ignored.
 async fn enrolled(
     args: &EnrolArgs,
     listed: &[ListedHolder],
@@ -175,15 +171,14 @@ async fn enrolled(
     if listed.is_empty() {
         return Ok(BTreeMap::new());
     }
-    console.activity(Some("looking for holders who have a credential already"));
+    console.activity(Some("checking for existing credentials"));
     let found =
         async { Ok(find_enrolled(&args.order.connection.client()?, listed.iter().map(|one| &one.holder)).await?) };
     let found = found.await;
     console.activity(None);
     match found {
         Err(error) if !args.order.submits() && !args.skip_existing => {
-            console
-                .say(format!("NOT CHECKED whether somebody of the list has a credential already: {}", chain(&error)));
+            console.print(format!("NOT CHECKED whether any listed holder already has a credential: {}", chain(&error)));
             Ok(BTreeMap::new())
         }
         other => other,
@@ -194,8 +189,7 @@ fn preview(holders: &[ListedHolder], left_out: &[LineFault], per_order: usize, c
     let orders = holders.len().div_ceil(per_order);
     let lines = holders.iter().map(|one| PreviewLine { line: one.line, holder: &one.holder, subject: &one.subject });
     let left_out: Vec<String> = left_out.iter().map(ToString::to_string).collect();
-    let count =
-        format!("{} holders would be enrolled by {orders} order(s), {} are left out", holders.len(), left_out.len());
+    let count = format!("{} holders would be enrolled by {orders} order(s), {} skipped", holders.len(), left_out.len());
     console.data(&Preview { holders: lines.collect(), left_out, orders }, || {
         let rows = holders.iter().map(|one| [one.line.to_string(), one.holder.to_string(), one.subject.to_string()]);
         let shown = if holders.is_empty() {

@@ -1,4 +1,4 @@
-//! `warifu credential import`: keys that exist already.
+//! `warifu credential import`: importing existing keys.
 
 use std::io::{self, IsTerminal as _, Read as _};
 use std::path::{Path, PathBuf};
@@ -16,38 +16,35 @@ use crate::args::{OrderArgs, RsaKeyArgs};
 use crate::console::Console;
 use crate::error::CommandError;
 
-/// Whose key, and where its seed is
 #[derive(clap::Args, Debug)]
 pub(crate) struct ImportArgs {
-    /// The seed: 32 raw bytes, 64 hexadecimal digits, or unencrypted PKCS#8 in PEM or DER, in a file that its owner
-    /// alone can read; `-` is standard input. Without it the digits are asked for
-    #[arg(long, value_name = "FILE", conflicts_with = "rsa_key")]
-    seed: Option<PathBuf>,
-    /// RSA keys instead
     #[command(flatten)]
     rsa_keys: RsaKeyArgs,
     #[command(flatten)]
     batch: BatchArgs,
-    /// The CA's identifier of the holder: 1 to 64 characters of a-z 0-9 - _ .
+    /// Ed25519 seed file, or `-` for standard input: 32 raw bytes, 64 hexadecimal digits, or unencrypted PKCS#8 (PEM or
+    /// DER); only its owner may have access [default: prompt for the digits]
+    #[arg(long, value_name = "FILE", conflicts_with = "rsa_key")]
+    seed: Option<PathBuf>,
+    /// Holder ID, assigned by the CA: 1 to 64 characters of a-z 0-9 - _ .
     #[arg(long, required_unless_present = "rsa_key")]
     holder: Option<Name>,
-    /// The holder's name in Latin letters
+    /// Holder's name in Latin letters (commonName of the certificate subject)
     #[arg(long, required_unless_present = "rsa_key", requires = "serial_number")]
     common_name: Option<String>,
-    /// What tells holders of one name apart, as it stands in the certificate's subject
+    /// Number that distinguishes holders with the same name (serialNumber of the certificate subject)
     #[arg(long, required_unless_present = "rsa_key", requires = "common_name")]
     serial_number: Option<String>,
-    /// Organization in the certificate's subject
+    /// Organization in the certificate subject
     #[arg(long)]
     organization: Option<String>,
-    /// Country in the certificate's subject
+    /// Country in the certificate subject
     #[arg(long, default_value = COUNTRY)]
     country: String,
-    /// Where to write the sealed packets, to be submitted with the order; `order-<id>.packets.json` unless given. With
-    /// --approve-with they are written only if this is given
+    /// Ed25519 only: write the sealed packets (encrypted shares) to this file, to submit with the order [default:
+    /// `order-<id>.packets.json`; no file with --approve-with]
     #[arg(long, value_name = "FILE", conflicts_with = "rsa_key")]
     packets_out: Option<PathBuf>,
-    /// The order
     #[command(flatten)]
     order: OrderArgs,
 }
@@ -68,17 +65,20 @@ pub(super) async fn import(args: &ImportArgs, console: Console) -> Result<(), Co
     let enrolment = Enrolment { credential, holder: holder.clone(), subject: subject.clone() };
     let SplitKey { id, import, packets } = split_seed(&desk.cluster, enrolment, read_seed(args.seed.as_deref())?)?;
     let public_key = import.group_key().expect("a split key has a public key");
-    console.say(format!("holder {holder} gets credential {credential} with the imported key ed25519:{public_key}"));
+    console.print(format!("holder {holder} gets credential {credential} with the imported key ed25519:{public_key}"));
     let is_kept = args.packets_out.is_some() || !args.order.submits();
     let path = args.packets_out.clone().unwrap_or_else(|| PathBuf::from(format!("order-{id}.packets.json")));
     if is_kept {
-        // Before the order, which is worth nothing without them.
+        // Written first, because the order is useless without them.
         files::write_new(&path, &files::json_bytes(&packets), MODE_SECRET)?;
-        console
-            .say(format!("the sealed packets are in {}: submit them with the order, then delete them", path.display()));
+        console.print(format!(
+            "the sealed packets are in {}: submit them with the order, then delete them",
+            path.display()
+        ));
     }
     args.order.run(&desk, Request::ImportEd25519 { id, import, packets }, console).await?;
-    console.say("once it is in use: destroy every copy of the seed, or whoever finds one signs as the holder");
+    console
+        .print("once the key is in use, destroy every copy of the seed: anyone who has a copy can sign as the holder");
     Ok(())
 }
 
@@ -97,7 +97,7 @@ fn read_seed(path: Option<&Path>) -> Result<Zeroizing<Vec<u8>>, CommandError> {
         Some(path) => files::read_secret(path, "seed", SEED_FILE_BYTES_MAX)?,
         None if io::stdin().is_terminal() => {
             let digits =
-                rpassword::prompt_password("The seed's 64 hexadecimal digits: ").map_err(CommandError::SeedInput)?;
+                rpassword::prompt_password("Seed (64 hexadecimal digits): ").map_err(CommandError::SeedInput)?;
             Zeroizing::new(digits.into_bytes())
         }
         None => return Err(CommandError::NoSeed),

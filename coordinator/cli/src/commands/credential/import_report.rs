@@ -35,8 +35,9 @@ pub(crate) async fn report_import(
     let standings = match standings(client, files, dealing.is_ok()).await {
         Ok(standings) => standings,
         Err(error) => {
-            console
-                .say("KEEP every key file: the cluster does not say which keys are in use. Run the same command again");
+            console.print(
+                "KEEP every key file: the cluster did not report which keys are in use. Run the same command again",
+            );
             return dealing.and_then(|()| Err(error.into()));
         }
     };
@@ -46,7 +47,7 @@ pub(crate) async fn report_import(
         safe += usize::from(standing == Standing::InUse);
         failed +=
             usize::from(standing == Standing::NotHeld || (standing == Standing::Uncertified && file.has_certificate));
-        console.say(match standing {
+        console.print(match standing {
             Standing::InUse => format!("safe to destroy: {place} (holder {holder})"),
             Standing::NotHeld => format!("KEEP {place}: the cluster does not have this key"),
             Standing::Uncertified => format!(
@@ -55,8 +56,12 @@ pub(crate) async fn report_import(
             Standing::Stopped(state) => format!("KEEP {place}: the credential of holder {holder} is {state}"),
         });
     }
-    skipped.iter().for_each(|path| console.say(format!("KEEP `{}`: it was skipped", path.display())));
-    let advice = if safe > 0 { ": destroy every copy of those, or whoever finds one signs as the holder" } else { "" };
-    console.say(format!("{safe} of {} files hold a key that is in use{advice}", files.len() + skipped.len()));
+    skipped.iter().for_each(|path| console.print(format!("KEEP `{}`: it was skipped", path.display())));
+    let advice = if safe > 0 {
+        "; destroy every copy of those files, because anyone who has one can sign as the holder"
+    } else {
+        ""
+    };
+    console.print(format!("{safe} of {} files hold a key that is in use{advice}", files.len() + skipped.len()));
     dealing.and_then(|()| if failed == 0 { Ok(()) } else { Err(CommandError::NotInUse { count: failed }) })
 }

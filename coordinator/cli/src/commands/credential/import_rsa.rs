@@ -12,18 +12,19 @@ use crate::args::{OrderArgs, RsaKeyArgs};
 use crate::console::Console;
 use crate::error::CommandError;
 
-/// What happens to a batch of key files
+/// Options for a batch of key files.
 #[derive(clap::Args, Clone, Copy, Debug)]
 pub(super) struct BatchArgs {
-    /// With --rsa-key: judge every file and name every fault, but write no order; exit code 1 if there is a fault
+    /// With --rsa-key: check every file and report all problems, without creating an order; exit with code 1 if there
+    /// are any
     #[arg(long, requires = "rsa_key", conflicts_with_all = ["seed", "packets_out"])]
     dry_run: bool,
-    /// With --rsa-key: import the files that have no fault, and name the others
+    /// With --rsa-key: import the valid files, and report and skip the others
     #[arg(long, requires = "rsa_key", conflicts_with_all = ["seed", "packets_out"])]
     skip_bad: bool,
 }
 
-/// What a dry run says in JSON.
+/// The JSON output of a dry run.
 #[derive(Serialize)]
 struct Preview<'a> {
     to_import: Vec<PreviewLine<'a>>,
@@ -59,7 +60,7 @@ pub(super) async fn import_rsa(
     }
     if !faults.is_empty() && (!mode.skip_bad || keys.is_empty()) {
         if !new.is_empty() {
-            console.say(format!("--skip-bad imports the {} key(s) without a fault", new.len()));
+            console.print(format!("pass --skip-bad to import the {} valid key(s)", new.len()));
         }
         return Err(CredentialError::from(RsaKeyError::Refused { faults }).into());
     }
@@ -75,7 +76,7 @@ pub(super) async fn import_rsa(
     }
 
     if !before.is_empty() {
-        console.say(format!("left out, being in the cluster already: {} of {} keys", before.len(), keys.len()));
+        console.print(format!("skipped {} of {} keys that are already in the cluster", before.len(), keys.len()));
     }
     let dealing = if new.is_empty() {
         let is_in_use = faults.is_empty() && imported_are_in_use;
@@ -85,13 +86,13 @@ pub(super) async fn import_rsa(
     } else {
         let to_deal: Vec<KeyToDeal> = new.iter().map(KeyToImport::enrol).collect();
         for Enrolment { holder, credential, .. } in to_deal.iter().map(|key| &key.enrolment) {
-            console.say(format!("holder {holder} gets credential {credential} with the imported key"));
+            console.print(format!("holder {holder} gets credential {credential} with the imported key"));
         }
         order.run(&desk, Request::ImportRsa { keys: to_deal, source: RsaKeys::Files(store) }, console).await
     };
     let Some(client) = client.filter(|_| deals || new.is_empty()) else {
         dealing?;
-        console.say("KEEP every key file: `warifu officer submit` needs them, and says which are safe to destroy");
+        console.print("KEEP every key file: `warifu officer submit` needs them, and reports which are safe to destroy");
         return Ok(());
     };
     let imported: Vec<ImportedFile> = keys.into_iter().map(ImportedFile::from).collect();
@@ -111,12 +112,12 @@ fn preview(new: &[KeyToImport], before: &[KeyToImport], faults: &[KeyFault], con
     let preview = Preview { to_import: lines(new), imported_before: lines(before), faults };
     for PreviewLine { file, holder, subject, has_certificate } in &preview.to_import {
         let without = if *has_certificate { "" } else { ", WITHOUT A CERTIFICATE" };
-        console.say(format!("would import `{file}`: holder {holder}, {subject}{without}"));
+        console.print(format!("would import `{file}`: holder {holder}, {subject}{without}"));
     }
     console.data(&preview, || {
         let (new, before, faults) = (new.len(), before.len(), faults.len());
         format!(
-            "{new} key(s) can be imported, {before} are in the cluster already, {faults} fault(s); nothing was written"
+            "{new} key(s) can be imported, {before} already in the cluster, {faults} problem(s); nothing was written"
         )
     });
 }

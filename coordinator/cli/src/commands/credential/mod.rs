@@ -26,192 +26,234 @@ use crate::error::CommandError;
 
 pub(super) use self::import_report::report_import;
 
-/// Holders' credentials
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum CredentialCommand {
-    /// Enrol holders and have the sites generate their keys
-    #[command(
-        after_help = "Of a list all are enrolled or nobody, and every line that is in the way is named. One order has 256 holders at most: a longer list becomes several orders, which are approved together.\n\nExamples:\n  warifu credential enrol --holder dr-1 --common-name 'Hanako Iryo' --serial-number 123456 --genesis genesis.toml\n  warifu credential enrol --csv holders.csv --dry-run --genesis genesis.toml\n  warifu credential enrol --csv holders.csv --genesis genesis.toml --approve-with op-1.key\n  warifu credential enrol --csv holders.csv --suite rsa-3072 --genesis genesis.toml --approve-with so-1.key so-2.key"
-    )]
+    /// Enrol holders and generate their signing keys
+    #[command(after_help = "Use RSA for the national e-prescription service. This command generates each RSA key, \
+        splits it into shares for the nodes and zeroizes it. The nodes generate an Ed25519 key jointly, so its \
+        complete private key never exists.\n\n\
+        If a holder list has invalid lines, the command reports all of them and enrols nobody. An order holds at \
+        most 256 holders; a longer list becomes several orders, which are approved together.\n\n\
+        Examples:\n  \
+        warifu credential enrol --suite rsa-2048 --holder dr-1 --common-name 'Hanako Iryo' \\\n    \
+        --serial-number 123456 --genesis genesis.toml --approve-with so-1.key so-2.key\n  \
+        warifu credential enrol --suite rsa-3072 --csv holders.csv --genesis genesis.toml --dry-run\n  \
+        warifu credential enrol --suite rsa-3072 --csv holders.csv --genesis genesis.toml \\\n    \
+        --approve-with so-1.key so-2.key\n  \
+        warifu credential enrol --suite ed25519 --csv holders.csv --genesis genesis.toml \\\n    \
+        --approve-with op-1.key")]
     Enrol(Box<EnrolArgs>),
-    /// Import keys that exist already: split them for the sites; their credentials say `imported` for ever
-    #[command(
-        after_help = "A key existed whole before, and whoever kept a copy of it signs without the sites: prefer `enrol`. Needs two\nsecurity officers. The seed of an Ed25519 key can be split on a machine without a network: bring the two files over. RSA keys are sealed for\nkeys that the sites make for this import alone, so they need a coordinator.\n\nExamples:\n  warifu credential import --seed seed.pem --holder dr-1 --common-name 'Hanako Iryo' --serial-number 123456 --genesis genesis.toml --order-out import.json --packets-out import.packets\n  warifu officer approve --order import.json --key so-1.key --genesis genesis.toml\n  warifu officer submit --order import.json --packets import.packets\n  warifu credential import --rsa-key second-keys/ --key-list holders.csv --genesis genesis.toml --approve-with so-1.key so-2.key"
-    )]
+    /// Import existing private keys by splitting them into shares for the nodes
+    #[command(after_help = "Needs two security officers. Anyone who kept a copy of an imported key can sign without \
+        the cluster, so prefer `enrol`. The credential is permanently marked `imported`.\n\n\
+        An RSA import needs a coordinator, because the shares are encrypted to one-time keys of the nodes. An \
+        Ed25519 seed can be split on an offline machine: copy the order and its packets file to an online machine to \
+        submit them.\n\n\
+        Examples:\n  \
+        # Import a directory of RSA keys\n  \
+        warifu credential import --rsa-key second-keys/ --key-list holders.csv --genesis genesis.toml \\\n    \
+        --approve-with so-1.key so-2.key\n  \
+        # Split an Ed25519 seed offline; each officer approves; then submit\n  \
+        warifu credential import --seed seed.pem --holder dr-1 --common-name 'Hanako Iryo' \\\n    \
+        --serial-number 123456 --genesis genesis.toml --order-out import.json \\\n    \
+        --packets-out import.packets\n  \
+        warifu officer approve --order import.json --key so-1.key --genesis genesis.toml\n  \
+        warifu officer submit --order import.json --packets import.packets")]
     Import(Box<ImportArgs>),
-    /// Have a credential's CSR signed by its threshold key: for the first certificate, and whenever it is renewed
-    #[command(
-        after_help = "The key stays. It goes on signing under the certificate that is there, until `install` puts the new one in its place.\n\nExamples:\n  warifu credential csr 6f1e... --out dr-1.csr\n  warifu credential csr 6f1e... 8c02... --out renewals"
-    )]
+    /// Create a certificate signing request (CSR) for a first or renewed certificate
+    #[command(after_help = "The cluster signs the CSR with the credential's key, which does not change. The current \
+        certificate stays in use until `install` replaces it.\n\n\
+        Examples:\n  \
+        warifu credential csr 6f1e... --out dr-1.csr\n  \
+        warifu credential csr 6f1e... 8c02... --out renewals")]
     Csr(CsrArgs),
-    /// Order another name for a holder: by marriage, a corrected spelling, another organization
-    #[command(
-        after_help = "Needs two operators. The key, the cards and open sessions stay, and so does the certificate under the old name until one under\nthe new name is installed: have a `csr` signed next.\n\nExample:\n  warifu credential rename 6f1e... --common-name 'Hanako Yakuzai' --genesis genesis.toml --order-out rename.json"
-    )]
+    /// Change a holder's name, organization or other subject fields
+    #[command(after_help = "Needs two operators. Fields that you omit keep their values. The key, cards and open \
+        sessions are not affected. The old certificate stays in use until you install one with the new name, so run \
+        `csr` next.\n\n\
+        Example:\n  \
+        warifu credential rename 6f1e... --common-name 'Hanako Yakuzai' --genesis genesis.toml \\\n    \
+        --order-out rename.json")]
     Rename(Box<RenameArgs>),
-    /// Write a note into a credential's history, where `credential show` has it
-    #[command(
-        after_help = "Needs one operator. Nobody can take a note back; the latest 16 are kept.\n\nExample:\n  warifu credential note 6f1e... 'ticket 4711: on leave until May' --genesis genesis.toml --order-out note.json"
-    )]
+    /// Add a note to a credential's history
+    #[command(after_help = "Needs one operator. Notes cannot be deleted. The latest 16 are kept, and `credential \
+        show` prints them.\n\n\
+        Example:\n  \
+        warifu credential note 6f1e... 'ticket 4711: on leave until May' --genesis genesis.toml \\\n    \
+        --order-out note.json")]
     Note {
-        /// The credential
+        /// Credential ID
         credential: CredentialId,
-        /// One line of text
+        /// Text of the note (one line)
         #[arg(value_name = "TEXT")]
         note: Note,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// Install the certificate that the CA issued
+    /// Install the certificate that the CA issued for a credential
+    #[command(after_help = "Example:\n  \
+        warifu credential install 6f1e... --certificate dr-1.pem --genesis genesis.toml \\\n    \
+        --order-out install.json")]
     Install {
-        /// The credential
+        /// Credential ID
         credential: CredentialId,
-        /// The certificate, PEM or DER
+        /// Certificate to install (PEM or DER)
         #[arg(long, value_name = "FILE")]
         certificate: PathBuf,
-        /// CA certificate between it and a pinned CA
+        /// Intermediate CA certificate between the certificate and a pinned CA (repeatable)
         #[arg(long = "intermediate", value_name = "FILE")]
         intermediates: Vec<PathBuf>,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// Bind a card to a credential; the card signs the binding with its PIN
-    #[command(
-        after_help = "A first card needs two operators. A further one needs a bound card's word beside them: write the order to a file and\nhave the bound card `agree` to it. A holder who has lost every card gets one --with-notice.\n\nExample:\n  warifu credential bind 6f1e... --kind mnc --card mnc --genesis genesis.toml --order-out bind.json"
-    )]
+    /// Bind a card to a credential, so that the holder can log in with it
+    #[command(after_help = "The card signs the binding, so the holder must enter its PIN. A first card needs two \
+        operators. An additional card also needs the approval of a card that is already bound: write the order to a \
+        file, then run `credential agree` with the bound card. If the holder has lost every card, pass \
+        --with-notice.\n\n\
+        Example:\n  \
+        warifu credential bind 6f1e... --kind mnc --card mnc --genesis genesis.toml \\\n    \
+        --order-out bind.json")]
     Bind {
-        /// The credential
+        /// Credential ID
         credential: CredentialId,
-        /// How the card is recognised
+        /// Type of the card
         #[arg(long, value_enum)]
         kind: CardKind,
-        /// CA certificate between the card's and a pinned CA
+        /// Intermediate CA certificate between the card's certificate and a pinned CA (repeatable)
         #[arg(long = "intermediate", value_name = "FILE")]
         intermediates: Vec<PathBuf>,
-        /// For a holder who had cards and has none to agree: also needs two security officers, and takes effect only
-        /// after the policy's delay
+        /// Bind without a bound card's approval, for a holder who has lost every card. Also needs two security
+        /// officers, and takes effect only after the policy's binding delay
         #[arg(long)]
         with_notice: bool,
-        /// The card
         #[command(flatten)]
         card: Box<CardArgs>,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// For a further card: have a card that is bound already agree to the order, before officers approve it
+    /// Approve the binding of an additional card with a card that is already bound
+    #[command(after_help = "Run this before any officer approves the order.\n\n\
+        Example:\n  \
+        warifu credential agree --order bind.json --card hpki")]
     Agree {
-        /// The order that binds the further card
+        /// Order file from `warifu credential bind`
         #[arg(long, value_name = "FILE")]
         order: PathBuf,
-        /// The card
         #[command(flatten)]
         card: Box<CardArgs>,
     },
-    /// End a card's binding; its sessions end
+    /// Unbind a card and close its sessions
+    #[command(after_help = "Example:\n  \
+        warifu credential unbind 6f1e... --bound 9a3c... --genesis genesis.toml \\\n    \
+        --order-out unbind.json")]
     Unbind {
-        /// The credential
+        /// Credential ID
         credential: CredentialId,
-        /// SHA-256 of the card's certificate, as `credential show` prints it
+        /// SHA-256 of the card's certificate, as printed by `warifu credential show`
         #[arg(long, value_name = "HASH")]
         bound: CertificateHash,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// A card is lost: end its sessions and open no more with it; ends a pending binding for good
+    /// Suspend a lost card and close its sessions
+    #[command(after_help = "A suspended card cannot open sessions. If the card's binding is still pending, it is \
+        cancelled permanently.\n\n\
+        Example:\n  \
+        warifu credential suspend-card 6f1e... --bound 9a3c... --genesis genesis.toml \\\n    \
+        --order-out lost.json")]
     SuspendCard {
-        /// The credential
+        /// Credential ID
         credential: CredentialId,
-        /// SHA-256 of the card's certificate, as `credential show` prints it
+        /// SHA-256 of the card's certificate, as printed by `warifu credential show`
         #[arg(long, value_name = "HASH")]
         bound: CertificateHash,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// A suspended card was found: let it open sessions again
+    /// Allow a suspended card to open sessions again
     ResumeCard {
-        /// The credential
+        /// Credential ID
         credential: CredentialId,
-        /// SHA-256 of the card's certificate, as `credential show` prints it
+        /// SHA-256 of the card's certificate, as printed by `warifu credential show`
         #[arg(long, value_name = "HASH")]
         bound: CertificateHash,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// Suspend a credential; its sessions end
-    Suspend(#[command(flatten)] OneArgs),
+    /// Suspend a credential and close its sessions
+    #[command(after_help = "Example:\n  \
+        warifu credential suspend 6f1e... --genesis genesis.toml --order-out suspend.json")]
+    Suspend(#[command(flatten)] CredentialOrderArgs),
     /// Resume a suspended credential
-    Resume(#[command(flatten)] OneArgs),
-    /// Revoke a credential for good; its sessions end
-    Revoke(#[command(flatten)] OneArgs),
-    /// Give the sites new shares of these keys; keys and certificates stay, and old shares are worth nothing afterwards
-    #[command(
-        after_help = "Needs two security officers. Ed25519 keys must all be held by the same t + 1 or more sites. RSA keys are refreshed in the background, once all sites are up; `warifu status` shows the progress.\n\nExample:\n  warifu credential refresh 6f1e... 8c02... --genesis genesis.toml --order-out refresh.json"
-    )]
+    Resume(#[command(flatten)] CredentialOrderArgs),
+    /// Revoke a credential permanently and close its sessions
+    #[command(after_help = "Example:\n  \
+        warifu credential revoke 6f1e... --genesis genesis.toml --order-out revoke.json")]
+    Revoke(#[command(flatten)] CredentialOrderArgs),
+    /// Refresh the key shares of the given credentials
+    #[command(after_help = "Needs two security officers. A refresh gives the nodes new shares and makes the old ones \
+        useless; keys and certificates do not change.\n\n\
+        RSA keys are refreshed in the background once all nodes are up, and `warifu status` shows the progress. \
+        Ed25519 keys in one order must all be held by the same nodes, at least t + 1 of them (t is the signing \
+        threshold).\n\n\
+        Example:\n  \
+        warifu credential refresh 6f1e... 8c02... --genesis genesis.toml --order-out refresh.json")]
     Refresh {
-        /// The credentials
+        /// Credential IDs
         #[arg(required = true, num_args = 1..=CEREMONY_CREDENTIALS_MAX)]
         credentials: Vec<CredentialId>,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// Have every key refreshed that has its shares now, or every key of which one site was given shares; the nodes do
-    /// it in the background
-    #[command(
-        after_help = "One order of two security officers for any number of keys. `warifu status` shows the progress. Each site then rotates its key-encryption key, and needs a new backup.\n\nExamples:\n  warifu credential refresh-all --genesis genesis.toml --order-out refresh.json\n  warifu credential refresh-all --held-by 3 --genesis genesis.toml --order-out refresh.json"
-    )]
+    /// Refresh the shares of all existing keys in the background
+    #[command(after_help = "Needs two security officers; one order covers any number of keys. `warifu status` shows \
+        the progress. Afterwards, each site rotates its key-encryption key (KEK) and takes a new backup.\n\n\
+        Examples:\n  \
+        warifu credential refresh-all --genesis genesis.toml --order-out refresh.json\n  \
+        warifu credential refresh-all --held-by 3 --genesis genesis.toml --order-out refresh.json")]
     RefreshAll {
-        /// Only keys of which this node was given shares, for instance one whose lost disk may be in wrong hands
+        /// Refresh only the keys of which this node received shares, for example after its disk was stolen
         #[arg(long, value_name = "NODE", value_parser = node_id)]
         held_by: Option<NodeId>,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// Destroy a credential's key at every site; `--receipts` writes the certificate of destruction
-    Destroy(#[command(flatten)] OneArgs),
+    /// Destroy a credential's key shares on every node
+    #[command(after_help = "Pass --receipts when the order is submitted to save the proof of destruction.\n\n\
+        Example:\n  \
+        warifu credential destroy 6f1e... --genesis genesis.toml --order-out destroy.json")]
+    Destroy(#[command(flatten)] CredentialOrderArgs),
     /// List credentials
     List {
-        /// Begin after this credential
+        /// Start the list after this credential ID
         #[arg(long)]
         after: Option<CredentialId>,
-        /// At most this many
+        /// Maximum number of credentials to list
         #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=i64::from(CREDENTIALS_PAGE_MAX)))]
         limit: u16,
-        /// How to reach the coordinator
         #[command(flatten)]
         connection: ConnectionArgs,
     },
-    /// Show one credential
+    /// Show a credential's state, certificate, cards and history
     Show {
-        /// The credential
+        /// Credential ID
         credential: CredentialId,
-        /// How to reach the coordinator
         #[command(flatten)]
         connection: ConnectionArgs,
     },
 }
 
-/// One credential and an order about it
+/// The arguments of an order that names one credential.
 #[derive(clap::Args, Debug)]
-pub(crate) struct OneArgs {
-    /// The credential
+pub(crate) struct CredentialOrderArgs {
+    /// Credential ID
     credential: CredentialId,
-    /// The order
     #[command(flatten)]
     order: Box<OrderArgs>,
 }
 
-/// Runs one of the commands.
-///
-/// # Errors
-/// See [`CredentialError`].
+/// Runs a subcommand.
 pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<(), CommandError> {
     match command {
         CredentialCommand::Enrol(args) => enrol(&args, console).await,
@@ -239,7 +281,7 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
                 console,
             )?;
             let cluster = desk.genesis.cluster();
-            console.say(format!("The card signs its binding to credential {credential} in cluster {cluster}."));
+            console.print(format!("The card signs its binding to credential {credential} in cluster {cluster}."));
             let pin = card.pin(opened.as_ref())?;
             let command = bind_command(cluster, credential, kind.into(), intermediates, opened.as_mut(), &pin)?;
             let command = if needs_notice { warifu_desk::credential::with_notice(command) } else { command };
@@ -248,13 +290,15 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
         CredentialCommand::Agree { order: path, card } => {
             let mut order = OrderFile::load(&path)?;
             for line in describe::order(&order.0.body) {
-                console.say(line);
+                console.print(line);
             }
             let mut opened = card.open()?;
             let pin = card.pin(opened.as_ref())?;
             agree(&mut order, opened.as_mut(), &pin)?;
             order.save(&path)?;
-            console.data(&order.0.body.id, || format!("the card agrees; officers may now approve {}", path.display()));
+            console.data(&order.0.body.id, || {
+                format!("the card has approved the binding; officers may now approve {}", path.display())
+            });
             Ok(())
         }
         CredentialCommand::Unbind { credential, bound, order } => {
@@ -267,13 +311,17 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
             order.order(OrderCommand::ResumeBinding { credential, card: bound }, console).await
         }
         CredentialCommand::Suspend(args) => {
-            one(&args, console, |credential| OrderCommand::Suspend { credential }).await
+            order_for(&args, console, |credential| OrderCommand::Suspend { credential }).await
         }
-        CredentialCommand::Resume(args) => one(&args, console, |credential| OrderCommand::Resume { credential }).await,
+        CredentialCommand::Resume(args) => {
+            order_for(&args, console, |credential| OrderCommand::Resume { credential }).await
+        }
         CredentialCommand::Destroy(args) => {
-            one(&args, console, |credential| OrderCommand::Destroy { credential }).await
+            order_for(&args, console, |credential| OrderCommand::Destroy { credential }).await
         }
-        CredentialCommand::Revoke(args) => one(&args, console, |credential| OrderCommand::Revoke { credential }).await,
+        CredentialCommand::Revoke(args) => {
+            order_for(&args, console, |credential| OrderCommand::Revoke { credential }).await
+        }
         CredentialCommand::Refresh { mut credentials, order } => {
             credentials.sort_unstable();
             credentials.dedup();
@@ -285,24 +333,25 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
         CredentialCommand::List { after, limit, connection } => {
             let page = connection.client()?.credentials(after, limit).await?;
             console.data(&page, || {
-                let more = page.next.map(|next| format!("\nmore: --after {next}")).unwrap_or_default();
+                let more = page.next.map(|next| format!("\nnext page: --after {next}")).unwrap_or_default();
                 format!("{}{more}", view::list(&page.credentials))
             });
             Ok(())
         }
         CredentialCommand::Show { credential, connection } => {
             let client = connection.client()?;
-            let story = view::Story {
+            let details = view::Details {
                 credential: client.credential(credential).await?,
                 history: client.history(credential).await?,
             };
-            console.data(&story, || view::story(&story));
+            console.data(&details, || view::details(&details));
             Ok(())
         }
     }
 }
 
-/// Decides whether a card is bound with notice, and stops what every node would refuse after the officers approved it.
+/// Decides whether a card is bound with notice. Fails early for an order that the nodes would refuse after its
+/// approval.
 fn needs_notice(
     position: CardPosition,
     card: CertificateHash,
@@ -319,31 +368,31 @@ fn needs_notice(
             if order.submits() {
                 return Err(CommandError::CardMustAgree { cards });
             }
-            console.say(format!(
-                "The holder has a card already ({cards}). Have it agree before any officer approves: warifu credential agree --order FILE --card CARD"
+            console.print(format!(
+                "The holder already has a card ({cards}). That card must approve the order before any officer does: warifu credential agree --order FILE --card CARD"
             ));
             Ok(false)
         }
         CardPosition::AfterAll => {
-            console.say("The holder has no card left that could agree: this one is bound with notice, and opens sessions after the delay.");
+            console.print("The holder has no card left to approve the binding. This card is bound with notice, and can open sessions after the policy's binding delay.");
             Ok(true)
         }
     }
 }
 
 fn node_id(text: &str) -> Result<NodeId, String> {
-    text.parse().ok().and_then(NodeId::new).ok_or_else(|| format!("a node id is 1 to {}", NodeId::MAX))
+    text.parse().ok().and_then(NodeId::new).ok_or_else(|| format!("a node id must be 1 to {}", NodeId::MAX))
 }
 
-async fn one(
-    args: &OneArgs,
+async fn order_for(
+    args: &CredentialOrderArgs,
     console: Console,
     command: impl FnOnce(CredentialId) -> OrderCommand,
 ) -> Result<(), CommandError> {
     args.order.order(command(args.credential), console).await
 }
 
-/// Reads the certificates of CAs, which may stand together in a file.
+/// Reads CA certificates. A file may contain several.
 fn read_authorities(paths: &[PathBuf]) -> Result<Vec<Blob>, CredentialError> {
     let mut found = Vec::new();
     for path in paths {

@@ -1,5 +1,4 @@
-//! What a holder's next certificate takes: a CSR at any time while the key lives, and another name where the holder has
-//! one.
+//! `warifu credential csr` and `rename`: preparing a holder's next certificate.
 
 use std::path::{Path, PathBuf};
 
@@ -13,53 +12,49 @@ use crate::args::OrderArgs;
 use crate::console::Console;
 use crate::error::CommandError;
 
-/// Whose CSR, and where it goes
 #[derive(clap::Args, Debug)]
 pub(crate) struct CsrArgs {
-    /// The credential; several are gone through one after the other
+    /// One or more credential IDs
     #[arg(required = true, value_name = "CREDENTIAL")]
     credentials: Vec<CredentialId>,
-    /// Where to write the PEM: a file, or for several a directory that gets a file for each; without it, it is printed
+    /// Write the CSR (PEM) to this file, or one file per credential to this directory [default: print it]
     #[arg(long, value_name = "PATH")]
     out: Option<PathBuf>,
-    /// How to reach the coordinator
     #[command(flatten)]
     connection: ConnectionArgs,
 }
 
-/// A holder's new name: what is not given stays as it is
 #[derive(clap::Args, Debug)]
 pub(crate) struct RenameArgs {
-    /// The credential
+    /// Credential ID
     credential: CredentialId,
-    /// The holder's name in Latin letters
+    /// Holder's name in Latin letters (commonName of the certificate subject)
     #[arg(long)]
     common_name: Option<String>,
-    /// Organization in the certificate's subject
+    /// Organization in the certificate subject
     #[arg(long)]
     organization: Option<String>,
-    /// No organization in the certificate's subject any more
+    /// Remove the organization from the certificate subject
     #[arg(long, conflicts_with = "organization")]
     without_organization: bool,
-    /// What tells holders of one name apart, as it stands in the certificate's subject
+    /// Number that distinguishes holders with the same name (serialNumber of the certificate subject)
     #[arg(long)]
     serial_number: Option<String>,
-    /// Country in the certificate's subject
+    /// Country in the certificate subject
     #[arg(long)]
     country: Option<String>,
-    /// The order
     #[command(flatten)]
     order: Box<OrderArgs>,
 }
 
-/// Has CSRs signed. One that fails keeps no other back; the first failure is the command's.
+/// Requests a CSR for each credential. Continues after a failure, and returns the first error.
 pub(super) async fn csr(args: &CsrArgs, console: Console) -> Result<(), CommandError> {
     let client = args.connection.client()?;
     let is_one = args.credentials.len() == 1;
     let (mut answers, mut failed) = (Vec::new(), None);
     for credential in &args.credentials {
         let signed = async {
-            // Before a signature is made for nothing.
+            // Checked first, so that no signature is wasted.
             let path = args.out.as_deref().map(|out| place(out, *credential, is_one)).transpose()?;
             let answer = client.csr(*credential).await?;
             if let Some(path) = &path {
@@ -70,7 +65,7 @@ pub(super) async fn csr(args: &CsrArgs, console: Console) -> Result<(), CommandE
         match signed.await {
             Ok((answer, path)) => {
                 if !console.is_json() {
-                    console.say(path.map_or_else(
+                    console.print(path.map_or_else(
                         || answer.pem.trim_end().to_owned(),
                         |path| format!("CSR of {credential} written to {}", path.display()),
                     ));
@@ -79,7 +74,7 @@ pub(super) async fn csr(args: &CsrArgs, console: Console) -> Result<(), CommandE
             }
             Err(error) if is_one => return Err(error),
             Err(error) => {
-                console.complain(format!("no CSR of {credential}: {}", chain(&error)));
+                console.error(format!("cannot create the CSR of {credential}: {}", chain(&error)));
                 failed = failed.or(Some(error));
             }
         }
@@ -93,7 +88,7 @@ pub(super) async fn csr(args: &CsrArgs, console: Console) -> Result<(), CommandE
     failed.map_or(Ok(()), Err)
 }
 
-/// Where a CSR is written: the file, or a file of its own in the directory. Refuses what is there already.
+/// Returns the path for a CSR: `out` itself, or a file in that directory. Fails if the file exists.
 fn place(out: &Path, credential: CredentialId, is_one: bool) -> Result<PathBuf, CommandError> {
     let path = if is_one && !out.is_dir() {
         out.to_owned()
@@ -104,25 +99,25 @@ fn place(out: &Path, credential: CredentialId, is_one: bool) -> Result<PathBuf, 
     if path.exists() { Err(files::exists(&path).into()) } else { Ok(path) }
 }
 
-/// Orders another name for a credential's holder.
+/// Creates the order that changes a holder's subject.
 pub(super) async fn rename(args: &RenameArgs, console: Console) -> Result<(), CommandError> {
     let desk = args.order.desk()?;
     let credential = args.credential;
-    let is_whole = (args.organization.is_some() || args.without_organization)
+    let is_complete = (args.organization.is_some() || args.without_organization)
         && args.common_name.is_some()
         && args.serial_number.is_some()
         && args.country.is_some();
-    // An order that says all by itself can be written on a machine without a network.
+    // With every field given, the order can be written offline.
     let before =
-        if is_whole { None } else { Some(args.order.connection.client()?.credential(credential).await?.subject) };
+        if is_complete { None } else { Some(args.order.connection.client()?.credential(credential).await?.subject) };
     let subject = args.subject(before.as_ref())?;
     if let Some(before) = before {
         if before == subject {
             let reason =
-                format!("the holder's name is {before} already: say what changes, for instance with --common-name");
+                format!("the holder's name is already {before}: pass a new value, for example with --common-name");
             return Err(CommandError::Usage(reason));
         }
-        console.say(format!("so far the holder's name is {before}"));
+        console.print(format!("the holder's current name is {before}"));
     }
     args.order.run(&desk, args.order.request(OrderCommand::Rename { credential, subject }), console).await
 }
@@ -166,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_given_stays_as_it_is() {
+    fn omitted_fields_keep_their_values() {
         assert_eq!(
             subject(&["--common-name", "Hanako Yakuzai"]),
             "C=JP, O=Trial Clinic, CN=Hanako Yakuzai, serialNumber=1"

@@ -1,4 +1,4 @@
-//! `warifu crl fetch`: new CRLs from their CAs into the cluster.
+//! `warifu crl fetch`: downloading CRLs and uploading the new ones to the cluster.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -18,30 +18,30 @@ use crate::args::OrderArgs;
 use crate::console::Console;
 use crate::error::CommandError;
 
-/// Where CRLs are, and where they are kept
+/// The sources of CRLs, and the directory that stores them.
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct SourceArgs {
-    /// Where the lists are
+    /// URL (http:// or https://), file or directory to fetch CRLs from
     #[arg(required_unless_present = "lists", value_name = "SOURCE")]
     pub(super) sources: Vec<String>,
-    /// A file that names a source on each line
+    /// Read sources from this file, one per line
     #[arg(long = "sources", value_name = "FILE")]
     lists: Vec<PathBuf>,
-    /// Certificate of a CA that is not pinned itself and issued one of them
+    /// Certificate of a CRL issuer that is not pinned itself (repeatable)
     #[arg(long = "issuer", value_name = "FILE")]
     issuers: Vec<PathBuf>,
-    /// Where to keep the lists, for `officer submit --crl`; made if it is not there
+    /// Save the CRLs in this directory, for `officer submit --crl`; created if missing
     #[arg(long, value_name = "DIR", default_value = ".")]
     dir: PathBuf,
     /// HTTP proxy for the sources, or `none` [default: --proxy, else HTTP_PROXY or HTTPS_PROXY]
     #[arg(long, value_name = "URL")]
     source_proxy: Option<Proxy>,
-    /// CA certificates that https:// sources must chain to [default: the public CAs that browsers trust]
+    /// CA certificates that verify https:// sources [default: the public CAs that browsers trust]
     #[arg(long, value_name = "FILE")]
     source_ca: Vec<PathBuf>,
 }
 
-/// Goes through all sources. A failure holds nothing else back; the first one is returned at the end.
+/// Fetches from every source. Continues after a failure, and returns the first error.
 pub(super) async fn fetch(args: &SourceArgs, order: &OrderArgs, console: Console) -> Result<(), CommandError> {
     let mut sources = args.sources.clone();
     for path in &args.lists {
@@ -57,22 +57,25 @@ pub(super) async fn fetch(args: &SourceArgs, order: &OrderArgs, console: Console
 
     let (mut first_error, sources_failed) = (None, failed.len());
     let mut report = |what: &str, error: CommandError| {
-        console.say(format!("{what}: FAILED: {}", chain(&error)));
+        console.print(format!("{what}: FAILED: {}", chain(&error)));
         first_error.get_or_insert(error);
     };
     failed.into_iter().for_each(|(source, error)| report(source, error.into()));
-    if sources.len() < 2 * ALONE_MAX && active.len() < 2 * ALONE_MAX {
-        active.iter().for_each(|(source, name)| console.say(format!("{source}: {name} is active already")));
+    if sources.len() < 2 * SEPARATE_ORDERS_MAX && active.len() < 2 * SEPARATE_ORDERS_MAX {
+        active.iter().for_each(|(source, name)| console.print(format!("{source}: {name} is already active")));
     }
-    // A file has one order.
+    // An order file holds a single order.
     let has_one_file = order.order_out.is_some() && new.len() > 1;
-    if new.len() <= ALONE_MAX && !has_one_file {
+    if new.len() <= SEPARATE_ORDERS_MAX && !has_one_file {
         // The newest of a series goes first, so that an older one is recognized.
         new.sort_by_key(|(_, fetched)| Reverse(fetched.crl.number()));
         let mut uploaded = BTreeSet::new();
         for (source, fetched) in &new {
             if order.submits() && uploaded.contains(&fetched.crl.series()) {
-                console.say(format!("{source}: {} is older than one that came with it", crl_name(&fetched.crl)));
+                console.print(format!(
+                    "{source}: {} is older than another CRL that was just fetched",
+                    crl_name(&fetched.crl)
+                ));
                 continue;
             }
             match upload.one(source, fetched).await {
@@ -81,22 +84,22 @@ pub(super) async fn fetch(args: &SourceArgs, order: &OrderArgs, console: Console
             }
         }
     } else {
-        console.say(format!(
-            "CRLs: {} new, {} active already; sources that failed: {sources_failed}",
+        console.print(format!(
+            "CRLs: {} new, {} already active; failed sources: {sources_failed}",
             new.len(),
             active.len()
         ));
         if let Err(error) = upload.all(&new.into_iter().map(|(_, fetched)| fetched.der).collect::<Vec<_>>()).await {
-            report("the CRLs that are new", error);
+            report("new CRLs", error);
         }
     }
     if order.submits()
         && let Ok(stale) = stale_crls(&client, &upload.desk.cluster.policy).await
         && !stale.is_empty()
     {
-        let (count, named) = (stale.len(), stale[..stale.len().min(ALONE_MAX)].join("; "));
-        console.say(format!(
-            "{count} active CRLs are stale and no source gave newer ones (`warifu crl list --stale`): {named}"
+        let (count, named) = (stale.len(), stale[..stale.len().min(SEPARATE_ORDERS_MAX)].join("; "));
+        console.print(format!(
+            "{count} active CRLs are stale and no source has newer ones (`warifu crl list --stale`): {named}"
         ));
     }
     first_error.map_or(Ok(()), Err)
@@ -114,7 +117,7 @@ struct Upload<'a> {
 impl Upload<'_> {
     async fn one(&self, source: &str, FetchedCrl { der, crl }: &FetchedCrl) -> Result<(), CommandError> {
         let path = self.save(&format!("crl-{}.crl", crl.hash()), der)?;
-        self.console.say(format!("{source}: {}, kept as {}", crl_name(crl), path.display()));
+        self.console.print(format!("{source}: {}, saved as {}", crl_name(crl), path.display()));
         let issuer = self.issuers.iter().find(|issuer| crl.verify(issuer).is_ok());
         self.order.run(&self.desk, one_crl(der, issuer)?, self.console).await
     }
@@ -123,7 +126,7 @@ impl Upload<'_> {
     async fn all(&self, ders: &[Vec<u8>]) -> Result<(), CommandError> {
         let bytes = ders.concat();
         let path = self.save(&format!("crls-{}.crls", Sha256::new(sha256(&bytes))), &bytes)?;
-        self.console.say(format!("kept as {}", path.display()));
+        self.console.print(format!("saved as {}", path.display()));
         self.order.run(&self.desk, crl_set(&self.desk.cluster, ders, &self.issuers)?, self.console).await?;
         if self.order.submits() {
             files::remove(&path)?;
@@ -140,5 +143,5 @@ impl Upload<'_> {
     }
 }
 
-/// New CRLs that take an order each, which sites of every version know. More take one together.
-const ALONE_MAX: usize = 4;
+/// The most new CRLs that get one order each, which nodes of every version support. More than this share one order.
+const SEPARATE_ORDERS_MAX: usize = 4;

@@ -1,4 +1,4 @@
-//! `warifu crl list`: on one screen, whether a CA has one CRL or thousands.
+//! `warifu crl list`: the active CRLs, summarized to fit on one screen.
 
 use std::collections::BTreeMap;
 
@@ -13,16 +13,14 @@ use crate::args::ConnectionArgs;
 use crate::console::{Console, table};
 use crate::error::CommandError;
 
-/// Which CRLs to show
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct ListArgs {
-    /// Every CRL, with what it is for
+    /// List every CRL with its distribution points
     #[arg(long)]
     all: bool,
-    /// Only those whose nextUpdate is past
+    /// List only stale CRLs (past their nextUpdate)
     #[arg(long, conflicts_with = "all")]
     stale: bool,
-    /// How to reach the coordinator
     #[command(flatten)]
     connection: ConnectionArgs,
 }
@@ -48,7 +46,7 @@ pub(super) async fn list(args: &ListArgs, console: Console) -> Result<(), Comman
     }
     let crls = match client.crl_details().await {
         Err(ApiError::Problem(_)) => {
-            // An older coordinator, or older sites.
+            // An older coordinator, or older nodes.
             client.crls().await?.crls.into_iter().map(without_details).collect()
         }
         crls => crls?,
@@ -61,7 +59,7 @@ fn without_details(CrlView { issuer, number, this_update, next_update, revoked }
     ActiveCrl { issuer, points: Vec::new(), number, hash: Sha256::new([0; 32]), this_update, next_update, revoked }
 }
 
-/// What a CA has given up for so long is of no interest.
+/// Returns true if a CRL is past its nextUpdate, unless its CA abandoned it long ago.
 fn is_stale(crl: &ActiveCrl, now: UnixMillis) -> bool {
     crl.next_update < now && crl.next_update.plus(CRL_ABANDONED_MILLIS) >= now
 }
@@ -94,7 +92,7 @@ fn by_ca(crls: &[ActiveCrl], now: UnixMillis) -> String {
             crls.iter().filter(|crl| is_stale(crl, now)).map(|crl| crl.points.join(", ")).collect();
         if !stale.is_empty() {
             let named = stale.iter().take(FEW_MAX).cloned().collect::<Vec<_>>().join("; ");
-            notes.push(format!("{} of {issuer} are stale (`--stale` shows all): {named}", stale.len()));
+            notes.push(format!("{} CRL(s) of {issuer} are stale (`--stale` shows all): {named}", stale.len()));
         }
     }
     let shown = table(["issuer", "number", "this update", "next update", "revoked"], rows);
@@ -119,7 +117,7 @@ fn row(crl: &ActiveCrl) -> [String; 5] {
     ]
 }
 
-/// CRLs of one CA that are shown one by one.
+/// The most CRLs of one CA that get a row each.
 const FEW_MAX: usize = 8;
 
 #[cfg(test)]
@@ -127,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_ca_with_many_lists_has_one_row_and_its_stale_ones_are_named() {
+    fn a_ca_with_many_crls_has_one_row_and_its_stale_ones_are_named() {
         let crl = |issuer: &str, number: u64, next_update: u64| ActiveCrl {
             issuer: issuer.to_owned(),
             points: vec![format!("http://ca.example/{number}")],
@@ -142,7 +140,7 @@ mod tests {
         crls.push(crl("CN=Cards", 4_711, 2_000));
         let text = by_ca(&crls, UnixMillis(5_000));
         assert!(text.lines().count() < 10, "{text}");
-        for part in ["1741 CRLs", "8705", "77", "1 of CN=Cards are stale", "http://ca.example/4711"] {
+        for part in ["1741 CRLs", "8705", "77", "1 CRL(s) of CN=Cards are stale", "http://ca.example/4711"] {
             assert!(text.contains(part), "{part}: {text}");
         }
     }

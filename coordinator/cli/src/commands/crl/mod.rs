@@ -1,4 +1,4 @@
-//! `warifu crl`: CRLs on their way into the cluster, and those that are there.
+//! `warifu crl`: uploading, fetching and listing CRLs.
 
 mod fetch;
 mod list;
@@ -16,49 +16,52 @@ use crate::args::OrderArgs;
 use crate::console::Console;
 use crate::error::CommandError;
 
-/// Certificate revocation lists
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum CrlCommand {
-    /// Bring CRLs into the cluster; each is checked and becomes active when all of it has arrived
-    #[command(
-        after_help = "Several CRLs take one order. `officer submit --crl` takes the same files and directories.\n\nExamples:\n  warifu crl update jpki.crl --genesis genesis.toml --approve-with op-1.key\n  warifu crl update lists-of-today --genesis genesis.toml --approve-with op-1.key"
-    )]
+    /// Upload CRLs from files to the cluster
+    #[command(after_help = "Each CRL is verified, and becomes active once it is completely uploaded. Several CRLs \
+        share one order. `officer submit --crl` accepts the same files and directories.\n\n\
+        Examples:\n  \
+        warifu crl update jpki.crl --genesis genesis.toml --approve-with op-1.key\n  \
+        warifu crl update crls/ --genesis genesis.toml --approve-with op-1.key")]
     Update {
-        /// The CRLs, DER or PEM, one or more in a file; of a directory, the files whose names end in .crl or .crls
+        /// File with one or more CRLs (DER or PEM), or a directory of .crl and .crls files
         #[arg(required = true, value_name = "FILE|DIR")]
         files: Vec<PathBuf>,
-        /// Certificate of its CA, where that is not pinned itself but was issued by a pinned one
+        /// Certificate of a CRL issuer that is not pinned itself but was issued by a pinned CA (repeatable)
         #[arg(long, value_name = "FILE")]
         issuer: Vec<PathBuf>,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// Fetch CRLs from their CAs, and bring those that are new into the cluster
-    #[command(
-        after_help = "A source is an http:// or https:// address (a CRL's distribution point), a file or a directory. CRLs that are active already are left out; more than four new ones take one order.\nRun it by a timer with the key of an operator who has no other task.\n\nExamples:\n  warifu crl fetch http://crl.example.jp/cards.crl --dir lists --genesis genesis.toml --approve-with crl-op.key --yes\n  warifu crl fetch --sources municipalities.txt --dir lists --genesis genesis.toml --approve-with crl-op.key --yes"
-    )]
+    /// Download CRLs from their CAs and upload the new ones to the cluster
+    #[command(after_help = "CRLs that are already active are skipped. More than four new CRLs share one order. Run \
+        this command from a timer, with an operator key that is used for nothing else.\n\n\
+        Examples:\n  \
+        warifu crl fetch http://crl.example.jp/cards.crl --dir crls --genesis genesis.toml \\\n    \
+        --approve-with crl-op.key --yes\n  \
+        warifu crl fetch --sources municipalities.txt --dir crls --genesis genesis.toml \\\n    \
+        --approve-with crl-op.key --yes")]
     Fetch {
-        /// What to fetch
         #[command(flatten)]
         sources: SourceArgs,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// As `fetch`, again and again until Ctrl-C or SIGTERM; what fails is tried again
-    #[command(
-        after_help = "The process holds an operator's key, which can approve all that one operator may: give it a key and a machine of its own.\n\nExample:\n  warifu crl watch http://crl.example.jp/cards.crl --dir lists --every 21600 --genesis genesis.toml --approve-with crl-op.key --passphrase-file crl-op.pass --yes"
-    )]
+    /// Run `fetch` periodically until interrupted, retrying after failures
+    #[command(after_help = "Requires --approve-with and --yes, and stops on Ctrl-C or SIGTERM. The process holds an \
+        operator key, which can approve any order that needs only one operator. Give it a dedicated key and \
+        machine.\n\n\
+        Example:\n  \
+        warifu crl watch http://crl.example.jp/cards.crl --dir crls --every 21600 \\\n    \
+        --genesis genesis.toml --approve-with crl-op.key --passphrase-file crl-op.pass --yes")]
     Watch(Box<WatchArgs>),
-    /// List the active CRLs; of a CA with many, how many there are and which are stale
+    /// List the active CRLs
+    #[command(after_help = "A CA with many CRLs gets one summary row, and its stale CRLs are named below the table.")]
     List(ListArgs),
 }
 
 /// Runs a command on CRLs.
-///
-/// # Errors
-/// See [`CommandError`].
 pub(crate) async fn run(command: CrlCommand, console: Console) -> Result<(), CommandError> {
     match command {
         CrlCommand::Update { files, issuer, order } => {

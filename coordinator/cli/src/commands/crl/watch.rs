@@ -1,4 +1,4 @@
-//! CRLs kept fresh by a process that fetches them again and again.
+//! `warifu crl watch`: fetching CRLs periodically.
 
 use std::time::Duration;
 
@@ -10,30 +10,24 @@ use crate::args::OrderArgs;
 use crate::console::Console;
 use crate::error::CommandError;
 
-/// What to fetch, how often, and how it is approved
 #[derive(clap::Args, Debug)]
 pub(crate) struct WatchArgs {
-    /// What to fetch
     #[command(flatten)]
     sources: SourceArgs,
-    /// Seconds from one round to the next, give or take a tenth, so that several watchers do not ask at once
+    /// Interval between fetches in seconds, with 10% random jitter
     #[arg(long, value_name = "SECONDS", default_value_t = EVERY_SECONDS, value_parser = clap::value_parser!(u64).range(EVERY_SECONDS_MIN..=EVERY_SECONDS_MAX))]
     every: u64,
-    /// The order
     #[command(flatten)]
     order: Box<OrderArgs>,
 }
 
-/// Fetches in rounds until the process is told to stop by Ctrl-C or SIGTERM. What fails is said and tried again, sooner
-/// than the next round.
+/// Fetches in rounds until Ctrl-C or SIGTERM. A failed round is reported and retried early.
 ///
-/// # Errors
-/// [`CommandError::Usage`] without keys and `--yes`: nobody is there to be asked; and when the genesis cannot be read at
-/// the start.
+/// Fails at the start without `--approve-with` and `--yes`, or if the genesis cannot be read.
 pub(super) async fn watch(args: &WatchArgs, console: Console) -> Result<(), CommandError> {
     let WatchArgs { sources, every, order } = args;
     if order.approve_with.is_empty() || !order.yes {
-        let reason = "nobody is asked later: give --approve-with and --yes".to_owned();
+        let reason = "`crl watch` runs unattended: pass --approve-with and --yes".to_owned();
         return Err(CommandError::Usage(reason));
     }
     order.desk()?;
@@ -47,7 +41,7 @@ pub(super) async fn watch(args: &WatchArgs, console: Console) -> Result<(), Comm
                     every
                 }
                 Err(error) => {
-                    console.complain(chain(&error));
+                    console.error(chain(&error));
                     failures += 1;
                     retry_pause(failures).min(every)
                 }
@@ -61,18 +55,18 @@ pub(super) async fn watch(args: &WatchArgs, console: Console) -> Result<(), Comm
     }
 }
 
-/// The pause after so many failed rounds in a row.
+/// Returns the pause after `failures` consecutive failed rounds.
 fn retry_pause(failures: u32) -> Duration {
     RETRY_MIN.saturating_mul(2_u32.saturating_pow(failures.saturating_sub(1)))
 }
 
-/// Four times a day: lists are made daily, and two missed rounds leave time to act.
+/// Four times a day: CAs issue CRLs daily, so two missed rounds still leave time to act.
 const EVERY_SECONDS: u64 = 6 * 60 * 60;
 /// More often would only load a CA that publishes daily.
 const EVERY_SECONDS_MIN: u64 = 10;
-/// Beyond a day a list that is made daily is missed.
+/// A longer interval would miss a daily CRL.
 const EVERY_SECONDS_MAX: u64 = 24 * 60 * 60;
-/// After the first failed round; it doubles, up to the pause between rounds.
+/// The pause after the first failed round. It doubles up to the normal interval.
 const RETRY_MIN: Duration = Duration::from_secs(5);
 
 #[cfg(test)]

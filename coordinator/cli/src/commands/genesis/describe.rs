@@ -1,4 +1,4 @@
-//! A genesis in words: what an officer reads before signing it.
+//! `warifu genesis show`: the summary that an officer reads before signing.
 
 use jiff::SignedDuration;
 use warifu_pki::Certificate;
@@ -6,12 +6,12 @@ use warifu_protocol::{CommandClass, GenesisDocument};
 
 use crate::console::table;
 
-/// Everything that a genesis says, and who has signed it.
+/// Describes the contents of a genesis, and which officers have signed it.
 #[must_use]
 pub(super) fn describe(document: &GenesisDocument) -> String {
     let body = &document.genesis;
     let mut text = format!(
-        "Cluster {} ({})\nwritten {}\n{} of {} sites sign; up to {} may lie without an acknowledgement being worth less{}\n",
+        "Cluster {} ({})\ncreated {}\nthreshold: {} of {} nodes; acknowledgements tolerate {} faulty node(s){}\n",
         body.name,
         body.cluster(),
         body.created,
@@ -19,7 +19,7 @@ pub(super) fn describe(document: &GenesisDocument) -> String {
         body.nodes.len(),
         body.liars,
         if body.minority_threshold {
-            "\nTHE THRESHOLD IS LESS THAN A MAJORITY: disjoint groups of sites can sign"
+            "\nTHE THRESHOLD IS LESS THAN A MAJORITY: disjoint groups of nodes can sign"
         } else {
             ""
         },
@@ -50,7 +50,7 @@ pub(super) fn describe(document: &GenesisDocument) -> String {
         [format!("{:?}", anchor.kind), subject, anchor.policies.join(" ")]
     });
     push(&mut text, &table(["trusted for", "CA", "policies"], anchors));
-    push(&mut text, &table(["term", "value"], terms(document)));
+    push(&mut text, &table(["policy setting", "value"], policy_rows(document)));
     let rules = CommandClass::ALL.into_iter().map(|class| {
         let rules = body
             .policy
@@ -65,23 +65,23 @@ pub(super) fn describe(document: &GenesisDocument) -> String {
     text.trim_end().to_owned()
 }
 
-fn terms(document: &GenesisDocument) -> Vec<[String; 2]> {
+fn policy_rows(document: &GenesisDocument) -> Vec<[String; 2]> {
     let policy = &document.genesis.policy;
     let duration =
         |millis: u64| format!("{:#}", SignedDuration::from_millis(i64::try_from(millis).unwrap_or(i64::MAX)));
     let destruction = match policy.destroy_after_revocation_millis {
-        None => "only by an order of its own".to_owned(),
-        Some(0) => "at once".to_owned(),
+        None => "only by a separate order".to_owned(),
+        Some(0) => "immediately".to_owned(),
         Some(millis) => format!("{} later", duration(millis)),
     };
     vec![
-        ["longest session".to_owned(), duration(policy.session_millis_max)],
-        ["signatures in a session".to_owned(), policy.session_signatures_max.to_string()],
-        ["oldest CRL".to_owned(), duration(policy.crl_age_millis_max)],
-        ["clock skew".to_owned(), duration(policy.clock_skew_millis_max)],
+        ["maximum session lifetime".to_owned(), duration(policy.session_millis_max)],
+        ["maximum signatures per session".to_owned(), policy.session_signatures_max.to_string()],
+        ["maximum CRL age".to_owned(), duration(policy.crl_age_millis_max)],
+        ["maximum clock skew".to_owned(), duration(policy.clock_skew_millis_max)],
         ["ceremony deadline".to_owned(), duration(policy.ceremony_millis_max)],
-        ["longest life of an order".to_owned(), duration(policy.order_millis_max)],
-        ["notice before a card without a bound card's word".to_owned(), duration(policy.binding_delay_millis)],
+        ["maximum order lifetime".to_owned(), duration(policy.order_millis_max)],
+        ["binding delay without a bound card's approval".to_owned(), duration(policy.binding_delay_millis)],
         ["destruction after a revocation".to_owned(), destruction],
     ]
 }

@@ -19,92 +19,95 @@ use crate::args::PassphraseArgs;
 use crate::console::Console;
 use crate::error::CommandError;
 
-/// Founding a cluster
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum GenesisCommand {
-    /// Put a genesis together from the members' public entries; it is not signed yet
-    #[command(
-        after_help = "Example:\n  warifu genesis new --name hpki --threshold 3 --node n1.toml --node n2.toml --node n3.toml --node n4.toml --node n5.toml \\\n    --coordinator c1.toml --officer op-1.toml --officer op-2.toml --officer op-3.toml \\\n    --officer so-1.toml --officer so-2.toml --officer so-3.toml \\\n    --anchor hpki-signing:1.2.392.100495.1.5.1.1.3.1:medis.pem --anchor jpki-user-authentication:1.2.392.200149.8.5.1.3.30:jpki.pem --out genesis.toml"
-    )]
+    /// Create an unsigned genesis file from the members' public entries
+    #[command(after_help = "The genesis file defines a cluster's first nodes, coordinators, officers, pinned CAs and \
+        policy. Every officer must then sign it with `warifu genesis sign`.\n\n\
+        Example:\n  \
+        warifu genesis new --name hpki --threshold 3 --node n1.toml --node n2.toml --node n3.toml \\\n    \
+        --node n4.toml --node n5.toml --coordinator c1.toml --officer op-1.toml --officer op-2.toml \\\n    \
+        --officer op-3.toml --officer so-1.toml --officer so-2.toml --officer so-3.toml \\\n    \
+        --anchor hpki-signing:1.2.392.100495.1.5.1.1.3.1:medis.pem \\\n    \
+        --anchor jpki-user-authentication:1.2.392.200149.8.5.1.3.30:jpki.pem --out genesis.toml")]
     New(Box<NewArgs>),
-    /// Make a coordinator's identity and print its entry for the genesis (TOML)
+    /// Generate a coordinator's identity and print its public entry (TOML)
     #[cfg(feature = "embedded")]
     #[command(
         after_help = "Example:\n  warifu genesis new-coordinator --id coordinator-1 --dir keys > coordinator-1.toml"
     )]
     NewCoordinator {
-        /// Name of the coordinator: 1 to 64 characters of a-z 0-9 - _ .
+        /// Coordinator ID: 1 to 64 characters of a-z 0-9 - _ .
         #[arg(long)]
         id: Name,
-        /// Directory for identity.pem and identity.key
+        /// Write identity.pem and identity.key to this directory
         #[arg(long, value_name = "DIR")]
         dir: PathBuf,
     },
-    /// Show a genesis in words and add an officer's signature
+    /// Review a genesis file and sign it as an officer
     #[command(after_help = "Example:\n  warifu genesis sign --genesis genesis.toml --officer-key op-1.key")]
     Sign {
-        /// The genesis; the signature is added to this file
+        /// Genesis file; the signature is added to it
         #[arg(long, value_name = "FILE")]
         genesis: PathBuf,
-        /// The officer's key
+        /// Officer's key file
         #[arg(long, value_name = "FILE")]
         officer_key: PathBuf,
-        /// Sign without asking
+        /// Skip the confirmation prompt
         #[arg(long)]
         yes: bool,
-        /// The key's passphrase
         #[command(flatten)]
         passphrase: PassphraseArgs,
     },
-    /// Show a genesis in words, signed or not
+    /// Show the contents of a signed or unsigned genesis file
     Show {
-        /// The genesis
+        /// Genesis file
         file: PathBuf,
     },
-    /// Check that a genesis is whole and signed by every officer, and print the cluster id
+    /// Check that a genesis file is valid and signed by every officer, and print the cluster ID
     Check {
-        /// The genesis
+        /// Genesis file
         file: PathBuf,
     },
 }
 
-/// Members and terms of a new cluster
 #[derive(clap::Args, Debug)]
 pub(crate) struct NewArgs {
-    /// Name for people: 1 to 64 characters of a-z 0-9 - _ .
+    /// Display name of the cluster: 1 to 64 characters of a-z 0-9 - _ .
     #[arg(long)]
     name: Name,
-    /// How many sites must take part in a signature
+    /// Number of nodes required to sign
     #[arg(long, value_name = "T")]
     threshold: u8,
-    /// How many sites may lie at once without an acknowledgement being worth less [default: 1 from five sites on, else
+    /// Number of Byzantine (faulty) nodes that acknowledgements tolerate [default: 1 with five or more nodes, otherwise
     /// 0]
     #[arg(long, value_name = "F")]
     liars: Option<u8>,
-    /// Allow a threshold that is not a majority of the sites
+    /// Allow a threshold below a majority of the nodes
     #[arg(long)]
     minority_threshold: bool,
-    /// TOML entry of a site, as `warifu-node init` prints it
+    /// Node entry from `warifu-node init` (repeatable)
     #[arg(long = "node", value_name = "FILE", required = true)]
     nodes: Vec<PathBuf>,
-    /// TOML entry of a coordinator
+    /// Coordinator entry from `warifu genesis new-coordinator` (repeatable)
     #[arg(long = "coordinator", value_name = "FILE", required = true)]
     coordinators: Vec<PathBuf>,
-    /// TOML entry of an officer, as `warifu officer new-key` prints it
+    /// Officer entry from `warifu officer new-key` (repeatable)
     #[arg(long = "officer", value_name = "FILE", required = true)]
     officers: Vec<PathBuf>,
-    /// CA to pin, with the certificate policies accepted under it
+    /// CA certificate to pin, with the policy OIDs to accept under it (repeatable). KIND is hpki-signing,
+    /// hpki-authentication or jpki-user-authentication
     #[arg(long = "anchor", value_name = "KIND:POLICY[+POLICY]:FILE", required = true)]
     anchors: Vec<AnchorArgument>,
-    /// TOML file with the terms that differ from the defaults
+    /// Policy file (TOML) with the settings that differ from the defaults
     #[arg(long, value_name = "FILE")]
     policy: Option<PathBuf>,
-    /// Where to write the genesis
+    /// Write the genesis to this file
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
 }
 
-/// What `check` says in JSON.
+/// The JSON output of `genesis check`.
 #[derive(Serialize)]
 struct Checked {
     cluster: ClusterId,
@@ -113,10 +116,7 @@ struct Checked {
     threshold: u8,
 }
 
-/// Runs one of the commands.
-///
-/// # Errors
-/// See [`FoundingError`].
+/// Runs a subcommand.
 pub(crate) fn run(command: GenesisCommand, console: Console) -> Result<(), CommandError> {
     match command {
         GenesisCommand::New(args) => new(&args, console),
@@ -180,7 +180,7 @@ fn new(args: &NewArgs, console: Console) -> Result<(), CommandError> {
     .into_document()?;
     files::write_new(&args.out, document.to_toml().as_bytes(), MODE_PUBLIC)?;
     let out = args.out.display();
-    console.say(format!(
+    console.print(format!(
         "written to {out}; every officer must sign it: warifu genesis sign --genesis {out} --officer-key KEY"
     ));
     console.data(&document, || format!("cluster {}", document.genesis.cluster()));
@@ -210,7 +210,7 @@ fn sign(
     if document.signatures.iter().any(|signature| signature.officer == officer.id) {
         return Err(FoundingError::SignedAlready { officer: officer.id.clone() }.into());
     }
-    console.say_lines(describe(&document));
+    console.print_lines(describe(&document));
     warn_of_reserve(&document.genesis, console);
     console.confirm(&format!("Sign this genesis as {} ({})?", officer.id, officer.role), yes)?;
     let passphrase = passphrase.existing(&format!("officer {} ({})", officer.id, officer_key.display()))?;

@@ -1,4 +1,4 @@
-//! `warifu roster`, `warifu policy` and `warifu anchors`: the state of the cluster, and orders that change it.
+//! `warifu roster`: the cluster's members, and the orders that change them.
 
 mod show;
 
@@ -20,168 +20,166 @@ use crate::args::{ConnectionArgs, OrderArgs};
 use crate::console::Console;
 use crate::error::CommandError;
 
-/// Nodes, coordinators and officers. A change needs 2 security officers and the consent of t sites
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum RosterCommand {
-    /// Fetch every order that changed the cluster, verify them from the genesis, and write the file that new sites and
-    /// coordinators need
-    #[command(after_help = "Example:\n  warifu roster export --genesis genesis.toml --out roster.json")]
+    /// Download and verify all changes since the genesis, and write the roster file
+    #[command(after_help = "New nodes and coordinators need the roster file, and other commands read it with \
+        --roster.\n\n\
+        Example:\n  \
+        warifu roster export --genesis genesis.toml --out roster.json")]
     Export {
-        /// The cluster's signed genesis.toml
+        /// Signed genesis file of the cluster
         #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
         genesis: PathBuf,
-        /// Where to write; an older file there is replaced
+        /// Write the roster to this file, replacing it if it exists
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
-        /// How to reach the coordinator
         #[command(flatten)]
         connection: ConnectionArgs,
     },
-    /// Show the cluster as a genesis and a roster file make it; needs no cluster
+    /// Show the members and pinned CAs from a genesis and a roster file, offline
     #[command(after_help = "Example:\n  warifu roster show --genesis genesis.toml --roster roster.json")]
     Show {
-        /// The cluster's signed genesis.toml
+        /// Signed genesis file of the cluster
         #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
         genesis: PathBuf,
-        /// As `warifu roster export` writes it; without it the genesis is shown
+        /// Roster file from `warifu roster export` [default: show the genesis]
         #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
         roster: Option<PathBuf>,
     },
-    /// Take a site in; it starts with `--found` and the exported roster once the order is applied
-    #[command(
-        after_help = "Example:\n  warifu-node init --dir keys --id 6 --address site-6.example:7400 > node-6.toml\n  \
-                            warifu roster add-node node-6.toml --genesis genesis.toml --order-out add-6.json"
-    )]
+    /// Add a node to the cluster
+    #[command(after_help = "Once the order is applied, start the new node with `--found` and a newly exported \
+        roster.\n\n\
+        Examples:\n  \
+        warifu-node init --dir keys --id 6 --address site-6.example:7400 > node-6.toml\n  \
+        warifu roster add-node node-6.toml --genesis genesis.toml --order-out add-6.json")]
     AddNode {
-        /// The site's entry, as `warifu-node init` printed it
+        /// Node entry from `warifu-node init`
         file: PathBuf,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// Take a site out for good; its shares are lost, so the rest must be enough
-    #[command(
-        after_help = "Example:\n  warifu roster remove-node 6 --genesis genesis.toml --roster roster.json --order-out remove-6.json"
-    )]
+    /// Remove a node from the cluster permanently
+    #[command(after_help = "The node's shares are lost, so the remaining nodes must hold enough shares to sign.\n\n\
+        Example:\n  \
+        warifu roster remove-node 6 --genesis genesis.toml --roster roster.json \\\n    \
+        --order-out remove-6.json")]
     RemoveNode {
-        /// Which
+        /// Node ID
         id: u8,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// Admit a site that lost its disk on a new store; needs 2 security officers, no consent
-    #[command(
-        after_help = "Example:\n  warifu-node init --replace data --genesis genesis.toml --dir keys-2 --id 3 --address site-3.example:7400 > replacement-3.toml\n  \
-                            warifu roster replace-store replacement-3.toml --genesis genesis.toml --approve-with so-1.key so-2.key"
-    )]
+    /// Readmit a node with a new store after it lost its disk
+    #[command(after_help = "Needs two security officers, but no consent from sites.\n\n\
+        Examples:\n  \
+        warifu-node init --replace data --genesis genesis.toml --dir keys-2 --id 3 \\\n    \
+        --address site-3.example:7400 > replacement-3.toml\n  \
+        warifu roster replace-store replacement-3.toml --genesis genesis.toml \\\n    \
+        --approve-with so-1.key so-2.key")]
     ReplaceStore {
-        /// Store and entry, as `warifu-node init --replace` printed them
+        /// Output of `warifu-node init --replace`
         file: PathBuf,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// Say whether the threshold may be less than a majority of the sites, before a site that makes it so comes
-    #[command(
-        after_help = "Example:\n  warifu roster minority-threshold allow --genesis genesis.toml --order-out minority.json"
-    )]
+    /// Allow or forbid a threshold below a majority of the nodes
+    #[command(after_help = "Allow it before you add a node that would make the threshold a minority.\n\n\
+        Example:\n  \
+        warifu roster minority-threshold allow --genesis genesis.toml --order-out minority.json")]
     MinorityThreshold {
-        /// Whether it may
+        /// New setting
         #[arg(value_enum)]
         answer: Answer,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// Take a coordinator in, or give one new keys
+    /// Add a coordinator, or replace its keys
+    #[command(after_help = "Examples:\n  \
+        warifu genesis new-coordinator --id coordinator-2 --dir keys > coordinator-2.toml\n  \
+        warifu roster put-coordinator coordinator-2.toml --genesis genesis.toml --order-out put.json")]
     PutCoordinator {
-        /// Its entry, as `warifu genesis new-coordinator` printed it
+        /// Coordinator entry from `warifu genesis new-coordinator`
         file: PathBuf,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// Take a coordinator out
+    /// Remove a coordinator
     RemoveCoordinator {
-        /// Which
+        /// Coordinator ID
         id: Name,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// Take an officer in, or give one another role or key
+    /// Add an officer, or change an officer's role or key
+    #[command(after_help = "Examples:\n  \
+        warifu officer new-key --id op-4 --role operator --out op-4.key > op-4.toml\n  \
+        warifu roster put-officer op-4.toml --genesis genesis.toml --order-out put.json")]
     PutOfficer {
-        /// The entry, as `warifu officer new-key` printed it
+        /// Officer entry from `warifu officer new-key`
         file: PathBuf,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// Take an officer out
+    /// Remove an officer
     RemoveOfficer {
-        /// Who
+        /// Officer ID
         id: Name,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
 }
 
-/// What officers say to something
 #[derive(clap::ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Answer {
-    /// It may be so
+    /// Allow a minority threshold
     Allow,
-    /// It must not be so
+    /// Require a majority threshold
     Forbid,
 }
 
-/// The policy. A change needs 2 security officers and the consent of t sites
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum PolicyCommand {
-    /// Print the policy as TOML, to be edited for `set`
+    /// Print the policy as TOML, in the format that `set` reads
     Show {
-        /// The cluster's signed genesis.toml
+        /// Signed genesis file of the cluster
         #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
         genesis: PathBuf,
-        /// As `warifu roster export` writes it
+        /// Roster file from `warifu roster export` [default: show the policy of the genesis]
         #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
         roster: Option<PathBuf>,
     },
-    /// Put another policy in the place of the whole present one
+    /// Replace the entire policy
     #[command(after_help = "Example:\n  warifu policy show --genesis genesis.toml > policy.toml\n  \
                             warifu policy set policy.toml --genesis genesis.toml --order-out policy.json")]
     Set {
-        /// The policy, TOML; fields that are left out have their default
+        /// Policy file (TOML); omitted settings revert to their defaults
         file: PathBuf,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
 }
 
-/// The pinned CAs. A change needs 2 security officers and the consent of t sites
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum AnchorsCommand {
-    /// Pin further CAs, drop others, or both at once
-    #[command(
-        after_help = "Example:\n  warifu anchors update --add hpki-signing:1.2.392.100495.1.5.1.1.3.1:new-ca.pem --genesis genesis.toml --order-out anchors.json"
-    )]
+    /// Add or remove pinned CAs
+    #[command(after_help = "Example:\n  \
+        warifu anchors update --add hpki-signing:1.2.392.100495.1.5.1.1.3.1:new-ca.pem \\\n    \
+        --genesis genesis.toml --order-out anchors.json")]
     Update {
-        /// A CA to pin, KIND:POLICY[+POLICY]:FILE
+        /// CA to pin, as KIND:POLICY[+POLICY]:FILE (repeatable). KIND is hpki-signing, hpki-authentication or
+        /// jpki-user-authentication
         #[arg(long, value_name = "ANCHOR")]
         add: Vec<AnchorArgument>,
-        /// A CA to drop, by the SHA-256 of its certificate as `warifu roster show` lists it
+        /// CA to unpin, by the SHA-256 that `warifu roster show` prints (repeatable)
         #[arg(long, value_name = "HASH")]
         remove: Vec<Sha256>,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
 }
 
-/// As `warifu-node init --replace` prints it.
+/// The output of `warifu-node init --replace`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Replacement {
@@ -190,9 +188,6 @@ struct Replacement {
 }
 
 /// Runs a command on the roster.
-///
-/// # Errors
-/// See [`CommandError`].
 pub(crate) async fn run(command: RosterCommand, console: Console) -> Result<(), CommandError> {
     match command {
         RosterCommand::Export { genesis, out, connection } => export(&genesis, &out, &connection, console).await,
@@ -209,8 +204,8 @@ pub(crate) async fn run(command: RosterCommand, console: Console) -> Result<(), 
             update(console, &order, Change::AddNode(entry)).await
         }
         RosterCommand::RemoveNode { id, order } => {
-            let id =
-                NodeId::new(id).ok_or_else(|| CommandError::Usage(format!("a node id is 1 to {}", NodeId::MAX)))?;
+            let id = NodeId::new(id)
+                .ok_or_else(|| CommandError::Usage(format!("a node id must be 1 to {}", NodeId::MAX)))?;
             update(console, &order, Change::RemoveNode(id)).await
         }
         RosterCommand::ReplaceStore { file, order } => {
@@ -218,9 +213,14 @@ pub(crate) async fn run(command: RosterCommand, console: Console) -> Result<(), 
             order.order(OrderCommand::ReplaceStore { node, store }, console).await
         }
         RosterCommand::MinorityThreshold { answer, order } => {
-            let desk = current(&order).await?;
-            changed(console, &order, &desk, OrderCommand::SetMinorityThreshold { allowed: answer == Answer::Allow })
-                .await
+            let desk = current_desk(&order).await?;
+            order_change(
+                console,
+                &order,
+                &desk,
+                OrderCommand::SetMinorityThreshold { allowed: answer == Answer::Allow },
+            )
+            .await
         }
         RosterCommand::PutCoordinator { file, order } => {
             let entry = read_toml::<CoordinatorEntry>(&file, "coordinator entry")?;
@@ -236,9 +236,6 @@ pub(crate) async fn run(command: RosterCommand, console: Console) -> Result<(), 
 }
 
 /// Runs a command on the policy.
-///
-/// # Errors
-/// See [`CommandError`].
 pub(crate) async fn run_policy(command: PolicyCommand, console: Console) -> Result<(), CommandError> {
     match command {
         PolicyCommand::Show { genesis, roster } => {
@@ -248,17 +245,14 @@ pub(crate) async fn run_policy(command: PolicyCommand, console: Console) -> Resu
         }
         PolicyCommand::Set { file, order } => {
             let policy = read_toml::<Policy>(&file, "policy")?;
-            let desk = current(&order).await?;
+            let desk = current_desk(&order).await?;
             policy.check(&desk.cluster.officers).map_err(|error| CommandError::Usage(error.to_string()))?;
-            changed(console, &order, &desk, OrderCommand::UpdatePolicy { policy }).await
+            order_change(console, &order, &desk, OrderCommand::UpdatePolicy { policy }).await
         }
     }
 }
 
 /// Runs a command on the pinned CAs.
-///
-/// # Errors
-/// See [`CommandError`].
 pub(crate) async fn run_anchors(command: AnchorsCommand, console: Console) -> Result<(), CommandError> {
     let AnchorsCommand::Update { add, remove, order } = command;
     let add = add
@@ -266,27 +260,32 @@ pub(crate) async fn run_anchors(command: AnchorsCommand, console: Console) -> Re
         .map(AnchorArgument::read)
         .collect::<Result<Vec<_>, _>>()
         .map_err(|error| CommandError::Usage(chain(&error)))?;
-    let desk = current(&order).await?;
+    let desk = current_desk(&order).await?;
     let command = roster::anchors(&desk.cluster, add, &remove)?;
-    changed(console, &order, &desk, command).await
+    order_change(console, &order, &desk, command).await
 }
 
 async fn update(console: Console, order: &OrderArgs, change: Change) -> Result<(), CommandError> {
-    let desk = current(order).await?;
-    changed(console, order, &desk, roster::members(&desk.cluster, change)?).await
+    let desk = current_desk(order).await?;
+    order_change(console, order, &desk, roster::members(&desk.cluster, change)?).await
 }
 
 /// Shows the change, and writes its order.
-async fn changed(console: Console, order: &OrderArgs, desk: &Desk, command: OrderCommand) -> Result<(), CommandError> {
+async fn order_change(
+    console: Console,
+    order: &OrderArgs,
+    desk: &Desk,
+    command: OrderCommand,
+) -> Result<(), CommandError> {
     let Preview { changes, warnings } = roster::preview(desk, &command).await?;
-    console.say("against the cluster as it stands:");
-    changes.iter().for_each(|line| console.say(format!("  {line}")));
+    console.print("changes to the current cluster:");
+    changes.iter().for_each(|line| console.print(format!("  {line}")));
     warnings.iter().for_each(|warning| console.warn(warning));
     order.run(desk, order.request(command), console).await
 }
 
 /// A desk with the current roster: from the roster file if one is given, otherwise from the coordinator.
-async fn current(order: &OrderArgs) -> Result<Desk, CommandError> {
+async fn current_desk(order: &OrderArgs) -> Result<Desk, CommandError> {
     let mut desk = order.desk()?;
     if order.roster.is_none() {
         (_, desk.cluster) = roster::fetch(&desk.genesis, &desk.connection).await?;

@@ -1,4 +1,4 @@
-//! The cluster as it stands, in words.
+//! `warifu roster show`: the tables.
 
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{ClusterRecord, Sha256};
@@ -8,7 +8,7 @@ use crate::console::table;
 /// Versions, nodes, coordinators, officers and pinned CAs.
 pub(super) fn cluster(cluster: &ClusterRecord) -> String {
     let mut text = format!(
-        "Cluster {}: {} of {} sites sign\nroster version {}, policy version {}, anchors version {}\n",
+        "Cluster {}: threshold {} of {} nodes\nroster version {}, policy version {}, anchors version {}\n",
         cluster.cluster,
         cluster.threshold.0,
         cluster.nodes.len(),
@@ -20,7 +20,7 @@ pub(super) fn cluster(cluster: &ClusterRecord) -> String {
         let store = cluster.store_number(node.id).to_string();
         [node.id.to_string(), node.address.clone(), node.tls_spki.to_string(), node.identity.to_string(), store]
     });
-    push(&mut text, &table(["node", "address", "TLS key (SPKI SHA-256)", "identity key", "replaced"], nodes));
+    push(&mut text, &table(["node", "address", "TLS key (SPKI SHA-256)", "identity key", "store replacements"], nodes));
     let coordinators = cluster
         .coordinators
         .iter()

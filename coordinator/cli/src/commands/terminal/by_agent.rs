@@ -1,4 +1,4 @@
-//! `warifu terminal sign --holder`: one command line for software that can call nothing else.
+//! `warifu terminal sign --holder`: signing through the agent, for software that can only run a command.
 
 use std::fs;
 use std::path::Path;
@@ -62,7 +62,7 @@ fn read(path: &Path) -> Result<Blob, CommandError> {
     })
 }
 
-/// Whether a file is a whole document, in whichever encoding, and not its data.
+/// Returns true if the content is an XML document, in any encoding, rather than CSV data.
 fn is_xml(content: &[u8]) -> bool {
     let first =
         content.iter().find(|byte| !byte.is_ascii_whitespace() && ![0, 0xef, 0xbb, 0xbf, 0xfe, 0xff].contains(*byte));

@@ -1,4 +1,4 @@
-//! Whose card it is, and how the holder's credential stands.
+//! `warifu terminal credential`: looking up a holder's credential.
 
 use std::path::PathBuf;
 
@@ -12,23 +12,20 @@ use crate::args::prompt_pin;
 use crate::console::Console;
 use crate::error::CommandError;
 
-/// Whose credential
 #[derive(clap::Args, Debug)]
 #[group(id = "whose", required = true, multiple = false, args = ["card", "holder"])]
 pub(crate) struct CredentialArgs {
-    /// The holder's card, which is not asked for its PIN: `mnc` for a My Number Card, `hpki` for an HPKI card, or a
-    /// trial card's file
+    /// Look up by card, without its PIN: `mnc` (My Number Card), `hpki` (HPKI card) or a trial card file
     #[arg(long, value_name = "mnc|hpki|FILE")]
     card: Option<PathBuf>,
-    /// The CA's identifier of a holder who has logged in at this platform's facilities within a year
+    /// Look up by holder ID; the holder must have logged in at one of this platform's facilities in the past year
     #[arg(long, value_name = "HOLDER")]
     holder: Option<Name>,
-    /// How to reach the coordinator
     #[command(flatten)]
     connection: ConnectionArgs,
 }
 
-/// Shows the credential with its state and the end of its certificate.
+/// Shows the credential, its state and its certificate's expiry.
 pub(super) async fn credential(args: &CredentialArgs, console: Console) -> Result<(), CommandError> {
     let client = args.connection.client()?;
     let found = match (&args.card, &args.holder) {
@@ -41,13 +38,13 @@ pub(super) async fn credential(args: &CredentialArgs, console: Console) -> Resul
     };
     console.data(&found, || {
         let HolderCredential { credential, holder, state, certificate_ends, .. } = &found;
-        let ends = certificate_ends.map_or_else(|| "there is none".to_owned(), |ends| format!("good until {ends}"));
+        let ends = certificate_ends.map_or_else(|| "none".to_owned(), |ends| format!("valid until {ends}"));
         format!("credential   {credential}\nholder       {holder}\nstate        {state}\ncertificate  {ends}")
     });
     Ok(())
 }
 
-/// The credential that was named, or else the one that the card opens sessions for.
+/// Returns `named`, or else the credential that the card is bound to.
 pub(super) async fn named_or_found(
     named: Option<CredentialId>,
     client: &ApiClient,

@@ -1,4 +1,4 @@
-//! `warifu terminal`: the clinic's or pharmacy's machine.
+//! `warifu terminal`: the commands for a machine at a clinic or pharmacy.
 
 mod by_agent;
 mod credential;
@@ -40,172 +40,171 @@ use crate::args::OrderArgs;
 use crate::console::Console;
 use crate::error::CommandError;
 
-/// The clinic's or pharmacy's machine
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum TerminalCommand {
-    /// Make this terminal's identifier and key
+    /// Generate this terminal's ID and key
     #[command(after_help = "Example:\n  warifu terminal new-key --out terminal.key")]
     NewKey {
-        /// Where to write the key
+        /// Write the key to this file
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
-        /// ECDSA P-256 in place of Ed25519
+        /// Use ECDSA P-256 instead of Ed25519
         #[arg(long)]
         p256: bool,
     },
-    /// Order a terminal's enrolment at a facility (for an officer)
+    /// Enrol a terminal at a facility (for officers)
+    #[command(after_help = "Example:\n  \
+        warifu terminal enrol --terminal 5b20... --public-key ed25519:c4a1... --facility 1310000001 \\\n    \
+        --genesis genesis.toml --order-out terminal.json")]
     Enrol {
-        /// The terminal's identifier, as `new-key` prints it
+        /// Terminal ID, as printed by `warifu terminal new-key`
         #[arg(long)]
         terminal: TerminalId,
-        /// The terminal's public key, as `new-key` prints it
+        /// Terminal's public key, as printed by `warifu terminal new-key`
         #[arg(long)]
         public_key: PublicKey,
-        /// Where it stands
+        /// ID of the facility that the terminal belongs to
         #[arg(long)]
         facility: Name,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// Order the end of a terminal's enrolment (for an officer)
+    /// Retire an enrolled terminal (for officers)
     Retire {
-        /// The terminal's identifier
+        /// Terminal ID
         terminal: TerminalId,
-        /// The order
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// Open a session with the holder's card: one PIN, then documents are signed without it
-    #[command(
-        after_help = "Example:\n  warifu terminal login --facility 1310000001 --terminal-key terminal.key \\\n    --card mnc --genesis genesis.toml --hours 10 --max 300 --out session.json"
-    )]
+    /// Open a signing session with the holder's card and PIN
+    #[command(after_help = "The holder enters the PIN once. Documents are then signed without the PIN until the \
+        session expires or reaches its limit.\n\n\
+        Example:\n  \
+        warifu terminal login --facility 1310000001 --terminal-key terminal.key --card mnc \\\n    \
+        --genesis genesis.toml --hours 10 --max 300 --out session.json")]
     Login(Box<LoginArgs>),
-    /// Show a holder's credential, its state and the end of its certificate, by the holder's card or identifier
+    /// Show a holder's credential, its state and its certificate's expiry
     #[command(
         after_help = "Examples:\n  warifu terminal credential --card mnc\n  warifu terminal credential --holder dr-1"
     )]
     Credential(Box<CredentialArgs>),
-    /// Run the agent of this machine: the clinic's software hands in documents, and gets them back signed
-    ///
-    /// It owns cards, PINs, sessions and repetitions. Exactly one runs on a machine; programs reach it on loopback,
-    /// with a token.
-    #[command(
-        after_help = "Example:\n  warifu terminal serve --config agent.toml\n\nThe configuration is described in deploy/config/agent.toml."
-    )]
+    /// Run the agent, which signs documents for the software on this machine
+    #[command(after_help = "The agent handles cards, PINs, sessions and retries. Run exactly one agent per machine. \
+        Applications connect to it on the loopback interface, with a token. deploy/config/agent.toml describes the \
+        configuration.\n\n\
+        Example:\n  \
+        warifu terminal serve --config agent.toml")]
     Serve(ServeArgs),
-    /// Have a document signed, by this machine's agent or in a session of your own
-    ///
-    /// Run again for the same document after an unknown outcome, it sends the same request under the same number.
-    #[command(
-        after_help = "Examples:\n  warifu terminal sign prescription.csv signed.xml --holder dr-1 --agent agent.toml\n  warifu terminal sign prescription.xml --session session.json --kind prescription --reference visit-0001-1 --out signed.xml"
-    )]
+    /// Sign a document, through the agent or with a session file
+    #[command(after_help = "If the outcome is unknown, run the same command again. It resends the same request, so \
+        the document is signed only once.\n\n\
+        Examples:\n  \
+        # Through the agent\n  \
+        warifu terminal sign prescription.csv signed.xml --holder dr-1 --agent agent.toml\n  \
+        # With a session from `warifu terminal login`\n  \
+        warifu terminal sign prescription.xml --session session.json --kind prescription \\\n    \
+        --reference visit-0001-1 --out signed.xml")]
     Sign(Box<SignArgs>),
-    /// List a holder's open sessions with the holder's card, wherever they are, and end them without their files
-    #[command(
-        after_help = "For a lost session file, or a terminal that was left logged in elsewhere. A session is ended with the card that opened it.\n\nExamples:\n  warifu terminal sessions --card mnc --genesis genesis.toml\n  warifu terminal sessions --card mnc --genesis genesis.toml --end-all"
-    )]
+    /// List or close a holder's sessions on all terminals, using the holder's card
+    #[command(after_help = "Use this command if a session file is lost, or if the holder is still logged in at \
+        another terminal. Only the card that opened a session can close it.\n\n\
+        Examples:\n  \
+        warifu terminal sessions --card mnc --genesis genesis.toml\n  \
+        warifu terminal sessions --card mnc --genesis genesis.toml --end-all")]
     Sessions(Box<SessionsArgs>),
-    /// Close a session and remove its key
+    /// Close a session and delete its key
+    #[command(after_help = "Example:\n  warifu terminal logout --session session.json")]
     Logout {
-        /// The session, as `login` wrote it
+        /// Session file from `warifu terminal login`
         #[arg(long, value_name = "FILE")]
         session: PathBuf,
-        /// How to reach the coordinator
         #[command(flatten)]
         connection: ConnectionArgs,
     },
 }
 
-/// What the holder delegates, and with which card
 #[derive(clap::Args, Debug)]
 pub(crate) struct LoginArgs {
-    /// The holder's credential [default: the one that the card opens sessions for]
+    /// Credential ID [default: the credential that the card is bound to]
     #[arg(long)]
     credential: Option<CredentialId>,
-    /// Where the terminal stands
+    /// ID of the facility that the terminal belongs to
     #[arg(long)]
     facility: Name,
-    /// The terminal's key
+    /// Terminal key file from `warifu terminal new-key`
     #[arg(long, value_name = "FILE")]
     terminal_key: PathBuf,
-    /// The cluster's signed genesis.toml
+    /// Signed genesis file of the cluster
     #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
     genesis: PathBuf,
-    /// The orders that changed the cluster since, as `warifu roster export` writes them; needed when policy or pinned
-    /// CAs have changed
+    /// Roster file from `warifu roster export`; required once the policy or pinned CAs have changed
     #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
     roster: Option<PathBuf>,
-    /// Hours for which the session lasts
+    /// Session lifetime in hours
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=SESSION_HOURS_MAX))]
     hours: u64,
-    /// Documents that the session may sign
+    /// Maximum number of documents that the session may sign
     #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u32).range(1..=i64::from(SESSION_SIGNATURES_MAX)))]
     max: u32,
-    /// CA certificate between the card's and a pinned CA
+    /// Intermediate CA certificate between the card's certificate and a pinned CA (repeatable)
     #[arg(long = "intermediate", value_name = "FILE")]
     intermediates: Vec<PathBuf>,
-    /// An ECDSA P-256 session key in place of Ed25519
+    /// Use an ECDSA P-256 session key instead of Ed25519
     #[arg(long)]
     p256: bool,
-    /// Where to write the session with its key
+    /// Write the session and its key to this file
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
-    /// The card
     #[command(flatten)]
     card: CardArgs,
-    /// How to reach the coordinator
     #[command(flatten)]
     connection: ConnectionArgs,
 }
 
-/// What is signed
 #[derive(clap::Args, Debug)]
 pub(crate) struct SignArgs {
-    /// The document, XML without its signature; the agent takes the CSV alone as well
+    /// Unsigned XML document; the agent also accepts plain CSV data
     document: PathBuf,
-    /// Where to write the signed document, as --out
+    /// Output file (same as --out)
     #[arg(value_name = "OUT", conflicts_with = "out", required_unless_present = "out")]
     signed: Option<PathBuf>,
-    /// Have this machine's agent sign it for the holder whom it calls so
+    /// Sign through the agent, for the holder with this name at the agent
     #[arg(long, value_name = "NAME", conflicts_with_all = ["session", "intermediates"], requires = "agent")]
     holder: Option<Name>,
-    /// With --holder: the agent's configuration, agent.toml
+    /// With --holder: the agent's configuration file (agent.toml)
     #[arg(long, value_name = "FILE", env = "WARIFU_AGENT")]
     agent: Option<PathBuf>,
-    /// With --holder: a token for the agent [default: the one that it made for this command]
+    /// With --holder: file with a token for the agent [default: the token that the agent created for this command]
     #[arg(long, value_name = "FILE", requires = "holder")]
     token_file: Option<PathBuf>,
-    /// With --holder, for the CSV of a dispensing: the signed prescription that it is for
+    /// With --holder: the signed prescription that a dispensing record in CSV refers to
     #[arg(long, value_name = "FILE", requires = "holder")]
     prescription: Option<PathBuf>,
-    /// The session, as `login` wrote it
+    /// Session file from `warifu terminal login`
     #[arg(long, value_name = "FILE", required_unless_present = "holder")]
     session: Option<PathBuf>,
-    /// What kind of document it is [with --holder: prescription]
+    /// Type of document [default with --holder: prescription]
     #[arg(long, value_enum, required_unless_present = "holder")]
     kind: Option<Kind>,
-    /// Where to write the signed document
+    /// Write the signed document to this file
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Your own reference for the document: 1 to 64 characters of A-Z a-z 0-9 - _ . [default: the id in the document,
-    /// or one made of its content]
+    /// Your reference for the document: 1 to 64 characters of A-Z a-z 0-9 - _ . [default: the ID in the document, or
+    /// one derived from its content]
     #[arg(long, value_name = "REFERENCE")]
     reference: Option<DocumentId>,
-    /// Sign a dispensing though the doctor's signature in it is missing, does not hold or cannot be checked
+    /// Sign a dispensing record even if the doctor's signature in it is missing, invalid or unsupported
     #[arg(long)]
     accept_unverified_prescription: bool,
-    /// With --roster: the cluster's signed genesis.toml
+    /// With --roster: signed genesis file of the cluster
     #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
     genesis: Option<PathBuf>,
-    /// The orders that changed the cluster, as `warifu roster export` writes them; needed when pinned CAs have changed
-    /// since the login
+    /// Roster file from `warifu roster export`; required if the pinned CAs have changed since login
     #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
     roster: Option<PathBuf>,
-    /// CA certificate between the holder's and a pinned CA
+    /// Intermediate CA certificate between the holder's certificate and a pinned CA (repeatable)
     #[arg(long = "intermediate", value_name = "FILE")]
     intermediates: Vec<PathBuf>,
-    /// How to reach the coordinator
     #[command(flatten)]
     connection: ConnectionArgs,
 }
@@ -213,9 +212,9 @@ pub(crate) struct SignArgs {
 /// Kinds of document
 #[derive(clap::ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Kind {
-    /// Signed by a physician or dentist
+    /// Prescription, signed by a physician or dentist
     Prescription,
-    /// Signed by a pharmacist
+    /// Dispensing record, signed by a pharmacist
     Dispensing,
 }
 
@@ -256,10 +255,7 @@ struct Signed<'a> {
     signing_time: UnixMillis,
 }
 
-/// Runs one of the commands.
-///
-/// # Errors
-/// See [`CommandError`].
+/// Runs a subcommand.
 pub(crate) async fn run(command: TerminalCommand, console: Console) -> Result<(), CommandError> {
     match command {
         TerminalCommand::NewKey { out, p256 } => {
@@ -268,7 +264,7 @@ pub(crate) async fn run(command: TerminalCommand, console: Console) -> Result<()
             let new = NewTerminal { terminal: key.terminal, key: key.public() };
             console.data(&new, || {
                 format!(
-                    "terminal {}\nkey      {}\nnext, by an officer: warifu terminal enrol --terminal {} --public-key {} --facility FACILITY --genesis FILE",
+                    "terminal {}\nkey      {}\nnext, an officer runs: warifu terminal enrol --terminal {} --public-key {} --facility FACILITY --genesis FILE",
                     new.terminal, new.key, new.terminal, new.key
                 )
             });
@@ -293,7 +289,7 @@ pub(crate) async fn run(command: TerminalCommand, console: Console) -> Result<()
             let id = file.secret.session();
             let answer = connection.client()?.close_session(&close(id, &file.secret.key)?).await?;
             file.end(&answer)?;
-            console.data(&answer, || format!("session {id} is closed, its key removed"));
+            console.data(&answer, || format!("session {id} is closed, and its key was deleted"));
             Ok(())
         }
     }
@@ -307,7 +303,7 @@ async fn login(args: &LoginArgs, console: Console) -> Result<(), CommandError> {
         read_intermediates(&args.intermediates)?.iter().map(|certificate| Blob::from(certificate.der())).collect();
     let cluster = load_cluster(&genesis, args.roster.as_deref())?;
     let policy = &cluster.policy;
-    // If the coordinator does not say how the sites are, the login itself will tell.
+    // If the status is unavailable, the login itself reports the problem.
     let mut ahead_millis = 0;
     if let Ok(status) = client.status().await {
         check_clock(&status, now(), policy.clock_skew_millis_max)?;
@@ -327,9 +323,9 @@ async fn login(args: &LoginArgs, console: Console) -> Result<(), CommandError> {
         life_millis: (args.hours * HOUR_MILLIS).min(policy.session_millis_max),
         max_signatures: args.max.min(policy.session_signatures_max),
     };
-    // Before the card is asked.
+    // Checked before the PIN prompt.
     SessionFile::in_the_way(&args.out, terminal.terminal, terms.credential, terms.not_before)?;
-    console.say(format!(
+    console.print(format!(
         "The card opens a session for credential {} at facility {}: up to {} documents until {}, signed without its PIN.",
         terms.credential,
         terms.facility,
@@ -354,7 +350,7 @@ async fn login(args: &LoginArgs, console: Console) -> Result<(), CommandError> {
 }
 
 impl SignArgs {
-    /// Where the signed document goes.
+    /// Returns the path of the signed document.
     fn out(&self) -> &Path {
         self.out.as_deref().or(self.signed.as_deref()).expect("the parser asks for one of them")
     }
@@ -386,13 +382,13 @@ async fn sign(args: &SignArgs, console: Console) -> Result<(), CommandError> {
     let anchors = trust_anchors(&file.secret.anchors)?;
     let is_unverified = kind == DocumentKind::Dispensing && args.accept_unverified_prescription;
     if is_unverified && let Err(problem) = check_prescription_inside(xml.as_bytes(), &[]) {
-        console.say(format!("Accepted as you say: {}.", chain(&problem)));
+        console.print(format!("Accepted because of --accept-unverified-prescription: {}.", chain(&problem)));
     }
     let draft = Draft { xml, kind, reference: args.reference.clone(), accept_unverified_prescription: is_unverified };
     let (prepared, signed) = send(&mut file, &draft, &client, (&anchors, &intermediates), console).await?;
     let Request { seq, signing_time, ref document_id, .. } = prepared.request.request;
     files::write_new(out, signed.xml.as_bytes(), MODE_PUBLIC)?;
-    // Only now: an answer that is not kept is no better than a lost one.
+    // Settled only after the document is saved, so that a failed write can be retried.
     file.settle(&prepared.request)?;
     let certificate = &signed.certificate;
     let data = Signed {
@@ -406,7 +402,7 @@ async fn sign(args: &SignArgs, console: Console) -> Result<(), CommandError> {
     };
     console.data(&data, || {
         format!(
-            "signed by {} ({}) as number {seq} of the session: {}",
+            "signed by {} ({}) as request {seq} of the session: {}",
             data.holder,
             data.roles.join(", "),
             out.display()
@@ -415,7 +411,7 @@ async fn sign(args: &SignArgs, console: Console) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Sends the request for a document: its pending one, or a new one if it has none that the sites still take.
+/// Resends the document's pending request, or sends a new one if there is none that the nodes still accept.
 async fn send(
     file: &mut SessionFile,
     draft: &Draft,
@@ -423,10 +419,10 @@ async fn send(
     (anchors, intermediates): (&[TrustAnchor], &[Certificate]),
     console: Console,
 ) -> Result<(Prepared, SignedDocument), TerminalError> {
-    let say_too_old = |seq| {
-        console.say(format!(
-            "Number {seq} was sent for this document without a definite answer, and its signing time is too old to be sent again: \
-             it may have been signed. The document gets a new number."
+    let report_too_old = |seq| {
+        console.print(format!(
+            "Request {seq} for this document got no definite response, and its signing time is too old to resend it: \
+             it may have been signed. Sending a new request."
         ));
     };
     // At most twice: a settled request is not repeated.
@@ -435,10 +431,10 @@ async fn send(
         let Request { seq, signing_time, .. } = prepared.request.request;
         match numbering {
             Numbering::New => {}
-            Numbering::Again => console.say(format!(
-                "Number {seq} was sent at {signing_time} without a definite answer: the same request is sent again."
+            Numbering::Again => console.print(format!(
+                "Request {seq}, sent at {signing_time}, got no definite response. Sending the same request again."
             )),
-            Numbering::InPlaceOf { seq: earlier } => say_too_old(earlier),
+            Numbering::InPlaceOf { seq: earlier } => report_too_old(earlier),
         }
         let error = match prepared.sign_under(client, anchors, intermediates).await {
             Ok(signed) => return Ok((prepared, signed)),
@@ -446,33 +442,33 @@ async fn send(
         };
         if error.is_definite() {
             file.settle(&prepared.request)?;
-            // Sites take a request for an RSA key for a shorter time than the policy says.
+            // For an RSA key, nodes accept less clock skew than the policy allows.
             let is_skew = matches!(&error, TerminalError::Refused { problem } if problem.code() == "signing-time-skew");
             if is_skew && numbering == Numbering::Again {
-                say_too_old(seq);
+                report_too_old(seq);
                 continue;
             }
         } else if matches!(error, TerminalError::Api(_) | TerminalError::Refused { .. }) {
-            console.say("No definite answer came. Run the same command again: the document is signed once, however often it is sent.");
+            console.print("The outcome is unknown. Run the same command again: the document is signed only once, however often it is sent.");
         }
         return Err(error);
     }
 }
 
-/// Reads a document as people save it.
+/// Reads a document and converts it to UTF-8.
 fn read_document(path: &Path, console: Console) -> Result<String, TerminalError> {
     let file = files::read(path, "document", DOCUMENT_FILE_BYTES_MAX)?;
     let text = to_utf8(&file)?;
     if matches!(text, Cow::Owned(_)) {
-        console.say(format!(
-            "{} is marked as another encoding than UTF-8: the signed document is the same text in UTF-8.",
+        console.print(format!(
+            "{} is not encoded in UTF-8; the signed document contains the same text in UTF-8.",
             path.display()
         ));
     }
     Ok(text.into_owned())
 }
 
-/// Whether a file is this document with its signature.
+/// Returns true if the file is the signed form of this document.
 fn is_signed_form(path: &Path, xml: &str, kind: DocumentKind) -> bool {
     let signed = || {
         let file = files::read(path, "document", DOCUMENT_FILE_BYTES_MAX).ok()?;
@@ -483,7 +479,7 @@ fn is_signed_form(path: &Path, xml: &str, kind: DocumentKind) -> bool {
     signed().is_some_and(|digest| canonical_digest(xml.as_bytes(), kind).is_ok_and(|own| own == digest))
 }
 
-/// Reads the certificates of CAs, which may stand together in a file.
+/// Reads CA certificates. A file may contain several.
 fn read_intermediates(paths: &[PathBuf]) -> Result<Vec<Certificate>, TerminalError> {
     let read = paths.iter().map(|path| files::read_certificates(path)).collect::<Result<Vec<_>, _>>()?;
     Ok(read.into_iter().flatten().collect())

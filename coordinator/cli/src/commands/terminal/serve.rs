@@ -12,30 +12,26 @@ use warifu_core::printable;
 
 use crate::console::Console;
 
-/// Where the agent's configuration is
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct ServeArgs {
-    /// The agent's configuration, agent.toml
+    /// Agent configuration file (agent.toml)
     #[arg(long, value_name = "FILE", env = "WARIFU_AGENT")]
     pub(crate) config: PathBuf,
 }
 
-/// Runs the agent until the process is told to end.
-///
-/// # Errors
-/// See [`AgentError`].
+/// Runs the agent until the process is interrupted.
 pub(super) async fn serve(args: &ServeArgs, console: Console) -> Result<(), AgentError> {
     let log = tracing_subscriber::fmt().with_writer(std::io::stderr).with_ansi(std::io::stderr().is_terminal());
     let log = log.fmt_fields(debug_fn(write_field).delimited(" "));
-    // Whoever runs it as a part of another program has a log already.
+    // A program that embeds the agent has already installed a subscriber.
     let _ = log.with_max_level(tracing::Level::INFO).try_init();
     warifu_client::hardening::harden_agent();
     let config = AgentConfig::load(&args.config)?;
     let tokens = config.state.join(TOKENS_DIRECTORY);
     let mut serving = start(config).await?;
     tracing::info!(version = env!("CARGO_PKG_VERSION"), address = %serving.address, "the agent has started");
-    console.say(format!(
-        "The agent is at http://{}/ for people, and at http://{}/v1/ for programs with a token of {}.",
+    console.print(format!(
+        "The agent is at http://{}/ for browsers, and at http://{}/v1/ for applications with a token from {}.",
         serving.address,
         serving.address,
         tokens.display()

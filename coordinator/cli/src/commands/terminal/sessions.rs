@@ -1,5 +1,4 @@
-//! A holder's open sessions, seen and ended with the holder's card: for a lost session file, or a terminal left logged
-//! in elsewhere.
+//! `warifu terminal sessions`: listing and closing a holder's sessions with the holder's card.
 
 use std::path::PathBuf;
 
@@ -16,30 +15,27 @@ use crate::args::ConnectionArgs;
 use crate::console::{Console, table};
 use crate::error::CommandError;
 
-/// Whose sessions, and which of them end
 #[derive(clap::Args, Debug)]
 pub(crate) struct SessionsArgs {
-    /// The holder's credential [default: the one that the card opens sessions for]
+    /// Credential ID [default: the credential that the card is bound to]
     #[arg(long)]
     credential: Option<CredentialId>,
-    /// End this session; may be given more than once
+    /// Close this session (repeatable)
     #[arg(long, value_name = "SESSION")]
     end: Vec<SessionId>,
-    /// End all of them
+    /// Close all of the holder's sessions
     #[arg(long, conflicts_with = "end")]
     end_all: bool,
-    /// The cluster's signed genesis.toml
+    /// Signed genesis file of the cluster
     #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
     genesis: PathBuf,
-    /// The card
     #[command(flatten)]
     card: CardArgs,
-    /// How to reach the coordinator
     #[command(flatten)]
     connection: ConnectionArgs,
 }
 
-/// A session and what became of it, in JSON.
+/// The JSON output for one session.
 #[derive(Serialize)]
 struct Seen {
     #[serde(flatten)]
@@ -47,14 +43,13 @@ struct Seen {
     ended: bool,
 }
 
-/// Lists the sessions, and ends those that the holder names. One that does not end keeps no other back; the first
-/// failure is the command's.
+/// Lists the sessions and closes the selected ones. Continues after a failure, and returns the first error.
 pub(super) async fn sessions(args: &SessionsArgs, console: Console) -> Result<(), CommandError> {
     let cluster = load_genesis(&args.genesis)?.cluster();
     let client = args.connection.client()?;
     let mut card = args.card.open()?;
     let credential = named_or_found(args.credential, &client, card.as_mut(), &[]).await?;
-    console.say(format!("The card asks for the open sessions of credential {credential}."));
+    console.print(format!("The card signs a request for the open sessions of credential {credential}."));
     let pin = args.card.pin(card.as_ref())?;
     let enquiry = enquire(cluster, credential, now(), card.as_mut(), &pin)?;
     let open = client.open_sessions_by_card(&enquiry).await?;
@@ -72,7 +67,7 @@ pub(super) async fn sessions(args: &SessionsArgs, console: Console) -> Result<()
             match end.await {
                 Ok(()) => ended = true,
                 Err(error) => {
-                    console.complain(format!("session {} goes on: {}", open.session, chain(&error)));
+                    console.error(format!("session {} is still open: {}", open.session, chain(&error)));
                     failed = failed.or(Some(error));
                 }
             }
@@ -88,7 +83,7 @@ pub(super) async fn sessions(args: &SessionsArgs, console: Console) -> Result<()
     failed.map_or(Ok(()), |error| Err(error.into()))
 }
 
-/// Open sessions as people read them.
+/// Formats open sessions as a table.
 #[must_use]
 pub(crate) fn sessions_table<'a>(sessions: impl IntoIterator<Item = &'a OpenSession>) -> String {
     let rows: Vec<[String; 5]> = sessions
@@ -106,6 +101,6 @@ pub(crate) fn sessions_table<'a>(sessions: impl IntoIterator<Item = &'a OpenSess
     if rows.is_empty() {
         "no open session".to_owned()
     } else {
-        table(["session", "facility", "terminal", "opened", "ends"], rows)
+        table(["session", "facility", "terminal", "opened", "expires"], rows)
     }
 }

@@ -1,4 +1,4 @@
-//! From an empty directory to a signed dispensing.
+//! The quickstart's steps, from an empty directory to a signed dispensing record.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -15,28 +15,28 @@ use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterError, LocalCluste
 use warifu_trial::cluster::{LoadSummary, RATE, SECONDS_MAX, document_id, rounded};
 
 use super::error::QuickstartError;
-use super::outage::{self, Back};
+use super::outage::{self, Recovery};
 use super::report::Recorder;
 
-/// What is asked for.
+/// The inputs of the scenario.
 pub(super) struct Plan {
     pub(super) options: LocalClusterOptions,
-    /// The prescription to sign, with the file that it is from; the own sample if there is none.
+    /// The prescription to sign and its path, or `None` for the sample.
     pub(super) document: Option<(PathBuf, String)>,
-    /// Where the signed prescription goes; into the directory if nothing is said.
+    /// The path of the signed prescription, or `None` for the cluster's directory.
     pub(super) out: Option<PathBuf>,
 }
 
-/// A cluster after the story, still running.
-pub(super) struct Told {
+/// The cluster after the scenario, still running.
+pub(super) struct Trial {
     pub(super) cluster: LocalCluster,
     pub(super) doctor: Holder,
     pub(super) pharmacist: Holder,
-    /// What was promised of the outage and did not come true. All before it did.
+    /// The failure of the outage step. All earlier steps succeeded.
     pub(super) failure: Option<QuickstartError>,
 }
 
-/// Reads a prescription to sign and refuses what the coordinator would, and one that the national service could give no
+/// Reads a prescription. Rejects one that the coordinator would refuse, or that has no place for the national service's
 /// id.
 pub(super) fn read_prescription(path: &Path) -> Result<String, QuickstartError> {
     let file = files::read(path, "prescription", DOCUMENT_FILE_BYTES_MAX)?;
@@ -48,8 +48,8 @@ pub(super) fn read_prescription(path: &Path) -> Result<String, QuickstartError> 
     Ok(embedding.into_xml())
 }
 
-/// Tells the story, step by step.
-pub(super) async fn tell(plan: Plan, recorder: &mut Recorder) -> Result<Told, QuickstartError> {
+/// Runs the scenario step by step.
+pub(super) async fn run_scenario(plan: Plan, recorder: &mut Recorder) -> Result<Trial, QuickstartError> {
     let (n, t) = (plan.options.nodes, plan.options.threshold);
     let options = plan.options.clone();
     let found = async move {
@@ -78,12 +78,12 @@ pub(super) async fn tell(plan: Plan, recorder: &mut Recorder) -> Result<Told, Qu
         (terminals.0.map_err(LocalClusterError::from)?, terminals.1.map_err(LocalClusterError::from)?);
     recorder
         .step("bring in revocation lists, facilities and terminals", prepare(&cluster, &clinic, &pharmacy), |()| {
-            "2 lists, 2 facilities, 2 terminals".to_owned()
+            "2 CRLs, 2 facilities, 2 terminals".to_owned()
         })
         .await?;
     let credentials = recorder
         .step("import a doctor's RSA key, enrol a pharmacist", enrol(&cluster), |_| {
-            format!("RSA-2048, now in shares; Ed25519, made by {n} sites, whole nowhere")
+            format!("RSA-2048, split into shares; Ed25519, generated jointly by {n} nodes")
         })
         .await?;
     let (doctor, pharmacist) = credentials;
@@ -139,17 +139,17 @@ pub(super) async fn tell(plan: Plan, recorder: &mut Recorder) -> Result<Told, Qu
         .await?;
     recorder.report.dispensing = Some(path);
 
-    let suffered = recorder
+    let survived = recorder
         .step("kill the leader and more under load, restart", outage::run(&mut cluster, writing), |outage| {
             format!("killed {}", list(&outage.killed))
         })
         .await;
-    let outcome = suffered.and_then(|outage| note_outage(recorder, outage.summary, outage.back));
-    Ok(Told { cluster, doctor, pharmacist, failure: outcome.err() })
+    let outcome = survived.and_then(|outage| note_outage(recorder, outage.summary, outage.back));
+    Ok(Trial { cluster, doctor, pharmacist, failure: outcome.err() })
 }
 
-/// Puts the figures into the report and holds them against what was promised: the documents first, then the nodes.
-fn note_outage(recorder: &mut Recorder, summary: LoadSummary, back: Back) -> Result<(), QuickstartError> {
+/// Adds the outage's figures to the report and checks them: first the documents, then the nodes.
+fn note_outage(recorder: &mut Recorder, summary: LoadSummary, back: Recovery) -> Result<(), QuickstartError> {
     let mut row = |step: &str, seconds: f64, result: String| {
         recorder.report.steps.push(super::report::Step { step: step.to_owned(), seconds, result });
     };
@@ -245,7 +245,7 @@ async fn log_in(
     Ok((writing, dispensing))
 }
 
-/// What goes into the file of a signed document.
+/// The form in which a signed document is saved.
 enum SignedFile<'a> {
     /// The document as it comes back.
     AsSigned(&'a Path),
@@ -278,12 +278,12 @@ async fn sign(
     let later = if registered == signed.xml {
         String::new()
     } else {
-        format!("\nstill valid with the id that it gets afterwards:\n{id}")
+        format!("\nstill valid after the national service adds its id:\n{id}")
     };
     Ok((registered, format!("{count} signature(s) valid, by {roles}\n{signer}{later}")))
 }
 
-/// Verifies a document under the trial CA; gives the number of its signatures.
+/// Verifies a document under the trial CA; returns the number of its signatures.
 fn must_verify(cluster: &LocalCluster, xml: &str, kind: DocumentKind) -> Result<usize, QuickstartError> {
     let anchor =
         Certificate::parse(cluster.hpki.certificate_der()).expect("the trial CA's own certificate is readable");
@@ -309,8 +309,7 @@ fn list(nodes: &[NodeId]) -> String {
 pub(super) const SIGNED_DIRECTORY: &str = "signed";
 /// Elections and confirmations on a busy machine take some seconds.
 const READY_DEADLINE: Duration = Duration::from_secs(30);
-/// Documents that a session may sign beside the load's: those of the story, and a person's own while the cluster is
-/// kept.
+/// Signatures that a session allows in addition to the load: the scenario's, and the user's with `--keep`.
 const SPARE_SIGNATURES: u32 = 200;
 
 #[cfg(test)]
@@ -321,8 +320,7 @@ mod tests {
     use crate::console::Console;
 
     #[test]
-    fn an_outage_in_which_a_document_failed_or_none_was_signed_or_a_node_stayed_away_fails_and_is_reported_all_the_same()
-     {
+    fn a_failed_outage_step_is_an_error_and_is_still_reported() {
         let good = LoadSummary { rate: RATE, attempted: 400, signed_during_outage: 1, ..LoadSummary::default() };
         let failed = LoadSummary { failed: 1, first_failure: Some("signers-unavailable".to_owned()), ..good };
         let idle = LoadSummary { signed_during_outage: 0, ..good.clone() };
@@ -342,7 +340,7 @@ mod tests {
         let node = |id| NodeId::new(id).expect("a node id");
         for (summary, stays_away, expected) in rows {
             let failure = stays_away.then(|| QuickstartError::NotBack { node: node(3), state: "no route".to_owned() });
-            let back = Back { times: BTreeMap::from([(node(2), Duration::from_millis(1500))]), failure };
+            let back = Recovery { times: BTreeMap::from([(node(2), Duration::from_millis(1500))]), failure };
             let mut recorder = Recorder::new(Console::new(true));
             let outcome = note_outage(&mut recorder, summary.clone(), back).map_err(|error| error.to_string());
             assert_eq!(outcome.err().as_deref(), expected);

@@ -1,4 +1,4 @@
-//! `warifu status`, the coordinator's pages and its metrics while a list goes stale and while sites die.
+//! `warifu status`, the coordinator's health endpoints and its metrics while a CRL goes stale and nodes fail.
 
 use std::time::{Duration, Instant};
 
@@ -16,7 +16,7 @@ use crate::{Running, running};
 const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 /// Until a short list is stale: longer than it takes to bring it in.
 const SHORT_MILLIS: u64 = 8_000;
-/// How soon a change must be told on a busy machine.
+/// The deadline for a change to be reported on a busy machine.
 const TOLD: Duration = Duration::from_secs(60);
 
 /// A page of the coordinator's operator.
@@ -59,13 +59,13 @@ async fn until_all_say(run: &Running, possible: bool) -> anyhow::Result<String> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_coordinator_that_is_told_to_read_its_certificate_again_goes_on() -> anyhow::Result<()> {
+async fn a_coordinator_keeps_running_after_reloading_its_certificate() -> anyhow::Result<()> {
     let mut run = running().await?;
     let process = run.cluster.coordinator_process(0).context("it runs")?;
     warifu_testkit::must_signal("HUP", process);
     let started = Instant::now();
     let log = run.cluster.coordinator_directory(0).context("a coordinator")?.join("log");
-    while !std::fs::read_to_string(&log)?.contains("HTTPS certificate as it is in its file now") {
+    while !std::fs::read_to_string(&log)?.contains("reloaded the HTTPS certificate") {
         run.cluster.check_processes()?;
         ensure!(started.elapsed() < TOLD, "nothing was read again");
         tokio::time::sleep(Duration::from_millis(100)).await;
@@ -76,7 +76,7 @@ async fn a_coordinator_that_is_told_to_read_its_certificate_again_goes_on() -> a
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_asks_is_told_what_a_document_meets_now() -> anyhow::Result<()> {
+async fn status_readiness_and_metrics_agree_on_whether_signing_is_possible() -> anyhow::Result<()> {
     let mut run = running().await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let session = doctor.log_in(&run.cluster, &run.directory.path().join("session.json"), KeyKind::Ed25519, 9).await?;
@@ -102,7 +102,7 @@ async fn whoever_asks_is_told_what_a_document_meets_now() -> anyhow::Result<()> 
     bring(&run, 2, SHORT_MILLIS).await?;
     tokio::time::sleep(Duration::from_millis(SHORT_MILLIS)).await;
     let told = until_all_say(&run, false).await?;
-    ensure!(told.contains("is stale since") && told.contains("LOGINS ARE NOT POSSIBLE"), "{told}");
+    ensure!(told.contains("has been stale since") && told.contains("LOGINS ARE NOT POSSIBLE"), "{told}");
     ensure!(signs(2).await? == "crl-stale");
     bring(&run, 3, DAY_MILLIS).await?;
     until_all_say(&run, true).await?;
@@ -112,7 +112,7 @@ async fn whoever_asks_is_told_what_a_document_meets_now() -> anyhow::Result<()> 
         run.cluster.kill_node(NodeId::new(number).context("a node id")?);
     }
     let told = until_all_say(&run, false).await?;
-    ensure!(told.contains("a signature needs 2") && told.contains("node 3 does not answer"), "{told}");
+    ensure!(told.contains("a signature needs 2") && told.contains("node 3 does not respond"), "{told}");
     ensure!(signs(4).await? == "signers-unavailable");
     run.cluster.stop();
     Ok(())

@@ -1,5 +1,4 @@
-//! A coordinator that has been taken over: it keeps commitments and signature shares back, and puts them together when
-//! it likes.
+//! A compromised coordinator, which withholds commitments and signature shares and aggregates them later.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,7 +23,7 @@ use warifu_trial::cluster::LocalCluster;
 const CALL: Duration = Duration::from_secs(5);
 
 /// The identity of a real coordinator in the wrong hands. It calls nodes at their own addresses.
-pub(crate) struct Hoarder {
+pub(crate) struct RogueCoordinator {
     client: PeerClient,
     package: PublicKeyPackage,
     certificate: Vec<u8>,
@@ -36,11 +35,11 @@ pub(crate) struct Begun {
     item: SignItem,
     message: Vec<u8>,
     shares: BTreeMap<NodeId, [u8; 32]>,
-    /// What each signer said last, where it gave no share.
+    /// The last response of each signer that returned no share.
     pub(crate) said: BTreeMap<NodeId, SignAnswer>,
 }
 
-impl Hoarder {
+impl RogueCoordinator {
     /// Takes the identity of the coordinator at this place, to have documents of this credential signed.
     pub(crate) fn take_over(cluster: &LocalCluster, coordinator: usize, view: CredentialView) -> anyhow::Result<Self> {
         let directory = cluster.coordinator_directory(coordinator).context("a coordinator")?;
@@ -125,7 +124,7 @@ impl Hoarder {
         Ok(Some(signature))
     }
 
-    /// What a node says of itself.
+    /// Returns a node's status.
     pub(crate) async fn status(&self, node: NodeId) -> anyhow::Result<NodeStatus> {
         let reply = self.client.call(node, Role::Order, &postcard::to_stdvec(&OrderCall::Status)?, CALL).await?;
         match postcard::from_bytes(&reply)? {

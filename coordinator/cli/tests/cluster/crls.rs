@@ -1,4 +1,4 @@
-//! Lists that are fetched from where a CA publishes them, by a command and by a process that keeps them fresh.
+//! `warifu crl fetch` and `warifu crl watch` against a CA's web server.
 
 use std::process::{Child, Stdio};
 use std::sync::Arc;
@@ -42,7 +42,7 @@ impl Drop for Watcher {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lists_are_fetched_once_and_kept_fresh_by_a_watcher_that_survives_an_outage_of_the_ca() -> anyhow::Result<()> {
+async fn crls_are_fetched_once_and_kept_fresh_by_a_watcher_that_survives_an_outage_of_the_ca() -> anyhow::Result<()> {
     let run = crate::running().await?;
     let desk = Desk { run: &run };
     let now = warifu_client::clock::now();
@@ -65,7 +65,7 @@ async fn lists_are_fetched_once_and_kept_fresh_by_a_watcher_that_survives_an_out
     desk.ends(0, &fetch)?;
     ensure!(has("2")?, "number 2 is active");
     let again = desk.ends(0, &fetch)?;
-    ensure!(again.out.contains("is active already"), "{}", again.out);
+    ensure!(again.out.contains("is already active"), "{}", again.out);
     *published.lock() = Some(b"<html>".to_vec());
     let refused = desk.ends(1, &fetch)?;
     ensure!(refused.err.contains("no CRL: it is a web page"), "{} {}", refused.out, refused.err);
