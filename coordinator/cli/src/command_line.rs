@@ -9,6 +9,7 @@ use warifu_client::error::chain;
 use warifu_core::printable;
 
 use crate::args::ConnectionArgs;
+use crate::commands::anchors::{self, AnchorsCommand};
 use crate::commands::card::{self, CardCommand};
 use crate::commands::completions::{self, CompletionsArgs};
 use crate::commands::credential::{self, CredentialCommand};
@@ -16,8 +17,9 @@ use crate::commands::crl::{self, CrlCommand};
 use crate::commands::facility::{self, FacilityCommand};
 use crate::commands::genesis::{self, GenesisCommand};
 use crate::commands::officer::{self, OfficerCommand};
+use crate::commands::policy::{self, PolicyCommand};
 use crate::commands::receipts::{self, ReceiptsCommand};
-use crate::commands::roster::{self, AnchorsCommand, PolicyCommand, RosterCommand};
+use crate::commands::roster::{self, RosterCommand};
 use crate::commands::session::{self, SessionCommand};
 use crate::commands::status;
 use crate::commands::terminal::{self, TerminalCommand};
@@ -186,8 +188,8 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
             Command::Officer(group) => officer::run(group.command, Console::new(group.json)).await?,
             Command::Credential(group) => credential::run(group.command, Console::new(group.json)).await?,
             Command::Roster(group) => roster::run(group.command, Console::new(group.json)).await?,
-            Command::Policy(group) => roster::run_policy(group.command, Console::new(group.json)).await?,
-            Command::Anchors(group) => roster::run_anchors(group.command, Console::new(group.json)).await?,
+            Command::Policy(group) => policy::run(group.command, Console::new(group.json)).await?,
+            Command::Anchors(group) => anchors::run(group.command, Console::new(group.json)).await?,
             Command::Facility(group) => facility::run(group.command, Console::new(group.json)).await?,
             Command::Crl(group) => crl::run(group.command, Console::new(group.json)).await?,
             Command::Session(group) => session::run(group.command, Console::new(group.json)).await?,

@@ -76,8 +76,9 @@ pub(crate) enum CommandError {
     NotInUse { count: usize },
     /// The binding of an additional card was to be submitted without a bound card's approval.
     #[error(
-        "the holder already has a card ({cards}), which must approve an additional card before any officer does: write the order with --order-out, and \
-         have that card sign it with `warifu credential agree`. If it is lost, suspend it first (`warifu credential suspend-card`)"
+        "the holder already has a card ({cards}), which must approve an additional card before any officer does: \
+         write the order with --order-out, and have that card sign it with `warifu credential agree`. If the card is \
+         lost, suspend it first (`warifu credential suspend-card`)"
     )]
     CardMustAgree { cards: String },
     #[error("cannot read the seed")]

@@ -1,5 +1,5 @@
-//! The `warifu` command: arguments, prompts and tables over the libraries `warifu-client`, `warifu-desk`, `warifu-agent`
-//! and `warifu-trial`.
+//! The `warifu` command: arguments, prompts and tables over the libraries `warifu-client`, `warifu-desk`,
+//! `warifu-agent` and `warifu-trial`.
 
 mod args;
 mod command_line;

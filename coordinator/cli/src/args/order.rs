@@ -51,10 +51,10 @@ pub(crate) struct OrderArgs {
     pub(crate) yes: bool,
 
     #[command(flatten)]
-    pub(crate) stop: StopArgs,
+    pub(crate) passphrase: PassphraseArgs,
 
     #[command(flatten)]
-    pub(crate) passphrase: PassphraseArgs,
+    pub(crate) stop: StopArgs,
 
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
@@ -100,7 +100,8 @@ impl OrderArgs {
             return self.write(&desk.cluster, plan.orders(), console);
         }
         if plan.orders().iter().any(|order| order.0.body.command.class().needs_consent()) {
-            let reason = "this order needs the consent of sites before it is submitted: omit --approve-with and follow the printed steps";
+            let reason = "this order needs the consent of sites before it is submitted: omit --approve-with and \
+                follow the printed steps";
             return Err(CommandError::Usage(reason.to_owned()));
         }
         let client = desk.connection.client()?;
@@ -230,7 +231,8 @@ fn next_steps(cluster: &ClusterRecord, order: &OrderFile, paths: &[PathBuf]) -> 
         String::new()
     };
     format!(
-        "written to {files}; {has} {}\nnext: warifu officer approve --order {files} --key KEY --genesis FILE{consent}\nthen: warifu officer submit --order {files}{enclosed}",
+        "written to {files}; {has} {}\nnext: warifu officer approve --order {files} --key KEY --genesis \
+         FILE{consent}\nthen: warifu officer submit --order {files}{enclosed}",
         approvals_text(cluster, order)
     )
 }

@@ -1,5 +1,6 @@
 //! One module for each noun of the command line.
 
+pub(crate) mod anchors;
 pub(crate) mod card;
 pub(crate) mod completions;
 #[cfg(feature = "embedded")]
@@ -9,6 +10,7 @@ pub(crate) mod crl;
 pub(crate) mod facility;
 pub(crate) mod genesis;
 pub(crate) mod officer;
+pub(crate) mod policy;
 pub(crate) mod receipts;
 pub(crate) mod roster;
 pub(crate) mod session;

@@ -43,7 +43,8 @@ fn text(status: &StatusAnswer) -> String {
     lines.extend(remarks(&status.nodes));
     lines.push(match status.reasons.as_slice() {
         [] if status.signers_ready < u64::from(status.threshold) => format!(
-            "signing is possible in sessions that are already open; for new sessions, {} nodes are ready and {} are needed",
+            "signing is possible in sessions that are already open; for new sessions, {} nodes are ready and {} are \
+             needed",
             status.signers_ready, status.threshold
         ),
         [] => format!("signing is possible: {} nodes are ready, {} are needed", status.signers_ready, status.threshold),
@@ -266,8 +267,8 @@ mod tests {
         let table = [
             (suite("rsa", 9, 0, &["too few"]), "RSA keys (9 in use): CANNOT SIGN"),
             (suite("rsa", 4, 0, &[]), "RSA keys (9 in use): 4 CANNOT SIGN"),
-            (suite("rsa", 0, 0, &[]), "RSA keys (9 in use): can sign; NO RESERVE, no further site may be lost"),
-            (suite("ed25519", 0, 2, &[]), "Ed25519 keys (9 in use): can sign; 2 more sites can be lost"),
+            (suite("rsa", 0, 0, &[]), "RSA keys (9 in use): can sign; NO RESERVE, no further node may be lost"),
+            (suite("ed25519", 0, 2, &[]), "Ed25519 keys (9 in use): can sign; 2 more nodes can be lost"),
         ];
         for (suite, line) in table {
             let said = text(&StatusAnswer { suites: Some(vec![suite]), ..answer(&[], 0) });

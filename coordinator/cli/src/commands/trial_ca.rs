@@ -24,7 +24,8 @@ pub(crate) enum TrialCaCommand {
     },
     /// Issue a signing certificate from a credential's CSR
     #[command(
-        after_help = "Example:\n  warifu trial-ca certify --dir trial-hpki --csr dr-1.csr --role 'Medical Doctor' --out dr-1.pem"
+        after_help = "Example:\n  warifu trial-ca certify --dir trial-hpki --csr dr-1.csr --role 'Medical Doctor' \
+            --out dr-1.pem"
     )]
     Certify {
         /// Directory of a trial CA of kind `hpki`
@@ -41,9 +42,8 @@ pub(crate) enum TrialCaCommand {
         out: PathBuf,
     },
     /// Issue an HTTPS certificate for a coordinator, from a new CA for its clients to trust
-    #[command(
-        after_help = "Example:\n  warifu trial-ca https coordinator-1.example.jp 192.0.2.7 --dir /etc/warifu/coordinator"
-    )]
+    #[command(after_help = "Example:\n  warifu trial-ca https coordinator-1.example.jp 192.0.2.7 --dir \
+            /etc/warifu/coordinator")]
     Https {
         /// DNS names and IP addresses of the coordinator
         #[arg(value_name = "NAME", required = true)]
@@ -86,7 +86,7 @@ pub(crate) enum TrialKind {
 
 /// The JSON output of every subcommand.
 #[derive(Serialize)]
-struct Written {
+struct Created {
     written: PathBuf,
     policy: Option<String>,
 }
@@ -112,7 +112,7 @@ pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), Comma
                     ca.anchor()
                 }
             };
-            Written { written: dir.join("ca.crt"), policy: anchor.policies.into_iter().next() }
+            Created { written: dir.join("ca.crt"), policy: anchor.policies.into_iter().next() }
         }
         TrialCaCommand::Certify { dir, csr, roles, out } => {
             let csr = files::read_der(&csr, "certificate request", "CERTIFICATE REQUEST", CSR_BYTES_MAX)?;
@@ -120,13 +120,13 @@ pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), Comma
             let certificate =
                 TrialHpki::load(&dir)?.issue_signing_certificate(&csr, &roles, signing_validity(now()))?;
             write_pem(&out, "CERTIFICATE", certificate)?;
-            Written { written: out, policy: None }
+            Created { written: out, policy: None }
         }
         TrialCaCommand::Https { names, dir } => {
             let ca = dir.join("https-ca.pem");
             files::make_directory(&dir)?;
             create_https(&names, &ca, &dir.join("https.crt"), &dir.join("https.key"))?;
-            Written { written: ca, policy: None }
+            Created { written: ca, policy: None }
         }
         TrialCaCommand::Crl { kind, dir, number, point, out } => {
             let ((from, until), point) = (list_times(now()), point.as_deref());
@@ -138,7 +138,7 @@ pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), Comma
                 TrialKind::Jpki => TrialJpki::load(&dir)?.crl_at(point, number, &[], from, until)?,
             };
             write_pem(&out, "X509 CRL", list)?;
-            Written { written: out, policy: None }
+            Created { written: out, policy: None }
         }
     };
     console.data(&output, || {

@@ -132,7 +132,8 @@ fn threshold(nodes: u8, wanted: Option<u8>) -> Result<u8, QuickstartError> {
         Ok(threshold)
     } else {
         wrong(format!(
-            "--threshold must be {majority} (a majority) to {most} (one node may fail) for {nodes} nodes, not {threshold}"
+            "--threshold must be {majority} (a majority) to {most} (one node may fail) for {nodes} nodes, not \
+             {threshold}"
         ))
     }
 }

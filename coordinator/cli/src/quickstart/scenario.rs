@@ -157,7 +157,8 @@ fn note_outage(recorder: &mut Recorder, summary: LoadSummary, back: Recovery) ->
         &format!("  load of {} documents/s", summary.rate),
         summary.outage_seconds,
         format!(
-            "attempted {}, failed {}, retried {}\nsigned during the outage {}, longest gap {:.0} ms\nlatency p50 {:.0} ms, p99 {:.0} ms",
+            "attempted {}, failed {}, retried {}\nsigned during the outage {}, longest gap {:.0} ms\nlatency p50 \
+             {:.0} ms, p99 {:.0} ms",
             summary.attempted,
             summary.failed,
             summary.retried,

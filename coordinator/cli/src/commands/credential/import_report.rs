@@ -51,7 +51,8 @@ pub(crate) async fn report_import(
             Standing::InUse => format!("safe to destroy: {place} (holder {holder})"),
             Standing::NotHeld => format!("KEEP {place}: the cluster does not have this key"),
             Standing::Uncertified => format!(
-                "KEEP {place}: the cluster has the key, but its certificate is not installed; see `warifu credential install`"
+                "KEEP {place}: the cluster has the key, but its certificate is not installed; see `warifu credential \
+                 install`"
             ),
             Standing::Stopped(state) => format!("KEEP {place}: the credential of holder {holder} is {state}"),
         });

@@ -369,12 +369,16 @@ fn needs_notice(
                 return Err(CommandError::CardMustAgree { cards });
             }
             console.print(format!(
-                "The holder already has a card ({cards}). That card must approve the order before any officer does: warifu credential agree --order FILE --card CARD"
+                "The holder already has a card ({cards}). That card must approve the order before any officer does: \
+                 warifu credential agree --order FILE --card CARD"
             ));
             Ok(false)
         }
         CardPosition::AfterAll => {
-            console.print("The holder has no card left to approve the binding. This card is bound with notice, and can open sessions after the policy's binding delay.");
+            console.print(
+                "The holder has no card left to approve the binding. This card is bound with notice, and \
+                can open sessions after the policy's binding delay.",
+            );
             Ok(true)
         }
     }

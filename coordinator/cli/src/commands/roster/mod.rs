@@ -6,15 +6,11 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use warifu_client::cluster::{load_cluster, load_genesis, read_toml};
-use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_core::officer_reserve;
 use warifu_desk::Desk;
-use warifu_desk::genesis::AnchorArgument;
 use warifu_desk::roster::{self, Change, Preview};
-use warifu_protocol::{
-    CoordinatorEntry, Name, NodeEntry, NodeId, OfficerEntry, OrderCommand, Policy, RosterFile, Sha256, StoreId,
-};
+use warifu_protocol::{CoordinatorEntry, Name, NodeEntry, NodeId, OfficerEntry, OrderCommand, RosterFile, StoreId};
 
 use crate::args::{ConnectionArgs, OrderArgs};
 use crate::console::Console;
@@ -138,47 +134,6 @@ pub(crate) enum Answer {
     Forbid,
 }
 
-#[derive(clap::Subcommand, Debug)]
-pub(crate) enum PolicyCommand {
-    /// Print the policy as TOML, in the format that `set` reads
-    Show {
-        /// Signed genesis file of the cluster
-        #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
-        genesis: PathBuf,
-        /// Roster file from `warifu roster export` [default: show the policy of the genesis]
-        #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
-        roster: Option<PathBuf>,
-    },
-    /// Replace the entire policy
-    #[command(after_help = "Example:\n  warifu policy show --genesis genesis.toml > policy.toml\n  \
-                            warifu policy set policy.toml --genesis genesis.toml --order-out policy.json")]
-    Set {
-        /// Policy file (TOML); omitted settings revert to their defaults
-        file: PathBuf,
-        #[command(flatten)]
-        order: Box<OrderArgs>,
-    },
-}
-
-#[derive(clap::Subcommand, Debug)]
-pub(crate) enum AnchorsCommand {
-    /// Add or remove pinned CAs
-    #[command(after_help = "Example:\n  \
-        warifu anchors update --add hpki-signing:1.2.392.100495.1.5.1.1.3.1:new-ca.pem \\\n    \
-        --genesis genesis.toml --order-out anchors.json")]
-    Update {
-        /// CA to pin, as KIND:POLICY[+POLICY]:FILE (repeatable). KIND is hpki-signing, hpki-authentication or
-        /// jpki-user-authentication
-        #[arg(long, value_name = "ANCHOR")]
-        add: Vec<AnchorArgument>,
-        /// CA to unpin, by the SHA-256 that `warifu roster show` prints (repeatable)
-        #[arg(long, value_name = "HASH")]
-        remove: Vec<Sha256>,
-        #[command(flatten)]
-        order: Box<OrderArgs>,
-    },
-}
-
 /// The output of `warifu-node init --replace`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -235,43 +190,13 @@ pub(crate) async fn run(command: RosterCommand, console: Console) -> Result<(), 
     }
 }
 
-/// Runs a command on the policy.
-pub(crate) async fn run_policy(command: PolicyCommand, console: Console) -> Result<(), CommandError> {
-    match command {
-        PolicyCommand::Show { genesis, roster } => {
-            let cluster = load_cluster(&load_genesis(&genesis)?, roster.as_deref())?;
-            console.data(&cluster.policy, || toml::to_string_pretty(&cluster.policy).unwrap_or_default());
-            Ok(())
-        }
-        PolicyCommand::Set { file, order } => {
-            let policy = read_toml::<Policy>(&file, "policy")?;
-            let desk = current_desk(&order).await?;
-            policy.check(&desk.cluster.officers).map_err(|error| CommandError::Usage(error.to_string()))?;
-            order_change(console, &order, &desk, OrderCommand::UpdatePolicy { policy }).await
-        }
-    }
-}
-
-/// Runs a command on the pinned CAs.
-pub(crate) async fn run_anchors(command: AnchorsCommand, console: Console) -> Result<(), CommandError> {
-    let AnchorsCommand::Update { add, remove, order } = command;
-    let add = add
-        .iter()
-        .map(AnchorArgument::read)
-        .collect::<Result<Vec<_>, _>>()
-        .map_err(|error| CommandError::Usage(chain(&error)))?;
-    let desk = current_desk(&order).await?;
-    let command = roster::anchors(&desk.cluster, add, &remove)?;
-    order_change(console, &order, &desk, command).await
-}
-
 async fn update(console: Console, order: &OrderArgs, change: Change) -> Result<(), CommandError> {
     let desk = current_desk(order).await?;
     order_change(console, order, &desk, roster::members(&desk.cluster, change)?).await
 }
 
 /// Shows the change, and writes its order.
-async fn order_change(
+pub(super) async fn order_change(
     console: Console,
     order: &OrderArgs,
     desk: &Desk,
@@ -285,7 +210,7 @@ async fn order_change(
 }
 
 /// A desk with the current roster: from the roster file if one is given, otherwise from the coordinator.
-async fn current_desk(order: &OrderArgs) -> Result<Desk, CommandError> {
+pub(super) async fn current_desk(order: &OrderArgs) -> Result<Desk, CommandError> {
     let mut desk = order.desk()?;
     if order.roster.is_none() {
         (_, desk.cluster) = roster::fetch(&desk.genesis, &desk.connection).await?;

@@ -20,7 +20,7 @@ pub(super) fn cluster(cluster: &ClusterRecord) -> String {
         let store = cluster.store_number(node.id).to_string();
         [node.id.to_string(), node.address.clone(), node.tls_spki.to_string(), node.identity.to_string(), store]
     });
-    push(&mut text, &table(["node", "address", "TLS key (SPKI SHA-256)", "identity key", "store replacements"], nodes));
+    push(&mut text, &table(["node", "address", "TLS key (SPKI SHA-256)", "identity key", "times replaced"], nodes));
     let coordinators = cluster
         .coordinators
         .iter()

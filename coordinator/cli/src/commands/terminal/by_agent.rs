@@ -10,7 +10,7 @@ use warifu_client::terminal::TerminalError;
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, DocumentError};
 use warifu_protocol::{Blob, DocumentId, DocumentKind, Name, UnixMillis};
 
-use super::SignArgs;
+use super::sign::SignArgs;
 use crate::console::Console;
 use crate::error::CommandError;
 
