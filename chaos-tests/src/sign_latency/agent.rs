@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use serde::Serialize;
-use warifu_agent::{AgentCaller, DocumentCall, start};
+use warifu_agent::{AgentClient, DocumentRequest, start};
 use warifu_document::sample;
 use warifu_protocol::{Blob, DocumentKind};
 
@@ -57,7 +57,7 @@ pub(super) async fn by_agent(fixture: &mut Fixture, directory: &Path, count: u32
     serving.agent.log_in(&name, 10, None).await?;
     let file = directory.join("agent.toml");
     std::fs::write(&file, toml::to_string(&warifu_agent::AgentConfig { listen: serving.address, ..config })?)?;
-    let caller = AgentCaller::new(&file, None)?;
+    let caller = AgentClient::new(&file, None)?;
     let mut disk = File::create_new(directory.join("durable-writes"))?;
     let mut write = || {
         let started = Instant::now();
@@ -65,7 +65,7 @@ pub(super) async fn by_agent(fixture: &mut Fixture, directory: &Path, count: u32
     };
     let (mut calls, mut directs, mut writes) = (Latencies::default(), Latencies::default(), Latencies::default());
     for round in 0..WARM_UP + count {
-        let document = DocumentCall {
+        let document = DocumentRequest {
             holder: name.clone(),
             kind: DocumentKind::Prescription,
             id: Some(format!("visit-{round}").parse()?),

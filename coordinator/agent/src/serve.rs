@@ -38,6 +38,11 @@ pub async fn start(mut config: AgentConfig) -> Result<Serving, AgentError> {
     let failed = |source| AgentError::Listen { address: config.listen, source };
     let listener = TcpListener::bind(config.listen).await.map_err(failed)?;
     config.listen = listener.local_addr().map_err(failed)?;
+    spawn(config, listener)
+}
+
+/// This function is not async, so the server is compiled in this crate and not again in each caller's.
+fn spawn(config: AgentConfig, listener: TcpListener) -> Result<Serving, AgentError> {
     let address = config.listen;
     let listener = listener.tap_io(|stream| {
         // Without this, a response may wait for the acknowledgement of the previous one.

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use warifu_agent::{AgentError, CallerError};
+use warifu_agent::{AgentClientError, AgentError};
 use warifu_api::ApiError;
 use warifu_client::card::CardError;
 use warifu_client::cluster::ClusterFileError;
@@ -40,7 +40,7 @@ pub(crate) enum CommandError {
     #[error(transparent)]
     Agent(#[from] AgentError),
     #[error(transparent)]
-    Caller(#[from] CallerError),
+    AgentClient(#[from] AgentClientError),
     #[error(transparent)]
     Api(#[from] ApiError),
     #[error(transparent)]
@@ -132,7 +132,7 @@ impl CommandError {
     const fn kind(&self) -> ErrorKind {
         match self {
             Self::Api(error) => ErrorKind::of_api(error),
-            Self::Caller(error) => error.kind(),
+            Self::AgentClient(error) => error.kind(),
             Self::Connection(error) => error.kind(),
             Self::Credential(error) => error.kind(),
             Self::Order(error) => error.kind(),

@@ -146,8 +146,8 @@ fn a_usage_error_exits_with_code_2() {
         ("", "Usage"),
         ("sign", "unrecognized subcommand"),
         ("genesis new --name Trial", "a name must be 1 to 64 characters"),
-        (&format!("{genesis} --anchor web:1.2:f"), "none of hpki-signing"),
-        (&format!("{genesis} --anchor hpki-signing:x:f"), "no policy OID"),
+        (&format!("{genesis} --anchor web:1.2:f"), "not one of hpki-signing"),
+        (&format!("{genesis} --anchor hpki-signing:x:f"), "not a policy OID"),
         ("officer new-key --id o --role king --out k", "possible values"),
         ("credential show xyz", "hexadecimal digits"),
         ("credential enrol --holder h --genesis g", "--common-name"),
@@ -178,10 +178,10 @@ fn files_that_are_not_what_they_should_be_are_refused_by_name() {
     desk.write("holders.csv", "h-1,A,1\nh-2,\u{5c71},2\n");
     desk.write("html.xml", "<html/>");
     let install = |file: &str| format!("credential install {CREDENTIAL} --certificate {file} --genesis genesis.toml");
-    let (exposed, wrong_json) = ("others can read it", "does not hold the expected order");
+    let (exposed, wrong_json) = ("other users can read it", "does not hold the expected order");
     for (words, says) in [
         ("genesis check absent.toml", "cannot read `absent.toml`"),
-        ("genesis check empty", "the genesis `empty` is refused"),
+        ("genesis check empty", "the genesis `empty` is invalid"),
         ("genesis check rubbish", "neither UTF-8 nor UTF-16"),
         ("genesis check huge", "has more than"),
         ("officer show --key empty", exposed),
@@ -295,10 +295,10 @@ fn an_officer_sees_the_holder_of_a_stopped_credential_or_a_warning() {
     let stop =
         |file: &str| desk.must(&format!("credential suspend {credential} --genesis genesis.toml --order-out {file}"));
     let approve = |orders: &str, more: &str| desk.must(&format!("{} {more}", approval(orders, "op-1")));
-    let unchecked = format!("NOT CHECKED: NOBODY SAYS WHOSE credential {credential} IS");
+    let unchecked = format!("NOT CHECKED: NO SOURCE IDENTIFIES credential {credential}");
     assert!(stop("stop-1.json").contains(&unchecked));
     let offline = approve("stop-1.json", "");
-    assert_says(&offline, &[&unchecked, "no coordinator is given"]);
+    assert_says(&offline, &[&unchecked, "no coordinator is configured"]);
     stop("stop-2.json");
     let connection = format!("--api {} --ca client.pem --cert client.pem --client-key client.key", nowhere());
     let unreachable = approve("stop-2.json", &connection);
@@ -306,7 +306,7 @@ fn an_officer_sees_the_holder_of_a_stopped_credential_or_a_warning() {
 
     stop("stop-3.json");
     let unsigned = approve("stop-3.json", "--about enrol.json");
-    assert_says(&unsigned, &["DOES NOT HOLD here", "is of holder dr-1", &unchecked]);
+    assert_says(&unsigned, &["IS NOT VALID here", "is of holder dr-1", &unchecked]);
     approve("enrol.json", "");
     stop("stop-4.json");
     let known = approve("stop-4.json", "--about enrol.json");
@@ -317,14 +317,14 @@ fn an_officer_sees_the_holder_of_a_stopped_credential_or_a_warning() {
     desk.write("forged.json", forged);
     stop("stop-4b.json");
     let doubtful = approve("stop-4b.json", "--about enrol.json forged.json");
-    assert_says(&doubtful, &["THEY NAME DIFFERENT HOLDERS", "is of holder dr-2"]);
+    assert_says(&doubtful, &["THE SOURCES NAME DIFFERENT HOLDERS", "is of holder dr-2"]);
 
     stop("stop-5.json");
     let one: serde_json::Value = serde_json::from_str(&approve("stop-5.json", "--json")).unwrap();
     let fields: Vec<_> = one.as_object().unwrap().keys().collect();
     assert_eq!(fields, ["approvals", "hash", "order"], "one order, one object");
     let about_a_secret = format!("{} --json --about passphrase", approval("stop-5.json", "op-1"));
-    desk.refuses(&about_a_secret, 1, "does not hold the expected order, or output of");
+    desk.refuses(&about_a_secret, 1, "does not hold the expected order, or JSON output of");
     stop("stop-6.json");
     stop("stop-7.json");
     let two: serde_json::Value = serde_json::from_str(&approve("stop-6.json stop-7.json", "--json")).unwrap();
@@ -353,8 +353,8 @@ fn a_list_of_holders_is_shown_before_anybody_approves_and_split_where_it_is_long
     desk.write("wrong.csv", "id,name,number\nh-1,A,1.31E+09\nh-2,B,2\nh-2,B,2\n");
     desk.refuses(enrol, 1, "cannot create `o-1.json`");
     let wrong = "credential enrol --csv wrong.csv --genesis genesis.toml";
-    desk.refuses(wrong, 1, "2 line(s) that are wrong");
-    desk.refuses(wrong, 1, "line 4: holder h-2 stands in line 3 already");
+    desk.refuses(wrong, 1, "2 invalid line(s)");
+    desk.refuses(wrong, 1, "line 4: holder h-2 is already listed in line 3");
     desk.refuses(&format!("{wrong} --as-written --skip-existing --order-out w.json"), 2, "`--api`");
 }
 

@@ -264,7 +264,7 @@ fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_
     interrupt(parent.child());
     let output = parent.output();
     let told = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.code() == Some(1) && told.contains("ended by itself"), "the outage is told: {told}");
+    assert!(output.status.code() == Some(1) && told.contains("exited unexpectedly"), "the outage is told: {told}");
     assert_eq!(daemons(&place), 0);
 }
 

@@ -13,6 +13,7 @@ use warifu_document::DOCUMENT_FILE_BYTES_MAX;
 use warifu_protocol::UnixMillis;
 
 use crate::console::Console;
+use crate::hints::Hint as _;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "The verdict is VALID, INVALID (a check failed or something is missing) or UNSUPPORTED (a \
@@ -62,6 +63,9 @@ pub(crate) fn run(args: &VerifyArgs) -> anyhow::Result<ExitCode> {
         // A closed pipe does not change the verdict.
         Err(error) if error.kind() != ErrorKind::BrokenPipe => return Err(error.into()),
         Ok(()) | Err(_) => {}
+    }
+    if let Some(hint) = report.hint().filter(|_| !args.json) {
+        Console::new(false).hint(hint);
     }
     Ok(ExitCode::from(if report.valid { 0 } else { EXIT_INVALID }))
 }

@@ -53,7 +53,7 @@ impl Hint for TerminalError {
     fn hint(&self) -> Option<&'static str> {
         Some(match self {
             Self::Card(error) => return error.hint(),
-            Self::Prescription { .. } => "to accept it unverified, pass `--accept-unverified-prescription`",
+            Self::Prescription { .. } => ACCEPT_UNVERIFIED,
             Self::SessionThere { .. } => "run `warifu terminal logout --session FILE`, or pass another file as `--out`",
             Self::SessionNotOpen { .. } => "omit `--end` to list the open sessions",
             Self::Path(_) => "pass the current roster with `--roster`, or the intermediate CA with `--intermediate`",
@@ -80,3 +80,5 @@ impl Hint for Report {
         self.signatures.iter().any(has_unsure_time).then_some("to check the certificate at another time, pass `--at`")
     }
 }
+
+pub(super) const ACCEPT_UNVERIFIED: &str = "to accept it unverified, pass `--accept-unverified-prescription`";

@@ -3,6 +3,8 @@
 mod client;
 mod desk;
 
+use warifu_agent::{AgentClientError, Code};
+
 use crate::error::CommandError;
 
 pub(crate) trait Hint {
@@ -13,6 +15,9 @@ pub(crate) trait Hint {
 impl Hint for CommandError {
     fn hint(&self) -> Option<&'static str> {
         match self {
+            Self::AgentClient(AgentClientError::ErrorBody { body }) if body.code == Code::PrescriptionUnverified => {
+                Some(client::ACCEPT_UNVERIFIED)
+            }
             Self::Card(error) => error.hint(),
             Self::Connection(error) => error.hint(),
             Self::Credential(error) => error.hint(),

@@ -56,7 +56,7 @@ pub(super) async fn start_agent(trial: &Trial) -> Result<TrialAgent, QuickstartE
     let text = toml::to_string(&config(serving.address)).expect("a configuration is TOML");
     files::write_new(&config_file, text.as_bytes(), MODE_PUBLIC)?;
     let token = directory.join("ehr.token");
-    let made = files::read_secret(&directory.join("state/tokens/ehr.token"), "application's token", TOKEN_BYTES_MAX)?;
+    let made = files::read_secret(&directory.join("state/tokens/ehr.token"), "application token", TOKEN_BYTES_MAX)?;
     files::write_new(&token, &made, MODE_SECRET)?;
     let data = directory.join("prescription.csv");
     files::write_new(&data, sample::prescription_data().as_bytes(), MODE_PUBLIC)?;

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use warifu_agent::{AgentError, Trouble};
+use warifu_agent::{AgentError, ErrorBody};
 use warifu_api::ApiError;
 use warifu_client::error::ErrorKind;
 use warifu_client::files::FileError;
@@ -47,7 +47,7 @@ pub(crate) enum QuickstartError {
     Agent(#[from] AgentError),
     /// A login at the agent failed.
     #[error(transparent)]
-    Trouble(#[from] Box<Trouble>),
+    ErrorBody(#[from] Box<ErrorBody>),
     /// A signed document that does not verify.
     #[error("the signed {kind} does not verify: {problem}")]
     Invalid { kind: DocumentKind, problem: String },

@@ -341,7 +341,7 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
         ensure!(slow.call("DELETE", "/v1/sessions/dr-1", &Value::Null)?.0 == 204);
         must_fail_with(&slow.log_in("dr-1")?, "clock-wrong", "same")?;
         ensure!(
-            slow.log_in("dr-1")?.1["detail"].as_str().is_some_and(|detail| detail.contains("behind the sites' clocks"))
+            slow.log_in("dr-1")?.1["detail"].as_str().is_some_and(|detail| detail.contains("behind the nodes' clocks"))
         );
     }
     Ok(())

@@ -35,7 +35,7 @@ async fn an_officer_sees_the_holder_before_stopping_a_key() -> anyhow::Result<()
     ensure!(said.contains(&session), "{said}");
     let nobody = "00112233445566778899aabbccddeeff";
     let said = desk.ends(0, &["credential", "revoke", nobody, "--order-out", "revoke.json"])?.out;
-    ensure!(said.contains(&format!("NOBODY SAYS WHOSE credential {nobody} IS")), "{said}");
+    ensure!(said.contains(&format!("NO SOURCE IDENTIFIES credential {nobody}")), "{said}");
     run.cluster.stop();
     Ok(())
 }
@@ -53,7 +53,7 @@ async fn a_list_longer_than_an_order_is_enrolled_and_who_has_a_key_is_named() ->
 
     let refused = desk.ends(1, &["credential", "enrol", "--csv", "many.csv", "--order-out", "many.json"])?.err;
     ensure!(
-        refused.contains("2 line(s)")
+        refused.contains("2 invalid line(s)")
             && refused.contains("line 2: holder h-1 has credential ")
             && refused.contains("line 3: "),
         "{refused}"

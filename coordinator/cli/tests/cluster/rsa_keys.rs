@@ -171,7 +171,7 @@ async fn bad_files_are_named_at_once_and_can_be_skipped(run: &Running, keys: &Pa
         "dr-2.pem`: holder dr-2 has credential",
         "dr-5.pem`: its certificate is revoked",
         "dr-6.pem`: no key",
-        "dr-8.pem`: its key is that of credential",
+        "dr-8.pem`: its key already belongs to credential",
     ] {
         anyhow::ensure!(dry.err.contains(says), "{says}: {}", dry.err);
     }

@@ -185,10 +185,10 @@ async fn a_clinic_s_own_document_is_signed_under_its_reference_and_one_that_cann
 
     // A double click: with the same file for the result, and with the result itself.
     let again = Ended::of(&mut terminal.command(&sign_to("signed.xml")))?;
-    ensure!(again.code == Some(1) && again.err.contains("is this document, signed already: use it"), "{}", again.err);
+    ensure!(again.code == Some(1) && again.err.contains("already holds this document, signed"), "{}", again.err);
     std::fs::write(path("other.xml"), "another document")?;
     let taken = Ended::of(&mut terminal.command(&sign_to("other.xml")))?;
-    ensure!(taken.code == Some(1) && taken.err.contains("exists and is kept"), "{}", taken.err);
+    ensure!(taken.code == Some(1) && taken.err.contains("was not overwritten"), "{}", taken.err);
     let refused = [
         (signed, "the document is already signed"),
         (

@@ -20,7 +20,7 @@ pub enum FoundingError {
         source: GenesisError,
     },
     /// The genesis in a file is refused.
-    #[error("the genesis `{}` is refused", path.display())]
+    #[error("the genesis `{}` is invalid", path.display())]
     Refused {
         path: PathBuf,
         #[source]

@@ -9,6 +9,7 @@ use super::fetch::{SourceArgs, fetch};
 use crate::args::OrderArgs;
 use crate::console::Console;
 use crate::error::CommandError;
+use crate::hints::Hint as _;
 
 #[derive(clap::Args, Debug)]
 pub(crate) struct WatchArgs {
@@ -42,6 +43,7 @@ pub(super) async fn watch(args: &WatchArgs, console: Console) -> Result<(), Comm
                 }
                 Err(error) => {
                     console.error(chain(&error));
+                    error.hint().into_iter().for_each(|hint| console.hint(hint));
                     failures += 1;
                     retry_pause(failures).min(every)
                 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use serde::Serialize;
-use warifu_agent::{AgentCaller, CallerError, DocumentCall, Trouble};
+use warifu_agent::{AgentClient, AgentClientError, DocumentRequest, ErrorBody};
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::terminal::TerminalError;
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, DocumentError};
@@ -34,7 +34,7 @@ pub(super) async fn sign_by_agent(args: &SignArgs, holder: &Name, console: Conso
     let content = read(&args.document)?;
     let is_xml = is_xml(content.as_slice());
     let (csv, xml) = if is_xml { (None, Some(content)) } else { (Some(content), None) };
-    let call = DocumentCall {
+    let call = DocumentRequest {
         holder: holder.clone(),
         kind: args.kind.map_or(DocumentKind::Prescription, Into::into),
         id: args.reference.clone(),
@@ -43,7 +43,7 @@ pub(super) async fn sign_by_agent(args: &SignArgs, holder: &Name, console: Conso
         prescription: args.prescription.as_deref().map(read).transpose()?,
         accept_unverified_prescription: args.accept_unverified_prescription,
     };
-    let answer = AgentCaller::new(config, args.token_file.clone())?.sign(&call).await?;
+    let answer = AgentClient::new(config, args.token_file.clone())?.sign(&call).await?;
     if answer.xml.is_empty() {
         return Err(TerminalError::from(DocumentError::Empty).into());
     }
@@ -56,9 +56,11 @@ pub(super) async fn sign_by_agent(args: &SignArgs, holder: &Name, console: Conso
 }
 
 fn read(path: &Path) -> Result<Blob, CommandError> {
-    files::read(path, "document", DOCUMENT_FILE_BYTES_MAX).map(Blob).map_err(|error| match Trouble::too_large(&error) {
-        Some(trouble) => CallerError::Trouble { trouble: Box::new(trouble) }.into(),
-        None => error.into(),
+    files::read(path, "document", DOCUMENT_FILE_BYTES_MAX).map(Blob).map_err(|error| {
+        match ErrorBody::too_large(&error) {
+            Some(body) => AgentClientError::ErrorBody { body: Box::new(body) }.into(),
+            None => error.into(),
+        }
     })
 }
 
