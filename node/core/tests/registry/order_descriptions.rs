@@ -54,7 +54,10 @@ fn an_officer_reads_that_a_key_existed_whole_before_it_is_imported() {
     let key = import.group_key().unwrap().to_string();
     let text = words(&mut world, OrderCommand::Import { import: import.clone() });
     assert_says(&text, &["dr-1", "Hanako Iryo", "HPKI-1", &key]);
-    assert_says(&text, &["sites 1 2 3 4 5, of which 3 sign", "a copy of it, can sign", "with your names"]);
+    assert_says(
+        &text,
+        &["nodes 1 2 3 4 5, of which 3 are needed to sign", "a copy of it, can sign", "with your names"],
+    );
     assert!(text.starts_with("IMPORT A KEY THAT HAS EXISTED AS A COMPLETE PRIVATE KEY"), "{text}");
     let nothing = OrderCommand::Import { import: KeyImport { commitment: Vec::new(), ..import } };
     assert!(words(&mut world, nothing).contains("NONE: every node will refuse this"));
