@@ -144,7 +144,7 @@ mod tests {
     fn bytes_of_another_encoding_than_the_named_one_are_refused_by_their_names() {
         let rows = [
             (declaring("Shift_JIS").into_bytes(), "declares the encoding Shift_JIS, but its bytes are UTF-8"),
-            (SHIFT_JIS.encode(TEXT).0.into_owned(), "invalid bytes after 41"),
+            (SHIFT_JIS.encode(TEXT).0.into_owned(), "invalid bytes at offset 41"),
             (declaring("PETSCII").into_bytes(), "declares the unknown encoding PETSCII"),
             (
                 EUC_JP.encode(&declaring("ISO-2022-JP")).0.into_owned(),

@@ -418,7 +418,7 @@ fn a_stale_or_missing_list_stops_everybody_where_no_other_ca_serves_the_purpose(
     }
     let by_age =
         readiness(|Scenario { crls, .. }| crls[0].this_update = NOW.minus(Policy::default().crl_age_millis_max + 1));
-    assert!(by_age.no_signature[0].contains("CN=Doctors is stale since"), "{by_age:?}");
+    assert!(by_age.no_signature[0].contains("CN=Doctors has been stale since"), "{by_age:?}");
 }
 
 #[test]
