@@ -5,9 +5,9 @@ use std::sync::Arc;
 use tokio::time::{Instant, timeout};
 use warifu_protocol::wire::{Read, View};
 
-use super::{Nodes, Probe};
+use super::Nodes;
 use crate::limits::{CRLS_EVERY, CRLS_EVERY_STALE, CRLS_LOOKED_AT_EVERY};
-use crate::readiness::Local;
+use crate::readiness::{Local, Probe};
 
 /// Reads the CRLs after the log has advanced. It does so rarely while all are fresh, since their expiry can be computed
 /// here.

@@ -13,10 +13,11 @@ use warifu_protocol::{Command, Fault, LogEntry, NodeId, Refusal, UnixMillis};
 
 use super::call::CallFailure;
 use super::fleet::encode;
-use super::{Nodes, Probe};
+use super::Nodes;
 use crate::limits::{
     PROPOSE_CALL_DEADLINE, PROPOSE_CALLS_MAX, PROPOSE_DEADLINE, PROPOSE_HEDGE, PROPOSE_HEDGE_DIVISOR, PROPOSE_PAUSE,
 };
+use crate::readiness::Probe;
 
 /// A command's verdict.
 #[derive(Debug, PartialEq, Eq)]

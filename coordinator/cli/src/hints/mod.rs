@@ -3,7 +3,7 @@
 mod client;
 mod desk;
 
-use warifu_agent::{AgentClientError, Code};
+use warifu_agent::AgentClientError;
 
 use crate::error::CommandError;
 
@@ -15,7 +15,7 @@ pub(crate) trait Hint {
 impl Hint for CommandError {
     fn hint(&self) -> Option<&'static str> {
         match self {
-            Self::AgentClient(AgentClientError::ErrorBody { body }) if body.code == Code::PrescriptionUnverified => {
+            Self::AgentClient(AgentClientError::ErrorBody { body }) if body.code == "prescription-unverified" => {
                 Some(client::ACCEPT_UNVERIFIED)
             }
             Self::Card(error) => error.hint(),
