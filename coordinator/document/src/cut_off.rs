@@ -7,8 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use warifu_protocol::DocumentKind;
 
-use super::data::DataError;
-use super::error::DocumentError;
+use super::error::{DataError, DocumentError};
 use super::xml::XmlDocument;
 
 /// Refuses an XML document whose embedded data is visibly cut off. Nothing else about the data is checked.

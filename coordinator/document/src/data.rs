@@ -6,61 +6,8 @@ use encoding_rs::SHIFT_JIS;
 use warifu_protocol::DocumentKind;
 
 use super::cut_off::{check_end, check_last_character};
-use super::error::DocumentError;
+use super::error::{DATA_BYTES_MAX, DataError, DocumentError};
 use super::xml::XmlDocument;
-
-/// Largest data in bytes. The longest prescriptions have some 20 KiB.
-pub const DATA_BYTES_MAX: usize = 1024 * 1024;
-
-/// The reason why a document's data is refused. The checks cover what, according to public sources, the national
-/// service would reject when the signed document is registered. The data is never corrected, so that the signature
-/// covers exactly what the software wrote.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum DataError {
-    /// Nothing at all.
-    #[error("it is empty")]
-    Empty,
-    /// Much more than a document has.
-    #[error("it is larger than {DATA_BYTES_MAX} bytes")]
-    TooLarge,
-    /// A whole document.
-    #[error("it is XML; submit it as an XML document")]
-    Xml,
-    /// The national service takes UTF-8 without a byte order mark.
-    #[error("it is {found}; write it as UTF-8 without a byte order mark")]
-    Encoding {
-        /// The apparent encoding.
-        found: &'static str,
-    },
-    /// The service's error EPSB0052E.
-    #[error("line {line} ends in CR LF or CR; end every line with LF only")]
-    LineEnd {
-        /// The first such line.
-        line: usize,
-    },
-    /// Another first record than the kind has.
-    #[error("its first record is not {expected}, so it is not a {kind}")]
-    FirstRecord {
-        /// The required first record.
-        expected: &'static str,
-        /// The kind of document that it was submitted as.
-        kind: DocumentKind,
-    },
-    /// Cut off, or changed by a spreadsheet or a conversion.
-    #[error("line {line} is not a record; a record is a number, a comma and its fields, in printable characters")]
-    Record {
-        /// The first such line.
-        line: usize,
-    },
-    /// The data ends where a whole document cannot end.
-    #[error("it is cut off at line {line}: {missing}")]
-    CutOff {
-        /// Its last line.
-        line: usize,
-        /// The evidence that it is cut off.
-        missing: &'static str,
-    },
-}
 
 /// Checks the data of a document of this kind.
 ///

@@ -12,7 +12,8 @@ use warifu_protocol::{DocumentDigest, DocumentId, DocumentKind, RequestHash, Uni
 use super::canonical::digest_of;
 use super::error::DocumentError;
 use super::place::SignaturePlace;
-use super::xml::{ATTRIBUTES_MAX, DOCUMENT_BYTES_MAX, MARKUP_MAX, NAMESPACES_MAX, XmlDocument, path_text};
+use super::text::DOCUMENT_BYTES_MAX;
+use super::xml::{ATTRIBUTES_MAX, MARKUP_MAX, NAMESPACES_MAX, XmlDocument, path_text};
 
 /// A document that can be signed, and where its signature goes.
 #[derive(Clone)]

@@ -17,9 +17,9 @@ mod xml;
 
 pub use canonical::{CanonicalForm, Canonicalization, canonical_digest};
 pub use cut_off::check_not_cut_off;
-pub use data::{DATA_BYTES_MAX, DataError, check_data, dispensing_of_data, prescription_of_data};
+pub use data::{check_data, dispensing_of_data, prescription_of_data};
 pub use embed::{Embedding, Gap, embed};
-pub use error::DocumentError;
+pub use error::{DATA_BYTES_MAX, DataError, DocumentError};
 pub use place::{SignaturePlace, document_id};
-pub use text::{DOCUMENT_FILE_BYTES_MAX, to_utf8};
-pub use xml::{ATTRIBUTES_MAX, DEPTH_MAX, DOCUMENT_BYTES_MAX, MARKUP_MAX, NAMESPACES_MAX, XmlDocument};
+pub use text::{DOCUMENT_BYTES_MAX, DOCUMENT_FILE_BYTES_MAX, to_utf8};
+pub use xml::{ATTRIBUTES_MAX, DEPTH_MAX, MARKUP_MAX, NAMESPACES_MAX, XmlDocument};

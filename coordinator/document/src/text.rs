@@ -6,7 +6,9 @@ use std::ops::Range;
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 
 use super::error::DocumentError;
-use super::xml::DOCUMENT_BYTES_MAX;
+
+/// Largest document in bytes. Archived dispensings with all their validation data have about 100 KiB.
+pub const DOCUMENT_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// Largest file of a document in bytes: UTF-16 takes two for a character of base64.
 pub const DOCUMENT_FILE_BYTES_MAX: usize = 2 * DOCUMENT_BYTES_MAX + 2;

@@ -7,10 +7,7 @@ use uppsala::{Document, Element, NodeId, NodeKind, Parser};
 use warifu_prescription::uri;
 
 use super::error::DocumentError;
-use super::text::checked_utf8;
-
-/// Largest document in bytes. Archived dispensings with all their validation data have about 100 KiB.
-pub const DOCUMENT_BYTES_MAX: usize = 4 * 1024 * 1024;
+use super::text::{DOCUMENT_BYTES_MAX, checked_utf8};
 
 /// Most `<` in a document, tags and end tags together. Real documents have a few hundred; each costs far more memory
 /// than bytes.
