@@ -28,7 +28,8 @@ use crate::{backup_command, consent_command, offline_store};
                         warifu-node --config node.toml --found    # first start of a new node only\n  \
                         warifu-node --config node.toml\n  warifu-node admin --socket data/admin.sock status\n  \
                         warifu-node admin --socket data/admin.sock consent --order order.json\n  \
-                        warifu-node init --replace data --genesis genesis.toml --dir keys-2 --id 3 --address site-3.example:7400 > replacement-3.toml"
+                        warifu-node init --replace data --genesis genesis.toml --dir keys-2 --id 3 \\\n    \
+                        --address site-3.example:7400 > replacement-3.toml"
 )]
 struct Arguments {
     /// The node's configuration file.

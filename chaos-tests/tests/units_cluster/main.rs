@@ -41,7 +41,7 @@ const PATIENCE: Duration = Duration::from_secs(120);
 fn daemons_do_all_their_work_under_what_their_units_let_them() {
     if std::env::var_os(INSIDE).is_some() {
         let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-        return runtime.block_on(story()).expect("everything works");
+        return runtime.block_on(scenario()).expect("everything works");
     }
     // The kernel's events are sent to a whole network: nobody else is in this one.
     let mut inside = Command::new("unshare");
@@ -61,7 +61,7 @@ fn daemons_do_all_their_work_under_what_their_units_let_them() {
 
 /// Three sites of which two sign: the first is no more than company, the second has its KEK in files, the third in a
 /// token.
-async fn story() -> anyhow::Result<()> {
+async fn scenario() -> anyhow::Result<()> {
     let directory = tempfile::tempdir()?;
     let program = Path::new(env!("CARGO_BIN_EXE_torment"));
     let [company, in_files, in_token] = [1, 2, 3].map(|id| NodeId::new(id).expect("a node"));

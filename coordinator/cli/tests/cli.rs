@@ -151,8 +151,8 @@ fn a_usage_error_exits_with_code_2() {
         ("officer new-key --id o --role king --out k", "possible values"),
         ("credential show xyz", "hexadecimal digits"),
         ("credential enrol --holder h --genesis g", "--common-name"),
-        ("credential list", "`--api` or WARIFU_API"),
-        ("status --api https://h", "`--ca` or WARIFU_CA"),
+        ("credential list", "`--api` or set WARIFU_API"),
+        ("status --api https://h", "`--ca` or set WARIFU_CA"),
         ("terminal sign d.xml --session s --kind referral --out o", "possible values"),
         ("terminal sign d.xml --session s --kind prescription --out o --roster r", "--genesis <FILE>"),
         (&login, "--card <mnc|hpki|FILE>"),
@@ -414,7 +414,7 @@ fn an_https_certificate_for_trials_is_taken_by_a_client_of_its_ca() {
     assert!(verify("-verify_hostname coordinator-1.example.jp") && verify("-verify_ip 192.0.2.7"));
     assert!(!verify("-verify_hostname coordinator-2.example.jp"));
     desk.refuses("trial-ca https coordinator-1.example.jp --dir https", 1, "https.key");
-    desk.refuses("trial-ca https 名前 --dir other", 1, "cannot make a certificate for these names");
+    desk.refuses("trial-ca https 名前 --dir other", 1, "cannot create a certificate for these names");
     desk.refuses("trial-ca https --dir other", 2, "<NAME>");
 }
 

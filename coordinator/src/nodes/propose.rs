@@ -11,9 +11,9 @@ use warifu_protocol::transport::transfer_time;
 use warifu_protocol::wire::{Applied, OrderCall, OrderReply, Verdict};
 use warifu_protocol::{Command, Fault, LogEntry, NodeId, Refusal, UnixMillis};
 
+use super::Nodes;
 use super::call::CallFailure;
 use super::fleet::encode;
-use super::Nodes;
 use crate::limits::{
     PROPOSE_CALL_DEADLINE, PROPOSE_CALLS_MAX, PROPOSE_DEADLINE, PROPOSE_HEDGE, PROPOSE_HEDGE_DIVISOR, PROPOSE_PAUSE,
 };

@@ -1,5 +1,5 @@
-//! What operators begin with is whole and holds: the sample configuration, the alert rules on the coordinator's
-//! metrics, and what starts and scrapes coordinators.
+//! Tests of the shipped samples: the configuration, the alert rules for the coordinator's metrics, and the files that
+//! start and scrape coordinators.
 
 use std::path::Path;
 

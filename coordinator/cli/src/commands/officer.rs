@@ -27,7 +27,7 @@ pub(crate) enum OfficerCommand {
     /// Generate an officer key and print its public entry (TOML)
     #[command(after_help = "Example:\n  warifu officer new-key --id op-1 --role operator --out op-1.key > op-1.toml")]
     NewKey {
-        /// Officer ID: 1 to 64 characters of a-z 0-9 - _ .
+        /// Officer ID: 1 to 64 characters (a-z 0-9 - _ .)
         #[arg(long)]
         id: Name,
         /// Role, which determines the orders that the officer may approve

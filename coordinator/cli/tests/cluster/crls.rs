@@ -68,7 +68,7 @@ async fn crls_are_fetched_once_and_kept_fresh_by_a_watcher_that_survives_an_outa
     ensure!(again.out.contains("is already active"), "{}", again.out);
     *published.lock() = Some(b"<html>".to_vec());
     let refused = desk.ends(1, &fetch)?;
-    ensure!(refused.err.contains("no CRL: it is a web page"), "{} {}", refused.out, refused.err);
+    ensure!(refused.err.contains("not a CRL: it is a web page"), "{} {}", refused.out, refused.err);
     *published.lock() = None;
     let failed = Ended::of(&mut desk.command(&fetch))?;
     ensure!(failed.code != Some(0) && failed.err.contains("503"), "{:?} {}", failed.code, failed.err);

@@ -123,7 +123,7 @@ async fn what_is_no_seed_is_refused_before_anything_is_written() -> anyhow::Resu
         ("zeros", "weak"),
         ("short", "32 bytes"),
         ("vector", "test vector"),
-        ("exposed", "others can read"),
+        ("exposed", "other users can read"),
         ("absent", "cannot read"),
     ];
     for (file, says) in cases {

@@ -1,4 +1,4 @@
-//! What needs no cluster: verification of documents, the trial card, and which crate may depend on which.
+//! Tests that need no cluster: document verification, the trial card, help pages and the architecture.
 
 mod architecture;
 mod card_module;

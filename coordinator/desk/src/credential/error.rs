@@ -34,7 +34,7 @@ pub enum CredentialError {
         path.display(), faults.len(), in_lines(faults)
     )]
     Lines { path: PathBuf, faults: Vec<LineFault> },
-    #[error("the holder's subject is wrong")]
+    #[error("the holder's subject is invalid")]
     Subject(#[from] SubjectFieldsError),
     #[error(transparent)]
     RsaKeys(#[from] RsaKeyError),

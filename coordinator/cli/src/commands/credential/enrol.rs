@@ -21,7 +21,7 @@ use crate::error::CommandError;
 
 #[derive(clap::Args, Debug)]
 pub(crate) struct EnrolArgs {
-    /// Holder ID, assigned by the CA: 1 to 64 characters of a-z 0-9 - _ .
+    /// Holder ID, assigned by the CA: 1 to 64 characters (a-z 0-9 - _ .)
     #[arg(long, required_unless_present = "csv", requires_all = ["common_name", "serial_number"])]
     holder: Option<Name>,
     /// Holder's name in Latin letters (commonName of the certificate subject)

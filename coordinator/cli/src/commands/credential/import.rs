@@ -26,7 +26,7 @@ pub(crate) struct ImportArgs {
     /// DER); only its owner may have access [default: prompt for the digits]
     #[arg(long, value_name = "FILE", conflicts_with = "rsa_key")]
     seed: Option<PathBuf>,
-    /// Holder ID, assigned by the CA: 1 to 64 characters of a-z 0-9 - _ .
+    /// Holder ID, assigned by the CA: 1 to 64 characters (a-z 0-9 - _ .)
     #[arg(long, required_unless_present = "rsa_key")]
     holder: Option<Name>,
     /// Holder's name in Latin letters (commonName of the certificate subject)

@@ -33,7 +33,7 @@ pub(crate) enum CredentialCommand {
         splits it into shares for the nodes and zeroizes it. The nodes generate an Ed25519 key jointly, so its \
         complete private key never exists.\n\n\
         If a holder list has invalid lines, the command reports all of them and enrols nobody. An order holds at \
-        most 256 holders; a longer list becomes several orders, which are approved together.\n\n\
+        most 64 RSA keys or 256 Ed25519 keys; a longer list becomes several orders, which are approved together.\n\n\
         Examples:\n  \
         warifu credential enrol --suite rsa-2048 --holder dr-1 --common-name 'Hanako Iryo' \\\n    \
         --serial-number 123456 --genesis genesis.toml --approve-with so-1.key so-2.key\n  \

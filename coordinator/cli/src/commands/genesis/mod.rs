@@ -37,7 +37,7 @@ pub(crate) enum GenesisCommand {
         after_help = "Example:\n  warifu genesis new-coordinator --id coordinator-1 --dir keys > coordinator-1.toml"
     )]
     NewCoordinator {
-        /// Coordinator ID: 1 to 64 characters of a-z 0-9 - _ .
+        /// Coordinator ID: 1 to 64 characters (a-z 0-9 - _ .)
         #[arg(long)]
         id: Name,
         /// Write identity.pem and identity.key to this directory
@@ -73,7 +73,7 @@ pub(crate) enum GenesisCommand {
 
 #[derive(clap::Args, Debug)]
 pub(crate) struct NewArgs {
-    /// Display name of the cluster: 1 to 64 characters of a-z 0-9 - _ .
+    /// Display name of the cluster: 1 to 64 characters (a-z 0-9 - _ .)
     #[arg(long)]
     name: Name,
     /// Number of nodes required to sign

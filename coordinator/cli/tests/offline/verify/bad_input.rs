@@ -172,8 +172,8 @@ fn references_are_held_to_the_three_parts() {
     });
     let certificate = good[good.find("<xs:X509Certificate>").unwrap()..good.find("</xs:X509Data>").unwrap()].to_owned();
     assert_refused(vec![
-        ("too many References", many, "11 References, accepted"),
-        ("too many certificates", good.replace(&certificate, &certificate.repeat(9)), "9 certificates, accepted"),
+        ("too many References", many, "11 References, but the limit"),
+        ("too many certificates", good.replace(&certificate, &certificate.repeat(9)), "9 certificates, but the limit"),
         ("no Reference to the document", drop_document, "0 References cover the signed document element"),
         ("two References to the document", twice, "2 References cover the signed document element"),
     ]);

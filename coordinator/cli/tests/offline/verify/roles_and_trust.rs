@@ -133,5 +133,5 @@ fn a_certificate_signed_with_sha_1_is_refused() {
     certificate.tbs_certificate.signature.oid = certificate.signature_algorithm.oid;
     doctor.certificate = certificate.to_der().unwrap();
     let report = check(&signed_prescription(&doctor));
-    assert!(!report.valid && problems(&report).contains("hash function is broken"), "{report}");
+    assert!(!report.valid && problems(&report).contains("uses a broken hash"), "{report}");
 }
