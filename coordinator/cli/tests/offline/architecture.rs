@@ -114,7 +114,7 @@ fn only_the_threshold_crate_knows_a_suites_arithmetic() {
 #[test]
 fn only_the_modexp_crate_may_use_unsafe_code() {
     let metadata = metadata();
-    let manifest = |path| std::fs::read_to_string(path).expect("a manifest is text");
+    let manifest = |path| fs::read_to_string(path).expect("a manifest is text");
     assert!(manifest(metadata.workspace_root.join("Cargo.toml")).contains("\nunsafe_code = \"forbid\"\n"));
     for package in metadata.workspace_packages() {
         let takes_lints = manifest(package.manifest_path.clone()).contains("\n[lints]\nworkspace = true\n");
