@@ -30,7 +30,7 @@ pub(crate) struct OrderArgs {
     #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
     pub(crate) roster: Option<PathBuf>,
 
-    /// Write the order to this file for officers to approve [default: `order-<id>.json`]
+    /// Write the order to this file for officers to approve; the default is `order-<id>.json`
     #[arg(long, value_name = "FILE", conflicts_with = "approve_with")]
     pub(crate) order_out: Option<PathBuf>,
 

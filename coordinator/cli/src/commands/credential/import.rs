@@ -41,8 +41,8 @@ pub(crate) struct ImportArgs {
     /// Country in the certificate subject
     #[arg(long, default_value = COUNTRY)]
     country: String,
-    /// Ed25519 only: write the sealed packets (encrypted shares) to this file, to submit with the order [default:
-    /// `order-<id>.packets.json`; no file with --approve-with]
+    /// Ed25519 only: write the sealed packets (encrypted shares) to this file, to submit with the order. The
+    /// default is `order-<id>.packets.json`, or no file with --approve-with
     #[arg(long, value_name = "FILE", conflicts_with = "rsa_key")]
     packets_out: Option<PathBuf>,
     #[command(flatten)]

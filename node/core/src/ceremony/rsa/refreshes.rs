@@ -49,7 +49,7 @@ impl<M: OneTimeKeys> RsaRefreshes<M> {
         Self { identity, maker, quota: StartQuota::free(), seen: None, member: None, proposed: None, overdue_at: None }
     }
 
-    /// As [`Dkg::allow_starts`](crate::ceremony::Dkg::allow_begins).
+    /// As [`Dkg::allow_starts`](crate::ceremony::Dkg::allow_starts).
     pub const fn allow_starts(&mut self, count: usize) {
         self.quota.allow(count);
     }
