@@ -1,4 +1,10 @@
 # shellcheck shell=bash
+# when_idle COMMAND...: runs it in the processor time that nothing else wants. `nice` alone would compete with the nodes'
+# ceremonies, which run at nice 19.
+when_idle() {
+    if chrt --idle 0 true 2>/dev/null; then chrt --idle 0 "$@"; else nice -n 19 "$@"; fi
+}
+
 # install_missing WHAT=PACKAGE...: installs the Debian package of each program, or pattern of a path, that is not there.
 install_missing() {
     local one missing=() as_root=()
