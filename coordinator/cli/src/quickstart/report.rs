@@ -88,9 +88,7 @@ impl Recorder {
 }
 
 fn text(report: &QuickstartReport) -> String {
-    let rows =
-        report.steps.iter().map(|step| [step.step.clone(), format!("{:.1} s", step.seconds), step.result.clone()]);
-    let mut text = table(["step", "time", "result"], rows);
+    let mut text = table(["step", "time", "result"], report.steps.iter().flat_map(rows));
     let mut line = |label: &str, value: String| {
         text.push('\n');
         text.push_str(&format!("{label:<14}{value}"));
@@ -110,4 +108,26 @@ fn text(report: &QuickstartReport) -> String {
         line("files", directory.display().to_string());
     }
     text
+}
+
+/// One row for each line of a step's result, because a table escapes line breaks in its cells.
+fn rows(step: &Step) -> impl Iterator<Item = [String; 3]> {
+    let mut head = Some((step.step.clone(), format!("{:.1} s", step.seconds)));
+    step.result.split('\n').map(move |line| {
+        let (name, time) = head.take().unwrap_or_default();
+        [name, time, line.to_owned()]
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_result_of_several_lines_is_shown_in_several_rows() {
+        let step = Step { step: "sign".to_owned(), seconds: 1.0, result: "first\nsecond".to_owned() };
+        let shown = text(&QuickstartReport { steps: vec![step], ..QuickstartReport::default() });
+        let row = |part: &str| shown.lines().position(|line| line.contains(part)).expect("a row");
+        assert_eq!((row("sign"), row("second")), (row("first"), row("first") + 1), "{shown}");
+    }
 }
