@@ -33,6 +33,7 @@ pub mod receipts;
 mod remedy;
 pub mod roster;
 pub mod rsa_keys;
+pub mod spreadsheet;
 
 pub use orders::{Desk, Outcome, Plan, Request, StopWait};
 pub use progress::{Progress, Silent};

@@ -11,6 +11,9 @@ pub trait Progress: Sync {
 
     /// Names the current activity, in place of the previous one. `None` ends it.
     fn activity(&self, text: Option<&str>);
+
+    /// Reports how many items of the current activity are finished. The activity's text has the same numbers.
+    fn count(&self, _done: usize, _total: usize) {}
 }
 
 /// Discards all reports.
