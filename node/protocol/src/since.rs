@@ -48,6 +48,8 @@ pub enum FeatureGate {
     /// Each step of a ceremony has a deadline of its own, so that a site which answers last cannot use up the time of
     /// the others.
     StepDeadlines,
+    /// A credential can be resumed after its CA has released the hold on its certificate.
+    HoldsReleased,
 }
 
 impl FeatureGate {
@@ -67,7 +69,7 @@ impl FeatureGate {
             | Self::WiderProfile
             | Self::LoginRemembered
             | Self::MoreInCertificates => 2,
-            Self::RsaRefresh | Self::StepDeadlines => 3,
+            Self::RsaRefresh | Self::StepDeadlines | Self::HoldsReleased => 3,
         }
     }
 }

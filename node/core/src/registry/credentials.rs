@@ -13,6 +13,7 @@ use super::bindings;
 use super::cards;
 use super::ceremony::{rounds, rsa_refresh};
 use super::context::{ApplyAbort, Context};
+use super::crl::holds;
 use super::due;
 use super::reader::{Registry, encode, key, table};
 use super::records::{CeremonyKind, CertificateRecord, CredentialKey, CredentialRecord, Due, SerialOwner};
@@ -207,12 +208,23 @@ pub(super) fn suspend<S: StateStore>(state: &mut Overlay<'_, S>, id: CredentialI
     Ok(Applied::Done)
 }
 
-pub(super) fn resume<S: StateStore>(state: &mut Overlay<'_, S>, id: CredentialId) -> Result<Applied, ApplyAbort> {
+pub(super) fn resume<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    id: CredentialId,
+) -> Result<Applied, ApplyAbort> {
     let mut credential = existing(state, id)?;
     if credential.state != CredentialState::Suspended {
         return Err(wrong_state(&credential, "a suspended credential").into());
     }
-    if !credential.suspended_by_order {
+    let is_released = match &credential.certificate {
+        Some(certificate) if credential.certificate_listed && !credential.certificate_ended => {
+            holds::release(state, context, certificate)?
+        }
+        Some(_) | None => false,
+    };
+    credential.certificate_listed &= !is_released;
+    if !credential.suspended_by_order && !is_released {
         let refusal =
             if credential.certificate_listed { Refusal::CertificateRevoked } else { Refusal::CertificateNotValid };
         return Err(refusal.into());

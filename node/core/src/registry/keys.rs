@@ -115,6 +115,8 @@ pub mod table {
     pub const RSA_REFRESH_ALONE: u8 = 0x49;
     /// Facilities at which a credential's holder has logged in.
     pub const WORKPLACES: u8 = 0x50;
+    /// Issuer and serial digest of a holder's certificate that a CRL has put on hold.
+    pub const CERTIFICATE_HELD: u8 = 0x51;
     /// Credential by public key, of every key that the cluster has ever had.
     pub const GROUP_KEY: u8 = 0x3f;
 }

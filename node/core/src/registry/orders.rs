@@ -100,7 +100,7 @@ fn carry_out<S: StateStore>(
         OrderCommand::Destroy { credential } => credentials::destroy(state, context, *credential),
         OrderCommand::ResumeBinding { credential, card } => bindings::resume(state, *credential, *card),
         OrderCommand::Suspend { credential } => credentials::suspend(state, *credential),
-        OrderCommand::Resume { credential } => credentials::resume(state, *credential),
+        OrderCommand::Resume { credential } => credentials::resume(state, context, *credential),
         OrderCommand::Revoke { credential } => credentials::revoke(state, context, *credential),
         OrderCommand::Rename { credential, subject } => credentials::rename(state, *credential, subject),
         OrderCommand::DealKeys { keys } => dealings::open(state, context, order, keys),

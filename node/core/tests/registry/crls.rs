@@ -179,6 +179,31 @@ fn a_revoked_certificate_suspends_its_credential_until_another_is_installed() {
 }
 
 #[test]
+fn officers_resume_a_credential_whose_hold_was_released_but_not_one_whose_hold_became_a_revocation() {
+    for is_revoked in [false, true] {
+        let (mut world, [physician, _]) = World::ready();
+        world.upgrade();
+        let resume = OrderCommand::Resume { credential: physician.credential };
+        let held = world.signing_ca.crl_with(2, world.now, &[physician.serial], |crl| {
+            crl.revoked_certs[0].reason_code = Some(rcgen::RevocationReason::CertificateHold);
+        });
+        world.must_load_list(&held, 2);
+        world.refuses_order("still on hold", "certificate-revoked", resume.clone());
+        if is_revoked {
+            world.must_load_signing_list(3, &[physician.serial]);
+        }
+        world.must_load_signing_list(4, &[]);
+        assert_eq!(world.credential(physician.credential).state, CredentialState::Suspended, "a CRL resumes nothing");
+        if is_revoked {
+            world.refuses_order("revoked", "certificate-revoked", resume);
+        } else {
+            world.must_order(resume);
+            world.must_open(physician.credential, &physician.card);
+        }
+    }
+}
+
+#[test]
 fn neither_officers_nor_a_new_certificate_end_the_others_suspension() {
     for officers_first in [true, false] {
         let (mut world, [physician, _]) = World::ready();

@@ -5,7 +5,7 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, CredentialId, Refusal, Sha256, SpkiHash};
 
 use super::issuers::{Issuer, Voucher, refused};
-use super::{lookup, serials};
+use super::{holds, lookup, serials};
 use crate::printable::error_chain;
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::reader::{Registry, encode, key, read, table};
@@ -56,6 +56,7 @@ pub(in crate::registry) fn take<S: StateStore>(
     {
         state.put(key(table::AUTHORITY_LISTED, &[issuer.spki_hash().as_ref()]), encode(listed));
     }
+    holds::record(state, context, issuer.spki_hash(), crl)?;
     replace_serials(state, issuer, crl)
 }
 
@@ -87,7 +88,6 @@ fn suspend<S: StateStore>(
         && matches!(credential.state, CredentialState::Certified | CredentialState::Active | CredentialState::Suspended)
         && is_its_certificate(&credential, issuer, revoked)
     {
-        // A revoked certificate does not come back; another one may be installed.
         credential.certificate_listed = true;
         credential.settle();
         credentials::write_changed(state, id, credential);

@@ -1,6 +1,7 @@
 //! CRLs: their upload into the log, and revocation checks against them.
 
 pub(super) mod activation;
+pub(super) mod holds;
 pub(super) mod issuers;
 pub(super) mod lookup;
 pub(super) mod revocations;
