@@ -67,6 +67,9 @@ pub enum FetchError {
     },
     #[error("{address} did not send a complete response within {FETCH_DEADLINE:?}")]
     Deadline { address: String },
+    /// The source was not tried in this round.
+    #[error("skipped, because earlier requests to {host} timed out; the next run tries it again")]
+    HostSkipped { host: String },
     /// The content is not a CRL.
     #[error("the content of {source_name} is not a CRL: {reason}")]
     NoCrl { source_name: String, reason: String },
@@ -82,8 +85,7 @@ pub enum FetchError {
 /// Reads one or more CRLs, in DER or PEM, from a file, a directory or a URL. It follows redirects to any host, because
 /// a CRL is signed and its source need not be trusted.
 pub async fn fetch_crls(source_name: &str, web: &Web) -> Result<Vec<FetchedCrl>, FetchError> {
-    // A source that was copied from a table may have spaces and quotation marks around it.
-    let source_name = source_name.trim().trim_matches('"');
+    let source_name = unquoted(source_name);
     let crls = if source_name.contains("://") {
         let address: Uri =
             source_name.parse().map_err(|_| FetchError::Address { source_name: source_name.to_owned() })?;
@@ -100,6 +102,18 @@ pub async fn fetch_crls(source_name: &str, web: &Web) -> Result<Vec<FetchedCrl>,
         Err(source) => Err(FetchError::Crl { source_name: source_name.to_owned(), source }),
     };
     crls.into_iter().map(read).collect()
+}
+
+/// Returns the host and port of a source that is a URL.
+pub(super) fn host_of(source: &str) -> Option<String> {
+    let address: Uri = unquoted(source).parse().ok()?;
+    let host = address.scheme().and(address.host())?.to_ascii_lowercase();
+    Some(address.port().map_or_else(|| host.clone(), |port| format!("{host}:{port}")))
+}
+
+/// A source that was copied from a table may have spaces and quotation marks around it.
+fn unquoted(source: &str) -> &str {
+    source.trim().trim_matches('"')
 }
 
 async fn get_by_any_route(address: &Uri, web: &Web) -> Result<Vec<u8>, FetchError> {

@@ -1,6 +1,8 @@
 //! One round over all sources of CRLs. A source that fails does not block the others.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use futures::StreamExt as _;
 use warifu_api::{ApiClient, ApiError};
@@ -9,7 +11,7 @@ use warifu_pki::Crl;
 use warifu_protocol::limits::CRL_ABANDONED_MILLIS;
 use warifu_protocol::{Policy, UnixMillis};
 
-use super::fetch::{FetchError, FetchedCrl, fetch_crls};
+use super::fetch::{FetchError, FetchedCrl, fetch_crls, host_of};
 use super::web::Web;
 use crate::orders::crl_name;
 
@@ -27,8 +29,9 @@ pub struct Round<'a> {
 pub async fn fetch_round<'a>(client: &ApiClient, sources: &'a [String], web: &Web) -> Result<Round<'a>, ApiError> {
     let active = active(client).await?;
     let (mut round, mut seen) = (Round::default(), BTreeSet::new());
+    let hosts = Hosts::default();
     let mut fetched = futures::stream::iter(sources)
-        .map(async |source| (source.as_str(), fetch_crls(source, web).await))
+        .map(async |source| (source.as_str(), hosts.unless_hanging(source, fetch_crls(source, web)).await))
         .buffered(FETCHES_MAX);
     while let Some((source, crls)) = fetched.next().await {
         let crls = crls.unwrap_or_else(|error| {
@@ -45,6 +48,37 @@ pub async fn fetch_round<'a>(client: &ApiClient, sources: &'a [String], web: &We
         }
     }
     Ok(round)
+}
+
+/// The consecutive timeouts of each host in one round. One host may serve thousands of CRLs, and waiting for each
+/// would delay the CRLs of other CAs for hours.
+#[derive(Default)]
+struct Hosts(Mutex<BTreeMap<String, u32>>);
+
+impl Hosts {
+    /// Runs `fetch`, unless the source's host has timed out [`TIMEOUTS_MAX`] times in a row.
+    async fn unless_hanging<T>(
+        &self,
+        source: &str,
+        fetch: impl Future<Output = Result<T, FetchError>>,
+    ) -> Result<T, FetchError> {
+        let Some(host) = host_of(source) else { return fetch.await };
+        let timeouts = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if timeouts().get(&host).is_some_and(|count| *count >= TIMEOUTS_MAX) {
+            return Err(FetchError::HostSkipped { host });
+        }
+        let began = Instant::now();
+        let outcome = fetch.await;
+        let timed_out = match &outcome {
+            Err(FetchError::Deadline { .. }) => true,
+            Err(_) => began.elapsed() >= SLOW_FAILURE,
+            Ok(_) => false,
+        };
+        let mut timeouts = timeouts();
+        let count = timeouts.entry(host).or_default();
+        *count = if timed_out { *count + 1 } else { 0 };
+        outcome
+    }
 }
 
 /// Names the cluster's stale CRLs, by distribution point or else by issuer.
@@ -80,3 +114,30 @@ async fn active(client: &ApiClient) -> Result<BTreeSet<Identity>, ApiError> {
 
 /// The number of concurrent fetches, kept low to spare the CAs' servers.
 const FETCHES_MAX: usize = 8;
+/// Consecutive timeouts after which a host's remaining sources are skipped.
+const TIMEOUTS_MAX: u32 = 4;
+/// A failure that takes this long counts as a timeout, such as that of a connection or of a proxy.
+const SLOW_FAILURE: Duration = Duration::from_secs(4);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_host_that_keeps_timing_out_is_skipped_and_others_are_not() {
+        let hosts = Hosts::default();
+        let hangs = || async { Err::<(), _>(FetchError::Deadline { address: String::new() }) };
+        let is_skipped = |outcome| matches!(outcome, Err(FetchError::HostSkipped { .. }));
+        for _ in 1..TIMEOUTS_MAX {
+            assert!(!is_skipped(hosts.unless_hanging("http://a.invalid/1.crl", hangs()).await));
+        }
+        hosts.unless_hanging("http://a.invalid/2.crl", async { Ok(()) }).await.expect("it resets the count");
+        for _ in 0..TIMEOUTS_MAX {
+            assert!(!is_skipped(hosts.unless_hanging("http://a.invalid/3.crl", hangs()).await));
+        }
+        assert!(is_skipped(hosts.unless_hanging(" \"http://A.invalid/4.crl\"", async { Ok(()) }).await));
+        for other in ["http://b.invalid/1.crl", "http://a.invalid:8080/1.crl", "a.invalid"] {
+            hosts.unless_hanging(other, async { Ok(()) }).await.expect(other);
+        }
+    }
+}
