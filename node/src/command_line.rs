@@ -14,7 +14,7 @@ use tracing_subscriber::EnvFilter;
 use warifu_core::printable;
 use warifu_protocol::NodeId;
 
-use crate::admin::{self, AdminReply, AdminRequest, RotationOutcome};
+use crate::admin::{self, AUDIT_PAGE_MAX, AdminReply, AdminRequest, RotationOutcome};
 use crate::cluster::replacement;
 use crate::config::{LogFormat, LogSection, NodeConfig};
 use crate::keys::NodeKeys;
@@ -110,7 +110,7 @@ enum AdminCommand {
         /// Position of the first entry to print.
         #[arg(long, default_value_t = 0)]
         from: u64,
-        /// Maximum number of entries to print.
+        /// Maximum number of entries to print, up to 1000.
         #[arg(long, default_value_t = 100)]
         limit: u32,
     },
@@ -231,8 +231,18 @@ async fn ask(socket: PathBuf, request: AdminCommand) -> anyhow::Result<()> {
     };
     match admin::ask(&socket, &request).await? {
         AdminReply::Error(error) => anyhow::bail!(error),
-        reply => print(&reply),
+        reply => {
+            print(&reply)?;
+            cut_short(&request, &reply).map_or(Ok(()), |note| Ok(writeln!(std::io::stderr(), "{note}")?))
+        }
     }
+}
+
+/// Returns a note if the node sent fewer audit entries than were requested because its page was full.
+fn cut_short(request: &AdminRequest, reply: &AdminReply) -> Option<String> {
+    let (AdminRequest::Audit { limit, .. }, AdminReply::Audit(entries)) = (request, reply) else { return None };
+    let (last, _) = entries.last().filter(|_| *limit > AUDIT_PAGE_MAX && entries.len() == AUDIT_PAGE_MAX as usize)?;
+    Some(format!("note: one request returns at most {AUDIT_PAGE_MAX} entries; continue with --from {}", last + 1))
 }
 
 fn print(value: &impl serde::Serialize) -> anyhow::Result<()> {
@@ -344,5 +354,23 @@ fn harden() {
         rustix::mm::MlockAllFlags::CURRENT | rustix::mm::MlockAllFlags::FUTURE | rustix::mm::MlockAllFlags::ONFAULT;
     if let Err(error) = rustix::mm::mlockall(everything) {
         tracing::warn!(%error, "memory could not be locked");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::{AuditEntry, AuditEvent, UnixMillis};
+
+    use super::*;
+
+    #[test]
+    fn a_full_page_of_audit_entries_says_where_to_continue() {
+        let page = |count| {
+            let entry = AuditEntry::new(UnixMillis(0), AuditEvent::Stopped);
+            AdminReply::Audit((5..).take(count).map(|position| (position, entry.clone())).collect())
+        };
+        let note = |limit, count| cut_short(&AdminRequest::Audit { from: 5, limit }, &page(count));
+        assert!(note(100_000, 1000).is_some_and(|note| note.ends_with("--from 1005")));
+        assert_eq!((note(1000, 1000), note(100_000, 999)), (None, None));
     }
 }
