@@ -53,7 +53,7 @@ impl Coordinators {
         let mut worst: Option<ApiError> = None;
         for index in (0..count).map(|step| (first + step) % count) {
             match self.clients[index].call(RECONNECT_AFTER + work, &call).await {
-                Err(error) if is_transient(&error) => {
+                Err(error) if error.is_transient() => {
                     if worst.as_ref().is_none_or(ApiError::was_never_sent) {
                         worst = Some(error);
                     }
@@ -125,12 +125,7 @@ impl Coordinator {
 /// Chooses between the errors of a request and its retry: a definite refusal, or else the first if it may have taken
 /// effect.
 fn more_informative(first: ApiError, second: ApiError) -> ApiError {
-    if !is_transient(&second) || first.was_never_sent() { second } else { first }
-}
-
-/// Returns true if another coordinator, or the same one later, may succeed.
-fn is_transient(error: &ApiError) -> bool {
-    error.problem().is_none_or(|problem| problem.status >= 500 || problem.status == 429)
+    if !second.is_transient() || first.was_never_sent() { second } else { first }
 }
 
 /// Longer than a coordinator's own deadline for signing.

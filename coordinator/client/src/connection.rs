@@ -13,7 +13,7 @@ use crate::files::{self, FileError};
 /// once a client is needed.
 #[derive(Clone, Debug)]
 pub struct Connection {
-    /// Base URL, `https://host:port`.
+    /// Base URL, `https://host:port`, or several separated by commas.
     pub url: Option<String>,
     /// PEM file of the CA that certified the coordinator.
     pub ca: Option<PathBuf>,

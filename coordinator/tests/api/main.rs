@@ -7,6 +7,7 @@ mod callers;
 mod description;
 mod documents;
 mod early;
+mod failover;
 mod holders;
 mod newer_coordinator;
 mod orders;

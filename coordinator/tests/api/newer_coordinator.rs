@@ -20,6 +20,11 @@ use super::support::{Side, bodies, example, must_client};
 
 /// A client of a coordinator that gives the same answer to every call of a kind, each after `change`.
 async fn client_of(status: u16, change: impl Fn(&mut Value)) -> ApiClient {
+    ApiClient::new(&mock_coordinator(status, change).await).expect("a client")
+}
+
+/// Starts such a coordinator, and returns the configuration of a client for it.
+pub(crate) async fn mock_coordinator(status: u16, change: impl Fn(&mut Value)) -> ApiClientConfig {
     let mut answers = BTreeMap::new();
     for (method, path, side, values) in bodies() {
         if let (Side::Answer, Some(value)) = (side, values.into_iter().next()) {
@@ -42,14 +47,13 @@ async fn client_of(status: u16, change: impl Fn(&mut Value)) -> ApiClient {
     tokio::spawn(answer_all(listener, TlsAcceptor::from(Arc::new(config)), status, Arc::new(answers)));
     let directory = tempfile::tempdir().expect("a directory");
     let (_, (certificate_pem, key_pem)) = must_client(directory.path(), "client");
-    let config = ApiClientConfig {
+    ApiClientConfig {
         base: format!("https://localhost:{port}"),
         ca_pem: server.cert.pem().into_bytes(),
         certificate_pem,
         key_pem,
         deadline: Duration::from_secs(20),
-    };
-    ApiClient::new(&config).expect("a client")
+    }
 }
 
 async fn answer_all(

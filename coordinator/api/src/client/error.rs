@@ -64,6 +64,12 @@ impl ApiError {
         matches!(self, Self::Unreachable { reason, .. } if reason.starts_with(NOT_CONNECTED))
     }
 
+    /// Returns true if another coordinator, or the same one later, may succeed.
+    #[must_use]
+    pub fn is_transient(&self) -> bool {
+        self.problem().is_none_or(|problem| problem.status >= 500 || problem.status == 429)
+    }
+
     /// Returns the problem document, if the coordinator sent one.
     #[must_use]
     pub const fn problem(&self) -> Option<&Problem> {

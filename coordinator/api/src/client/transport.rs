@@ -2,6 +2,8 @@
 
 use std::fmt;
 use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -29,7 +31,7 @@ type Exchange<'a> = Pin<Box<dyn Future<Output = Result<(StatusCode, Bytes), ApiE
 /// Holds the client's private key; `Debug` does not show it.
 #[derive(Clone)]
 pub struct ApiClientConfig {
-    /// `https://host:port`.
+    /// `https://host:port`, or several separated by commas.
     pub base: String,
     /// PEM of the CA certificates that the server's certificate must chain to. Public CAs are not trusted.
     pub ca_pem: Vec<u8>,
@@ -51,17 +53,22 @@ impl fmt::Debug for ApiClientConfig {
     }
 }
 
-/// A client of one coordinator. It reuses connections and is cheap to clone.
+/// A client of the coordinators of one cluster. It reuses connections and is cheap to clone.
+///
+/// After a [transient](ApiError::is_transient) error it sends the request to the next coordinator, and then stays with
+/// the one that responded.
 #[derive(Clone)]
 pub struct ApiClient {
-    base: String,
+    bases: Arc<[String]>,
+    /// The index of the coordinator that is tried first.
+    first: Arc<AtomicUsize>,
     deadline: Duration,
     client: Client<HttpsConnector<Connector>, Full<Bytes>>,
 }
 
 impl fmt::Debug for ApiClient {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ApiClient").field("base", &self.base).finish_non_exhaustive()
+        f.debug_struct("ApiClient").field("bases", &self.bases).finish_non_exhaustive()
     }
 }
 
@@ -79,22 +86,15 @@ impl ApiClient {
     /// # Errors
     /// Returns [`ApiError::Url`] for an invalid base URL, and [`ApiError::Tls`] for unusable certificates or keys.
     pub fn with_proxy(config: &ApiClientConfig, proxy: Option<Proxy>) -> Result<Self, ApiError> {
-        let bad_url = || ApiError::Url { url: config.base.clone() };
-        let uri: Uri = config.base.parse().map_err(|_| bad_url())?;
-        let is_base = uri.scheme_str() == Some("https")
-            && uri.host().is_some()
-            && matches!(uri.path(), "" | "/")
-            && uri.query().is_none();
-        if !is_base {
-            return Err(bad_url());
-        }
+        let bases = config.base.split(',').map(base_url).collect::<Result<_, _>>()?;
         let connector = HttpsConnectorBuilder::new()
             .with_tls_config(tls::client_config(config)?)
             .https_only()
             .enable_http1()
             .wrap_connector(Connector(proxy.unwrap_or_else(Proxy::from_environment)));
         Ok(Self {
-            base: config.base.trim_end_matches('/').to_owned(),
+            bases,
+            first: Arc::default(),
             deadline: config.deadline,
             client: Client::builder(TokioExecutor::new()).build(connector),
         })
@@ -127,58 +127,95 @@ impl ApiClient {
         content_type: Option<&str>,
         body: Bytes,
     ) -> Result<A, ApiError> {
-        let mut request = Request::builder()
-            .method(method)
-            .uri(format!("{}{path}", self.base))
-            .header(ACCEPT, "application/json")
-            .header(API_VERSION_HEADER, API_VERSION.number());
-        if let Some(content_type) = content_type {
-            request = request.header(CONTENT_TYPE, content_type);
-        }
-        let request =
-            request.body(Full::new(body)).map_err(|_| ApiError::Url { url: format!("{}{path}", self.base) })?;
-        let (status, body) = self.exchange(request).await?;
-        let unexpected =
-            |error: serde_json::Error| ApiError::Unexpected { status: status.as_u16(), reason: error.to_string() };
-        if status.is_success() {
-            serde_json::from_slice(&body).and_then(lenient::read).map_err(unexpected)
-        } else {
-            match serde_json::from_slice(&body) {
-                Ok(problem) => Err(ApiError::Problem(Box::new(problem))),
-                Err(_) => {
-                    let reason =
-                        "the body is not a problem document, so it may come from a proxy in front of the coordinator"
-                            .to_owned();
-                    Err(ApiError::Unexpected { status: status.as_u16(), reason })
-                }
-            }
-        }
+        let (status, body) = self.ask_each(method, path, content_type, body).await?;
+        serde_json::from_slice(&body)
+            .and_then(lenient::read)
+            .map_err(|error| ApiError::Unexpected { status: status.as_u16(), reason: error.to_string() })
     }
 
+    /// Asks each coordinator until one succeeds or refuses. If none does, it prefers an error after which the request
+    /// may have taken effect.
+    ///
     /// The future is boxed so that the HTTP stack is compiled here, and not again in every crate that awaits a request.
-    fn exchange(&self, request: Request<Full<Bytes>>) -> Exchange<'_> {
-        let exchange = async move {
-            let response = self.client.request(request).await.map_err(|error| {
-                match (error.is_connect(), self.unreachable(&error)) {
-                    (true, ApiError::Unreachable { url, reason }) => {
-                        ApiError::Unreachable { url, reason: format!("{NOT_CONNECTED}{reason}") }
-                    }
-                    (_, error) => error,
-                }
-            })?;
-            let status = response.status();
-            let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
-            let body = body.map_err(|error| self.unreachable(error.as_ref()))?.to_bytes();
-            Ok((status, body))
-        };
+    fn ask_each<'a>(
+        &'a self,
+        method: Method,
+        path: &'a str,
+        content_type: Option<&'a str>,
+        body: Bytes,
+    ) -> Exchange<'a> {
         Box::pin(async move {
-            let late = |_| ApiError::Deadline { url: self.base.clone(), deadline: self.deadline };
-            tokio::time::timeout(self.deadline, exchange).await.map_err(late)?
+            let (first, count) = (self.first.load(Ordering::Relaxed), self.bases.len());
+            let mut worst: Option<ApiError> = None;
+            for index in (0..count).map(|step| (first + step) % count) {
+                let base = &self.bases[index];
+                let mut request = Request::builder()
+                    .method(method.clone())
+                    .uri(format!("{base}{path}"))
+                    .header(ACCEPT, "application/json")
+                    .header(API_VERSION_HEADER, API_VERSION.number());
+                if let Some(content_type) = content_type {
+                    request = request.header(CONTENT_TYPE, content_type);
+                }
+                let request = request
+                    .body(Full::new(body.clone()))
+                    .map_err(|_| ApiError::Url { url: format!("{base}{path}") })?;
+                let outcome = tokio::time::timeout(self.deadline, self.exchange(base, request)).await;
+                match outcome.unwrap_or_else(|_| Err(ApiError::Deadline { url: base.clone(), deadline: self.deadline }))
+                {
+                    Err(error) if error.is_transient() => {
+                        if worst.as_ref().is_none_or(ApiError::was_never_sent) {
+                            worst = Some(error);
+                        }
+                    }
+                    outcome => {
+                        self.first.store(index, Ordering::Relaxed);
+                        return outcome;
+                    }
+                }
+            }
+            Err(worst.expect("a client has at least one coordinator"))
         })
     }
 
-    fn unreachable(&self, error: &(dyn std::error::Error + 'static)) -> ApiError {
-        ApiError::Unreachable { url: self.base.clone(), reason: causes(error).replace(CA_SHOWN, CA_SHOWN_IN_WORDS) }
+    /// Sends one request, and returns the response if it is a success.
+    async fn exchange(&self, base: &str, request: Request<Full<Bytes>>) -> Result<(StatusCode, Bytes), ApiError> {
+        let unreachable = |prefix: &str, error: &(dyn std::error::Error + 'static)| ApiError::Unreachable {
+            url: base.to_owned(),
+            reason: format!("{prefix}{}", causes(error).replace(CA_SHOWN, CA_SHOWN_IN_WORDS)),
+        };
+        let response = self.client.request(request).await;
+        let response =
+            response.map_err(|error| unreachable(if error.is_connect() { NOT_CONNECTED } else { "" }, &error))?;
+        let status = response.status();
+        let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
+        let body = body.map_err(|error| unreachable("", error.as_ref()))?.to_bytes();
+        if status.is_success() {
+            return Ok((status, body));
+        }
+        Err(match serde_json::from_slice(&body) {
+            Ok(problem) => ApiError::Problem(Box::new(problem)),
+            Err(_) => {
+                let reason =
+                    "the body is not a problem document, so it may come from a proxy in front of the coordinator";
+                ApiError::Unexpected { status: status.as_u16(), reason: reason.to_owned() }
+            }
+        })
+    }
+}
+
+/// Checks that `text` is `https://host[:port]`, and removes surrounding spaces and a trailing slash.
+fn base_url(text: &str) -> Result<String, ApiError> {
+    let is_base = |uri: Uri| {
+        uri.scheme_str() == Some("https")
+            && uri.host().is_some()
+            && matches!(uri.path(), "" | "/")
+            && uri.query().is_none()
+    };
+    if text.trim().parse().is_ok_and(is_base) {
+        Ok(text.trim().trim_end_matches('/').to_owned())
+    } else {
+        Err(ApiError::Url { url: text.to_owned() })
     }
 }
 
@@ -192,7 +229,15 @@ mod tests {
 
     #[test]
     fn a_base_url_is_https_and_has_no_path() {
-        for base in ["", "localhost", "http://localhost", "https://localhost/v1", "https://", "https://localhost?x=1"] {
+        for base in [
+            "",
+            "localhost",
+            "http://localhost",
+            "https://localhost/v1",
+            "https://",
+            "https://localhost?x=1",
+            "https://a,b",
+        ] {
             let config = ApiClientConfig {
                 base: base.to_owned(),
                 ca_pem: Vec::new(),

@@ -10,7 +10,7 @@ use warifu_client::connection::{Connection, ConnectionError};
 #[derive(clap::Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Connection options")]
 pub(crate) struct ConnectionArgs {
-    /// Coordinator URL, such as https://coordinator:8443
+    /// Coordinator URL, such as https://coordinator:8443; several, separated by commas, are tried in turn
     #[arg(long, value_name = "URL", env = "WARIFU_API")]
     pub(crate) api: Option<String>,
 

@@ -1,0 +1,36 @@
+//! A client with several coordinators.
+
+use warifu_api::{ApiClient, ApiClientConfig};
+
+use super::newer_coordinator::mock_coordinator;
+
+/// A client of mock coordinators that respond with these statuses; `None` stands for one that is down.
+async fn client_of(statuses: &[Option<u16>]) -> ApiClient {
+    let (mut bases, mut ca_pem, mut last) = (Vec::new(), Vec::new(), None);
+    for status in statuses {
+        let mut config = mock_coordinator(status.unwrap_or(200), |body| {
+            if let Some(status) = status.filter(|status| *status >= 300) {
+                body["status"] = status.into();
+            }
+        })
+        .await;
+        if status.is_none() {
+            let closed = std::net::TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
+            config.base = format!("https://{}", closed.expect("a port"));
+        }
+        bases.push(config.base.clone());
+        ca_pem.extend(&config.ca_pem);
+        last = Some(config);
+    }
+    ApiClient::new(&ApiClientConfig { base: bases.join(", "), ca_pem, ..last.expect("a coordinator") })
+        .expect("a client")
+}
+
+#[tokio::test]
+async fn the_next_coordinator_is_asked_after_an_outage_but_not_after_a_refusal() {
+    client_of(&[None, Some(503), Some(200)]).await.status().await.expect("the third responds");
+    let refused = client_of(&[Some(403), Some(200)]).await.status().await.expect_err("a refusal is final");
+    assert_eq!(refused.problem().map(|problem| problem.status), Some(403));
+    let unknown = client_of(&[None, Some(504), None]).await.status().await.expect_err("none succeeds");
+    assert!(!unknown.was_never_sent(), "the request may have taken effect: {unknown}");
+}
