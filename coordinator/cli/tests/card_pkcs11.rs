@@ -12,6 +12,9 @@ use warifu_client::card::{
     Card, CardAlgorithm, CardError, ObjectKind, ObjectSelector, PinEntry, PinState, Pkcs11Card, Pkcs11Options,
     TokenSelector, TriesLeft, readers,
 };
+use warifu_client::error::chain;
+use warifu_client::keys::{OfficerKey, OfficerKeyError, OfficerKeyFile, Passphrase};
+use warifu_protocol::{ClusterId, ObjectVersion, OfficerRole, OrderBody, OrderCommand, OrderId, UnixMillis};
 
 #[path = "support/softhsm.rs"]
 mod softhsm;
@@ -86,6 +89,45 @@ fn a_wrong_pin_is_refused_and_counted_even_right_after_a_right_one() {
         let wrong = card.sign(&pin("0000"), MESSAGE);
         assert!(matches!(wrong, Err(CardError::WrongPin { .. })), "{wrong:?}");
         drop(session);
+    });
+}
+
+#[test]
+#[ignore = "needs SoftHSM2"]
+fn an_officers_key_stays_on_its_token_and_its_pin_reaches_no_other() {
+    with_softhsm("an_officers_key_stays_on_its_token_and_its_pin_reaches_no_other", |hsm| {
+        hsm.must_make_token("desk");
+        let other = hsm.must_make_token("other");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("op-1.key");
+        let secret = |text: &str| Passphrase::new(text.to_owned()).unwrap();
+        let create = |token| {
+            let (id, module) = ("op-1".parse().unwrap(), hsm.module.clone());
+            OfficerKeyFile::create_on_token(&path, id, OfficerRole::Operator, module, token, None, &secret(USER_PIN))
+        };
+        let cause = |outcome: Result<OfficerKey, OfficerKeyError>| chain(&outcome.unwrap_err());
+        assert!(cause(create(None)).contains("several cards match") && !path.exists());
+        let officer = create(Some("desk")).unwrap().officer().clone();
+        assert!(matches!(create(Some("desk")), Err(OfficerKeyError::File(_))));
+
+        let file = OfficerKeyFile::read(&path).unwrap();
+        assert!(file.is_on_token() && cause(file.open(&secret("0000"))).contains("wrong PIN"));
+        let body = OrderBody {
+            cluster: ClusterId::new([1; 32]),
+            id: OrderId::new([2; 16]),
+            not_after: UnixMillis(0),
+            object_version: ObjectVersion(0),
+            command: OrderCommand::RefreshAll { held_by: None },
+        };
+        let approval = file.open(&secret(USER_PIN)).unwrap().approve(&body).unwrap();
+        officer.key.verify(&body.message(), approval.signature.as_slice()).unwrap();
+
+        std::fs::remove_file(&path).unwrap();
+        assert_eq!(create(Some("desk")).unwrap().officer(), &officer, "a lost key file can be written again");
+        let text = std::fs::read_to_string(&path).unwrap();
+        std::fs::write(&path, text.replace("\"desk\"", "\"other\"")).unwrap();
+        assert!(cause(OfficerKeyFile::read(&path).unwrap().open(&secret("0000"))).contains("no card matches"));
+        assert!(!hsm.pkcs11.get_token_info(other).unwrap().user_pin_count_low(), "no try was used");
     });
 }
 

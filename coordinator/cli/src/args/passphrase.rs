@@ -15,24 +15,25 @@ const PASSPHRASE_ENVIRONMENT: &str = "WARIFU_PASSPHRASE";
 /// The source of an officer's passphrase.
 #[derive(clap::Args, Clone, Debug, Default)]
 pub(crate) struct PassphraseArgs {
-    /// Read the passphrase of the officer key from this file instead of prompting; only its owner may have access
+    /// Read the officer key's passphrase or token PIN from this file instead of prompting; only its owner may have access
     #[arg(long, value_name = "FILE")]
     pub(crate) passphrase_file: Option<PathBuf>,
 }
 
 impl PassphraseArgs {
-    /// Reads the passphrase of an existing key from the file, the environment or a prompt, in that order.
-    pub(crate) fn existing(&self, owner: &str) -> Result<Passphrase, PassphraseError> {
+    /// Reads an existing passphrase or PIN from the file, the environment or a prompt, in that order.
+    pub(crate) fn existing(&self, what: &str) -> Result<Passphrase, PassphraseError> {
         match self.given()? {
             Some(passphrase) => Ok(passphrase),
-            None => prompt(&format!("Passphrase of {owner}: ")),
+            None => prompt(&format!("{what}: ")),
         }
     }
 
     /// Opens an officer's key.
     pub(crate) fn open_key(&self, path: &Path) -> Result<OfficerKey, CommandError> {
         let file = OfficerKeyFile::read(path)?;
-        Ok(file.open(&self.existing(&format!("officer {} ({})", file.officer.id, path.display()))?)?)
+        let what = if file.is_on_token() { "Token PIN" } else { "Passphrase" };
+        Ok(file.open(&self.existing(&format!("{what} of officer {} ({})", file.officer.id, path.display()))?)?)
     }
 
     /// Reads the passphrase for a new key. The prompt asks for it twice.

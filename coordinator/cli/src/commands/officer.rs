@@ -25,7 +25,12 @@ use crate::error::CommandError;
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum OfficerCommand {
     /// Generate an officer key and print its public entry (TOML)
-    #[command(after_help = "Example:\n  warifu officer new-key --id op-1 --role operator --out op-1.key > op-1.toml")]
+    #[command(
+        after_help = "Examples:\n  warifu officer new-key --id op-1 --role operator --out op-1.key > op-1.toml\n  \
+        # Keep the key on a token; so-1.key then only points to it\n  \
+        warifu officer new-key --id so-1 --role security-officer --out so-1.key \\\n    \
+        --pkcs11-module /usr/lib/x86_64-linux-gnu/opensc-pkcs11.so > so-1.toml"
+    )]
     NewKey {
         /// Officer ID: 1 to 64 characters (a-z 0-9 - _ .)
         #[arg(long)]
@@ -36,6 +41,15 @@ pub(crate) enum OfficerCommand {
         /// Write the encrypted key to this file
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
+        /// Keep the key on a token that this PKCS#11 module reaches; the token's PIN replaces the passphrase
+        #[arg(long, value_name = "PATH")]
+        pkcs11_module: Option<PathBuf>,
+        /// Select the token by label [default: the only token present]
+        #[arg(long, value_name = "LABEL", requires = "pkcs11_module")]
+        token_label: Option<String>,
+        /// Use the token's P-256 or P-384 key pair with this label, or generate one [default: warifu-officer-ID]
+        #[arg(long, value_name = "LABEL", requires = "pkcs11_module")]
+        key_label: Option<String>,
         #[command(flatten)]
         passphrase: PassphraseArgs,
     },
@@ -181,7 +195,13 @@ impl From<Role> for OfficerRole {
 /// Runs a subcommand.
 pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(), CommandError> {
     match command {
-        OfficerCommand::NewKey { id, role, out, passphrase } => {
+        OfficerCommand::NewKey { id, role, out, pkcs11_module: Some(module), token_label, key_label, passphrase } => {
+            let pin = passphrase.existing(&format!("Token PIN of officer {id}"))?;
+            let (token, key) = (token_label.as_deref(), key_label.as_deref());
+            let key = OfficerKeyFile::create_on_token(&out, id, role.into(), module, token, key, &pin)?;
+            print_entry(console, key.officer());
+        }
+        OfficerCommand::NewKey { id, role, out, passphrase, .. } => {
             let passphrase = passphrase.for_new_key(&format!("the new key of officer {id}"))?;
             print_entry(console, OfficerKeyFile::create(&out, id, role.into(), &passphrase)?.officer());
         }

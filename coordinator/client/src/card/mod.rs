@@ -19,6 +19,7 @@ pub use open::{open_card, readers_for};
 pub use pin::{PIN_LENGTH_MAX, Pin, PinError, PinPrompt, PinShape};
 pub use pin_source::pin_from;
 pub use pkcs11::{
-    ObjectSelector, Pkcs11Card, Pkcs11Options, TOKEN_LABEL_DEFAULT, TokenSelector, readers, unload_modules,
+    ObjectSelector, Pkcs11Card, Pkcs11Options, TOKEN_LABEL_DEFAULT, TokenKey, TokenKeyLocation, TokenSelector, readers,
+    unload_modules,
 };
 pub use software::{PIN_TRIES, SoftwareCard, TRIAL_PIN_LENGTH_MAX, TRIAL_PIN_LENGTH_MIN};

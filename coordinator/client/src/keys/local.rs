@@ -45,6 +45,9 @@ pub enum LocalKeyError {
         /// The operation, as a gerund.
         doing: &'static str,
     },
+    /// The token that holds an officer's key failed.
+    #[error("the officer's token did not sign: {reason}")]
+    Token { reason: String },
 }
 
 impl LocalKey {

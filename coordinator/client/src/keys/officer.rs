@@ -1,7 +1,7 @@
-//! An officer's key in a passphrase-protected file.
+//! An officer's key: in a passphrase-protected file, or on a PKCS#11 token that such a file points to.
 
 use std::num::NonZeroU32;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use aws_lc_rs::aead::{AES_256_GCM_SIV, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use aws_lc_rs::pbkdf2::{PBKDF2_HMAC_SHA256, derive};
@@ -10,27 +10,63 @@ use warifu_protocol::{Approval, Blob, GenesisBody, GenesisSignature, Name, Offic
 use zeroize::Zeroizing;
 
 use super::local::{KeyKind, LocalKey, LocalKeyError};
-use super::passphrase::Passphrase;
+use super::passphrase::{Passphrase, PassphraseError};
+use crate::card::{CardError, TokenKey, TokenKeyLocation};
+use crate::error::chain;
 use crate::files::{self, FileError, MODE_SECRET};
 
 /// An officer's key file. The officer's entry can be read without the passphrase.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct OfficerKeyFile {
-    format: Format,
     /// The officer's entry, as the genesis has it.
     pub officer: OfficerEntry,
-    kdf: Kdf,
-    salt: Blob,
-    nonce: Blob,
-    sealed_key: Blob,
+    secret: Secret,
 }
 
-/// An officer's decrypted key, which approves orders and signs a genesis.
+#[derive(Clone, PartialEq, Eq, Debug)]
+enum Secret {
+    Sealed(Sealed),
+    OnToken(TokenKeyLocation),
+}
+
+/// A private key that is encrypted under a passphrase.
+#[derive(Clone, PartialEq, Eq, Debug)]
+struct Sealed {
+    salt: Blob,
+    nonce: Blob,
+    key: Blob,
+}
+
+/// The JSON of a key file.
+#[derive(Serialize, Deserialize)]
+#[serde(tag = "format", deny_unknown_fields)]
+enum Stored {
+    #[serde(rename = "warifu-officer-key-v1")]
+    Sealed { officer: OfficerEntry, kdf: Kdf, salt: Blob, nonce: Blob, sealed_key: Blob },
+    #[serde(rename = "warifu-officer-token-v1")]
+    OnToken { officer: OfficerEntry, token: TokenKeyLocation },
+}
+
+/// An officer's unlocked key, which approves orders and signs a genesis.
 #[derive(Debug)]
 pub struct OfficerKey {
     officer: OfficerEntry,
-    key: LocalKey,
+    key: Signer,
+}
+
+#[derive(Debug)]
+enum Signer {
+    Local(LocalKey),
+    Token(Box<TokenKey>),
+}
+
+impl Signer {
+    fn sign(&self, message: &[u8]) -> Result<Blob, LocalKeyError> {
+        match self {
+            Self::Local(key) => key.sign(message),
+            Self::Token(key) => key.sign(message).map_err(|error| LocalKeyError::Token { reason: chain(&error) }),
+        }
+    }
 }
 
 /// An officer's key cannot be created, read or used.
@@ -43,12 +79,16 @@ pub enum OfficerKeyError {
     Passphrase { officer: Name },
     #[error(transparent)]
     Key(#[from] LocalKeyError),
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-enum Format {
-    #[serde(rename = "warifu-officer-key-v1")]
-    V1,
+    /// The passphrase of a new key file is too short.
+    #[error(transparent)]
+    Weak(#[from] PassphraseError),
+    /// The token is absent, or it refused the PIN.
+    #[error("the token of officer {officer} cannot be used")]
+    Token {
+        officer: Name,
+        #[source]
+        source: Box<CardError>,
+    },
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -66,68 +106,113 @@ impl OfficerKeyFile {
         role: OfficerRole,
         passphrase: &Passphrase,
     ) -> Result<OfficerKey, OfficerKeyError> {
+        passphrase.check_length()?;
         let key = LocalKey::generate(KeyKind::Ed25519)?;
-        let failed = |doing| OfficerKeyError::Key(LocalKeyError::Crypto { doing });
-        let mut salt = vec![0; SALT_BYTES];
-        aws_lc_rs::rand::fill(&mut salt).map_err(|_| failed("generating random bytes"))?;
-        let mut file = Self {
-            format: Format::V1,
-            officer: OfficerEntry { id, role, key: key.public() },
-            kdf: Kdf::Pbkdf2,
-            salt: Blob(salt),
-            nonce: Blob::default(),
-            sealed_key: Blob::default(),
-        };
-        let secret = key.secret();
-        // Full capacity from the start: appending the tag must not leave a copy of the key behind.
-        let mut buffer = Zeroizing::new(Vec::with_capacity(secret.len() + TAG_BYTES));
-        buffer.extend_from_slice(&secret);
-        let sealing = file.sealing_key(passphrase).ok_or_else(|| failed("deriving a key from the passphrase"))?;
-        let nonce =
-            sealing.seal_in_place_append_tag(file.aad(), &mut *buffer).map_err(|_| failed("encrypting the key"))?;
-        file.nonce = Blob(nonce.as_ref().to_vec());
-        file.sealed_key = Blob(buffer.to_vec());
-        files::write_new(path, &files::json_bytes(&file), MODE_SECRET)?;
-        Ok(OfficerKey { officer: file.officer, key })
+        let officer = OfficerEntry { id, role, key: key.public() };
+        let Sealed { salt, nonce, key: sealed_key } = Sealed::new(&key, &officer, passphrase)?;
+        let stored = Stored::Sealed { officer: officer.clone(), kdf: Kdf::Pbkdf2, salt, nonce, sealed_key };
+        files::write_new(path, &files::json_bytes(&stored), MODE_SECRET)?;
+        Ok(OfficerKey { officer, key: Signer::Local(key) })
+    }
+
+    /// Writes a file that points to a key on a token, as [`TokenKey::find_or_generate`] finds or generates it. The
+    /// key's label defaults to `warifu-officer-` and the officer's id. An existing file is never overwritten.
+    pub fn create_on_token(
+        path: &Path,
+        id: Name,
+        role: OfficerRole,
+        module: PathBuf,
+        token_label: Option<&str>,
+        key_label: Option<&str>,
+        pin: &Passphrase,
+    ) -> Result<OfficerKey, OfficerKeyError> {
+        if path.exists() {
+            return Err(files::exists(path).into());
+        }
+        // A bare name is for the system's loader to find.
+        let module = std::path::absolute(&module).ok().filter(|path| path.exists()).unwrap_or(module);
+        let key_label = key_label.map_or_else(|| format!("warifu-officer-{id}"), str::to_owned);
+        let key = pin.to_pin().and_then(|pin| TokenKey::find_or_generate(module, token_label, &key_label, pin));
+        let key = key.map_err(|source| OfficerKeyError::Token { officer: id.clone(), source: Box::new(source) })?;
+        let officer = OfficerEntry { id, role, key: key.public() };
+        let stored = Stored::OnToken { officer: officer.clone(), token: key.location().clone() };
+        files::write_new(path, &files::json_bytes(&stored), MODE_SECRET)?;
+        Ok(OfficerKey { officer, key: Signer::Token(Box::new(key)) })
     }
 
     /// Reads the file.
     pub fn read(path: &Path) -> Result<Self, OfficerKeyError> {
         let bytes = files::read_secret(path, WHAT, KEY_FILE_BYTES_MAX)?;
-        let file: Self = files::from_json(&bytes).map_err(|reason| files::malformed(path, WHAT, &reason))?;
-        if file.salt.len() != SALT_BYTES || file.nonce.len() != NONCE_LEN {
-            return Err(files::malformed(path, WHAT, "its salt or nonce has the wrong length").into());
+        match files::from_json(&bytes).map_err(|reason| files::malformed(path, WHAT, &reason))? {
+            Stored::Sealed { salt, nonce, .. } if salt.len() != SALT_BYTES || nonce.len() != NONCE_LEN => {
+                Err(files::malformed(path, WHAT, "its salt or nonce has the wrong length").into())
+            }
+            Stored::Sealed { officer, kdf: Kdf::Pbkdf2, salt, nonce, sealed_key } => {
+                Ok(Self { officer, secret: Secret::Sealed(Sealed { salt, nonce, key: sealed_key }) })
+            }
+            Stored::OnToken { officer, token } => Ok(Self { officer, secret: Secret::OnToken(token) }),
         }
-        Ok(file)
     }
 
-    /// Decrypts the key. This takes about a third of a second, as every guess of the passphrase does.
+    /// Returns true if the key is on a token, whose PIN takes the place of the passphrase.
+    #[must_use]
+    pub const fn is_on_token(&self) -> bool {
+        matches!(self.secret, Secret::OnToken(_))
+    }
+
+    /// Unlocks the key. For a key in the file this takes about a third of a second, as every guess of the passphrase
+    /// does. On a token, a wrong PIN costs one try.
     pub fn open(&self, passphrase: &Passphrase) -> Result<OfficerKey, OfficerKeyError> {
-        let as_written = || self.unseal(&passphrase.as_written()?);
-        self.unseal(passphrase)
-            .or_else(as_written)
-            .filter(|key| key.public() == self.officer.key)
-            .map(|key| OfficerKey { officer: self.officer.clone(), key })
-            .ok_or_else(|| OfficerKeyError::Passphrase { officer: self.officer.id.clone() })
+        let (officer, id) = (self.officer.clone(), self.officer.id.clone());
+        let key = match &self.secret {
+            Secret::Sealed(sealed) => {
+                let as_written = || sealed.open(&officer, &passphrase.as_written()?);
+                let key =
+                    sealed.open(&officer, passphrase).or_else(as_written).filter(|key| key.public() == officer.key);
+                Signer::Local(key.ok_or(OfficerKeyError::Passphrase { officer: id })?)
+            }
+            Secret::OnToken(location) => {
+                let key = passphrase.to_pin().and_then(|pin| TokenKey::open(location, officer.key, pin));
+                let key = key.map_err(|source| OfficerKeyError::Token { officer: id, source: Box::new(source) })?;
+                Signer::Token(Box::new(key))
+            }
+        };
+        Ok(OfficerKey { officer, key })
+    }
+}
+
+impl Sealed {
+    fn new(key: &LocalKey, officer: &OfficerEntry, passphrase: &Passphrase) -> Result<Self, LocalKeyError> {
+        let failed = |doing| LocalKeyError::Crypto { doing };
+        let mut salt = vec![0; SALT_BYTES];
+        aws_lc_rs::rand::fill(&mut salt).map_err(|_| failed("generating random bytes"))?;
+        let secret = key.secret();
+        // Full capacity from the start: appending the tag must not leave a copy of the key behind.
+        let mut buffer = Zeroizing::new(Vec::with_capacity(secret.len() + TAG_BYTES));
+        buffer.extend_from_slice(&secret);
+        let sealing = sealing_key(&salt, passphrase).ok_or_else(|| failed("deriving a key from the passphrase"))?;
+        let nonce =
+            sealing.seal_in_place_append_tag(aad(officer), &mut *buffer).map_err(|_| failed("encrypting the key"))?;
+        Ok(Self { salt: Blob(salt), nonce: Blob(nonce.as_ref().to_vec()), key: Blob(buffer.to_vec()) })
     }
 
-    fn unseal(&self, passphrase: &Passphrase) -> Option<LocalKey> {
+    fn open(&self, officer: &OfficerEntry, passphrase: &Passphrase) -> Option<LocalKey> {
         let nonce = Nonce::try_assume_unique_for_key(self.nonce.as_slice()).ok()?;
-        let mut buffer = Zeroizing::new(self.sealed_key.0.clone());
-        let secret = self.sealing_key(passphrase)?.open_in_place(nonce, self.aad(), &mut buffer).ok()?;
-        LocalKey::from_secret(KeyKind::Ed25519, secret).ok()
+        let mut buffer = Zeroizing::new(self.key.0.clone());
+        let sealing = sealing_key(self.salt.as_slice(), passphrase)?;
+        LocalKey::from_secret(KeyKind::Ed25519, sealing.open_in_place(nonce, aad(officer), &mut buffer).ok()?).ok()
     }
+}
 
-    fn sealing_key(&self, passphrase: &Passphrase) -> Option<RandomizedNonceKey> {
-        let mut key = Zeroizing::new([0; 32]);
-        derive(PBKDF2_HMAC_SHA256, PBKDF2_ITERATIONS, self.salt.as_slice(), passphrase.as_bytes(), &mut *key);
-        RandomizedNonceKey::new(&AES_256_GCM_SIV, &*key).ok()
-    }
+fn sealing_key(salt: &[u8], passphrase: &Passphrase) -> Option<RandomizedNonceKey> {
+    let mut key = Zeroizing::new([0; 32]);
+    derive(PBKDF2_HMAC_SHA256, PBKDF2_ITERATIONS, salt, passphrase.as_bytes(), &mut *key);
+    RandomizedNonceKey::new(&AES_256_GCM_SIV, &*key).ok()
+}
 
-    /// Binds name, role and public key to the private key, so that editing the file does not make another officer.
-    fn aad(&self) -> Aad<Vec<u8>> {
-        Aad::from(serde_json::to_vec(&(AAD_DOMAIN, &self.officer)).expect("an officer entry serializes to JSON"))
-    }
+/// Binds name, role and public key to the private key, so that editing the file does not make another officer.
+fn aad(officer: &OfficerEntry) -> Aad<Vec<u8>> {
+    Aad::from(serde_json::to_vec(&(AAD_DOMAIN, officer)).expect("an officer entry serializes to JSON"))
 }
 
 impl OfficerKey {

@@ -5,6 +5,7 @@ use std::{fmt, io};
 
 use zeroize::Zeroizing;
 
+use crate::card::{CardError, Pin};
 use crate::files::{self, FileError};
 
 /// Shortest passphrase of a new key, in characters. A shorter one could be found by brute force despite the key file's
@@ -45,11 +46,10 @@ pub enum PassphraseError {
 }
 
 impl Passphrase {
-    /// Validates a passphrase.
+    /// Accepts a passphrase, or the PIN of a token, which may be short.
     pub fn new(text: String) -> Result<Self, PassphraseError> {
         let text = Zeroizing::new(text);
-        let fits = text.chars().count() >= PASSPHRASE_CHARS_MIN && text.len() <= PASSPHRASE_BYTES_MAX;
-        if !fits || text.chars().any(char::is_control) {
+        if text.is_empty() || text.len() > PASSPHRASE_BYTES_MAX || text.chars().any(char::is_control) {
             return Err(PassphraseError::Malformed);
         }
         Ok(Self { text, written: None })
@@ -78,6 +78,15 @@ impl Passphrase {
     /// Returns the passphrase as the first release read it from its file, if that differs.
     pub(super) fn as_written(&self) -> Option<Self> {
         Some(Self { text: self.written.clone()?, written: None })
+    }
+
+    /// Checks that the passphrase is long enough to protect a key file.
+    pub(super) fn check_length(&self) -> Result<(), PassphraseError> {
+        if self.text.chars().count() < PASSPHRASE_CHARS_MIN { Err(PassphraseError::Malformed) } else { Ok(()) }
+    }
+
+    pub(super) fn to_pin(&self) -> Result<Pin, CardError> {
+        Ok(Pin::new(self.text.as_str().to_owned())?)
     }
 
     pub(super) fn as_bytes(&self) -> &[u8] {

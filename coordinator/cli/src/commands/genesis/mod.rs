@@ -213,8 +213,7 @@ fn sign(
     console.print_lines(describe(&document));
     warn_of_reserve(&document.genesis, console);
     console.confirm(&format!("Sign this genesis as {} ({})?", officer.id, officer.role), yes)?;
-    let passphrase = passphrase.existing(&format!("officer {} ({})", officer.id, officer_key.display()))?;
-    document.signatures.push(key_file.open(&passphrase)?.sign_genesis(&document.genesis)?);
+    document.signatures.push(passphrase.open_key(officer_key)?.sign_genesis(&document.genesis)?);
     files::replace(path, document.to_toml().as_bytes(), MODE_PUBLIC)?;
     let missing: Vec<Name> = document
         .genesis

@@ -10,7 +10,9 @@ mod classify;
 mod module;
 mod objects;
 mod select;
+mod token_key;
 
 pub use card::{Pkcs11Card, readers};
 pub use module::unload_modules;
 pub use select::{ObjectSelector, Pkcs11Options, TOKEN_LABEL_DEFAULT, TokenSelector};
+pub use token_key::{TokenKey, TokenKeyLocation};

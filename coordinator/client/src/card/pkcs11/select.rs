@@ -186,7 +186,7 @@ pub(super) fn find_token(pkcs11: &Pkcs11, options: &Pkcs11Options) -> Result<(Sl
 
 /// Lists the tokens that are present. A token that is not flagged as initialized counts if it exposes a certificate,
 /// because some modules never set the flag.
-fn present(pkcs11: &Pkcs11) -> Result<Vec<(Slot, TokenName)>, CardError> {
+pub(super) fn present(pkcs11: &Pkcs11) -> Result<Vec<(Slot, TokenName)>, CardError> {
     let slots =
         pkcs11.get_slots_with_token().map_err(|source| CardError::Token { doing: "listing the cards", source })?;
     let mut present = Vec::new();
@@ -229,7 +229,7 @@ pub(super) fn find_certificate(
     choose_certificate(&certificates(&session).map_err(failed)?, selector, token)
 }
 
-fn describe(tokens: &[(Slot, TokenName)]) -> String {
+pub(super) fn describe(tokens: &[(Slot, TokenName)]) -> String {
     if tokens.is_empty() {
         return "none".to_owned();
     }
