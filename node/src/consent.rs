@@ -5,7 +5,7 @@ use std::sync::Arc;
 use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{Registry as _, StateStore};
 use warifu_core::{describe, officer_reserve, registry};
-use warifu_protocol::{AuditEntry, AuditEvent, Consent, NodeSigned, Order, Refusal, UnixMillis};
+use warifu_protocol::{AuditEntry, AuditEvent, Consent, NodeSigned, Order, OrderCommand, Refusal, UnixMillis};
 
 use crate::clock;
 use crate::gate::Gate;
@@ -119,7 +119,11 @@ fn check<S: StateStore>(
         Err(refusal) => return Err(refusal.into()),
     }
     cluster.verify_consents(order)?;
-    registry::check_rsa_fits(state, &cluster.revised(body)?)??;
+    if let OrderCommand::Retention(retention) = body.command {
+        registry::retention(state)?.apply(retention, 0, now)?;
+    } else {
+        registry::check_rsa_fits(state, &cluster.revised(body)?)??;
+    }
     if order.consents.iter().any(|consent| consent.node == identity.node()) {
         return Err(ConsentError::GivenAlready);
     }

@@ -333,6 +333,7 @@ fn revise(trial: &mut Trial) -> anyhow::Result<()> {
     let coordinators = [cluster.coordinators, vec![coordinator_entry(2)]].concat();
     trial.order(OrderCommand::UpdateRoster { nodes: cluster.nodes, coordinators, officers: cluster.officers })?;
     trial.order(OrderCommand::SetMinorityThreshold { allowed: true })?;
+    trial.order(OrderCommand::Retention(warifu_protocol::RetentionOrder::EraseLog { through: "2000-01".parse()? }))?;
     let store = StoreId::new([0xbb; StoreId::LEN]);
     trial.order(OrderCommand::ReplaceStore { node: node_entry_of(last, SECOND_KEYS + last.get()), store })?;
     Ok(())

@@ -235,6 +235,58 @@ pub enum AuditEvent {
         /// The coordinator that asked.
         coordinator: crate::Name,
     },
+    /// The entry before this one opened a session.
+    Login(Login),
+    /// The node fetched the record of an applied entry that a snapshot had skipped.
+    RecordRecovered {
+        /// Its index in the Raft log.
+        index: u64,
+        /// SHA-256 of its bytes.
+        entry: Sha256,
+        /// Which kind of command.
+        kind: String,
+        /// The nodes that gave the same bytes.
+        from: Vec<NodeId>,
+    },
+    /// The node destroys archive keys, as officers ordered.
+    ArchiveKeysDestroyed { periods: Vec<crate::Period> },
+    /// The node deletes the oldest segments of a log, as officers ordered.
+    SegmentsRemoved {
+        /// The store that wrote the log: this one, or an earlier one whose copy is in the same archive.
+        store: StoreId,
+        /// The position of the first entry that remains.
+        before: u64,
+    },
+}
+
+/// The facts about a login that are not restricted. They can be searched without an archive key, and after erasure.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Login {
+    /// The index of the opening in the Raft log.
+    pub index: u64,
+    /// The log's time, at which the card was validated.
+    pub at: UnixMillis,
+    pub session: SessionId,
+    pub credential: CredentialId,
+    pub facility: crate::Name,
+    pub terminal: crate::TerminalId,
+    pub card: CertificateHash,
+    /// SHA-256 of each active CRL that covered the card, then of each that covered its intermediate CA.
+    pub crls: Vec<Sha256>,
+}
+
+impl AuditEvent {
+    /// Returns the Raft index and the hash of the applied entry that the event names, if it names one. The node has a
+    /// record of that entry only if its command [is kept](Command::is_kept).
+    #[must_use]
+    pub const fn record(&self) -> Option<(u64, Sha256)> {
+        match self {
+            Self::EntryApplied { index, entry, refusal: None, .. } | Self::RecordRecovered { index, entry, .. } => {
+                Some((*index, *entry))
+            }
+            _ => None,
+        }
+    }
 }
 
 /// The subject of a refused command or request, as claimed by its sender.
@@ -319,6 +371,19 @@ impl Command {
     #[must_use]
     pub fn digest(&self) -> Sha256 {
         Sha256::new(sha256(&postcard::to_stdvec(self).expect("commands serialize to postcard")))
+    }
+
+    /// Whether nodes keep the entry that applied this command as evidence.
+    #[must_use]
+    pub const fn is_kept(&self) -> bool {
+        matches!(
+            self,
+            Self::Order(_)
+                | Self::CrlChunk { .. }
+                | Self::SessionOpened(_)
+                | Self::SessionClosed(_)
+                | Self::SessionClosedByCard(_)
+        )
     }
 
     /// Returns the subject that the command claims.

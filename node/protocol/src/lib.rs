@@ -31,6 +31,7 @@ pub mod refresh;
 pub mod refusal;
 pub mod repair;
 pub mod request;
+pub mod retention;
 pub mod roster;
 pub mod rsa_refresh;
 #[cfg(feature = "schema")]
@@ -45,7 +46,7 @@ pub mod transport;
 pub mod versions;
 pub mod wire;
 
-pub use audit::{AuditEntry, AuditEvent, AuditSubject, CallRefusal};
+pub use audit::{AuditEntry, AuditEvent, AuditSubject, CallRefusal, Login};
 pub use blob::Blob;
 pub use cluster::{ClusterRecord, RetiredNode, RosterChainError, RosterFile, verify_roster_chain};
 pub use command::*;
@@ -67,6 +68,7 @@ pub use refresh::*;
 pub use refusal::{Fault, Refusal};
 pub use repair::*;
 pub use request::{DocumentId, ParseDocumentIdError, Request, SignedRequest, VerifiedHeads};
+pub use retention::{ArchiveStatus, Period, Retention, RetentionOrder, RetentionRule};
 pub use roster::*;
 pub use rsa_refresh::*;
 pub use session::{

@@ -191,6 +191,8 @@ pub enum OrderCommand {
         /// DER of the certificates of CAs that are not pinned themselves but were issued by a pinned CA.
         issuers: Vec<Blob>,
     },
+    /// Sets the retention rule, or erases what the rule no longer requires.
+    Retention(crate::RetentionOrder),
 }
 
 /// A bound card's approval of an additional card.

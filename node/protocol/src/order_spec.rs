@@ -273,6 +273,7 @@ impl OrderCommand {
                     lines
                 })
             }
+            Self::Retention(order) => OrderSpec::new(order.kind(), 3, order.class(), OrderObject::Unversioned, move || order.words()),
             // One operator, as for an enrolment, whose row it shares.
             Self::Annotate { credential, note } => {
                 OrderSpec::new("credential-annotated", 2, CommandClass::Enrol, of(*credential), move || {

@@ -7,7 +7,7 @@ use utoipa::{PartialSchema, ToSchema};
 
 use crate::{
     Blob, BootId, CeremonyId, CertificateHash, Challenge, ClusterId, CredentialId, DocumentDigest, EncodedPoint,
-    OrderId, PublicKey, SessionId, Sha256, SpkiHash, StopId, StoreId, TerminalId,
+    OrderId, Period, PublicKey, SessionId, Sha256, SpkiHash, StopId, StoreId, TerminalId,
 };
 
 macro_rules! texts {
@@ -33,6 +33,8 @@ texts! {
         CertificateHash, Challenge, ClusterId, DocumentDigest, EncodedPoint, SessionId, Sha256, SpkiHash, StopId;
     "Base64", "Bytes in padded base64.", "^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/][AQgw]==|[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=)?$":
         Blob;
+    "Period", "A calendar month in UTC.", "^[0-9]{4}-(0[1-9]|1[0-2])$":
+        Period;
     "PublicKey", "A public key: its algorithm and its bytes in lower-case hexadecimal. Points on NIST curves are uncompressed.",
     "^(ed25519:[0-9a-f]{64}|p256:04[0-9a-f]{128}|p384:04[0-9a-f]{192})$":
         PublicKey;

@@ -24,6 +24,9 @@ pub const STARTING_SINCE: u16 = 2;
 /// It goes by the version in use and not by the entry's, which a lying leader chooses.
 pub const DEALING_ROSTER_SINCE: u16 = 3;
 
+/// Version of log entries from whose use on every node knows [`crate::wire::CeremonyCall::Records`].
+pub const RECORDS_SINCE: u16 = 3;
+
 /// Something that applying an entry does since a later version than the entry's kind exists.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FeatureGate {

@@ -644,6 +644,13 @@ pub enum CeremonyCall {
         /// Sealed to the member's one-time key, with [`crate::seeds_context`].
         sealed: Blob,
     },
+    /// The kept records of entries that the asker's snapshot skipped. Sent only once log entries of version 3 are in use.
+    Records {
+        /// The first Raft index.
+        from: u64,
+        /// The last Raft index.
+        through: u64,
+    },
 }
 
 /// A node's record of another node's latest start.
@@ -724,4 +731,6 @@ pub enum CeremonyReply {
     StateMark(NodeSigned<StateMark>),
     /// For each key the shares that both nodes hold, sealed one by one; none where the asker is to have none.
     Shares(Vec<Vec<Blob>>),
+    /// The first of the records that were asked for.
+    Records(crate::retention::RecordPage),
 }

@@ -116,6 +116,7 @@ impl From<&CeremonyCall> for Call {
             CeremonyCall::Remembered => ("what is remembered", None),
             CeremonyCall::Starting { .. } => ("start", None),
             CeremonyCall::StateMark { .. } => ("state mark", None),
+            CeremonyCall::Records { .. } => ("kept records", None),
             CeremonyCall::Shares { .. } => ("lost shares", None),
             CeremonyCall::Seeds { .. } => ("seeds of a refresh", None),
         };
@@ -126,6 +127,7 @@ impl From<&CeremonyCall> for Call {
             | CeremonyCall::Remembered
             | CeremonyCall::Starting { .. }
             | CeremonyCall::StateMark { .. }
+            | CeremonyCall::Records { .. }
             | CeremonyCall::Shares { .. }
             | CeremonyCall::Seeds { .. } => None,
         };

@@ -70,6 +70,8 @@ pub mod table {
     pub const CEREMONY_OPEN: u8 = 0x23;
     /// Orders that changed the cluster record, by its revision.
     pub const ROSTER_ORDER: u8 = 0x24;
+    /// The retention rule and the erasures that were ordered.
+    pub const RETENTION: u8 = 0x5a;
     /// The planned Raft membership.
     pub const MEMBERSHIP_PLAN: u8 = 0x25;
     /// The version of log entries that is in use, and, by node, the newest that its program knows.

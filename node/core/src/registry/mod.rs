@@ -8,6 +8,7 @@ mod context;
 mod credentials;
 mod crl;
 mod due;
+mod evidence;
 mod history;
 mod keys;
 mod nodes;
@@ -33,6 +34,7 @@ pub use crl::issuers::crls_missing;
 pub use crl::lookup::{CrlTally, crl_number, crl_tally, crl_to_rely_on, crls_after, session_card_listed};
 pub use crl::revocations::revocation_views;
 pub use due::DESTROYED_PER_ENTRY_MAX;
+pub use evidence::{login, retention};
 pub use history::{HISTORY_BEGINNING, HISTORY_MAX, NOTES_MAX};
 pub use plan::membership_applied;
 pub use reader::{

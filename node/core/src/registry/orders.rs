@@ -12,7 +12,7 @@ use super::crl::uploads::Announced;
 use super::reader::{Registry, encode, key, table};
 use super::records::{FacilityRecord, TerminalRecord};
 use super::store::{Overlay, StateStore};
-use super::{credentials, roster, sessions};
+use super::{credentials, evidence, roster, sessions};
 
 /// Ended orders that one order clears away: more than one, so that they cannot pile up.
 const CLEARED_PER_ORDER: usize = 8;
@@ -120,6 +120,7 @@ fn carry_out<S: StateStore>(
         OrderCommand::UpdateCrls { lists, size, pieces, issuers } => {
             sets::announce(state, context, id, &AnnouncedSet { lists: *lists, size: *size, pieces, issuers })
         }
+        OrderCommand::Retention(order) => evidence::order_retention(state, context, *order),
         OrderCommand::UpdatePolicy { .. }
         | OrderCommand::UpdateAnchors { .. }
         | OrderCommand::UpdateRoster { .. }

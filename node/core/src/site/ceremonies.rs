@@ -103,6 +103,7 @@ impl Parcel {
             | CeremonyCall::Remembered
             | CeremonyCall::Starting { .. }
             | CeremonyCall::StateMark { .. }
+            | CeremonyCall::Records { .. }
             | CeremonyCall::Shares { .. } => None,
         }
     }
@@ -227,6 +228,8 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
             }
             CeremonyCall::Repair(_) | CeremonyCall::Shares { .. } => Ok(CeremonyReply::NotYet),
             CeremonyCall::Seeds { epoch, sealed } => Ok(self.rsa_refreshes.lock().handle(from, epoch, sealed)),
+            // The shell answers from its archive.
+            CeremonyCall::Records { .. } => Ok(CeremonyReply::NotYet),
             CeremonyCall::Remembered => Ok(CeremonyReply::Remembered(remembered()?)),
             CeremonyCall::Starting { boot, earlier } => Ok(match remembered()? {
                 Some(logged) if !self.pending_starts.lock().note(from, logged.boot, (boot, &earlier), now) => {

@@ -21,6 +21,7 @@ mod rebinding;
 mod refresh;
 mod refreshes_due;
 mod renaming;
+mod retention;
 mod roster;
 mod rsa_refresh;
 mod rsa_refresh_faults;
