@@ -59,6 +59,7 @@ fn dependencies_point_downward_only() {
         "warifu-prescription",
         "warifu-pki",
         "warifu-core",
+        "warifu-archive",
         "warifu-node",
         "warifu-coordinator-core",
         "warifu-api",

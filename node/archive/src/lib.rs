@@ -1,0 +1,34 @@
+//! The audit archive of a node: files that never change, and that a plain copy backs up.
+//!
+//! An archive has a directory `node-<id>-<store id>` for each store that the node has had:
+//!
+//! | file | contents |
+//! |---|---|
+//! | `<position>.segment` | the audit entries from that position on, with their hashes in the Merkle tree |
+//! | `<position>.records` | the Raft entries that these audit entries name; those with a card's certificate are sealed |
+//! | `<size>.checkpoint` | a cosigned checkpoint of the log at that size |
+//! | `store.json`, `genesis.toml`, `roster.json`, `retention.json` | what a reader needs without the cluster |
+//!
+//! The archive keys are in a separate directory. Every function of this crate may block.
+
+mod close;
+mod directory;
+mod error;
+mod files;
+mod frontier;
+mod item_file;
+mod kept;
+mod keys;
+mod log;
+mod segment;
+mod store;
+#[cfg(test)]
+mod tests;
+
+pub use directory::{Archive, StoreInfo};
+pub use error::ArchiveError;
+pub use frontier::frontier_indexes;
+pub use kept::{Kept, is_to_be_kept};
+pub use keys::{ArchiveKeys, KeyName};
+pub use log::{AuditLog, LoggedEntry};
+pub use store::StoreArchive;

@@ -1,0 +1,5 @@
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod fixture;
+mod reading;
+mod retention;
