@@ -148,6 +148,24 @@ groups:
           summary: "The node at site {{ $labels.site }} has raised an alarm and stopped signing."
           runbook: "deploy/runbooks/node-alarm.md"
 
+      - alert: WarifuAuditLogBroken
+        expr: count by (peer, fault) (warifu_node_audit_log_broken == 1)
+        labels: { severity: page }
+        annotations:
+          summary: "The audit log of node {{ $labels.peer }} was {{ $labels.fault }} after another node cosigned it."
+          runbook: "deploy/runbooks/audit-log-broken.md"
+
+      # A node that rewrites its log could avoid being named by never showing it again.
+      - alert: WarifuAuditLogUnwitnessed
+        expr: >-
+          count by (peer) (warifu_node_audit_log_witnessed_seconds > 300 or warifu_node_audit_log_witnessed_seconds < 0)
+          unless on (peer) warifu_node_audit_log_broken
+        for: 1h
+        labels: { severity: ticket }
+        annotations:
+          summary: "Node {{ $labels.peer }} has not had its audit log cosigned for an hour."
+          runbook: "deploy/runbooks/audit-log-broken.md"
+
       - alert: WarifuKekAway
         expr: warifu_node_kek_unlocked == 0
         for: 1m

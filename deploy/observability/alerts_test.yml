@@ -543,3 +543,30 @@ tests:
             exp_annotations:
               summary: "Node 1 lags behind the Raft log, and does not count towards logins or new sessions."
               runbook: "deploy/runbooks/no-leader.md"
+
+  - name: a rewritten audit log and one that is never shown, beside one that is cosigned
+    interval: 4m
+    input_series:
+      - series: 'warifu_node_audit_log_broken{peer="2",fault="rewritten"}'
+        values: "1x16"
+      - series: 'warifu_node_audit_log_witnessed_seconds{peer="2"}'
+        values: "600+600x16"
+      - series: 'warifu_node_audit_log_witnessed_seconds{peer="3"}'
+        values: "-1x16"
+      - series: 'warifu_node_audit_log_witnessed_seconds{peer="4"}'
+        values: "59x16"
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: WarifuAuditLogBroken
+        exp_alerts:
+          - exp_labels: { severity: page, peer: "2", fault: rewritten }
+            exp_annotations:
+              summary: "The audit log of node 2 was rewritten after another node cosigned it."
+              runbook: "deploy/runbooks/audit-log-broken.md"
+      - eval_time: 61m
+        alertname: WarifuAuditLogUnwitnessed
+        exp_alerts:
+          - exp_labels: { severity: ticket, peer: "3" }
+            exp_annotations:
+              summary: "Node 3 has not had its audit log cosigned for an hour."
+              runbook: "deploy/runbooks/audit-log-broken.md"

@@ -14,7 +14,7 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use warifu_core::printable::error_chain;
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
 use warifu_protocol::wire::NodeStatus;
-use warifu_protocol::{AuditEntry, Checkpoint, Consent, NodeSigned, Order};
+use warifu_protocol::{AuditEntry, Checkpoint, Consent, NodeSigned, Order, Sha256, WitnessedLog};
 
 use crate::background::work::Work;
 use crate::consent::{ConsentError, ConsentService};
@@ -22,7 +22,7 @@ use crate::kek::manager::KekManager;
 pub use crate::kek::manager::{CustodyStatus, RotationOutcome};
 use crate::local::{BackupSummary, LocalStore};
 use crate::replicated::NodeRaft;
-use crate::service::{OrderService, SignService};
+use crate::service::{OrderService, SignService, WitnessService};
 
 /// A request from the administrator.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,6 +34,13 @@ pub enum AdminRequest {
     Work,
     /// Size and root of the audit log.
     Checkpoint,
+    /// A cosigned checkpoint of the whole audit log.
+    Cosign {
+        /// An earlier size, from which a consistency proof is wanted.
+        since: Option<u64>,
+    },
+    /// The other nodes' audit logs that this node has witnessed.
+    Witnessed,
     /// Entries of the audit log.
     Audit {
         /// First position.
@@ -80,6 +87,15 @@ pub enum AdminReply {
     Work(Box<Work>),
     /// Size and root.
     Checkpoint(Checkpoint),
+    /// A cosigned checkpoint.
+    Cosigned {
+        /// The signed note with its cosignatures.
+        note: String,
+        /// The consistency proof from the requested size.
+        proof: Vec<Sha256>,
+    },
+    /// The logs that this node has witnessed.
+    Witnessed(Vec<WitnessedLog>),
     /// Entries with their positions.
     Audit(Vec<(u64, AuditEntry)>),
     /// How the key-encryption key is.
@@ -127,6 +143,8 @@ pub struct AdminService {
     pub raft: NodeRaft,
     /// The key-encryption key.
     pub custodian: Arc<KekManager>,
+    /// Cosignatures.
+    pub witness: Arc<WitnessService>,
     /// Consent of this site.
     pub consent: ConsentService,
 }
@@ -217,6 +235,21 @@ impl AdminService {
         if has_begun { Ok(()) } else { say(&mut write, &AdminReply::Error(reason)).await }
     }
 
+    async fn cosign(&self, since: Option<u64>) -> anyhow::Result<AdminReply> {
+        let local = Arc::clone(&self.local);
+        let size = crate::blocking::run(move || local.checkpoint()).await??.size;
+        let cosigned = self.witness.cosigned(size).await?;
+        let (local, size) = (Arc::clone(&self.local), cosigned.checkpoint.size);
+        let proof = match since {
+            Some(old) => {
+                anyhow::ensure!((1..=size).contains(&old), "the earlier size must be between 1 and {size}");
+                crate::blocking::run(move || local.consistency_proof(size, old)).await??
+            }
+            None => Vec::new(),
+        };
+        Ok(AdminReply::Cosigned { note: cosigned.note, proof })
+    }
+
     async fn answer(&self, request: AdminRequest) -> AdminReply {
         match request {
             AdminRequest::Status => match self.orders.ask_status().await {
@@ -228,6 +261,16 @@ impl AdminService {
                 let local = Arc::clone(&self.local);
                 look(move || {
                     local.checkpoint().map_or_else(|error| AdminReply::Error(error.to_string()), AdminReply::Checkpoint)
+                })
+                .await
+            }
+            AdminRequest::Cosign { since } => {
+                self.cosign(since).await.unwrap_or_else(|error| AdminReply::Error(format!("{error:#}")))
+            }
+            AdminRequest::Witnessed => {
+                let witness = Arc::clone(&self.witness);
+                look(move || {
+                    witness.witnessed().map_or_else(|error| AdminReply::Error(error.to_string()), AdminReply::Witnessed)
                 })
                 .await
             }

@@ -105,6 +105,14 @@ enum AdminCommand {
     Work,
     /// Show the size and root hash of the audit log.
     Checkpoint,
+    /// Have the other nodes cosign a checkpoint of the audit log, and print it as a signed note.
+    Cosign {
+        /// Also print the consistency proof from an earlier checkpoint with this number of entries.
+        #[arg(long, value_name = "SIZE")]
+        since: Option<u64>,
+    },
+    /// Show when this node last cosigned each other node's audit log, and which logs were cut or rewritten.
+    Witnessed,
     /// Print entries of the audit log.
     Audit {
         /// Position of the first entry to print.
@@ -221,6 +229,8 @@ async fn ask(socket: PathBuf, request: AdminCommand) -> anyhow::Result<()> {
         AdminCommand::Status => AdminRequest::Status,
         AdminCommand::Work => AdminRequest::Work,
         AdminCommand::Checkpoint => AdminRequest::Checkpoint,
+        AdminCommand::Cosign { since } => AdminRequest::Cosign { since },
+        AdminCommand::Witnessed => AdminRequest::Witnessed,
         AdminCommand::Audit { from, limit } => AdminRequest::Audit { from, limit },
         AdminCommand::Snapshot => AdminRequest::Snapshot,
         AdminCommand::DropNonces => AdminRequest::DropNonces,

@@ -34,7 +34,7 @@ use crate::raft::{RaftConfig, RaftHandle};
 use crate::replicated::{Inspector, NodeRaft, NodeState, members};
 use crate::service::{
     CeremonyService, ConfirmService, NodeContext, NodeRpc, OrderService, Refusals, SignService, SnapshotVerifier,
-    StopService,
+    StopService, WitnessService,
 };
 use crate::state::StateDatabase;
 use crate::store::{Database, DatabaseOptions};
@@ -76,6 +76,7 @@ struct Node {
     signing: Arc<SignService>,
     ceremonies: Arc<CeremonyService>,
     stops: Arc<StopService>,
+    witness: Arc<WitnessService>,
     confirm: parking_lot::Mutex<Option<ConfirmService>>,
     generation: parking_lot::Mutex<Option<VmCloneWatch>>,
     replicated: Arc<NodeState>,
@@ -192,12 +193,14 @@ impl Node {
             Arc::new(StopService::new(context.clone(), Arc::clone(&orders), raft.clone(), Arc::clone(&refusals)));
         let confirm =
             ConfirmService::new(context.clone(), Arc::clone(&orders), Arc::clone(&signing), Arc::clone(&replicated));
+        let witness = Arc::new(WitnessService::new(context.clone()));
         let rpc = NodeRpc {
             raft: raft.service(),
             signing: Arc::clone(&signing),
             orders: Arc::clone(&orders),
             stops: Arc::clone(&stops),
             ceremonies: Arc::clone(&ceremonies),
+            witness: Arc::clone(&witness),
             refusals,
         };
         let server = Server::start(config.listen.quic, &keys.tls, roster, &Role::ALL, Arc::new(rpc))
@@ -213,6 +216,7 @@ impl Node {
             signing,
             ceremonies,
             stops,
+            witness,
             confirm: parking_lot::Mutex::new(Some(confirm)),
             generation: parking_lot::Mutex::new(Some(generation)),
             replicated,
@@ -229,6 +233,7 @@ impl Node {
             state: self.context.state.clone(),
             raft: self.raft.clone(),
             current: Arc::clone(&self.context.current),
+            witness: Arc::clone(&self.witness),
         });
         let admin = Arc::new(AdminService {
             orders: Arc::clone(&self.orders),
@@ -236,6 +241,7 @@ impl Node {
             signing: Arc::clone(&self.signing),
             raft: self.raft.clone(),
             custodian: Arc::clone(&self.custodian),
+            witness: Arc::clone(&self.witness),
             consent: ConsentService::new(
                 self.context.identity.clone(),
                 self.context.state.clone(),
@@ -252,6 +258,7 @@ impl Node {
         });
         tokio::spawn(Arc::clone(&self.ceremonies).run(self.replicated.progress(), self.stopping.subscribe()));
         tokio::spawn(Arc::clone(&self.stops).run(self.stopping.subscribe()));
+        tokio::spawn(Arc::clone(&self.witness).run(self.stopping.subscribe()));
         tokio::spawn(Arc::new(DestroyService::new(self.context.clone())).run(self.stopping.subscribe()));
         let shred = ShredService::new(self.context.clone(), Arc::clone(&self.custodian));
         tokio::spawn(Arc::new(shred).run(self.stopping.subscribe()));

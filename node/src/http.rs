@@ -8,13 +8,14 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use warifu_core::registry::{Registry as _, crls_missing};
+use warifu_protocol::{NodeId, WitnessedLog};
 
 use crate::clock;
 use crate::cluster::current::CurrentCluster;
 use crate::local::LocalStore;
 use crate::metrics::NodeMetrics;
 use crate::replicated::NodeRaft;
-use crate::service::{CrlsOfCa, Freshness, OrderService};
+use crate::service::{CrlsOfCa, Freshness, OrderService, WitnessService};
 use crate::state::StateDatabase;
 
 /// The maximum number of scheduled events that the pending gauges count; more are shown as this number.
@@ -34,6 +35,8 @@ pub struct Pages {
     pub raft: NodeRaft,
     /// Tells how old a CRL may be.
     pub current: Arc<CurrentCluster>,
+    /// For gauges.
+    pub witness: Arc<WitnessService>,
 }
 
 /// The three pages.
@@ -111,6 +114,24 @@ impl Pages {
         }
         if let Some(crls) = self.state.view().ok().and_then(|view| self.orders.crls.look(&view).ok()) {
             self.update_crl_gauges(&crls);
+        }
+        if let Ok(witnessed) = self.witness.witnessed() {
+            self.update_witness_gauges(&witnessed, status.node);
+        }
+    }
+
+    /// Shows only the logs of the other nodes' current stores, so that replacing a store ends its alerts.
+    fn update_witness_gauges(&self, witnessed: &[WitnessedLog], own: NodeId) {
+        let (cluster, now, metrics) = (self.current.cluster(), clock::now(), &self.metrics);
+        metrics.log_broken.reset();
+        metrics.log_witnessed_seconds.reset();
+        for node in cluster.node_ids().into_iter().filter(|node| *node != own) {
+            let (known, peer) = (witnessed.iter().find(|known| known.log == cluster.log_of(node)), node.to_string());
+            let age = known.and_then(|known| i64::try_from(now.0.saturating_sub(known.at.0) / 1000).ok());
+            metrics.log_witnessed_seconds.with_label_values(&[&peer]).set(age.unwrap_or(-1));
+            if let Some(fault) = known.and_then(|known| known.broken) {
+                metrics.log_broken.with_label_values(&[peer.as_str(), fault.label()]).set(1);
+            }
         }
     }
 

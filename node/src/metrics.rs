@@ -53,6 +53,10 @@ pub struct NodeMetrics {
     pub raft_applied: IntGauge,
     /// Entries in the audit log.
     pub audit_entries: IntGauge,
+    /// 1 for each other node whose audit log does not continue, by node and fault.
+    pub log_broken: IntGaugeVec,
+    /// Seconds since this node cosigned each other node's audit log; -1 if it never has.
+    pub log_witnessed_seconds: IntGaugeVec,
     /// Sealed shares.
     pub shares_stored: IntGauge,
     /// Shares that do not open.
@@ -254,6 +258,16 @@ impl NodeMetrics {
             raft_term: gauge("warifu_node_raft_term", "Raft term")?,
             raft_applied: gauge("warifu_node_raft_applied_index", "Last applied log index")?,
             audit_entries: gauge("warifu_node_audit_entries", "Entries in the audit log")?,
+            log_broken: gauges(
+                "warifu_node_audit_log_broken",
+                "1 for each other node whose audit log was cut or rewritten after this node cosigned it",
+                &["peer", "fault"],
+            )?,
+            log_witnessed_seconds: gauges(
+                "warifu_node_audit_log_witnessed_seconds",
+                "Seconds since this node last cosigned another node's audit log; -1 if it never has",
+                &["peer"],
+            )?,
             shares_stored: gauge("warifu_node_shares_stored", "Sealed key shares")?,
             shares_damaged: gauge("warifu_node_shares_damaged", "Sealed key shares that cannot be decrypted")?,
             kek_unlocked: gauge(

@@ -8,13 +8,14 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use frost_ed25519::keys::KeyPackage;
+use warifu_core::audit::WitnessRecord;
 use warifu_core::ceremony::OpenShare;
 use warifu_core::registry::{Changes, ClusterRecord, MemoryStore, NodeRecord, Registry as _, table};
 use warifu_core::signer::{KeyShare, ShareRecord};
 use warifu_core::site::OwnShares;
 use warifu_node::local::{AuditWrite, HoldEnd, HoldRecord, SpendOutcome, StartRecord};
 use warifu_protocol::{
-    AuditEntry, AuditEvent, BootId, ClusterId, CredentialId, DestructionReceipt, Epoch, NodeId, NodeSigned,
+    AuditEntry, AuditEvent, BootId, ClusterId, CredentialId, DestructionReceipt, Epoch, LogId, NodeId, NodeSigned,
     RequestHash, SessionId, Sha256, StopId, StoreId, UnixMillis,
 };
 
@@ -34,6 +35,7 @@ pub(super) struct LocalData {
     /// What was said of those that are gone.
     pub(super) gone: BTreeMap<CredentialId, NodeSigned<DestructionReceipt>>,
     pub(super) holds: BTreeMap<StopId, HoldRecord>,
+    pub(super) witnessed: BTreeMap<LogId, WitnessRecord>,
 }
 
 /// The registry and where consensus stands.
@@ -78,6 +80,8 @@ pub(super) enum LocalWrite {
     Shredded(Vec<NodeSigned<DestructionReceipt>>),
     /// Shares of epochs that are over.
     Drop(Vec<(CredentialId, Epoch)>),
+    /// The record of another node's log, with the audit entry that names that log.
+    Witnessed(LogId, WitnessRecord, Option<AuditEntry>),
 }
 
 #[derive(Clone)]
@@ -143,6 +147,7 @@ impl Disk {
             unshredded: BTreeSet::new(),
             gone: BTreeMap::new(),
             holds: BTreeMap::new(),
+            witnessed: BTreeMap::new(),
         };
         Self { local, state: StateData::new(registry, 0, BTreeMap::new()), log_through: 0, left: Vec::new() }
     }
@@ -253,6 +258,10 @@ impl LocalData {
                         .push(AuditEntry::new(signed.body.at, AuditEvent::GoneGiven { gone: signed.body.clone() }));
                     self.gone.insert(signed.body.credential, signed);
                 }
+            }
+            LocalWrite::Witnessed(log, record, entry) => {
+                self.witnessed.insert(log, record);
+                self.audit.extend(entry);
             }
             LocalWrite::Drop(over) => over.iter().for_each(|key| drop(self.shares.remove(key))),
         }

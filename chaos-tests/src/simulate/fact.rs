@@ -6,8 +6,8 @@ use std::fmt;
 use serde::Serialize;
 use warifu_protocol::wire::{CredentialState, SignAnswer, SignItem, SignWork};
 use warifu_protocol::{
-    Blob, BootId, CeremonyId, CredentialId, Epoch, Name, NodeId, NonceId, OrderId, Request, RequestHash, SessionId,
-    Sha256, StopId, StopKind, StopObject, StoreId, UnixMillis,
+    Blob, BootId, CeremonyId, CredentialId, Epoch, LogFault, LogId, Name, NodeId, NonceId, OrderId, Request,
+    RequestHash, SessionId, Sha256, StopId, StopKind, StopObject, StoreId, UnixMillis,
 };
 use warifu_threshold::rsa::Members;
 
@@ -214,6 +214,25 @@ pub enum Fact {
     Blamed {
         coordinator: Name,
         site: NodeId,
+    },
+    /// A corrupt node offers a checkpoint of a log that it has changed from this position on.
+    LogForged {
+        log: LogId,
+        position: u64,
+        root: Sha256,
+    },
+    /// A witness has stored a checkpoint, and cosigns it.
+    LogCosigned {
+        witness: LogId,
+        log: LogId,
+        size: u64,
+        root: Sha256,
+    },
+    /// A witness has recorded that a log does not continue.
+    LogNamed {
+        witness: LogId,
+        log: LogId,
+        fault: LogFault,
     },
     FaultsOff,
     Healed {

@@ -3,7 +3,7 @@
 //!
 //! Clusters have 3 to 9 nodes, with real FROST and certificates, and RSA keys in one seed of three. First faults are
 //! on: lost, late and doubled messages, processes that die between two effects, disks that fail or are set back, copies
-//! of nodes, clocks that jump, up to t − 1 nodes that lie, a leader that delays and forges, an adversary with a
+//! of nodes, clocks that jump, up to t − 1 nodes that lie or rewrite their audit logs, a leader that delays and forges, an adversary with a
 //! coordinator, stolen session keys and lost cards. After every event every promise in `invariants` is checked. Then
 //! faults end, and within bounded virtual time every node must sign again and every client must have its answer.
 

@@ -8,8 +8,8 @@ use warifu_protocol::limits::{
 };
 use warifu_protocol::wire::{CredentialState, SignCall, SignItem, SignWork, SignerCommitments};
 use warifu_protocol::{
-    Blob, BootId, Command, CredentialId, Epoch, NodeId, NonceId, OrderCommand, RepairStart, Request, SharesLost,
-    SignedRequest, UnixMillis,
+    Blob, BootId, Command, CredentialId, Epoch, LogFault, NodeId, NonceId, OrderCommand, RepairStart, Request,
+    SharesLost, SignedRequest, UnixMillis,
 };
 
 use super::attack::Stolen;
@@ -336,5 +336,23 @@ fn wherever_an_import_is_cut_off_the_key_is_in_use_in_the_end_or_another_can_be_
             in_use(&world)
         });
         assert!(is_in_use && world.violations.is_empty(), "step {step}: {:?}", world.violations);
+    }
+}
+
+#[test]
+fn sites_that_cut_or_rewrite_their_logs_are_named_by_all_others_and_signing_goes_on() {
+    let mut world = quiet();
+    let faults =
+        [(1, LogFault::Cut), (2, LogFault::Rewritten)].map(|(node, fault)| (warifu_testkit::node(node), fault));
+    for (node, fault) in faults {
+        world.tamper(Place { node, copy: 0 }, fault);
+    }
+    world.run_for(11_000);
+    assert!(world.violations.is_empty(), "{:?}", world.violations);
+    for (witness, site) in world.reached_sites() {
+        let records = site.disk.local.witnessed.iter();
+        let named = Vec::from_iter(records.filter_map(|(log, kept)| Some((log.node, kept.summary(*log).broken?))));
+        assert_eq!(named, Vec::from_iter(faults.into_iter().filter(|(node, _)| *node != witness)), "node {witness}");
+        assert!(site.process.as_ref().is_some_and(|process| process.gate.is_open()), "node {witness}");
     }
 }

@@ -222,7 +222,10 @@ pub(crate) fn seeds() -> Seeds {
         ("roster_entry", roster_entries(ground)),
         (
             "checkpoint_note",
-            vec![checkpoint_note(&ground.witness, &Checkpoint { size: 3, root: Sha256::new([0x11; 32]) }).into_bytes()],
+            vec![
+                checkpoint_note(&ground.witness, 0, &Checkpoint { size: 3, root: Sha256::new([0x11; 32]) })
+                    .into_bytes(),
+            ],
         ),
         ("snapshot", vec![snapshot(ground)]),
         (

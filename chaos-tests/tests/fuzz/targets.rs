@@ -12,7 +12,7 @@ use warifu_api::{
 use warifu_client::card::CardPublicKey;
 use warifu_client::verify::{VerifyOptions, verify};
 use warifu_coordinator_core::Commitments;
-use warifu_core::audit::{CheckpointOrigin, verify_checkpoint};
+use warifu_core::audit::open_checkpoint;
 use warifu_core::describe;
 use warifu_core::import::{OpenPacket, open_packet};
 use warifu_core::registry::{ApplyError, Overlay, apply, check_stop};
@@ -389,9 +389,8 @@ pub(crate) fn roster_file(bytes: &[u8]) -> bool {
 
 /// A checkpoint as another node signed it.
 pub(crate) fn checkpoint_note(bytes: &[u8]) -> bool {
-    let ground = Ground::get();
-    let origin = CheckpointOrigin { cluster: ground.trial.genesis.cluster(), node: ground.witness.node() };
-    std::str::from_utf8(bytes).is_ok_and(|text| verify_checkpoint(text, &origin, &ground.witness.public_key()).is_ok())
+    let cluster = warifu_protocol::ClusterRecord::founded(&Ground::get().trial.genesis);
+    std::str::from_utf8(bytes).is_ok_and(|text| open_checkpoint(text, &cluster).is_ok())
 }
 
 /// The records of a snapshot under their right hash, as a leader that lies would send them.

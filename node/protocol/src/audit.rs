@@ -257,6 +257,15 @@ pub enum AuditEvent {
         /// The position of the first entry that remains.
         before: u64,
     },
+    /// Another node's audit log does not continue the checkpoint that this node cosigned last.
+    LogBroken {
+        log: crate::LogId,
+        fault: crate::LogFault,
+        /// The note that this node cosigned last, signed by the other node.
+        cosigned: String,
+        /// The note that does not continue it, signed by the other node.
+        offered: String,
+    },
 }
 
 /// The facts about a login that are not restricted. They can be searched without an archive key, and after erasure.

@@ -45,6 +45,7 @@ pub mod text;
 pub mod transport;
 pub mod versions;
 pub mod wire;
+pub mod witness;
 
 pub use audit::{AuditEntry, AuditEvent, AuditSubject, CallRefusal, Login};
 pub use blob::Blob;
@@ -79,3 +80,4 @@ pub use since::FeatureGate;
 pub use stop::*;
 pub use subject::*;
 pub use versions::{LOG_ENTRY_VERSION, LOG_ENTRY_VERSION_FIRST, log_entry_version};
+pub use witness::{CheckpointOffer, CosignedCheckpoint, LogFault, LogId, WitnessAnswer, WitnessedLog};

@@ -20,6 +20,9 @@ pub const TREE_SIGNATURES_SINCE: u8 = 2;
 /// Version of log entries from whose use on every site knows [`crate::wire::CeremonyCall::Starting`].
 pub const STARTING_SINCE: u16 = 2;
 
+/// Version of log entries from whose use on every site knows [`crate::wire::CeremonyCall::Witness`].
+pub const WITNESSING_SINCE: u16 = 3;
+
 /// Version of log entries from whose use on sites refuse a dealing for [another roster](crate::OrderId::of_dealing).
 /// It goes by the version in use and not by the entry's, which a lying leader chooses.
 pub const DEALING_ROSTER_SINCE: u16 = 3;

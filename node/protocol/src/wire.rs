@@ -651,6 +651,8 @@ pub enum CeremonyCall {
         /// The last Raft index.
         through: u64,
     },
+    /// A checkpoint of the asker's audit log, to be cosigned.
+    Witness(crate::CheckpointOffer),
 }
 
 /// A node's record of another node's latest start.
@@ -733,4 +735,6 @@ pub enum CeremonyReply {
     Shares(Vec<Vec<Blob>>),
     /// The first of the records that were asked for.
     Records(crate::retention::RecordPage),
+    /// The answer to a checkpoint.
+    Witness(crate::WitnessAnswer),
 }

@@ -83,6 +83,17 @@ impl LocalStore {
         }
     }
 
+    /// Proves that the first `old` entries are the beginning of the first `size`.
+    ///
+    /// # Errors
+    /// When the store fails, or `old` is not between 1 and `size`.
+    pub fn consistency_proof(&self, size: u64, old: u64) -> Result<Vec<Sha256>, LocalStoreError> {
+        let proof = self
+            .database
+            .read(|transaction| Ok(audit::consistency_proof(size, old, &Reader(&transaction.open_table(HASHES)?))))?;
+        proof.map_err(|error| LocalStoreError::Audit { reason: error.to_string() })
+    }
+
     /// Entries from a position on.
     ///
     /// # Errors

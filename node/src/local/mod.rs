@@ -14,6 +14,7 @@ mod spent;
 mod superseded;
 mod sweep;
 mod vault;
+mod witnessed;
 
 pub use backup::{BackupError, BackupHeader, BackupSummary, RestoredShares};
 pub use check::LocalDamage;

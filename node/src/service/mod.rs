@@ -15,6 +15,7 @@ mod rpc;
 mod sign;
 mod snapshot_verifier;
 mod stop;
+mod witness;
 
 pub use all_cores::AllCores;
 pub(crate) use background::share_standing;
@@ -28,3 +29,4 @@ pub use rpc::NodeRpc;
 pub use sign::SignService;
 pub use snapshot_verifier::{Announced, SnapshotRefused, SnapshotVerifier, explain};
 pub use stop::StopService;
+pub use witness::{Unwitnessed, WitnessService};

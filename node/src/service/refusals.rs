@@ -119,6 +119,7 @@ impl From<&CeremonyCall> for Call {
             CeremonyCall::Records { .. } => ("kept records", None),
             CeremonyCall::Shares { .. } => ("lost shares", None),
             CeremonyCall::Seeds { .. } => ("seeds of a refresh", None),
+            CeremonyCall::Witness(_) => ("checkpoint", None),
         };
         let node = match call {
             CeremonyCall::Round2(message) => Some(message.node),
@@ -129,6 +130,7 @@ impl From<&CeremonyCall> for Call {
             | CeremonyCall::StateMark { .. }
             | CeremonyCall::Records { .. }
             | CeremonyCall::Shares { .. }
+            | CeremonyCall::Witness(_)
             | CeremonyCall::Seeds { .. } => None,
         };
         Self { what, subject: AuditSubject { ceremony, node, ..AuditSubject::default() } }

@@ -10,7 +10,7 @@ use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderCall, OrderReply, 
 use warifu_protocol::{Name, NodeId};
 
 use super::refusals::{Call, Refusals};
-use super::{CeremonyService, OrderService, SignService, StopService};
+use super::{CeremonyService, OrderService, SignService, StopService, WitnessService};
 use crate::raft::RaftService;
 use crate::replicated::{Inspector, NodeState};
 
@@ -26,6 +26,8 @@ pub struct NodeRpc {
     pub stops: Arc<StopService>,
     /// Ceremonies.
     pub ceremonies: Arc<CeremonyService>,
+    /// Cosignatures.
+    pub witness: Arc<WitnessService>,
     /// What is refused.
     pub refusals: Arc<Refusals>,
 }
@@ -34,7 +36,10 @@ impl NodeRpc {
     async fn ceremony(&self, node: NodeId, request: &[u8]) -> Result<CeremonyReply, RpcRefusal> {
         let call: CeremonyCall = decode(request)?;
         let what = Call::from(&call);
-        let reply = self.ceremonies.handle(node, call).await;
+        let reply = match call {
+            CeremonyCall::Witness(offer) => self.witness.handle(node, offer).await,
+            call => self.ceremonies.handle(node, call).await,
+        };
         if let CeremonyReply::Refused(refusal) = &reply {
             self.refusals.call(PeerId::Node(node), &what, request, refusal.clone()).await;
         }

@@ -25,4 +25,5 @@ mod support;
 #[expect(dead_code, reason = "known bytes are looked for elsewhere")]
 mod thief;
 mod vm_clone;
+mod witnessing;
 mod wrong_starts;

@@ -77,6 +77,8 @@ fn every_alert_is_on_a_metric_that_exists() -> anyhow::Result<()> {
     metrics.crl_missing.with_label_values(&["CN=CA"]).set(1);
     metrics.snapshots_refused.with_label_values(&["forged"]).inc();
     metrics.entries_applied.with_label_values(&["rsa-refresh-foreign-key", "applied"]).inc();
+    metrics.log_broken.with_label_values(&["2", "cut"]).set(1);
+    metrics.log_witnessed_seconds.with_label_values(&["2"]).set(1);
     let waits_for = vec![(warifu_testkit::node(5), "overdue")];
     metrics.set_rsa_refresh(warifu_core::ceremony::RsaRefreshProgress { due: 1, failures: 1, waits_for });
     let page = metrics.render()?;

@@ -248,6 +248,7 @@ impl World {
             Then::Delivered { .. }
             | Then::Shares(_)
             | Then::Root(_)
+            | Then::Witness(_)
             | Then::Mark(_)
             | Then::Remembered(_)
             | Then::Proposed(_)

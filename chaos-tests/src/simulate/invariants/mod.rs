@@ -29,6 +29,7 @@ mod old_epoch_never_signs_after_shred;
 mod one_active_credential_per_holder;
 mod one_document_per_session_seq;
 mod one_message_per_nonce;
+mod only_a_broken_log_is_named;
 mod polynomial;
 mod refresh_keeps_group_key;
 mod released_signature_verifies;
@@ -138,6 +139,7 @@ impl Invariants {
             one_active_credential_per_holder,
             one_document_per_session_seq,
             one_message_per_nonce,
+            only_a_broken_log_is_named,
             refresh_keeps_group_key,
             released_signature_verifies,
             removed_site_never_helps,

@@ -185,6 +185,9 @@ impl World {
 
     pub(super) fn ceremony_called(&mut self, place: Place, from: ReplyTo, call: CeremonyCall) {
         let Party::Site(asker) = from.party else { return };
+        if let CeremonyCall::Witness(offer) = call {
+            return self.witness_called(place, from, asker.node, offer);
+        }
         let Some(site) = self.sites.get(&place) else { return };
         let Some(process) = &site.process else { return };
         let state = &site.disk.state;

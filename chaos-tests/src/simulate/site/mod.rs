@@ -10,6 +10,7 @@ mod sign;
 mod snapshot;
 mod stop;
 mod storage;
+mod witness;
 
 pub(in crate::simulate) use process::Process;
 
@@ -50,6 +51,8 @@ pub(in crate::simulate) struct Site {
     pub(in crate::simulate) lag: u64,
     /// What it does differently.
     pub(in crate::simulate) mischief: Option<Misbehaviour>,
+    /// Its change to the audit log that it shows, which outlasts the faults.
+    pub(in crate::simulate) tampering: Option<witness::Tampering>,
     /// Its disk takes no writes until then.
     pub(in crate::simulate) full_until: u64,
     /// An image of its disk, to be put back.
@@ -81,6 +84,7 @@ impl Site {
             skew: self.skew,
             lag: self.lag,
             mischief: None,
+            tampering: None,
             full_until: 0,
             image: None,
             is_lost: false,
@@ -120,6 +124,7 @@ impl World {
             skew,
             lag,
             mischief: self.plan.corrupt.get(&node).copied().filter(|_| !self.is_quiet),
+            tampering: None,
             full_until: 0,
             image: None,
             is_lost: false,
@@ -242,6 +247,7 @@ impl World {
         self.holds_tick(place);
         self.destroy_tick(place);
         self.offer_checkpoint(place);
+        self.witness_tick(place);
     }
 
     pub(super) fn asked(&mut self, place: Place, from: ReplyTo, request: Request) {
@@ -278,6 +284,7 @@ impl World {
             Then::Delivered { to, parcel } => self.delivered(place, to, parcel, reply.as_ref()),
             Then::Shares(node) => self.shares_answered(place, node, reply),
             Then::Root(node) => self.root_answered(place, node, reply),
+            Then::Witness(node) => self.witness_answered(place, node, reply),
             Then::Mark(node) => self.mark_answered(place, node, reply),
             Then::Remembered(node) => self.remembered_answered(place, node, reply),
             Then::Proposed(proposal) => self.proposed(place, *proposal, reply),

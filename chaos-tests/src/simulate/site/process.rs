@@ -58,6 +58,7 @@ pub(in crate::simulate) struct Process {
     pub(super) is_destroying: bool,
     pub(super) sweep_at: u64,
     pub(super) checkpoint: (u64, u64),
+    pub(super) witnessing: super::witness::Witnessing,
     /// A snapshot that others are asked about.
     pub(super) judging: Option<Box<super::snapshot::Judging>>,
     /// Who sent a forged one, and when.
@@ -152,6 +153,7 @@ impl World {
             is_destroying: false,
             sweep_at: 0,
             checkpoint: (self.now, 0),
+            witnessing: super::witness::Witnessing::default(),
             judging: None,
             forgers: BTreeMap::new(),
         });

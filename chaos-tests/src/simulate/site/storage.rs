@@ -62,6 +62,8 @@ pub(super) enum LocalWait {
     },
     /// Destroyed shares are deleted, or said to be gone.
     Destroyed,
+    /// A witnessed checkpoint is recorded.
+    Witnessed(Box<super::witness::WitnessWait>),
 }
 
 /// A batch that waits for its audit entries.
@@ -189,6 +191,7 @@ impl World {
             LocalWait::Confirmed { boot, confirmed } => {
                 self.confirmation_recorded(place, boot, confirmed, outcome.is_some())
             }
+            LocalWait::Witnessed(wait) => self.witness_recorded(place, *wait, outcome.is_some()),
             LocalWait::Destroyed => {
                 if let Some(process) = self.process_mut(place) {
                     process.is_destroying = false;
@@ -265,6 +268,7 @@ fn deleted_by(write: &LocalWrite) -> Vec<(warifu_protocol::CredentialId, Option<
         | LocalWrite::Shares(_)
         | LocalWrite::Hold(_)
         | LocalWrite::EndHolds(..)
+        | LocalWrite::Witnessed(..)
         | LocalWrite::Shredded(_) => Vec::new(),
     }
 }

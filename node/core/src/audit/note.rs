@@ -1,252 +1,169 @@
-//! Checkpoints as signed notes, which standard transparency-log tools can verify.
+//! Checkpoints as signed notes with cosignatures, which standard transparency-log tools can verify.
 
-use std::fmt;
-
-use ed25519_dalek::{Signer as _, VerifyingKey};
-use signed_note::{Note, NoteError, Signer, Verifier, VerifierList, key_id};
+use ed25519_dalek::Signer as _;
+use signed_note::{Signature, key_id};
 use tlog_tiles::checkpoint::Checkpoint as TreeCheckpoint;
 use tlog_tiles::tlog::Hash;
-use warifu_protocol::{Checkpoint, ClusterId, NodeId, PublicKey, Sha256};
+use warifu_protocol::{Checkpoint, ClusterId, ClusterRecord, LogId, NodeId, PublicKey, Sha256, UnixMillis};
 
 use crate::identity::NodeIdentity;
 
-/// Largest note that is read; ours has about 250 bytes, and cosignatures of witnesses add 100 each.
-pub const NOTE_BYTES_MAX: usize = 16 * 1024;
-/// Signature type of Ed25519 in the C2SP `signed-note` specification.
-const ALGORITHM_ED25519: u8 = 0x01;
+/// Largest note that is read. A note has about 250 bytes, and each of at most 14 cosignatures adds 150.
+pub const NOTE_BYTES_MAX: usize = 4 * 1024;
+/// The signature type of a log's own signature in C2SP `signed-note`: Ed25519.
+const TYPE_LOG: u8 = 0x01;
+/// The signature type of C2SP `tlog-cosignature`: Ed25519 with a timestamp.
+const TYPE_WITNESS: u8 = 0x04;
 
-/// The name of a checkpoint's log: `warifu/` with the first 16 digits of the cluster id, `/node-` and the node's
-/// number.
-///
-/// It is also the name of the key that the note is signed with.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct CheckpointOrigin {
-    pub cluster: ClusterId,
-    /// Whose log.
-    pub node: NodeId,
+/// A checkpoint whose signatures were verified.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct OpenedCheckpoint {
+    pub log: LogId,
+    pub checkpoint: Checkpoint,
+    /// The other nodes that cosigned it, each with the time on its own clock.
+    pub witnesses: Vec<(LogId, UnixMillis)>,
 }
 
-/// Why a note is no checkpoint of that log.
-#[derive(Debug, thiserror::Error)]
+/// Why a note is not a valid checkpoint.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum CheckpointError {
-    /// Larger than [`NOTE_BYTES_MAX`].
+    /// The note is larger than [`NOTE_BYTES_MAX`].
     #[error("the checkpoint has {size} bytes, more than {NOTE_BYTES_MAX}")]
-    TooLarge {
-        /// Bytes found.
-        size: usize,
-    },
-    /// The key is not the Ed25519 key that nodes have.
-    #[error("checkpoints are signed with Ed25519, but the given key has another algorithm")]
-    KeyAlgorithm,
-    /// Not a signed note, or not signed by that key under that name.
-    #[error("the checkpoint is not signed by {origin}")]
-    Note {
-        /// By whom it should be.
-        origin: String,
-        /// What is wrong.
-        #[source]
-        source: NoteError,
-    },
-    /// A signed note that holds something else than a checkpoint of this log.
-    #[error("the signed note is not a checkpoint of {origin}")]
-    Malformed {
-        /// Of what it should be.
-        origin: String,
-    },
+    TooLarge { size: usize },
+    /// The text is not a signed checkpoint.
+    #[error("the checkpoint is malformed")]
+    Malformed,
+    /// The log or a witness is not a store of this cluster.
+    #[error("the checkpoint names {name:?}, which is not a store of this cluster")]
+    Unknown { name: String },
+    /// A signature or cosignature does not verify.
+    #[error("the signature of {signer} on the checkpoint is invalid")]
+    Signature { signer: LogId },
+    /// A node has signed twice, which could pass for two witnesses.
+    #[error("node {node} has signed the checkpoint twice")]
+    Repeated { node: NodeId },
+    /// Too few other nodes have cosigned.
+    #[error("the checkpoint of {log} has {found} cosignatures, but needs {needed}")]
+    Unwitnessed { log: LogId, found: usize, needed: usize },
 }
 
-/// Signs a checkpoint of the node's own log.
+/// Returns the name of a log, which is also the name of its node's key: `warifu/CLUSTER/node-N/store-S`, with the
+/// first 16 digits of the cluster id.
+#[must_use]
+pub fn origin(cluster: ClusterId, log: LogId) -> String {
+    format!("warifu/{:.16}/node-{}/store-{}", cluster.to_string(), log.node, log.store)
+}
+
+/// Signs a checkpoint of the node's own log, which is on its store with this number.
 ///
 /// # Panics
-/// Never: the origin is a valid key name and the text of the checkpoint a valid note.
+/// Never: an origin is not empty.
 #[must_use]
-pub fn checkpoint_note(identity: &NodeIdentity, checkpoint: &Checkpoint) -> String {
-    let origin = CheckpointOrigin { cluster: identity.cluster(), node: identity.node() };
-    let key = NoteKey { name: origin.to_string(), public: identity.key().verifying_key() };
-    let body = TreeCheckpoint::new(&key.name, checkpoint.size, Hash(*checkpoint.root.as_bytes()), "")
-        .expect("the origin is not empty");
-    let mut note = Note::new(&body.to_bytes(), &[]).expect("a checkpoint is text that ends with a line feed");
-    note.add_sigs(&[&NoteSigner { key: &key, identity }]).expect("the origin is a valid key name");
-    String::from_utf8(note.to_bytes()).expect("a note is UTF-8")
+pub fn checkpoint_note(identity: &NodeIdentity, store: u32, checkpoint: &Checkpoint) -> String {
+    let name = origin(identity.cluster(), LogId { node: identity.node(), store });
+    let body = TreeCheckpoint::new(&name, checkpoint.size, Hash(*checkpoint.root.as_bytes()), "");
+    let text = String::from_utf8(body.expect("an origin is not empty").to_bytes()).expect("a checkpoint is UTF-8");
+    let signature = identity.key().sign(text.as_bytes()).to_vec();
+    format!("{text}\n{}", signature_line(identity, name, TYPE_LOG, signature))
 }
 
-/// Checks a note against the log's origin and its node's identity key. Further signatures are those of witnesses and
-/// are passed over.
-pub fn verify_checkpoint(
-    note: &str,
-    origin: &CheckpointOrigin,
-    identity: &PublicKey,
-) -> Result<Checkpoint, CheckpointError> {
+/// Returns the line with which a witness on its store with this number cosigns a note. The caller has checked that the
+/// checkpoint continues the log.
+#[must_use]
+pub fn cosignature(identity: &NodeIdentity, store: u32, note: &str, now: UnixMillis) -> String {
+    let text = split(note).map_or(note, |(text, _)| text);
+    let signature = identity.key().sign(&cosigned_message(now.as_secs(), text)).to_bytes();
+    let name = origin(identity.cluster(), LogId { node: identity.node(), store });
+    signature_line(identity, name, TYPE_WITNESS, [now.as_secs().to_be_bytes().as_slice(), &signature].concat())
+}
+
+/// Verifies a note: the first signature must be the log's, and every other one a cosignature of another node.
+///
+/// # Errors
+/// Any [`CheckpointError`] but `Unwitnessed`.
+pub fn open_checkpoint(note: &str, cluster: &ClusterRecord) -> Result<OpenedCheckpoint, CheckpointError> {
     if note.len() > NOTE_BYTES_MAX {
         return Err(CheckpointError::TooLarge { size: note.len() });
     }
-    let PublicKey::Ed25519(public) = identity else { return Err(CheckpointError::KeyAlgorithm) };
-    let public = VerifyingKey::from_bytes(public).map_err(|_| CheckpointError::KeyAlgorithm)?;
-    let origin = origin.to_string();
-    let unsigned = |source| CheckpointError::Note { origin: origin.clone(), source };
-    let note = Note::from_bytes(note.as_bytes()).map_err(unsigned)?;
-    note.verify(&VerifierList::new(vec![Box::new(NoteKey { name: origin.clone(), public })])).map_err(unsigned)?;
-    match TreeCheckpoint::from_bytes(note.text()) {
-        // An extension could say what no reader of ours looks at.
-        Ok(body) if body.origin() == origin && body.extension().is_empty() => {
-            Ok(Checkpoint { size: body.size(), root: Sha256::new(body.hash().0) })
+    let (text, lines) = split(note).ok_or(CheckpointError::Malformed)?;
+    let body = TreeCheckpoint::from_bytes(text.as_bytes()).map_err(|_| CheckpointError::Malformed)?;
+    let mut lines = lines.split('\n');
+    let (log, key, own) = read_line(lines.next().unwrap_or_default(), TYPE_LOG, cluster)?;
+    // An extension could say something that no reader looks at.
+    if own.name() != body.origin() || !body.extension().is_empty() {
+        return Err(CheckpointError::Malformed);
+    }
+    key.verify(text.as_bytes(), own.signature()).map_err(|_| CheckpointError::Signature { signer: log })?;
+    let mut witnesses: Vec<(LogId, UnixMillis)> = Vec::new();
+    for line in lines {
+        let (signer, at) = open_cosignature(text, line, cluster)?;
+        if signer.node == log.node || witnesses.iter().any(|(earlier, _)| earlier.node == signer.node) {
+            return Err(CheckpointError::Repeated { node: signer.node });
         }
-        Ok(_) | Err(_) => Err(CheckpointError::Malformed { origin }),
+        witnesses.push((signer, at));
+    }
+    let checkpoint = Checkpoint { size: body.size(), root: Sha256::new(body.hash().0) };
+    Ok(OpenedCheckpoint { log, checkpoint, witnesses })
+}
+
+/// Verifies a note like [`open_checkpoint`], and requires [`ClusterRecord::witnesses_needed`] cosignatures.
+///
+/// # Errors
+/// Any [`CheckpointError`].
+pub fn open_cosigned(note: &str, cluster: &ClusterRecord) -> Result<OpenedCheckpoint, CheckpointError> {
+    let opened = open_checkpoint(note, cluster)?;
+    let (found, needed) = (opened.witnesses.len(), cluster.witnesses_needed());
+    if found < needed { Err(CheckpointError::Unwitnessed { log: opened.log, found, needed }) } else { Ok(opened) }
+}
+
+/// Returns the witness whose valid cosignature of `note` a line is.
+pub(super) fn cosigner(note: &str, line: &str, cluster: &ClusterRecord) -> Option<LogId> {
+    open_cosignature(split(note)?.0, line.strip_suffix('\n')?, cluster).ok().map(|(signer, _)| signer)
+}
+
+fn open_cosignature(text: &str, line: &str, cluster: &ClusterRecord) -> Result<(LogId, UnixMillis), CheckpointError> {
+    let (signer, key, line) = read_line(line, TYPE_WITNESS, cluster)?;
+    let invalid = || CheckpointError::Signature { signer };
+    let (seconds, signature) = line.signature().split_first_chunk().ok_or_else(invalid)?;
+    let seconds = u64::from_be_bytes(*seconds);
+    key.verify(&cosigned_message(seconds, text), signature).map_err(|_| invalid())?;
+    Ok((signer, UnixMillis(seconds.saturating_mul(1000))))
+}
+
+/// Splits a note into its text, with the last line feed, and its signature lines, without the last line feed.
+fn split(note: &str) -> Option<(&str, &str)> {
+    let (text, lines) = note.split_at(note.find("\n\n")? + 1);
+    Some((text, lines.strip_prefix('\n')?.strip_suffix('\n')?))
+}
+
+fn cosigned_message(seconds: u64, text: &str) -> Vec<u8> {
+    format!("cosignature/v1\ntime {seconds}\n{text}").into_bytes()
+}
+
+fn signature_line(identity: &NodeIdentity, name: String, kind: u8, signature: Vec<u8>) -> String {
+    let id = id_of(&name, kind, identity.key().verifying_key().as_bytes());
+    let line = Signature::new(name, id, signature).expect("an origin is a valid key name");
+    String::from_utf8(line.to_bytes()).expect("a signature line is UTF-8")
+}
+
+/// Parses a signature line and finds the key that it names.
+fn read_line(line: &str, kind: u8, cluster: &ClusterRecord) -> Result<(LogId, PublicKey, Signature), CheckpointError> {
+    let line = Signature::from_bytes(line.as_bytes()).map_err(|_| CheckpointError::Malformed)?;
+    let known = log_named(line.name(), cluster.cluster).and_then(|log| Some((log, cluster.log_key(log)?)));
+    let (signer, key) = known.ok_or_else(|| CheckpointError::Unknown { name: line.name().to_owned() })?;
+    if matches!(key, PublicKey::Ed25519(bytes) if id_of(line.name(), kind, &bytes) == line.id()) {
+        Ok((signer, key, line))
+    } else {
+        Err(CheckpointError::Signature { signer })
     }
 }
 
-impl fmt::Display for CheckpointOrigin {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let cluster = self.cluster.to_string();
-        write!(f, "warifu/{}/node-{}", cluster.get(..16).unwrap_or(&cluster), self.node)
-    }
+fn log_named(name: &str, cluster: ClusterId) -> Option<LogId> {
+    let (node, store) = name.rsplit_once("/node-")?.1.split_once("/store-")?;
+    let log = LogId { node: NodeId::new(node.parse().ok()?)?, store: store.parse().ok()? };
+    (origin(cluster, log) == name).then_some(log)
 }
 
-struct NoteKey {
-    name: String,
-    public: VerifyingKey,
-}
-
-impl NoteKey {
-    fn id(&self) -> u32 {
-        key_id(&self.name, &[&[ALGORITHM_ED25519], self.public.as_bytes().as_slice()].concat())
-    }
-}
-
-impl Verifier for NoteKey {
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn key_id(&self) -> u32 {
-        self.id()
-    }
-
-    fn verify(&self, message: &[u8], signature: &[u8]) -> bool {
-        ed25519_dalek::Signature::from_slice(signature)
-            .is_ok_and(|signature| self.public.verify_strict(message, &signature).is_ok())
-    }
-}
-
-struct NoteSigner<'a> {
-    key: &'a NoteKey,
-    identity: &'a NodeIdentity,
-}
-
-impl Signer for NoteSigner<'_> {
-    fn name(&self) -> &str {
-        &self.key.name
-    }
-
-    fn key_id(&self) -> u32 {
-        self.key.id()
-    }
-
-    fn sign(&self, message: &[u8]) -> Result<Vec<u8>, ed25519_dalek::SignatureError> {
-        Ok(self.identity.key().sign(message).to_bytes().to_vec())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    #![expect(clippy::unwrap_used, reason = "tests")]
-
-    use super::*;
-    use ed25519_dalek::SigningKey;
-
-    const CLUSTER: ClusterId = ClusterId::new([0xab; 32]);
-
-    fn identity(seed: u8, number: u8) -> NodeIdentity {
-        NodeIdentity::new(NodeId::new(number).unwrap(), CLUSTER, SigningKey::from_bytes(&[seed; 32]))
-    }
-
-    fn origin(number: u8) -> CheckpointOrigin {
-        CheckpointOrigin { cluster: CLUSTER, node: NodeId::new(number).unwrap() }
-    }
-
-    fn checkpoint() -> Checkpoint {
-        Checkpoint { size: 42, root: Sha256::new([3; 32]) }
-    }
-
-    /// A note with any text, signed by node 1.
-    fn must_sign(text: &str) -> String {
-        let identity = identity(1, 1);
-        let key = NoteKey { name: origin(1).to_string(), public: identity.key().verifying_key() };
-        let mut note = Note::new(text.as_bytes(), &[]).unwrap();
-        note.add_sigs(&[&NoteSigner { key: &key, identity: &identity }]).unwrap();
-        String::from_utf8(note.to_bytes()).unwrap()
-    }
-
-    #[test]
-    fn a_checkpoint_is_a_note_that_other_tools_can_check() {
-        let identity = identity(1, 1);
-        let note = checkpoint_note(&identity, &checkpoint());
-        let lines: Vec<&str> = note.lines().collect();
-        assert_eq!(lines[0], "warifu/abababababababab/node-1");
-        assert_eq!(lines[1], "42");
-        assert_eq!(lines[3], "");
-        assert!(lines[4].starts_with("— warifu/abababababababab/node-1 "));
-        assert_eq!(verify_checkpoint(&note, &origin(1), &identity.public_key()).unwrap(), checkpoint());
-
-        let key = signed_note::new_ed25519_verifier_key(&origin(1).to_string(), &identity.key().verifying_key());
-        let verifier = signed_note::StandardVerifier::new(&key).unwrap();
-        let (verified, _) =
-            Note::from_bytes(note.as_bytes()).unwrap().verify(&VerifierList::new(vec![Box::new(verifier)])).unwrap();
-        assert_eq!(verified.len(), 1);
-    }
-
-    #[test]
-    fn a_changed_note_or_another_key_or_log_is_refused() {
-        let (own, other) = (identity(1, 1), identity(2, 1));
-        let key = own.public_key();
-        let note = checkpoint_note(&own, &checkpoint());
-        let refused = |note: &str, origin: &CheckpointOrigin, key: &PublicKey| {
-            matches!(verify_checkpoint(note, origin, key), Err(CheckpointError::Note { .. }))
-        };
-        assert!(refused(&note.replace("\n42\n", "\n43\n"), &origin(1), &key));
-        assert!(refused(&note.replace("node-1", "node-2"), &origin(2), &key));
-        assert!(refused(&note, &origin(2), &key));
-        assert!(refused(&note, &CheckpointOrigin { cluster: ClusterId::new([1; 32]), ..origin(1) }, &key));
-        assert!(refused(&note, &origin(1), &other.public_key()));
-        assert!(refused("", &origin(1), &key));
-        assert!(refused(&note[..note.len() - 1], &origin(1), &key));
-        let unsigned = note.split_inclusive('\n').take(4).collect::<String>();
-        assert!(refused(&unsigned, &origin(1), &key));
-    }
-
-    #[test]
-    fn a_witness_may_sign_too() {
-        let note = checkpoint_note(&identity(1, 1), &checkpoint());
-        let witness = checkpoint_note(&identity(9, 9), &checkpoint());
-        let both = note + witness.lines().last().unwrap() + "\n";
-        assert_eq!(verify_checkpoint(&both, &origin(1), &identity(1, 1).public_key()).unwrap(), checkpoint());
-    }
-
-    #[test]
-    fn a_signed_note_that_is_no_checkpoint_of_the_log_is_refused() {
-        let root = "AwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwM=";
-        let own = origin(1).to_string();
-        let key = identity(1, 1).public_key();
-        assert!(verify_checkpoint(&must_sign(&format!("{own}\n42\n{root}\n")), &origin(1), &key).is_ok());
-        for text in [
-            "hello\n".to_owned(),
-            format!("{}\n42\n{root}\n", origin(2)),
-            format!("{own}\n042\n{root}\n"),
-            format!("{own}\n-1\n{root}\n"),
-            format!("{own}\n42\nAwM=\n"),
-            format!("{own}\n42\n{root}\nextension\n"),
-        ] {
-            let verdict = verify_checkpoint(&must_sign(&text), &origin(1), &key);
-            assert!(matches!(verdict, Err(CheckpointError::Malformed { .. })), "{text:?}: {verdict:?}");
-        }
-    }
-
-    #[test]
-    fn notes_and_keys_that_cannot_be_are_refused_first() {
-        let key = identity(1, 1).public_key();
-        let large = "x".repeat(NOTE_BYTES_MAX + 1);
-        assert!(matches!(verify_checkpoint(&large, &origin(1), &key), Err(CheckpointError::TooLarge { .. })));
-        let other = PublicKey::EcdsaP256([4; 65]);
-        assert!(matches!(verify_checkpoint("", &origin(1), &other), Err(CheckpointError::KeyAlgorithm)));
-    }
+fn id_of(name: &str, kind: u8, key: &[u8; 32]) -> u32 {
+    key_id(name, &[&[kind], key.as_slice()].concat())
 }

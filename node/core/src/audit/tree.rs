@@ -4,7 +4,7 @@ use tlog_tiles::tlog::{
     self, Hash, HashReader, check_record, check_tree, prove_record, prove_tree, record_hash, stored_hash_index,
     stored_hashes, tree_hash,
 };
-use warifu_protocol::Sha256;
+use warifu_protocol::{Checkpoint, Sha256};
 
 /// That an entry stands at an index of a tree: the hashes beside its path, from the leaf up.
 pub type InclusionProof = Vec<Sha256>;
@@ -112,6 +112,41 @@ pub fn verify_consistency(
     check_tree(&to_hashes(proof), size, to_hash(root), old, to_hash(old_root)).map_err(|_| AuditTreeError::ProofInvalid)
 }
 
+/// The hashes of a whole log in memory, for simulations and tests.
+#[derive(Clone, Default, Debug)]
+pub struct MemoryTree {
+    size: u64,
+    hashes: Vec<Hash>,
+}
+
+impl MemoryTree {
+    /// Appends an entry.
+    ///
+    /// # Panics
+    /// Never: all earlier hashes are in memory.
+    pub fn push(&mut self, entry: &[u8]) {
+        let hashes = stored_hashes(self.size, entry, self).expect("all earlier hashes are in memory");
+        self.hashes.extend(hashes);
+        self.size += 1;
+    }
+
+    /// Returns the size and root of the log.
+    ///
+    /// # Panics
+    /// Never: all hashes are in memory.
+    #[must_use]
+    pub fn checkpoint(&self) -> Checkpoint {
+        Checkpoint { size: self.size, root: root(self.size, self).expect("all hashes are in memory") }
+    }
+}
+
+impl HashReader for MemoryTree {
+    fn read_hashes(&self, indexes: &[u64]) -> Result<Vec<Hash>, tlog::Error> {
+        let at = |index: &u64| usize::try_from(*index).ok().and_then(|index| self.hashes.get(index).copied());
+        indexes.iter().map(|index| at(index).ok_or(tlog::Error::IndexesNotInTree)).collect()
+    }
+}
+
 fn to_hashes(proof: &[Sha256]) -> Vec<Hash> {
     proof.iter().copied().map(to_hash).collect()
 }
@@ -134,28 +169,18 @@ mod tests {
 
     use super::*;
 
-    #[derive(Default)]
-    struct Stored(Vec<Hash>);
-
-    impl HashReader for Stored {
-        fn read_hashes(&self, indexes: &[u64]) -> Result<Vec<Hash>, tlog::Error> {
-            let at = |index: &u64| usize::try_from(*index).ok().and_then(|index| self.0.get(index).copied());
-            indexes.iter().map(|index| at(index).ok_or(tlog::Error::IndexesNotInTree)).collect()
-        }
-    }
-
     fn entry(number: u64) -> Vec<u8> {
         format!("entry {number}").into_bytes()
     }
 
     /// A log and its roots by size.
-    fn must_log(entries: u64) -> (Stored, Vec<Sha256>) {
-        let mut stored = Stored::default();
+    fn must_log(entries: u64) -> (MemoryTree, Vec<Sha256>) {
+        let mut stored = MemoryTree::default();
         let mut roots = vec![root(0, &stored).unwrap()];
         for number in 0..entries {
             for (index, hash) in append(number, &entry(number), &stored).unwrap() {
-                assert_eq!(index, stored.0.len() as u64, "the hashes are not consecutive");
-                stored.0.push(to_hash(hash));
+                assert_eq!(index, stored.hashes.len() as u64, "the hashes are not consecutive");
+                stored.hashes.push(to_hash(hash));
             }
             roots.push(root(number + 1, &stored).unwrap());
         }
@@ -238,7 +263,7 @@ mod tests {
     #[test]
     fn lost_hashes_are_the_stores_fault() {
         let (stored, _) = must_log(4);
-        let short = Stored(stored.0[..2].to_vec());
+        let short = MemoryTree { size: 4, hashes: stored.hashes[..2].to_vec() };
         assert!(matches!(root(4, &short), Err(AuditTreeError::Read { .. })));
         assert!(matches!(append(3, b"", &short), Err(AuditTreeError::Read { .. })));
         assert!(matches!(inclusion_proof(4, 0, &short), Err(AuditTreeError::Read { .. })));

@@ -104,6 +104,7 @@ impl Parcel {
             | CeremonyCall::Starting { .. }
             | CeremonyCall::StateMark { .. }
             | CeremonyCall::Records { .. }
+            | CeremonyCall::Witness(_)
             | CeremonyCall::Shares { .. } => None,
         }
     }
@@ -226,7 +227,10 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
             CeremonyCall::Shares { keys, sealing } if gate.is_open() => {
                 self.rsa_repairs.lock().give(from, (&keys, &sealing), state, local)
             }
-            CeremonyCall::Repair(_) | CeremonyCall::Shares { .. } => Ok(CeremonyReply::NotYet),
+            // The shell answers offers itself, because it must store them first.
+            CeremonyCall::Repair(_) | CeremonyCall::Shares { .. } | CeremonyCall::Witness(_) => {
+                Ok(CeremonyReply::NotYet)
+            }
             CeremonyCall::Seeds { epoch, sealed } => Ok(self.rsa_refreshes.lock().handle(from, epoch, sealed)),
             // The shell answers from its archive.
             CeremonyCall::Records { .. } => Ok(CeremonyReply::NotYet),

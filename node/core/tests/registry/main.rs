@@ -32,3 +32,4 @@ mod states;
 mod stops;
 mod support;
 mod versions;
+mod witnessing;

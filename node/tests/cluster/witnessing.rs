@@ -1,0 +1,97 @@
+//! Nodes cosign each other's audit logs, and name one that is rewritten.
+
+use std::net::TcpListener;
+
+use anyhow::{Context as _, bail};
+use warifu_core::audit::{MemoryTree, Round, consistency_proof, open_cosigned, verify_consistency};
+use warifu_node::admin::{self, AdminReply, AdminRequest};
+use warifu_node::keys::NodeKeys;
+use warifu_protocol::transport::Role;
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
+use warifu_protocol::{AuditEntry, AuditEvent, ClusterRecord, LogFault, NodeId, Policy, Sha256};
+use warifu_testkit::eventually;
+
+use crate::corrupt_members::client;
+use crate::support::{CALL, TestCluster, node_id, page};
+
+async fn ask(cluster: &TestCluster, node: NodeId, request: &AdminRequest) -> anyhow::Result<AdminReply> {
+    Ok(admin::ask(&cluster.config(node).admin_socket(), request).await?)
+}
+
+async fn cosign(cluster: &TestCluster, node: NodeId, since: Option<u64>) -> anyhow::Result<(String, Vec<Sha256>)> {
+    match ask(cluster, node, &AdminRequest::Cosign { since }).await? {
+        AdminReply::Cosigned { note, proof } => Ok((note, proof)),
+        other => bail!("not cosigned: {other:?}"),
+    }
+}
+
+async fn entries(cluster: &TestCluster, node: NodeId) -> anyhow::Result<Vec<AuditEntry>> {
+    match ask(cluster, node, &AdminRequest::Audit { from: 0, limit: 1000 }).await? {
+        AdminReply::Audit(entries) => Ok(entries.into_iter().map(|(_, entry)| entry).collect()),
+        other => bail!("no entries: {other:?}"),
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rewritten_log_is_named_by_a_restarted_witness_which_goes_on_signing() -> anyhow::Result<()> {
+    let mut cluster = TestCluster::found(3, 2, Policy::default())?;
+    let (witness, culprit) = (node_id(1), node_id(3));
+    let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
+    cluster.config_mut(witness).listen.http.set_port(port);
+    cluster.start_all().await?;
+    let record = ClusterRecord::founded(&cluster.genesis);
+
+    let old = open_cosigned(&eventually(async || cosign(&cluster, culprit, None).await).await?.0, &record)?.checkpoint;
+    cluster.write(culprit, 1).await?;
+    let (note, proof) = eventually(async || cosign(&cluster, culprit, Some(old.size)).await).await?;
+    let new = open_cosigned(&note, &record)?.checkpoint;
+    assert!(new.size > old.size);
+    verify_consistency(&proof, new.size, new.root, old.size, old.root)?;
+    assert!(cosign(&cluster, culprit, Some(u64::MAX)).await.is_err());
+
+    // With its own keys, the site has one more entry cosigned. Its node will write another entry at that position.
+    let keys = NodeKeys::load(&cluster.config(culprit).node.keys)?;
+    let (peers, identity) = (client(&cluster, &keys.tls)?, keys.identity(culprit, record.cluster));
+    eventually(async || {
+        let mut tree = MemoryTree::default();
+        entries(&cluster, culprit).await?.iter().for_each(|entry| tree.push(&entry.encode()));
+        tree.push(b"an entry that the site will deny");
+        let mut round = Round::begin(&identity, &record, tree.checkpoint()).context("a member")?;
+        let mut next = Some(round.offer());
+        while let Some(offer) = next {
+            let request = postcard::to_stdvec(&CeremonyCall::Witness(offer))?;
+            let reply = postcard::from_bytes(&peers.call(witness, Role::Ceremony, &request, CALL).await?)?;
+            let CeremonyReply::Witness(answer) = reply else { bail!("{reply:?}") };
+            next = round.hear(witness, answer, &record, |size, old| consistency_proof(size, old, &tree))?;
+        }
+        round.cosigned(&record).context("not cosigned")
+    })
+    .await?;
+    cluster.write(culprit, 2).await?;
+    cluster.stop_node(witness).await?;
+    cluster.start_node(witness, false);
+    cluster.until_confirmed(&[witness]).await?;
+
+    let mut order = 2;
+    eventually(async || {
+        // Only a log that has grown is offered again at once.
+        order += 1;
+        cluster.write(node_id(2), order).await?;
+        let refused = cosign(&cluster, culprit, None).await.is_err();
+        let reasons = cluster.status(culprit).await?.reasons.concat();
+        if refused && reasons.contains("ALARM: this node's audit log was rewritten") { Ok(()) } else { bail!(reasons) }
+    })
+    .await?;
+    let named = |entry: AuditEntry| match entry.event {
+        AuditEvent::LogBroken { log, fault, .. } => Some((log.node, fault)),
+        _ => None,
+    };
+    assert_eq!(
+        Vec::from_iter(entries(&cluster, witness).await?.into_iter().filter_map(named)),
+        [(culprit, LogFault::Rewritten)]
+    );
+    let (_, metrics) = page(port, "/metrics").await?;
+    assert!(metrics.contains("warifu_node_audit_log_broken{fault=\"rewritten\",peer=\"3\"} 1"), "{metrics}");
+    assert!(cluster.status(witness).await?.confirmed);
+    eventually(async || cosign(&cluster, witness, None).await).await.map(drop)
+}
