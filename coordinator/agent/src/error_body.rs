@@ -389,6 +389,9 @@ impl From<&CardError> for ErrorBody {
             CardError::PinShape { shape: PinShape::FourDigits } => {
                 return Self::untried_pin(error, "数字4桁", "4 digits");
             }
+            CardError::PinShape { shape: PinShape::SignaturePassword } => {
+                return Self::untried_pin(error, "英大文字と数字の6～16文字", "6 to 16 capital letters and digits");
+            }
             CardError::PinShape { shape: PinShape::Ascii } => {
                 return Self::untried_pin(error, "半角の英数字・記号", "only ASCII letters, digits and symbols");
             }

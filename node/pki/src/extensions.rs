@@ -18,6 +18,8 @@ impl KeyUsage {
     pub const DIGITAL_SIGNATURE: Self = Self(1);
     /// nonRepudiation and nothing else: HPKI signing certificates.
     pub const NON_REPUDIATION: Self = Self(1 << 1);
+    /// digitalSignature and nonRepudiation: signature certificates of My Number Cards.
+    pub const JPKI_SIGNATURE: Self = Self(Self::DIGITAL_SIGNATURE.0 | Self::NON_REPUDIATION.0);
     /// keyCertSign: issuers of certificates.
     pub const KEY_CERT_SIGN: Self = Self(1 << 5);
     /// cRLSign: issuers of revocation lists.

@@ -228,10 +228,35 @@ pub fn verify_path<'a>(
     kind: AnchorKind,
     now: UnixMillis,
 ) -> Result<VerifiedPath<'a>, PathError> {
+    find_path(end_entity, end_entity_usage(kind), intermediates, anchors, kind, now)
+}
+
+/// As [`verify_path`] for [`AnchorKind::HpkiSigning`], for the signature certificate of a My Number Card. Its keyUsage
+/// is digitalSignature and nonRepudiation. No cluster pins its CAs, so the caller gives them as anchors of that kind.
+///
+/// # Errors
+///
+/// As [`verify_path`].
+pub fn verify_jpki_signature_path<'a>(
+    end_entity: &Certificate,
+    anchors: &'a [TrustAnchor],
+    now: UnixMillis,
+) -> Result<VerifiedPath<'a>, PathError> {
+    find_path(end_entity, KeyUsage::JPKI_SIGNATURE, &[], anchors, AnchorKind::HpkiSigning, now)
+}
+
+fn find_path<'a>(
+    end_entity: &Certificate,
+    usage: KeyUsage,
+    intermediates: &'a [Certificate],
+    anchors: &'a [TrustAnchor],
+    kind: AnchorKind,
+    now: UnixMillis,
+) -> Result<VerifiedPath<'a>, PathError> {
     if intermediates.len() > INTERMEDIATES_MAX {
         return Err(PathError::TooManyIntermediates { given: intermediates.len() });
     }
-    check_end_entity(end_entity, kind, now)?;
+    check_end_entity(end_entity, usage, kind, now)?;
     let mut first_error = None;
     for anchor in anchors.iter().filter(|anchor| anchor.kind == kind) {
         let direct = names_issuer(end_entity, &anchor.certificate).then_some(None);
@@ -303,13 +328,17 @@ pub const fn end_entity_usage(kind: AnchorKind) -> KeyUsage {
     }
 }
 
-fn check_end_entity(certificate: &Certificate, kind: AnchorKind, now: UnixMillis) -> Result<(), PathError> {
+fn check_end_entity(
+    certificate: &Certificate,
+    expected: KeyUsage,
+    kind: AnchorKind,
+    now: UnixMillis,
+) -> Result<(), PathError> {
     let hash = certificate.hash();
     check_validity(certificate, now)?;
     if certificate.is_ca() {
         return Err(PathError::EndEntityIsCa { certificate: hash });
     }
-    let expected = end_entity_usage(kind);
     if certificate.key_usage() != Some(expected) || !certificate.key_usage_is_critical() {
         return Err(PathError::EndEntityUsage { certificate: hash, expected });
     }

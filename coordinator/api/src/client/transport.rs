@@ -106,15 +106,13 @@ impl ApiClient {
         Self { deadline: deadline.min(longest).max(self.deadline), ..self.clone() }
     }
 
-    pub(super) async fn get<A: DeserializeOwned>(&self, path: &str) -> Result<A, ApiError> {
+    /// Reads the JSON at a path. This is for other services that speak as the coordinator does, such as the registrar.
+    pub async fn get<A: DeserializeOwned>(&self, path: &str) -> Result<A, ApiError> {
         self.call(Method::GET, path, None, Bytes::new()).await
     }
 
-    pub(super) async fn post<B: Serialize + Sync, A: DeserializeOwned>(
-        &self,
-        path: &str,
-        body: &B,
-    ) -> Result<A, ApiError> {
+    /// Posts JSON to a path and reads the response; see [`Self::get`].
+    pub async fn post<B: Serialize + Sync, A: DeserializeOwned>(&self, path: &str, body: &B) -> Result<A, ApiError> {
         let bytes = serde_json::to_vec(body).expect("bodies of calls serialize to JSON");
         self.call(Method::POST, path, Some("application/json"), bytes.into()).await
     }

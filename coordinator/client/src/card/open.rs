@@ -7,7 +7,7 @@ use warifu_protocol::AuthenticatorKind;
 
 use super::error::CardError;
 use super::interface::Card;
-use super::pin::PinPrompt;
+use super::pin::{Pin, PinPrompt, PinShape};
 use super::pkcs11::{Pkcs11Card, Pkcs11Options, readers};
 use super::software::SoftwareCard;
 
@@ -17,6 +17,18 @@ pub fn open_card(card: &Path, prompt: Option<PinPrompt>) -> Result<Box<dyn Card>
         Some(kind) => Ok(Box::new(Pkcs11Card::open(&Pkcs11Options::of_kind(kind))?.with_prompt(prompt))),
         None => Ok(Box::new(SoftwareCard::open(card)?)),
     }
+}
+
+/// Opens the signature key of the card that [`open_card`] opens. A My Number Card shows that certificate only after
+/// its password, so this may use a try.
+pub fn open_signature_card(card: &Path, pin: &Pin) -> Result<Box<dyn Card>, CardError> {
+    let Some(kind) = kind_of(card) else {
+        return Ok(Box::new(SoftwareCard::open(&SoftwareCard::signature_path(card))?));
+    };
+    if kind == AuthenticatorKind::MyNumberCard {
+        PinShape::SignaturePassword.check(pin)?;
+    }
+    Ok(Box::new(Pkcs11Card::open_for_signature(&Pkcs11Options::for_signature(kind), pin)?))
 }
 
 /// Names of the readers that could hold this card; none for a trial card's file, or without the

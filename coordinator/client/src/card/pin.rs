@@ -116,6 +116,8 @@ impl Pin {
 pub enum PinShape {
     /// The user-authentication PIN of a My Number Card.
     FourDigits,
+    /// The signature password of a My Number Card.
+    SignaturePassword,
     /// Any other card's.
     Ascii,
 }
@@ -132,8 +134,14 @@ impl PinShape {
     /// kinds of card.
     pub(super) fn of_certificate(der: &[u8]) -> Self {
         let issuer = x509_cert::Certificate::from_der(der).map(|parsed| parsed.tbs_certificate.issuer.to_string());
-        let is_jpki = issuer.is_ok_and(|issuer| issuer.split(',').any(|part| part == JPKI_AUTHENTICATION));
-        if is_jpki { Self::FourDigits } else { Self::Ascii }
+        let issuer = issuer.unwrap_or_default();
+        if issuer.split(',').any(|part| part == JPKI_AUTHENTICATION) {
+            Self::FourDigits
+        } else if issuer.contains(JPKI_SIGNATURE) {
+            Self::SignaturePassword
+        } else {
+            Self::Ascii
+        }
     }
 
     /// Rejects a PIN of the wrong format, which would only cost a try.
@@ -141,6 +149,10 @@ impl PinShape {
         let text = pin.as_str();
         let fits = match self {
             Self::FourDigits => text.len() == 4 && text.bytes().all(|byte| byte.is_ascii_digit()),
+            Self::SignaturePassword => {
+                (6..=16).contains(&text.len())
+                    && text.bytes().all(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase())
+            }
             Self::Ascii => text.is_ascii(),
         };
         if fits || pin.is_on_reader() { Ok(()) } else { Err(CardError::PinShape { shape: self }) }
@@ -151,6 +163,7 @@ impl fmt::Display for PinShape {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::FourDigits => "4 digits (the PIN for user authentication, not the signature password)",
+            Self::SignaturePassword => "6 to 16 capital letters and digits (the signature password)",
             Self::Ascii => "made of ASCII letters, digits and symbols",
         })
     }
@@ -158,6 +171,8 @@ impl fmt::Display for PinShape {
 
 /// Part of the name of every CA that issues user-authentication certificates of My Number Cards.
 const JPKI_AUTHENTICATION: &str = "OU=JPKI for user authentication";
+/// The same for their signature certificates.
+const JPKI_SIGNATURE: &str = "JPKI for digital signature";
 
 impl fmt::Debug for Pin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -212,6 +227,10 @@ mod tests {
             assert_eq!((jpki.check(&pin).is_ok(), other.check(&pin).is_ok()), (fits_jpki, fits_other), "{text}");
         }
         assert!(jpki.check(&Pin::on_reader()).is_ok());
+        let signature = issued_by("JPKI for digital signature");
+        for (text, fits) in [("ABC12345", true), ("4711", false), ("abc12345", false)] {
+            assert_eq!(signature.check(&Pin::new(text.into()).expect("well-formed")).is_ok(), fits, "{text}");
+        }
     }
 
     #[test]

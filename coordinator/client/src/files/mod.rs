@@ -13,6 +13,7 @@ use tempfile::NamedTempFile;
 use warifu_protocol::text;
 use zeroize::Zeroizing;
 
+pub mod ber;
 mod certificates;
 pub mod crls;
 mod journal;

@@ -7,6 +7,6 @@ mod terminal;
 
 pub(crate) use local::danger_plain;
 pub use local::{KeyKind, LocalKey, LocalKeyError};
-pub use officer::{OfficerKey, OfficerKeyError, OfficerKeyFile};
+pub use officer::{OfficerKey, OfficerKeyError, OfficerKeyFile, decision_message};
 pub use passphrase::{Passphrase, PassphraseError};
 pub use terminal::TerminalKey;

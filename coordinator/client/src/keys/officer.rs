@@ -227,10 +227,21 @@ impl OfficerKey {
         Ok(Approval { officer: self.officer.id.clone(), signature: self.key.sign(&body.message())? })
     }
 
+    /// Signs a decision on an application. The officer must have been shown it first.
+    pub fn sign_decision(&self, decision: &impl Serialize) -> Result<Blob, LocalKeyError> {
+        self.key.sign(&decision_message(decision))
+    }
+
     /// Signs a genesis. The officer must have been shown it first.
     pub fn sign_genesis(&self, body: &GenesisBody) -> Result<GenesisSignature, LocalKeyError> {
         Ok(GenesisSignature { officer: self.officer.id.clone(), signature: self.key.sign(&body.message())? })
     }
+}
+
+/// Returns the bytes that [`OfficerKey::sign_decision`] signs. Their tag keeps them from passing for an order.
+#[must_use]
+pub fn decision_message(decision: &impl Serialize) -> Vec<u8> {
+    warifu_protocol::canonical::json_message("warifu-application-decision-v1", decision)
 }
 
 /// The name of the file's content in messages.

@@ -9,15 +9,15 @@ use der::asn1::{AnyRef, OctetStringRef};
 use pkcs1::RsaPrivateKey;
 use pkcs8::PrivateKeyInfo;
 use sha2::{Digest as _, Sha256};
-use warifu_client::files::{certificates_in_der, pem};
+use warifu_client::files::{ber, certificates_in_der, pem};
 use warifu_threshold::rsa::SecretKey;
 use x509_cert::Certificate;
 
 use super::error::KeyFileError;
+use super::old_ciphers;
 use super::passphrase::Passphrase;
 use super::pkcs12::Container;
 use super::sealed::{self, Sealed};
-use super::{ber, old_ciphers};
 
 /// The magic bytes of a legacy Java keystore (JKS).
 const JAVA_KEYSTORE: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];

@@ -11,7 +11,6 @@
 
 mod assign;
 mod batch;
-mod ber;
 mod certificates;
 mod content;
 mod error;

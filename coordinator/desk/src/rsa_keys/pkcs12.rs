@@ -15,9 +15,9 @@ use pkcs12::{PKCS_12_CERT_BAG_OID, PKCS_12_KEY_BAG_OID, PKCS_12_PKCS8_KEY_BAG_OI
 use sha1::Sha1;
 use sha2::{Sha224, Sha256, Sha384, Sha512};
 use spki::AlgorithmIdentifierRef;
+use warifu_client::files::ber;
 use zeroize::Zeroizing;
 
-use super::ber;
 use super::content::Content;
 use super::error::KeyFileError;
 use super::passphrase::{Encoded, Passphrase};

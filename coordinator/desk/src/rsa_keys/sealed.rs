@@ -4,11 +4,12 @@ use der::Sequence;
 use der::asn1::{AnyRef, ObjectIdentifier, OctetStringRef};
 use pkcs5::pbes2::{self, EncryptionScheme, Kdf, Pbkdf2Params, Pbkdf2Prf};
 use spki::AlgorithmIdentifierRef;
+use warifu_client::files::ber;
 use zeroize::Zeroizing;
 
 use super::error::KeyFileError;
+use super::old_ciphers;
 use super::passphrase::{Encoded, Passphrase};
-use super::{ber, old_ciphers};
 
 /// The maximum iteration count, which takes several seconds. Common tools write 2,048 to 1,000,000.
 pub(super) const ROUNDS_MAX: u32 = 10_000_000;

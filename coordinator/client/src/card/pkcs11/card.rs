@@ -14,8 +14,12 @@ use cryptoki::types::AuthPin;
 
 use super::classify::{FailureContext, TokenFlags, classify};
 use super::module::Module;
-use super::objects::{CardCertificate, choose_key, ids_of_public_key, private_keys};
-use super::select::{ObjectSelector, Pkcs11Options, SLOTS_MAX, TokenName, find_certificate, find_token};
+use super::objects::{
+    CardCertificate, certificates, choose_key, choose_signature_certificate, ids_of_public_key, private_keys,
+};
+use super::select::{
+    ObjectSelector, Pkcs11Options, SLOTS_MAX, TokenName, find_certificate, find_signature_token, find_token,
+};
 use crate::card::algorithm::{CardAlgorithm, CardPublicKey};
 use crate::card::error::CardError;
 use crate::card::interface::{Card, CardDescription, PinEntry, PinState, check_message};
@@ -58,6 +62,36 @@ impl Pkcs11Card {
         let key = CardPublicKey::from_certificate(&certificate.der)?;
         let (path, private_key) = (options.module.clone(), options.private_key.clone());
         Ok(Self { module, path, slot, token, certificate, key, private_key, prompt: None })
+    }
+
+    /// As [`Self::open`], for the card's signature key. It logs in to read the certificate, which a My Number Card
+    /// hides until then. Only the module and the token of `options` count.
+    ///
+    /// # Errors
+    /// As [`Self::open`] and [`Card::sign`].
+    pub fn open_for_signature(options: &Pkcs11Options, pin: &Pin) -> Result<Self, CardError> {
+        let module = Module::load(&options.module)?;
+        // The search may be repeated, so the PIN is tried outside it.
+        let (slot, token) = module.search(|pkcs11| find_signature_token(pkcs11, options))?;
+        let found = {
+            let pkcs11 = module.lock();
+            let flags = || pkcs11.get_token_info(slot).map(|info| TokenFlags::from(&info)).unwrap_or_default();
+            let (doing, mechanism) = ("reading the card's signature certificate", "reading of certificates");
+            let failed = |failure| {
+                classify(failure, FailureContext { doing, token: token.to_string(), flags: flags(), mechanism })
+            };
+            flags().check_pin(pin)?;
+            let session = pkcs11.open_ro_session(slot).map_err(failed)?;
+            session.login(UserType::User, typed_here(pin).as_ref()).map_err(failed)?;
+            let found = certificates(&session);
+            // A card that was removed is already logged out.
+            let _ = session.logout();
+            found.map_err(failed)?
+        };
+        let certificate = choose_signature_certificate(&found, &token)?;
+        let key = CardPublicKey::from_certificate(&certificate.der)?;
+        let path = options.module.clone();
+        Ok(Self { module, path, slot, token, certificate, key, private_key: None, prompt: None })
     }
 
     /// Sets the prompt that is used if PIN entry on the reader's keypad fails. By default that failure is an error.

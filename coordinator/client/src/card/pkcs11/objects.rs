@@ -139,6 +139,20 @@ pub(super) fn choose_certificate(
     only(&matching, ObjectKind::Certificate, wanted, certificates, token).cloned()
 }
 
+/// Selects the holder's certificate whose key is for signatures (nonRepudiation).
+pub(super) fn choose_signature_certificate(
+    certificates: &[CardCertificate],
+    token: &TokenName,
+) -> Result<CardCertificate, CardError> {
+    let signs = |one: &&CardCertificate| {
+        let usage =
+            Certificate::from_der(&one.der).ok().and_then(|parsed| parsed.tbs_certificate.get::<KeyUsage>().ok()?);
+        one.usage != Usage::Authority && usage.is_some_and(|(_, usage)| usage.non_repudiation())
+    };
+    let matching: Vec<_> = certificates.iter().filter(signs).collect();
+    only(&matching, ObjectKind::Certificate, "for signatures".to_owned(), certificates, token).cloned()
+}
+
 /// Reads the private keys that the session may see: after a login, all of them.
 pub(super) fn private_keys(session: &Session) -> Result<Vec<PrivateKey>, Error> {
     let handles = objects(session, ObjectClass::PRIVATE_KEY)?;

@@ -28,10 +28,24 @@ impl Pkcs11Options {
     /// The card's own software, where its issuer installs it on this system, or OpenSC.
     #[must_use]
     pub fn of_kind(kind: AuthenticatorKind) -> Self {
-        let known: &[&str] = match kind {
+        Self::first_of(match kind {
             AuthenticatorKind::MyNumberCard => MNC_MODULES,
             AuthenticatorKind::HpkiCard => HPKI_MODULES,
-        };
+        })
+    }
+
+    /// As [`Self::of_kind`], for the card's signature key, which its issuer serves by another module.
+    #[must_use]
+    pub fn for_signature(kind: AuthenticatorKind) -> Self {
+        Self::first_of(match kind {
+            AuthenticatorKind::MyNumberCard if cfg!(windows) => &[r"C:\Program Files\JPKI\JPKIPKCS11Sign64.dll"],
+            AuthenticatorKind::MyNumberCard if cfg!(target_os = "macos") => &["/usr/local/lib/JPKIPKCS11Sign.dylib"],
+            AuthenticatorKind::HpkiCard if cfg!(windows) => &[r"C:\Windows\System32\HpkiSigP11_MPKCS11H.dll"],
+            AuthenticatorKind::MyNumberCard | AuthenticatorKind::HpkiCard => &[],
+        })
+    }
+
+    fn first_of(known: &[&str]) -> Self {
         let there = known.iter().chain(OPENSC_MODULES).map(PathBuf::from).find(|path| path.exists());
         let module =
             there.unwrap_or_else(|| known.iter().chain(OPENSC_MODULES).next().map(PathBuf::from).unwrap_or_default());
@@ -177,9 +191,30 @@ pub(super) fn find_token(pkcs11: &Pkcs11, options: &Pkcs11Options) -> Result<(Sl
         }
     }
     let wanted = options.token.as_ref().map_or_else(|| "the default selection".to_owned(), ToString::to_string);
+    only_token(matching, &present, wanted)
+}
+
+/// Finds the token of the signature key: the one that OpenSC labels so, or else the only one. A token that is labelled
+/// for authentication is never chosen, because the signature password would cost a try of its PIN.
+pub(super) fn find_signature_token(pkcs11: &Pkcs11, options: &Pkcs11Options) -> Result<(Slot, TokenName), CardError> {
+    let present = present(pkcs11)?;
+    let is_selected = |name: &TokenName| options.token.as_ref().is_none_or(|selector| selector.matches(name));
+    let mut matching = present.clone();
+    matching.retain(|(_, name)| is_selected(name) && !name.label.contains("Authentication"));
+    if matching.iter().any(|(_, name)| name.label.contains("Signature")) {
+        matching.retain(|(_, name)| name.label.contains("Signature"));
+    }
+    only_token(matching, &present, "the selection of a signature key".to_owned())
+}
+
+fn only_token(
+    matching: Vec<(Slot, TokenName)>,
+    present: &[(Slot, TokenName)],
+    wanted: String,
+) -> Result<(Slot, TokenName), CardError> {
     match <[_; 1]>::try_from(matching) {
         Ok([token]) => Ok(token),
-        Err(none) if none.is_empty() => Err(CardError::NoToken { wanted, present: describe(&present) }),
+        Err(none) if none.is_empty() => Err(CardError::NoToken { wanted, present: describe(present) }),
         Err(several) => Err(CardError::SeveralTokens { wanted, matching: describe(&several) }),
     }
 }

@@ -17,7 +17,7 @@ use super::storage::Storage;
 use crate::card::algorithm::{CardAlgorithm, CardPublicKey};
 use crate::card::error::{CardError, Remedy, TriesLeft};
 use crate::card::interface::{Card, CardDescription, PinEntry, PinState, check_message};
-use crate::card::pin::{Pin, PinShape};
+use crate::card::pin::Pin;
 
 /// A trial card: certificate, private key encrypted under the PIN, and a counter of tries, in one file.
 ///
@@ -102,6 +102,13 @@ impl SoftwareCard {
         Ok(pem)
     }
 
+    /// Returns the file of a trial card's signature key, which has its own PIN and counter: `card.signature.json` for
+    /// `card.json`.
+    #[must_use]
+    pub fn signature_path(card: &Path) -> PathBuf {
+        card.with_extension("signature.json")
+    }
+
     /// The card's file.
     #[must_use]
     pub fn path(&self) -> &Path {
@@ -113,7 +120,7 @@ impl SoftwareCard {
         check_pin_length(pin)?;
         let envelope = self.storage.read()?;
         // A trial card can be made with a PIN that no real card of its kind has, and that PIN must open it.
-        if let Err(error) = PinShape::of_kind(envelope.kind).check(pin)
+        if let Err(error) = envelope.pin_shape().check(pin)
             && envelope.tries_left > 0
             && envelope.unseal(pin).is_none()
         {

@@ -12,7 +12,7 @@ use super::card::PIN_TRIES;
 use crate::card::algorithm::{CardAlgorithm, CardPublicKey};
 use crate::card::error::CardError;
 use crate::card::interface::CERTIFICATE_SIZE_MAX;
-use crate::card::pin::Pin;
+use crate::card::pin::{Pin, PinShape};
 use crate::files::from_json;
 
 /// The file's content. The counter is unprotected: anybody who can write the file controls the card, which is why it is
@@ -111,6 +111,13 @@ impl Envelope {
 
     pub(super) fn algorithm(&self) -> CardAlgorithm {
         self.algorithm.into()
+    }
+
+    pub(super) fn pin_shape(&self) -> PinShape {
+        match PinShape::of_certificate(&self.certificate) {
+            PinShape::SignaturePassword => PinShape::SignaturePassword,
+            PinShape::FourDigits | PinShape::Ascii => PinShape::of_kind(self.kind),
+        }
     }
 
     pub(super) fn spki(&self) -> &[u8] {

@@ -3,9 +3,9 @@
 
 use der::asn1::AnyRef;
 use der::{Decode as _, Encode as _};
+use warifu_client::files::ber;
 use zeroize::Zeroizing;
 
-use super::super::ber;
 use super::super::content::Content;
 use super::super::passphrase::Passphrase;
 use super::KEPT;

@@ -2,8 +2,9 @@
 
 use std::process::Command;
 
+use warifu_client::files::ber;
+
 use super::*;
-use crate::rsa_keys::ber;
 
 /// Runs a program on the desk.
 fn run(desk: &Desk, program: &str, arguments: &str) {

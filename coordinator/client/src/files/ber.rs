@@ -1,6 +1,6 @@
 //! BER into DER.
 //!
-//! Bouncy Castle, which many CAs use, writes PKCS#12 with indefinite lengths and constructed octet strings.
+//! Bouncy Castle, which many CAs use, writes PKCS#12 and CMS with indefinite lengths and constructed octet strings.
 
 use der::asn1::OctetStringRef;
 use der::{Decode as _, Encode as _, Header, Length, Reader as _, SliceReader, Tag};
@@ -16,14 +16,36 @@ const OCTET_STRING: u8 = 0x04;
 /// Writes one element, which may be BER or DER already, as DER. `None` if it is neither, or is cut off.
 ///
 /// White space and zeros after it are left out: editors and card readers append them.
-pub(super) fn to_der(bytes: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
-    let mut der = buffer(bytes.len());
-    let rest = element(bytes, DEPTH_MAX, &mut der)?;
-    rest.iter().all(|byte| byte.is_ascii_whitespace() || *byte == 0).then_some(der)
+#[must_use]
+pub fn to_der(bytes: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
+    to_der_within(bytes, usize::MAX).ok()
+}
+
+/// As [`to_der`], for input from strangers: it may have at most `elements_max` elements in all.
+pub fn to_der_within(bytes: &[u8], elements_max: usize) -> Result<Zeroizing<Vec<u8>>, BerFault> {
+    let (mut der, mut walk) = (buffer(bytes.len()), Walk { elements_left: elements_max, fault: BerFault::Malformed });
+    let rest = element(bytes, DEPTH_MAX, &mut walk, &mut der).ok_or(walk.fault)?;
+    rest.iter().all(|byte| byte.is_ascii_whitespace() || *byte == 0).then_some(der).ok_or(BerFault::Malformed)
+}
+
+/// The reason why bytes are not read.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum BerFault {
+    /// They are not one whole element.
+    Malformed,
+    /// They are nested too deeply, or have too many elements.
+    TooComplex,
+}
+
+/// The remaining allowance of a conversion, and the fault to report if it fails.
+struct Walk {
+    elements_left: usize,
+    fault: BerFault,
 }
 
 /// Joins the pieces of a byte string.
-pub(super) fn join(pieces: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
+#[must_use]
+pub fn join(pieces: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
     let (mut joined, mut reader) = (buffer(pieces.len()), SliceReader::new(pieces).ok()?);
     while !reader.is_finished() {
         joined.extend_from_slice(OctetStringRef::decode(&mut reader).ok()?.as_bytes());
@@ -39,7 +61,12 @@ fn buffer(length: usize) -> Zeroizing<Vec<u8>> {
 }
 
 /// Writes the first element of `input` and returns what follows it.
-fn element<'a>(input: &'a [u8], depth: usize, der: &mut Vec<u8>) -> Option<&'a [u8]> {
+fn element<'a>(input: &'a [u8], depth: usize, walk: &mut Walk, der: &mut Vec<u8>) -> Option<&'a [u8]> {
+    if walk.elements_left == 0 || depth == 0 {
+        walk.fault = BerFault::TooComplex;
+        return None;
+    }
+    walk.elements_left -= 1;
     let (tag, rest) = input.split_first()?;
     let (first, rest) = rest.split_first()?;
     let is_constructed = tag & CONSTRUCTED != 0;
@@ -60,7 +87,6 @@ fn element<'a>(input: &'a [u8], depth: usize, der: &mut Vec<u8>) -> Option<&'a [
         write(*tag, content, der)?;
         return Some(after);
     }
-    let depth = depth.checked_sub(1)?;
     let mut inner = buffer(content.len());
     loop {
         match length {
@@ -69,7 +95,7 @@ fn element<'a>(input: &'a [u8], depth: usize, der: &mut Vec<u8>) -> Option<&'a [
                 after = content.get(END.len()..)?;
                 break;
             }
-            _ => content = element(content, depth, &mut inner)?,
+            _ => content = element(content, depth - 1, walk, &mut inner)?,
         }
     }
     if *tag == OCTET_STRING | CONSTRUCTED {
@@ -114,6 +140,8 @@ mod tests {
         }
         assert_eq!(to_der(&[0x30, 3, 2, 1, 5, 6]), None, "something follows");
         assert_eq!(to_der(&[0x30, 0x84, 0xff, 0xff, 0xff, 0xff, 0]), None);
-        assert_eq!(to_der(&[0x30, 0x80].repeat(1000)), None);
+        assert_eq!(to_der_within(&[0x30, 0x80].repeat(1000), usize::MAX), Err(BerFault::TooComplex));
+        assert_eq!(to_der_within(&whole, 3), Err(BerFault::TooComplex));
+        assert!(to_der_within(&whole, 4).is_ok());
     }
 }
