@@ -9,12 +9,13 @@ use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use http::header::{
-    ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN, AUTHORIZATION,
-    CACHE_CONTROL, HOST, ORIGIN, VARY,
+    ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN, AUTHORIZATION, ORIGIN,
+    VARY,
 };
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use parking_lot::Mutex;
 use warifu_client::files::{self, FileError, MODE_SECRET};
+use warifu_client::loopback::{OwnNames, protect_page, protect_response};
 use warifu_protocol::Name;
 use warifu_protocol::canonical::sha256;
 
@@ -24,8 +25,7 @@ use crate::error_body::{Code, ErrorBody};
 /// The hosts, origins and tokens that the agent accepts.
 #[derive(Debug)]
 pub(crate) struct Guard {
-    /// Accepted values of `Host`. Any other value is a foreign name that resolves to this machine (DNS rebinding).
-    hosts: Vec<String>,
+    names: OwnNames,
     /// Origins of web pages that may call.
     origins: Vec<String>,
     /// SHA-256 of each application's token, so that the timing of a comparison reveals nothing.
@@ -47,21 +47,19 @@ impl Guard {
             }
             Ok(sha256(read_token(&path)?.as_bytes()))
         });
-        let port = config.listen.port();
-        let hosts = [
-            format!("127.0.0.1:{port}"),
-            format!("localhost:{port}"),
-            format!("[::1]:{port}"),
-            config.listen.to_string(),
-        ];
         let tokens = tokens.collect::<Result<_, _>>()?;
-        Ok(Self { hosts: hosts.to_vec(), origins: config.origins.clone(), tokens, logged: Mutex::default() })
+        Ok(Self {
+            names: OwnNames::of(config.listen),
+            origins: config.origins.clone(),
+            tokens,
+            logged: Mutex::default(),
+        })
     }
 
     /// Returns true if a page of this origin may send requests to this path and read the responses.
     fn allows(&self, origin: &HeaderValue, path: &str) -> bool {
-        let is_own = self.hosts.iter().any(|own| origin.as_bytes().strip_prefix(b"http://") == Some(own.as_bytes()));
-        is_own || (path.starts_with(API_PREFIX) && self.origins.iter().any(|allowed| allowed == origin))
+        self.names.has_origin(origin)
+            || (path.starts_with(API_PREFIX) && self.origins.iter().any(|allowed| allowed == origin))
     }
 
     fn log_refusal(&self, failure: &ErrorBody, origin: Option<&HeaderValue>) {
@@ -75,7 +73,7 @@ impl Guard {
 
     fn check(&self, method: &Method, path: &str, headers: &HeaderMap) -> Result<(), ErrorBody> {
         let value = |name| headers.get(name).and_then(|value: &HeaderValue| value.to_str().ok());
-        if !value(HOST).is_some_and(|host| self.hosts.iter().any(|own| own.eq_ignore_ascii_case(host))) {
+        if !self.names.has_host_of(headers) {
             return Err(ErrorBody::new(Code::PageRefused));
         }
         let is_api = path.starts_with(API_PREFIX);
@@ -99,8 +97,9 @@ impl Guard {
 
     /// Returns true if the PIN page may redirect to this URL after a login.
     pub(crate) fn may_return_to(&self, url: &str) -> bool {
-        let own = self.hosts.iter().map(|host| format!("http://{host}"));
-        own.chain(self.origins.iter().cloned())
+        self.names
+            .origins()
+            .chain(self.origins.iter().cloned())
             .any(|origin| url.strip_prefix(&origin).is_some_and(|rest| rest.is_empty() || rest.starts_with(['/', '?'])))
     }
 }
@@ -134,10 +133,9 @@ pub(crate) async fn guard(State(guard): State<Arc<Guard>>, request: Request, nex
         Ok(()) => next.run(request).await,
     };
     let headers = response.headers_mut();
-    let mut set = |name, value: &'static str| headers.insert(name, HeaderValue::from_static(value));
-    set(CACHE_CONTROL, "no-store");
-    set(http::header::X_CONTENT_TYPE_OPTIONS, "nosniff");
+    protect_response(headers);
     if is_api {
+        let mut set = |name, value: &'static str| headers.insert(name, HeaderValue::from_static(value));
         set(ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, DELETE");
         set(ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type");
         set(VARY, "origin");
@@ -148,17 +146,11 @@ pub(crate) async fn guard(State(guard): State<Arc<Guard>>, request: Request, nex
             headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);
         }
     } else {
-        set(http::header::CONTENT_SECURITY_POLICY, PAGE_POLICY);
-        set(http::header::X_FRAME_OPTIONS, "DENY");
-        // With `no-referrer`, browsers would hide the origin of a form.
-        set(http::header::REFERRER_POLICY, "same-origin");
+        protect_page(headers);
     }
     response
 }
 
-/// Allows only the agent's own style sheet and forms, and forbids scripts and framing.
-const PAGE_POLICY: &str =
-    "default-src 'none'; style-src 'self'; form-action 'self'; frame-ancestors 'none'; base-uri 'none'";
 /// Chromium asks for it before a page on the internet may call this machine (Private Network Access).
 const ALLOW_PRIVATE_NETWORK: HeaderName = HeaderName::from_static("access-control-allow-private-network");
 /// Any web page can cause refusals, and must not fill the log with them.
@@ -173,12 +165,14 @@ const TOKEN_BYTES_MAX: usize = 1024;
 
 #[cfg(test)]
 mod tests {
+    use http::header::HOST;
+
     use super::*;
 
     #[test]
     fn only_local_applications_and_the_agents_own_pages_are_accepted() {
         let guard = Guard {
-            hosts: vec!["127.0.0.1:1".to_owned(), "localhost:1".to_owned()],
+            names: OwnNames::of(([127, 0, 0, 1], 1).into()),
             origins: vec!["https://ehr.example".to_owned()],
             tokens: vec![sha256(b"good")],
             logged: Mutex::default(),

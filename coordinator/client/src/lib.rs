@@ -12,6 +12,7 @@ pub mod files;
 pub mod hardening;
 pub mod interrupt;
 pub mod keys;
+pub mod loopback;
 pub mod terminal;
 pub mod text;
 pub mod verify;
