@@ -23,6 +23,7 @@ pub use crate::kek::manager::{CustodyStatus, RotationOutcome};
 use crate::local::{BackupSummary, LocalStore};
 use crate::replicated::NodeRaft;
 use crate::service::{OrderService, SignService, WitnessService};
+use crate::site_inbox::{self, InboxRequest, SiteItem};
 
 /// A request from the administrator.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,6 +74,8 @@ pub enum AdminRequest {
         /// As shown by [`Self::PreviewConsent`].
         order: Box<Order>,
     },
+    /// Lists, consents to or declines orders in the inbox.
+    Inbox(InboxRequest),
     /// Sends a backup to whoever asks: [`AdminReply::BackupFollows`] and then its bytes, to the end of the connection.
     SendBackup,
 }
@@ -108,6 +111,8 @@ pub enum AdminReply {
     Preview(Vec<String>),
     /// The consent, to be added to the order.
     Consent(Box<NodeSigned<Consent>>),
+    /// Orders in the inbox.
+    Inbox(Vec<SiteItem>),
     /// The request cannot be read or carried out.
     Error(String),
     /// What comes after this line is the backup. One that breaks off has no digest at its end.
@@ -317,6 +322,9 @@ impl AdminService {
             AdminRequest::Consent { order } => {
                 self.consent.give(&order).await.map_or_else(refused, |consent| AdminReply::Consent(Box::new(consent)))
             }
+            AdminRequest::Inbox(request) => site_inbox::answer(&self.consent, &self.orders, request)
+                .await
+                .map_or_else(|error| AdminReply::Error(format!("{error:#}")), AdminReply::Inbox),
             AdminRequest::SendBackup => unreachable!("its answer is more than a line"),
         }
     }

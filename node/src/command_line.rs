@@ -18,7 +18,7 @@ use crate::admin::{self, AUDIT_PAGE_MAX, AdminReply, AdminRequest, RotationOutco
 use crate::cluster::replacement;
 use crate::config::{LogFormat, LogSection, NodeConfig};
 use crate::keys::NodeKeys;
-use crate::{backup_command, consent_command, offline_store};
+use crate::{backup_command, consent_command, inbox_command, offline_store};
 
 /// Run one node of a Warifu cluster. The node holds key shares, verifies every request and issues signature shares.
 #[derive(Parser, Debug)]
@@ -142,6 +142,13 @@ enum AdminCommand {
         #[arg(long)]
         out: PathBuf,
     },
+    /// List the orders in the cluster's inbox that need the consent of sites, and consent to them.
+    #[command(after_help = "Examples:\n  warifu-node admin --socket data/admin.sock inbox\n  \
+                            warifu-node admin --socket data/admin.sock inbox consent")]
+    Inbox {
+        #[command(subcommand)]
+        action: Option<inbox_command::InboxAction>,
+    },
     /// Show an order and add this site's consent to the order file.
     Consent {
         /// The order file that `warifu` wrote.
@@ -237,6 +244,7 @@ async fn ask(socket: PathBuf, request: AdminCommand) -> anyhow::Result<()> {
         AdminCommand::Kek => AdminRequest::Kek,
         AdminCommand::RotateKek => return rotate_kek(&socket).await,
         AdminCommand::Backup { out } => return print(&AdminReply::BackedUp(backup_command::run(&socket, &out).await?)),
+        AdminCommand::Inbox { action } => return print(&AdminReply::Inbox(inbox_command::run(&socket, action).await?)),
         AdminCommand::Consent { .. } => unreachable!("handled before"),
     };
     match admin::ask(&socket, &request).await? {

@@ -16,8 +16,8 @@ use crate::store::StoreError;
 /// Checks an order as this site would apply it, records the consent, and signs it.
 #[derive(Clone)]
 pub struct ConsentService {
-    identity: NodeIdentity,
-    state: StateDatabase,
+    pub(crate) identity: NodeIdentity,
+    pub(crate) state: StateDatabase,
     local: Arc<LocalStore>,
     gate: Arc<Gate>,
 }

@@ -25,17 +25,7 @@ pub(crate) async fn run(socket: &Path, path: &Path, yes: bool) -> anyhow::Result
     else {
         anyhow::bail!("the node sent an unexpected response instead of the order's description")
     };
-    let mut out = std::io::stderr();
-    for line in lines {
-        writeln!(out, "{}", printable::line(&line))?;
-    }
-    if !yes {
-        write!(out, "Consent to this order for this site? [y/N] ")?;
-        out.flush()?;
-        let mut answer = String::new();
-        std::io::stdin().lock().read_line(&mut answer)?;
-        anyhow::ensure!(matches!(answer.trim(), "y" | "Y" | "yes"), "not consented");
-    }
+    confirm(&lines, yes)?;
     let AdminReply::Consent(consent) =
         exchange(socket, &AdminRequest::Consent { order: Box::new(order.clone()) }).await?
     else {
@@ -46,7 +36,7 @@ pub(crate) async fn run(socket: &Path, path: &Path, yes: bool) -> anyhow::Result
     replace(path, &serde_json::to_vec_pretty(&order)?)?;
     // The consent is in the file by now.
     let _ = writeln!(
-        out,
+        std::io::stderr(),
         "node {node} consents; {} of the required consents are in {}",
         order.consents.len(),
         printable::line(&path.to_string_lossy())
@@ -54,7 +44,23 @@ pub(crate) async fn run(socket: &Path, path: &Path, yes: bool) -> anyhow::Result
     Ok(())
 }
 
-async fn exchange(socket: &Path, request: &AdminRequest) -> anyhow::Result<AdminReply> {
+/// Shows an order's description and, unless `yes` is set, asks for the administrator's consent.
+pub(crate) fn confirm(lines: &[String], yes: bool) -> anyhow::Result<()> {
+    let mut out = std::io::stderr();
+    for line in lines {
+        writeln!(out, "{}", printable::line(line))?;
+    }
+    if !yes {
+        write!(out, "Consent to this order for this site? [y/N] ")?;
+        out.flush()?;
+        let mut answer = String::new();
+        std::io::stdin().lock().read_line(&mut answer)?;
+        anyhow::ensure!(matches!(answer.trim(), "y" | "Y" | "yes"), "not consented");
+    }
+    Ok(())
+}
+
+pub(crate) async fn exchange(socket: &Path, request: &AdminRequest) -> anyhow::Result<AdminReply> {
     match admin::ask(socket, request).await? {
         AdminReply::Error(error) => anyhow::bail!(error),
         reply => Ok(reply),

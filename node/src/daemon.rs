@@ -266,6 +266,8 @@ impl Node {
         tokio::spawn(membership::run(self.raft.clone(), Arc::clone(&self.context.current), self.stopping.subscribe()));
         tokio::spawn(stale_leader::run(self.raft.clone(), Arc::clone(&self.stale), self.stopping.subscribe()));
         tokio::spawn(crate::background::census::run(self.context.state.clone(), self.stopping.subscribe()));
+        let (orders, state) = (Arc::clone(&self.orders), self.context.state.clone());
+        tokio::spawn(crate::background::inbox::run(orders, state, self.stopping.subscribe()));
         let (compared, context) = (Arc::clone(&self.orders.peer_watch), self.context.clone());
         tokio::spawn(crate::cluster::peer_watch::run(compared, context, self.raft.clone(), self.stopping.subscribe()));
         if let Some(confirm) = self.confirm.lock().take() {

@@ -77,6 +77,8 @@ pub(super) fn forge(command: &Command, people: &People, dice: &mut Dice) -> Opti
         Command::KeysReady(signed) => forge_signed(signed, dice),
         Command::DealingOverdue(signed) => forge_signed(signed, dice),
         Command::RsaRefresh(signed) => forge_signed(signed, dice),
+        // The simulated officers submit their orders directly.
+        Command::Inbox(_) => return None,
         Command::KeyDealt(dealt) => flip(&mut dealt.dealing),
         Command::KeyTested(tested) => flip(&mut tested.signature),
         // Pieces of a list are recognised by their hash: a wrong one is refused like a late one.

@@ -100,6 +100,7 @@ pub(crate) fn live(trial: &mut Trial) -> anyhow::Result<Life> {
     refresh(trial, doctor, &key)?;
     let import = import(trial)?;
     let being_dealt = deal_keys(trial)?;
+    super::inbox::use_inbox(trial)?;
     revise(trial)?;
     let session = open(trial, doctor, &desk, &mut card)?;
     Ok(Life { doctor, key, card: card.certificate, session, import, being_dealt })

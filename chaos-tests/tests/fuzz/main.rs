@@ -11,6 +11,7 @@ mod cluster;
 mod corpus;
 mod dealing;
 mod files;
+mod inbox;
 mod kinds;
 mod life;
 mod neighbours;

@@ -51,7 +51,7 @@ pub(crate) struct Trial {
     pub(crate) jpki: TrialJpki,
     /// What identifiers and shares are drawn from: the same ones in every run.
     pub(crate) rng: ChaCha20Rng,
-    officers: Officers,
+    pub(crate) officers: Officers,
 }
 
 /// The CAs that the genesis pins: those of the run that wrote the corpus, whose certificates are kept, so that the

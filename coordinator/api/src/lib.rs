@@ -9,6 +9,7 @@
 mod client;
 mod crls;
 mod holders;
+mod inbox;
 mod lenient;
 pub mod limits;
 mod messages;
@@ -28,6 +29,7 @@ pub use crls::{
     ActiveCrl, CrlDetailsAnswer, CrlDetailsQuery, CrlPieceAnswer, RefusedCrl, RevocationsAnswer, RevocationsBody,
 };
 pub use holders::{CardShown, HolderCredential};
+pub use inbox::InboxChanged;
 pub use messages::*;
 pub use officers::OfficersAnswer;
 pub use open::Open;

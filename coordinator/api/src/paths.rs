@@ -15,6 +15,10 @@ pub const SESSION_CLOSE_BY_CARD: &str = "/v1/sessions/{session}/close-by-card";
 pub const SIGN: &str = "/v1/sign";
 /// `POST` an `Order` (ca): relays it.
 pub const ORDERS: &str = "/v1/orders";
+/// `POST` an `InboxCommand` (ca): posts, endorses or declines orders in the inbox; may be repeated.
+pub const INBOX: &str = "/v1/inbox";
+/// `POST` an `InboxQuery` (ca): a page of the inbox.
+pub const INBOX_LOOKUP: &str = "/v1/inbox/lookup";
 /// `POST` DER (ca): the CRL that an applied order announced.
 pub const CRL: &str = "/v1/crls/{order}";
 /// `POST` DER (ca): a piece, numbered from 0, of the set of CRLs that an applied order announced; may be repeated.

@@ -4,7 +4,8 @@
 //!
 //! 1. [`Desk::plan`] turns a [`Request`] into a [`Plan`]. A batch is a longer plan; a dry run stops here.
 //! 2. [`Desk::approve`] adds one officer's approval, after the officer has read [`Desk::review`].
-//! 3. [`Plan::submit`] sends the orders, and returns an [`Outcome`] for each.
+//! 3. [`Plan::submit`] sends the orders, and returns an [`Outcome`] for each. Orders that lack approvals wait in the
+//!    [`inbox`] instead.
 //!
 //! ```no_run
 //! # use warifu_desk::{Desk, Request, Silent, StopWait};
@@ -27,6 +28,7 @@ pub mod credential;
 pub mod crl;
 pub mod genesis;
 pub mod holders;
+pub mod inbox;
 pub mod orders;
 mod progress;
 pub mod receipts;

@@ -26,6 +26,8 @@ pub enum Change {
     PutOfficer(OfficerEntry),
     /// Removes an officer.
     RemoveOfficer(Name),
+    /// Removes an officer and adds a successor in one order.
+    ReplaceOfficer { old: Name, new: OfficerEntry },
 }
 
 /// Returns the command that applies a change to the roster.
@@ -55,6 +57,13 @@ pub fn members(cluster: &ClusterRecord, change: Change) -> Result<OrderCommand, 
             officers.push(entry);
         }
         Change::RemoveOfficer(id) => remove(&mut officers, |entry| entry.id == id, &format!("officer {id}"))?,
+        Change::ReplaceOfficer { old, new } => {
+            remove(&mut officers, |entry| entry.id == old, &format!("officer {old}"))?;
+            if officers.iter().any(|other| other.id == new.id) {
+                return Err(unfit(format!("officer {} is in the roster already; choose another identifier", new.id)));
+            }
+            officers.push(new);
+        }
     }
     Ok(OrderCommand::UpdateRoster { nodes, coordinators, officers })
 }

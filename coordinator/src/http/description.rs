@@ -165,7 +165,8 @@ fn without_links(comment: &str) -> String {
 }
 
 /// Bounds that comments name.
-const BOUNDS: [(&str, u64); 13] = [
+const BOUNDS: [(&str, u64); 14] = [
+    ("INBOX_COMMAND_ORDERS_MAX", warifu_protocol::limits::INBOX_COMMAND_ORDERS_MAX as u64),
     ("DOCUMENTS_MAX", DOCUMENTS_MAX as u64),
     ("CREDENTIALS_PAGE_MAX", CREDENTIALS_PAGE_MAX as u64),
     ("CEREMONY_CREDENTIALS_MAX", CEREMONY_CREDENTIALS_MAX as u64),

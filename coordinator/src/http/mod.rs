@@ -12,6 +12,7 @@ mod description;
 mod drain;
 mod holders;
 mod imports;
+mod inbox;
 mod linger;
 mod orders;
 mod pages;

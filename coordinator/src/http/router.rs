@@ -75,6 +75,8 @@ fn described() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(holders::credential_of_holder))
         .routes(routes!(sign::sign))
         .routes(routes!(orders::relay_order))
+        .routes(routes!(super::inbox::change_inbox))
+        .routes(routes!(super::inbox::read_inbox))
         .routes(routes!(orders::upload_crl))
         .routes(routes!(imports::bring_packets))
         .routes(routes!(dealings::dealing, dealings::deal_key))
@@ -134,6 +136,8 @@ mod tests {
             paths::CREDENTIAL_OF_HOLDER,
             paths::SIGN,
             paths::ORDERS,
+            paths::INBOX,
+            paths::INBOX_LOOKUP,
             paths::CRL,
             paths::IMPORT,
             paths::DEALING,

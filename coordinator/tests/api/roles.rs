@@ -12,7 +12,7 @@ use super::support::{CREDENTIAL, must_signing_fixture};
 const CLIENTS: [(char, &str); 4] = [('p', "clinic"), ('c', "authority"), ('o', "watch"), ('a', "auditor")];
 
 /// Who may call what, and what a call without a body, or for something that is not there, gets whoever may.
-const ROUTES: [(&str, &str, &str, u16); 29] = [
+const ROUTES: [(&str, &str, &str, u16); 31] = [
     ("post", paths::SESSIONS, "p", 400),
     ("get", paths::SESSIONS, "pcoa", 400),
     ("post", paths::SESSIONS_BY_CARD, "p", 400),
@@ -23,6 +23,8 @@ const ROUTES: [(&str, &str, &str, u16); 29] = [
     ("get", paths::CREDENTIAL_OF_HOLDER, "p", 404),
     ("post", paths::SIGN, "p", 400),
     ("post", paths::ORDERS, "c", 400),
+    ("post", paths::INBOX, "c", 400),
+    ("post", paths::INBOX_LOOKUP, "c", 400),
     ("post", paths::CRL, "c", 400),
     ("post", paths::CRL_PIECE, "c", 400),
     ("post", paths::IMPORT, "c", 400),

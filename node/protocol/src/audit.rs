@@ -418,6 +418,8 @@ impl Command {
                 ..AuditSubject::default()
             },
             Self::RsaRefresh(signed) => AuditSubject::of_statement(signed, None),
+            Self::Inbox(crate::InboxCommand::Object(signed)) => AuditSubject::of_statement(signed, None),
+            Self::Inbox(_) => AuditSubject::default(),
             Self::OneTimeKey(signed) => AuditSubject::of_statement(signed, None),
             Self::KeysReady(signed) => AuditSubject::of_statement(signed, Some(signed.body.order.into())),
             Self::DealingOverdue(signed) => AuditSubject::of_statement(signed, Some(signed.body.order.into())),
@@ -482,6 +484,7 @@ impl Command {
             Self::KeyTested(_) => "key-tested",
             Self::DealingOverdue(_) => "dealing-overdue",
             Self::RsaRefresh(signed) => signed.body.message.kind(),
+            Self::Inbox(command) => command.kind(),
         }
     }
 }

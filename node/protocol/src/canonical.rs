@@ -104,6 +104,14 @@ pub const TAG_SHARES_PACKET: &str = "warifu-shares-packet-v1";
 pub const TAG_RSA_REFRESH: &str = "warifu-rsa-refresh-v1";
 /// Domain tag for sealing a dealer's seeds in such a refresh.
 pub const TAG_SEEDS_PACKET: &str = "warifu-seeds-packet-v1";
+/// An officer's posting of an order to the inbox.
+pub const TAG_INBOX_POSTING: &str = "warifu-inbox-posting-v1";
+/// The orders that are posted together.
+pub const TAG_INBOX_BATCH: &str = "warifu-inbox-batch-v1";
+/// An officer's refusal of orders in the inbox.
+pub const TAG_INBOX_DECLINING: &str = "warifu-inbox-declining-v1";
+/// A site's refusal to consent to an order in the inbox.
+pub const TAG_INBOX_OBJECTION: &str = "warifu-inbox-objection-v1";
 /// One bucket or inner node of the state root's hash tree.
 pub const TAG_STATE_TREE: &str = "warifu-state-tree-v1";
 

@@ -137,7 +137,11 @@ impl ClusterRecord {
         if order.approvals.len() > APPROVALS_MAX {
             return Err(Refusal::TooLarge { what: "approvals".to_owned(), limit: APPROVALS_MAX as u64 });
         }
-        let rules = self.policy.rules_for(class);
+        let rules = match (&order.body.command, order.approvals.as_slice()) {
+            // The registry checks that this officer is the dealer whom the officers of the class have named.
+            (OrderCommand::DealNewKeys { .. }, [_]) => Vec::new(),
+            _ => self.policy.rules_for(class),
+        };
         let message = order.body.message();
         let mut approved = BTreeSet::new();
         let mut by_role: BTreeMap<OfficerRole, u8> = BTreeMap::new();

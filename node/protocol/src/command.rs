@@ -186,6 +186,8 @@ pub enum Command {
     DealingOverdue(NodeSigned<DealingOverdue>),
     /// A site's message in a refresh of RSA keys.
     RsaRefresh(NodeSigned<RsaRefresh>),
+    /// A change to the inbox.
+    Inbox(crate::InboxCommand),
 }
 
 /// Something that only nodes say; it has one tag.

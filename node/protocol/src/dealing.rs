@@ -2,7 +2,8 @@
 //! and the packets that nodes receive outside the log.
 //!
 //! 1. Officers order [`OrderCommand::DealKeys`](crate::OrderCommand): whose keys, how they came to be, and for which
-//!    version of the roster ([`OrderId::of_dealing`]).
+//!    version of the roster ([`OrderId::of_dealing`]). For new keys they may instead name a dealer
+//!    ([`OrderCommand::NewRsaKeys`](crate::OrderCommand)), who then signs this order alone (`DealNewKeys`).
 //! 2. Each site logs a [`OneTimeKey`]. Its private half stays in memory and ends with the dealing, so that whoever
 //!    recorded a packet cannot open it later, whatever is stolen then.
 //! 3. The tool checks that it has one key of each site of that roster, for this order. It cuts each key, and has its
@@ -47,7 +48,7 @@ impl OrderBody {
     pub fn dealing_roster(&self) -> Option<ObjectVersion> {
         let &[high, middle, low, ..] = self.id.as_bytes().strip_prefix(&NAMES_ROSTER)? else { return None };
         let version = ObjectVersion(u32::from_be_bytes([0, high, middle, low]).into());
-        matches!(self.command, OrderCommand::DealKeys { .. }).then_some(version)
+        matches!(self.command, OrderCommand::DealKeys { .. } | OrderCommand::DealNewKeys { .. }).then_some(version)
     }
 }
 

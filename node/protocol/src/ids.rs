@@ -182,6 +182,11 @@ byte_id! {
     Sha256, 32
 }
 byte_id! {
+    /// Names an order or a batch in the inbox: the first half of its hash. Unlike an order's identifier, it commits to
+    /// the content.
+    Reference, 16
+}
+byte_id! {
     /// Drawn by a node each time it starts.
     BootId, 16
 }

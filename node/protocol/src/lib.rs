@@ -18,6 +18,7 @@ pub mod health;
 pub mod history;
 pub mod ids;
 pub mod import;
+pub mod inbox;
 pub mod keys;
 pub mod limits;
 pub mod note;
@@ -58,6 +59,7 @@ pub use genesis::{Genesis, GenesisBody, GenesisDocument, GenesisError, GenesisSi
 pub use history::{CredentialChange, CredentialEvent};
 pub use ids::*;
 pub use import::*;
+pub use inbox::*;
 pub use keys::{ParsePublicKeyError, PublicKey, SignatureInvalid};
 pub use note::{Note, NoteError};
 pub use order::*;

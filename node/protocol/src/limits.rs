@@ -112,6 +112,17 @@ pub const DEALING_KEYS_MAX: usize = 64;
 pub const DEALINGS_OPEN_MAX: usize = 4;
 /// Time from the order of a dealing to the first signatures of its keys, by the log's time.
 pub const DEALING_MILLIS_MAX: u64 = 200_000;
+/// Orders in one change to the inbox or one lookup; a larger batch takes several.
+pub const INBOX_COMMAND_ORDERS_MAX: usize = 64;
+/// Largest order in the inbox, without its signatures. The rest of a log entry is room for them.
+pub const INBOX_ORDER_BYTES_MAX: usize = LOG_ENTRY_BYTES_MAX - 16 * 1024;
+/// Orders of one officer in the inbox, including those that have ended. Further ones are refused, and other officers
+/// are not affected.
+pub const INBOX_ORDERS_PER_OFFICER_MAX: u64 = 10_000;
+/// Bytes of these orders: a binding has about 3 KB.
+pub const INBOX_BYTES_PER_OFFICER_MAX: u64 = 32 * 1024 * 1024;
+/// Time for which the inbox keeps an order after its expiry, so that officers see its outcome after a weekend.
+pub const INBOX_KEPT_MILLIS: u64 = 3 * 24 * 60 * 60 * 1000;
 /// Largest sealed packet of a dealing: 256 seeds of 32 bytes.
 pub const KEY_PACKET_BYTES_MAX: usize = 12 * 1024;
 /// Keys of which a site that lost its shares asks another in one call.

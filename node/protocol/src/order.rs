@@ -193,6 +193,23 @@ pub enum OrderCommand {
     },
     /// Sets the retention rule, or erases what the rule no longer requires.
     Retention(crate::RetentionOrder),
+    /// Allows one officer to generate and deal one RSA key for each holder, until the order expires.
+    NewRsaKeys {
+        /// 1 to [`crate::limits::DEALING_KEYS_MAX`] credentials.
+        enrolments: Vec<Enrolment>,
+        /// Length of each modulus: 2048, 3072 or 4096.
+        bits: u16,
+        /// The officer whose machine generates the keys; not an auditor.
+        dealer: Name,
+    },
+    /// Creates credentials with keys that a dealer has generated for an applied `new-rsa-keys` order. Its only
+    /// approval is that dealer's.
+    DealNewKeys {
+        /// [`OrderBody::digest`] of that order.
+        order: Sha256,
+        /// Keys for some or all of its holders.
+        keys: Vec<KeyToDeal>,
+    },
 }
 
 /// A bound card's approval of an additional card.

@@ -239,6 +239,23 @@ impl OrderCommand {
             Self::DealKeys { keys } => {
                 OrderSpec::new("dealing-ordered", 2, CommandClass::Import, OrderObject::Unversioned, move || order_descriptions::deal_keys(keys))
             }
+            Self::NewRsaKeys { enrolments, bits, dealer } => {
+                OrderSpec::new("new-keys-ordered", 3, CommandClass::Import, OrderObject::Unversioned, move || {
+                    let mut lines = vec![
+                        format!("ENROL {} holder(s) with NEW RSA-{bits} KEYS, dealt by officer {dealer}", enrolments.len()),
+                        format!("  after the last approval, the machine of officer {dealer} generates each complete key, splits it and forgets it"),
+                        "  whoever controls that machine then could keep a key and sign as its holder".to_owned(),
+                    ];
+                    lines.extend(enrolments.iter().map(|one| format!("  {} for holder {}: {}", one.credential, one.holder, one.subject)));
+                    lines
+                })
+            }
+            // The approvals of its class are on the order that it names.
+            Self::DealNewKeys { order, keys } => {
+                OrderSpec::new("new-keys-dealt", 3, CommandClass::Import, OrderObject::Unversioned, move || {
+                    [order_descriptions::deal_keys(keys), vec![format!("  as allowed by the order with SHA-256 {order}")]].concat()
+                })
+            }
             // Two operators vouch for who the holder is, as for a first card. The approval table is part of every
             // genesis and stored policy, whose encoding has no room for a row of its own.
             Self::Rename { credential, subject } => {

@@ -503,6 +503,12 @@ pub enum Refusal {
         /// The next one's.
         expected: u64,
     },
+    /// A change to the inbox.
+    #[error("the inbox refuses this: {reason}")]
+    InboxRefused { reason: String },
+    /// An order for new RSA keys, or a dealing that does not match it.
+    #[error("the keys cannot be dealt: {reason}")]
+    DealingRefused { reason: String },
 }
 
 impl Refusal {
@@ -591,6 +597,8 @@ impl Refusal {
             | Self::KeyUsed { .. }
             | Self::ImportRefused { .. }
             | Self::PacketRefused { .. }
+            | Self::InboxRefused { .. }
+            | Self::DealingRefused { .. }
             | Self::NotStopping => Fault::Order,
             Self::CertificateMoved
             | Self::SignerSet { .. }

@@ -92,7 +92,7 @@ impl Command {
             | Self::KeysReady(_)
             | Self::KeyTested(_)
             | Self::DealingOverdue(_) => 2,
-            Self::RsaRefresh(_) => 3,
+            Self::RsaRefresh(_) | Self::Inbox(_) => 3,
             Self::NodeStarted(_)
             | Self::CrlChunk { .. }
             | Self::SessionOpened(_)
@@ -152,7 +152,7 @@ impl Read {
     #[must_use]
     pub const fn since(&self) -> u8 {
         match self {
-            Self::Revocations(_) => 3,
+            Self::Revocations(_) | Self::Inbox(_) => 3,
             Self::OpenSessions(_) | Self::Dealing(_) | Self::RsaKeys | Self::CrlsAfter(_) | Self::CredentialOf(_) => 2,
             Self::Credential(_)
             | Self::Session(_)

@@ -208,6 +208,8 @@ pub enum Read {
     CredentialOf(CredentialSelector),
     /// What the active CRLs say of at most [`crate::limits::REVOCATION_QUERIES_MAX`] certificates.
     Revocations(Vec<RevocationQuery>),
+    /// A page of the inbox.
+    Inbox(crate::InboxQuery),
 }
 
 /// By what a credential is looked for.
@@ -377,6 +379,8 @@ pub enum View {
     CredentialOf(Box<HolderView>),
     /// One for each query, in order.
     Revocations(Vec<RevocationView>),
+    /// A page of the inbox.
+    Inbox(crate::InboxPage),
 }
 
 /// A certificate to look up in the active CRLs.

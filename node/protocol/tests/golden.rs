@@ -50,6 +50,19 @@ fn signed_in_order(Order { body, consents, .. }: Order) -> Vec<Vec<u8>> {
     [vec![body.message()], more].concat()
 }
 
+fn signed_in_inbox(command: warifu_protocol::InboxCommand) -> Vec<Vec<u8>> {
+    use warifu_protocol::{Declining, InboxCommand, Posting, batch_of};
+
+    match command {
+        InboxCommand::Post(all) => all.iter().map(|one| Posting::message(one.order.body.digest(), one.batch)).collect(),
+        InboxCommand::Endorse(_) => Vec::new(),
+        InboxCommand::Decline(Declining { orders, reason, .. }) => {
+            vec![Declining::message(CLUSTER, &orders, &reason), batch_of(&orders).as_bytes().to_vec()]
+        }
+        InboxCommand::Object(said) => by_node(&said.body),
+    }
+}
+
 fn signed_in_entry(entry: LogEntry) -> Vec<Vec<u8>> {
     macro_rules! or_said_by_a_node {
         ($($variant:ident)*) => {
@@ -61,6 +74,7 @@ fn signed_in_entry(entry: LogEntry) -> Vec<Vec<u8>> {
                 Command::SessionClosed(closing) => vec![closing_message(closing.session)],
                 Command::SessionClosedByCard(closing) => vec![card_closing_message(closing.session)],
                 Command::CrlChunk { .. } | Command::KeyDealt(_) | Command::KeyTested(_) => Vec::new(),
+                Command::Inbox(command) => signed_in_inbox(command),
                 $(Command::$variant(said) => by_node(&said.body),)*
             }
         };

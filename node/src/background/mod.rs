@@ -3,6 +3,7 @@
 pub mod bulk;
 pub(crate) mod census;
 pub mod destroy;
+pub(crate) mod inbox;
 pub mod pace;
 pub mod retention;
 pub mod shred;

@@ -261,6 +261,7 @@ fn answer(state: &StateView, read: &Read) -> Result<Option<View>, StateStoreErro
             Some(View::Credentials(found.iter().map(|(id, record)| record.view(*id, &stores)).collect()))
         }
         Read::Revocations(queries) => registry::revocation_views(state, queries)?.map(View::Revocations),
+        Read::Inbox(query) => Some(View::Inbox(registry::inbox_page(state, query)?)),
         Read::RsaKeys => None,
         Read::OrderApplied(digest) => state.order_applied(*digest)?.then_some(View::OrderApplied(*digest)),
         Read::History(id) => Some(View::History(state.history(*id)?)),

@@ -68,6 +68,12 @@ impl Officers {
         Approval { officer: name(officer), signature: key.sign(&body.message()) }
     }
 
+    /// An officer's signature on a message about the inbox.
+    pub fn signature(&self, message: &[u8], officer: &str) -> warifu_protocol::OfficerSignature {
+        let (.., key) = self.0.iter().find(|(id, ..)| *id == officer).unwrap();
+        warifu_protocol::OfficerSignature { officer: name(officer), signature: key.sign(message) }
+    }
+
     /// Approvals by the first `count` officers with this role.
     pub fn approvals(&self, body: &OrderBody, role: OfficerRole, count: usize) -> Vec<Approval> {
         let of_role = self.0.iter().filter(|(_, has, _)| *has == role);

@@ -35,7 +35,7 @@ pub struct World {
     pub hpki_card_ca: Ca,
     /// Everything that was applied, refused or not.
     pub entries: Vec<Vec<u8>>,
-    officers: Officers,
+    pub officers: Officers,
     fresh: u64,
 }
 

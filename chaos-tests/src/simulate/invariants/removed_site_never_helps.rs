@@ -100,7 +100,9 @@ const fn author(command: &Command) -> Option<NodeId> {
         Command::KeysReady(signed) => signed.node,
         Command::DealingOverdue(signed) => signed.node,
         Command::RsaRefresh(signed) => signed.node,
+        Command::Inbox(warifu_protocol::InboxCommand::Object(signed)) => signed.node,
         Command::Order(_)
+        | Command::Inbox(_)
         | Command::SessionOpened(_)
         | Command::SessionClosed(_)
         | Command::SessionClosedByCard(_)

@@ -341,6 +341,7 @@ impl World {
             | Read::OpenSessions(_)
             | Read::RsaKeys
             | Read::Revocations(_)
+            | Read::Inbox(_)
             | Read::CredentialOf(_)
             | Read::RosterOrders { .. }
             | Read::OrderApplied(_)

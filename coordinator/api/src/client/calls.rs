@@ -88,6 +88,19 @@ impl ApiClient {
         self.post(paths::ORDERS, order).await
     }
 
+    /// Changes the inbox. Coordinators before version 3 respond with status 404.
+    pub async fn change_inbox(&self, command: &warifu_protocol::InboxCommand) -> Result<crate::InboxChanged, ApiError> {
+        self.post(paths::INBOX, command).await
+    }
+
+    /// Reads a page of the inbox. The caller must verify its orders.
+    pub async fn read_inbox(
+        &self,
+        query: &warifu_protocol::InboxQuery,
+    ) -> Result<warifu_protocol::InboxPage, ApiError> {
+        self.post(paths::INBOX_LOOKUP, query).await
+    }
+
     /// Uploads the CRL, in DER, that an applied order announced. The deadline applies to each 256 KiB, up to ten
     /// minutes in total, because the response arrives only after every piece has reached a majority of the nodes, over
     /// links that may be slow.

@@ -6,7 +6,10 @@ use std::path::{Path, PathBuf};
 use aws_lc_rs::aead::{AES_256_GCM_SIV, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use aws_lc_rs::pbkdf2::{PBKDF2_HMAC_SHA256, derive};
 use serde::{Deserialize, Serialize};
-use warifu_protocol::{Approval, Blob, GenesisBody, GenesisSignature, Name, OfficerEntry, OfficerRole, OrderBody};
+use warifu_protocol::{
+    Approval, Blob, ClusterId, Declining, GenesisBody, GenesisSignature, Name, Note, OfficerEntry, OfficerRole,
+    OfficerSignature, OrderBody, Posting, Sha256,
+};
 use zeroize::Zeroizing;
 
 use super::local::{KeyKind, LocalKey, LocalKeyError};
@@ -230,6 +233,23 @@ impl OfficerKey {
     /// Signs a decision on an application. The officer must have been shown it first.
     pub fn sign_decision(&self, decision: &impl Serialize) -> Result<Blob, LocalKeyError> {
         self.key.sign(&decision_message(decision))
+    }
+
+    /// Signs the posting of an order to the inbox. This does not approve the order.
+    pub fn sign_posting(&self, order: Sha256, batch: Sha256) -> Result<OfficerSignature, LocalKeyError> {
+        let signature = self.key.sign(&Posting::message(order, batch))?;
+        Ok(OfficerSignature { officer: self.officer.id.clone(), signature })
+    }
+
+    /// Signs the refusal of orders in the inbox.
+    pub fn sign_declining(
+        &self,
+        cluster: ClusterId,
+        orders: &[Sha256],
+        reason: &Note,
+    ) -> Result<OfficerSignature, LocalKeyError> {
+        let signature = self.key.sign(&Declining::message(cluster, orders, reason))?;
+        Ok(OfficerSignature { officer: self.officer.id.clone(), signature })
     }
 
     /// Signs a genesis. The officer must have been shown it first.

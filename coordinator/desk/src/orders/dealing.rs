@@ -87,7 +87,9 @@ fn keys_of<'a>(
     order: &'a OrderFile,
     keys: &'a KeysInMemory,
 ) -> Result<Vec<(&'a KeyToDeal, &'a SecretKey)>, OrderError> {
-    let OrderCommand::DealKeys { keys: wanted } = &order.0.body.command else {
+    let (OrderCommand::DealKeys { keys: wanted } | OrderCommand::DealNewKeys { keys: wanted, .. }) =
+        &order.0.body.command
+    else {
         return Err(OrderError::AttachmentUnexpected(AttachmentKind::RsaKeys));
     };
     let found: Vec<_> = wanted.iter().filter_map(|to_deal| Some((to_deal, keys.get(to_deal.key)?))).collect();

@@ -5,8 +5,8 @@ use warifu_client::clock::now;
 use warifu_client::connection::Connection;
 use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DEALING_KEYS_MAX};
 use warifu_protocol::{
-    ClusterRecord, Enrolment, Genesis, ImportPacket, KeyImport, KeyMaking, KeyToDeal, ObjectVersion, OrderCommand,
-    OrderId,
+    ClusterRecord, Enrolment, Genesis, ImportPacket, KeyImport, KeyMaking, KeyToDeal, Name, ObjectVersion, OfficerRole,
+    OrderCommand, OrderId,
 };
 use warifu_threshold::rsa::{KeySize, SecretKey};
 
@@ -43,6 +43,8 @@ pub enum Request {
     /// RSA keys that this process generates. The plan holds them until it is dropped, so a caller with many holders
     /// requests [`DEALING_KEYS_MAX`] at a time.
     GenerateRsa { enrolments: Vec<Enrolment>, size: KeySize },
+    /// RSA keys that the dealer generates after the last approval, with `Inbox::deal`. The plan holds no key.
+    NewRsaKeys { enrolments: Vec<Enrolment>, size: KeySize, dealer: Name },
     /// RSA keys that exist already.
     ImportRsa { keys: Vec<KeyToDeal>, source: RsaKeys },
 }
@@ -82,13 +84,19 @@ impl Desk {
                 Plan::new(vec![order], Attachment::Packets(packets))
             }
             Request::GenerateRsa { enrolments, size } => {
-                let (activity, count) = (Activity::start(progress, "generating keys"), enrolments.len());
-                let (mut secrets, mut keys) = (KeysInMemory::default(), Vec::with_capacity(count));
-                for enrolment in enrolments {
-                    activity.update(&format!("{} of {count} keys generated", keys.len()));
-                    keys.push(secrets.add(enrolment, SecretKey::generate(size, &mut OsRng), KeyMaking::Dealt));
-                }
+                let (keys, secrets) = generate_keys(enrolments, size, progress).await;
                 self.plan_dealing(&keys, RsaKeys::InMemory(secrets))
+            }
+            Request::NewRsaKeys { enrolments, size, dealer } => {
+                if self.cluster.officer(&dealer).is_none_or(|officer| officer.role == OfficerRole::Auditor) {
+                    let reason = format!("{dealer} cannot deal keys: name an officer of the roster who is no auditor");
+                    return Err(OrderError::Unfit { reason });
+                }
+                let order = |part: &[Enrolment]| {
+                    let (enrolments, bits, dealer) = (part.to_vec(), size.bits() as u16, dealer.clone());
+                    draft(OrderCommand::NewRsaKeys { enrolments, bits, dealer }, UNVERSIONED)
+                };
+                Plan::new(enrolments.chunks(DEALING_KEYS_MAX).map(order).collect(), Attachment::None)
             }
             Request::ImportRsa { keys, source } => self.plan_dealing(&keys, source),
         })
@@ -104,6 +112,22 @@ impl Desk {
     fn life_millis(&self) -> u64 {
         self.order_life_millis.min(self.cluster.policy.order_millis_max)
     }
+}
+
+/// Generates an RSA key for each holder. A key takes up to seconds, so it is generated on a blocking thread.
+pub(crate) async fn generate_keys(
+    enrolments: Vec<Enrolment>,
+    size: KeySize,
+    progress: &dyn Progress,
+) -> (Vec<KeyToDeal>, KeysInMemory) {
+    let (activity, count) = (Activity::start(progress, "generating keys"), enrolments.len());
+    let (mut secrets, mut keys) = (KeysInMemory::default(), Vec::with_capacity(count));
+    for enrolment in enrolments {
+        activity.update(&format!("{} of {count} keys generated", keys.len()));
+        let key = tokio::task::spawn_blocking(move || SecretKey::generate(size, &mut OsRng)).await;
+        keys.push(secrets.add(enrolment, key.expect("key generation does not panic"), KeyMaking::Dealt));
+    }
+    (keys, secrets)
 }
 
 /// The version in an order that changes no existing object.

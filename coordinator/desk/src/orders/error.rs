@@ -6,7 +6,7 @@ use warifu_api::{ApiError, OrderAnswer};
 use warifu_client::connection::ConnectionError;
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::LocalKeyError;
-use warifu_protocol::{CeremonyId, ClusterId, Name, ObjectVersion, OfficerRole, UnixMillis};
+use warifu_protocol::{CeremonyId, ClusterId, Name, ObjectVersion, OfficerRole, Reference, UnixMillis};
 
 use crate::rsa_keys::RsaKeyError;
 
@@ -29,6 +29,19 @@ pub enum OrderError {
     OfficerRole { officer: Name, role: OfficerRole, needed: OfficerRole },
     #[error("officer {officer} has approved this order already; the next approval must come from another officer")]
     ApprovedAlready { officer: Name },
+    #[error("the cluster's current roster does not list officer {officer} with this key and role")]
+    NotAnOfficer { officer: Name },
+    #[error("the inbox has no order or batch with the reference {reference}; list the inbox to see the references")]
+    NotInInbox { reference: Reference },
+    #[error("order {reference} needs no approval from officer {officer} ({status})")]
+    NotWaiting { reference: Reference, officer: Name, status: String },
+    /// A coordinator's inbox contradicts itself or the officers' signatures.
+    #[error(
+        "the coordinator's inbox is refused: {reason}; report it to the security officers and use another coordinator"
+    )]
+    InboxFalse { reason: String },
+    #[error("the nodes have not confirmed the change to the inbox; list the inbox, and repeat what is missing")]
+    InboxUnconfirmed,
     /// The roster has changed since the dealing was planned.
     #[error("no key was dealt: the order is for roster version {written}, and the cluster's roster has changed")]
     RosterOutdated { written: ObjectVersion },
@@ -139,7 +152,7 @@ impl OrderError {
         match self {
             Self::Api(error) => ErrorKind::of_api(error),
             Self::Connection(error) => error.kind(),
-            Self::ImportIncomplete { .. } | Self::StopIncomplete { .. } => ErrorKind::Unknown,
+            Self::ImportIncomplete { .. } | Self::StopIncomplete { .. } | Self::InboxUnconfirmed => ErrorKind::Unknown,
             Self::Unfit { .. }
             | Self::RosterUnknown { .. }
             | Self::AttachmentMissing(_)

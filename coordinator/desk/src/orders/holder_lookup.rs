@@ -255,7 +255,9 @@ fn order_claims(command: &OrderCommand) -> Vec<Claim> {
         is_invalid: false,
     };
     match command {
-        OrderCommand::Enrol { enrolments } => enrolments.iter().map(enrolled).collect(),
+        OrderCommand::Enrol { enrolments } | OrderCommand::NewRsaKeys { enrolments, .. } => {
+            enrolments.iter().map(enrolled).collect()
+        }
         OrderCommand::Import { import } => vec![enrolled(&import.enrolment)],
         OrderCommand::EnrolTerminal { terminal, facility, .. } => {
             let summary = format!("at facility {facility}");

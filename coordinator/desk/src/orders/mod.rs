@@ -14,10 +14,12 @@ mod stop;
 
 pub use approval::{Review, approvals_text};
 pub use crl_set::crl_name;
+pub(crate) use desk::generate_keys;
 pub use desk::{Desk, Request};
 pub use error::{AttachmentKind, OrderError};
 pub use file::OrderFile;
 pub use holder_lookup::{HolderLookup, LOOKUP_SECONDS};
 pub use import::read_packets;
 pub use plan::{Attachment, Outcome, Plan, RsaKeys, SubmitError};
+pub(crate) use stop::follow;
 pub use stop::{StopWait, stop_text};

@@ -21,7 +21,7 @@ pub enum StopWait {
 ///
 /// # Errors
 /// [`OrderError::StopIncomplete`] when nodes are missing past the deadline, or [`OrderError::Api`].
-pub(super) async fn follow(
+pub(crate) async fn follow(
     client: &ApiClient,
     mut answer: OrderAnswer,
     wait: StopWait,

@@ -485,7 +485,7 @@ impl Sites {
             }
             Read::ObjectVersion(_) => Some(View::ObjectVersion(credential.version)),
             Read::RsaKeys => Some(View::RsaKeys([(5, 3)].into())),
-            Read::Ceremony(_) | Read::History(_) | Read::Dealing(_) | Read::Revocations(_) => None,
+            Read::Ceremony(_) | Read::History(_) | Read::Dealing(_) | Read::Revocations(_) | Read::Inbox(_) => None,
             Read::Crls => Some(View::Crls(self.said.lock().crls.clone())),
             Read::CrlsAfter(None) => {
                 let place = (SpkiHash::new([1; 32]), Sha256::new([2; 32]));

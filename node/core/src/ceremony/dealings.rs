@@ -1,7 +1,7 @@
 //! This node's role in dealings: it generates a one-time key for the packets, stores its shares of the dealt keys, and
 //! reports that it is ready.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 
 use warifu_protocol::limits::{DEALINGS_OPEN_MAX, KEY_PACKET_BYTES_MAX};
@@ -76,10 +76,10 @@ struct Open<K> {
     public: Blob,
     /// Shares that were made and not seen on the disk yet.
     made: BTreeMap<CredentialId, ShareRecord>,
-    /// Keys whose shares were read back from the disk in full.
-    read_back: BTreeSet<CredentialId>,
+    /// Keys whose shares were read back from the disk in full, with the time of their last report. Each key has its
+    /// own time, because the dealer waits for a new key, and a report that repeats a logged key is refused whole.
+    read_back: BTreeMap<CredentialId, Option<UnixMillis>>,
     key_said_at: Option<UnixMillis>,
-    ready_said_at: Option<UnixMillis>,
     overdue_said_at: Option<UnixMillis>,
 }
 
@@ -120,7 +120,7 @@ impl<M: OneTimeKeys> Dealings<M> {
                 "the node restarted after the dealing began and no longer has the packet's key; deal again after this dealing has ended",
             );
         };
-        if open.made.contains_key(&packet.credential) || open.read_back.contains(&packet.credential) {
+        if open.made.contains_key(&packet.credential) || open.read_back.contains_key(&packet.credential) {
             return Ok(PacketAnswer::Taken);
         }
         let context = KeyPacket::context(self.identity.cluster(), packet.order, packet.credential, own);
@@ -170,9 +170,8 @@ impl<M: OneTimeKeys> Dealings<M> {
                         key,
                         public,
                         made: BTreeMap::new(),
-                        read_back: BTreeSet::new(),
+                        read_back: BTreeMap::new(),
                         key_said_at: None,
-                        ready_said_at: None,
                         overdue_said_at: None,
                     })
                 }
@@ -183,13 +182,14 @@ impl<M: OneTimeKeys> Dealings<M> {
                 let statement = OneTimeKey { order: record.digest, public: open.public.clone() };
                 effects.push(CeremonyEffect::Propose(Command::OneTimeKey(self.identity.sign(statement))));
             }
-            let ready = open.look(state, order, &record, own, shares)?;
+            let mut ready = open.look(state, order, &record, own, shares)?;
+            ready.retain(|key| is_due(open.read_back.get(key).copied().flatten(), now, PROPOSE_RETRY_MILLIS));
             if !open.made.is_empty() {
                 let shares = open.made.values().cloned().collect();
                 effects.push(CeremonyEffect::StorePending { ceremony: CeremonyId::from(order), attempt: 1, shares });
             }
-            if !ready.is_empty() && is_due(open.ready_said_at, now, PROPOSE_RETRY_MILLIS) {
-                open.ready_said_at = Some(now);
+            if !ready.is_empty() {
+                open.read_back.extend(ready.iter().map(|key| (*key, Some(now))));
                 let statement = KeysReady { order, credentials: ready };
                 effects.push(CeremonyEffect::Propose(Command::KeysReady(self.identity.sign(statement))));
             }
@@ -221,7 +221,7 @@ impl<K> Open<K> {
                 self.made.remove(&credential);
                 continue;
             };
-            if !self.read_back.contains(&credential) {
+            if !self.read_back.contains_key(&credential) {
                 let Some(stored) = shares.open_record(credential, record.epoch) else { continue };
                 let Ok(key) = KeyState::decode(public.as_slice()) else { continue };
                 // What the disk gives, not what was written: a site that says too early that it is ready may leave the
@@ -229,7 +229,7 @@ impl<K> Open<K> {
                 if stored.rsa_bytes().is_none_or(|bytes| Shares::read_back(bytes, &key).is_err()) {
                     continue;
                 }
-                self.read_back.insert(credential);
+                self.read_back.insert(credential, None);
                 self.made.remove(&credential);
             }
             ready.push(credential);

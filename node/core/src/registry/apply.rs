@@ -12,7 +12,7 @@ use super::state_root;
 use super::store::{Changes, Overlay, StateStore, StateStoreError};
 use super::verified_card::VerifiedCard;
 use super::versions::{self, ByVersion, ProgramOutdated};
-use super::{due, history, nodes, orders, plan, sessions};
+use super::{due, history, inbox, nodes, orders, plan, sessions};
 
 /// The result of applying one entry.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -91,6 +91,7 @@ pub fn apply_verified<S: StateStore>(
             let now = pending.time()?.max(entry.at);
             pending.put(key(table::TIME, &[]), encode(&now));
             due::settle(&mut pending, index, now)?;
+            inbox::clear_ended(&mut pending, now)?;
             history::note(&*state, &mut pending, (index, now, entry.version), None)?;
             let outcome = apply_command(&mut pending, (index, now), &entry, verified)?;
             if let (Command::SessionOpened(_), Ok(_)) = (&entry.command, &outcome) {
@@ -163,6 +164,7 @@ fn apply_command<S: StateStore>(
         Command::KeyTested(tested) => dealings::tested(&mut trial, &context, tested),
         Command::DealingOverdue(message) => dealings::overdue(&mut trial, &context, message),
         Command::RsaRefresh(message) => rsa_refresh::apply(&mut trial, &context, message),
+        Command::Inbox(command) => inbox::apply(&mut trial, &context, command),
     };
     match outcome {
         Ok(applied) => {

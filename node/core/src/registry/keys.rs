@@ -119,6 +119,20 @@ pub mod table {
     pub const WORKPLACES: u8 = 0x50;
     /// Issuer and serial digest of a holder's certificate that a CRL has put on hold.
     pub const CERTIFICATE_HELD: u8 = 0x51;
+    /// Entries of the inbox, by place.
+    pub const INBOX: u8 = 0x70;
+    /// Their places, by the digest of the order.
+    pub const INBOX_PLACE: u8 = 0x71;
+    /// Places of entries that are neither done nor declined.
+    pub const INBOX_OPEN: u8 = 0x72;
+    /// Places of entries that have all their signatures and are not applied.
+    pub const INBOX_COMPLETE: u8 = 0x73;
+    /// Places by the expiry of the order.
+    pub const INBOX_EXPIRY: u8 = 0x74;
+    /// Each officer's use of the inbox.
+    pub const INBOX_USAGE: u8 = 0x75;
+    /// The number of changes to the inbox.
+    pub const INBOX_REVISION: u8 = 0x76;
     /// Credential by public key, of every key that the cluster has ever had.
     pub const GROUP_KEY: u8 = 0x3f;
 }

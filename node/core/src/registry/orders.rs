@@ -12,7 +12,7 @@ use super::crl::uploads::Announced;
 use super::reader::{Registry, encode, key, table};
 use super::records::{FacilityRecord, TerminalRecord};
 use super::store::{Overlay, StateStore};
-use super::{credentials, evidence, roster, sessions};
+use super::{credentials, evidence, inbox, roster, sessions};
 
 /// Ended orders that one order clears away: more than one, so that they cannot pile up.
 const CLEARED_PER_ORDER: usize = 8;
@@ -39,6 +39,7 @@ pub(super) fn apply<S: StateStore>(
         return Err(Refusal::ObjectVersionMoved { written: body.object_version, current: version }.into());
     }
     let applied = carry_out(state, context, order)?;
+    inbox::note_applied(state, context.now, order, digest)?;
     clear_ended(state, context)?;
     state.put(key(table::ORDER, &[digest.as_ref()]), encode(&body.not_after));
     state.put(key(table::ORDER_EXPIRY, &[&body.not_after.0.to_be_bytes(), digest.as_ref()]), Vec::new());
@@ -104,6 +105,10 @@ fn carry_out<S: StateStore>(
         OrderCommand::Revoke { credential } => credentials::revoke(state, context, *credential),
         OrderCommand::Rename { credential, subject } => credentials::rename(state, *credential, subject),
         OrderCommand::DealKeys { keys } => dealings::open(state, context, order, keys),
+        OrderCommand::NewRsaKeys { enrolments, bits, dealer } => {
+            inbox::order_new_keys(state, context, order, (enrolments, *bits, dealer))
+        }
+        OrderCommand::DealNewKeys { order: digest, keys } => inbox::deal_new_keys(state, context, order, *digest, keys),
         // The history has it from the order itself.
         OrderCommand::Annotate { .. } => Ok(Applied::Done),
         OrderCommand::CloseSession { session } => sessions::close(state, *session),

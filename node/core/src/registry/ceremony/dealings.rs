@@ -9,7 +9,7 @@ use warifu_protocol::limits::{DEALING_KEYS_MAX, DEALING_MILLIS_MAX, DEALINGS_OPE
 use warifu_protocol::since::DEALING_ROSTER_SINCE;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{
-    AnchorKind, Blob, CredentialId, DealingOverdue, DealtKey, Epoch, KeyMaking, KeyToDeal, KeysReady, NodeId,
+    AnchorKind, Blob, CredentialId, DealingOverdue, DealtKey, Epoch, KeyMaking, KeyToDeal, KeysReady, Name, NodeId,
     NodeSigned, OneTimeKey, Order, OrderId, Origin, Refusal, TestedKey,
 };
 use warifu_threshold::rsa::{KeyOrder, KeyState, Members, PublicKey, SiteSet};
@@ -31,6 +31,18 @@ pub(in crate::registry) fn open<S: StateStore>(
     context: &Context<'_>,
     order: &Order,
     keys: &[KeyToDeal],
+) -> Result<Applied, ApplyAbort> {
+    let officers: Vec<_> = order.approvals.iter().map(|approval| approval.officer.clone()).collect();
+    open_for(state, context, order, keys, (order.body.id, &officers))
+}
+
+/// As [`open`], with the order and the officers that the keys' origin names.
+pub(in crate::registry) fn open_for<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    order: &Order,
+    keys: &[KeyToDeal],
+    (ordered_by, officers): (OrderId, &[Name]),
 ) -> Result<Applied, ApplyAbort> {
     let id = order.body.id;
     if keys.is_empty() || keys.len() > DEALING_KEYS_MAX {
@@ -56,17 +68,16 @@ pub(in crate::registry) fn open<S: StateStore>(
     }
     credentials::new_ceremony(state, id)?;
     members(context)?;
-    let officers: Vec<_> = order.approvals.iter().map(|approval| approval.officer.clone()).collect();
     for key_to_deal in keys {
         let KeyToDeal { enrolment, key: key_id, bits, made, certificate, intermediates } = key_to_deal;
         if let Some(credential) = state.credential_with_key(key_id.as_bytes())? {
             return Err(Refusal::KeyUsed { credential }.into());
         }
         check_certificate(context, key_to_deal)?;
-        let officers = officers.clone();
+        let officers = officers.to_vec();
         let origin = match made {
-            KeyMaking::Imported => Origin::Imported { order: id, officers },
-            KeyMaking::Dealt => Origin::Dealt { order: id, officers },
+            KeyMaking::Imported => Origin::Imported { order: ordered_by, officers },
+            KeyMaking::Dealt => Origin::Dealt { order: ordered_by, officers },
         };
         credentials::admit(state, id, enrolment, origin)?;
         state.put(key(table::GROUP_KEY, &[key_id.as_ref()]), encode(&enrolment.credential));
@@ -248,7 +259,7 @@ pub(in crate::registry) fn overdue<S: StateStore>(
 }
 
 /// Derives the members of an RSA key from the roster. RSA keys support only some cluster sizes.
-fn members(context: &Context<'_>) -> Result<Members, Refusal> {
+pub(in crate::registry) fn members(context: &Context<'_>) -> Result<Members, Refusal> {
     let refused = |reason: String| Refusal::ImportRefused { reason };
     Members::new(context.cluster.threshold.0, sites(&context.cluster.node_ids())?)
         .map_err(|error| refused(error.to_string()))

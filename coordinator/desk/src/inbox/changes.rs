@@ -1,0 +1,233 @@
+//! Posting, approving and declining orders.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use warifu_client::error::ErrorKind;
+use warifu_client::keys::OfficerKey;
+use warifu_protocol::limits::{INBOX_COMMAND_ORDERS_MAX, LOG_ENTRY_BYTES_MAX};
+use warifu_protocol::{
+    Declining, Endorsement, InboxCommand, InboxState, Name, Note, OfficerRole, Posting, Reference, Sha256, batch_of,
+};
+
+use super::item::Item;
+use super::reads::{Inbox, unsupported};
+use crate::orders::{Attachment, OrderError, OrderFile, Plan, StopWait, follow};
+use crate::progress::{Activity, Progress, Silent};
+
+/// The time for the cluster to make some progress with the orders: longer than an election.
+const PROGRESS_DEADLINE: Duration = Duration::from_secs(30);
+const PAUSE: Duration = Duration::from_millis(100);
+/// Bytes of one command's orders in their signed form, which is larger than their form in the log.
+const COMMAND_BYTES: usize = LOG_ENTRY_BYTES_MAX / 2;
+
+/// Signed changes to the inbox. Sending them needs no key.
+#[derive(Clone, Debug)]
+pub struct Submission {
+    commands: Vec<InboxCommand>,
+    /// Complete stops, which go straight to the nodes because that needs no leader and yields receipts.
+    stops: Vec<OrderFile>,
+    /// The digest of each order, with the state that shows that the change has arrived.
+    expected: Vec<(Sha256, Arrival)>,
+}
+
+#[derive(Clone, Debug)]
+enum Arrival {
+    Listed,
+    ApprovedBy(Name),
+    Ended,
+}
+
+impl Arrival {
+    fn is_shown_by(&self, item: &Item) -> bool {
+        match self {
+            Self::Listed => true,
+            Self::ApprovedBy(officer) => item.approved_by.contains(officer) || item.state != InboxState::Waiting,
+            Self::Ended => !item.state.is_open(),
+        }
+    }
+}
+
+impl Inbox {
+    /// Posts orders as one batch: [`Self::sign_post`], then [`Self::send`].
+    pub async fn post(
+        &self,
+        orders: &[OrderFile],
+        officer: &OfficerKey,
+        progress: &dyn Progress,
+    ) -> Result<Vec<Item>, OrderError> {
+        self.send(self.sign_post(orders, officer)?, StopWait::UntilDone, progress).await
+    }
+
+    /// Approves orders: [`Self::sign_approval`], then [`Self::send`].
+    pub async fn approve(
+        &self,
+        items: &[Item],
+        officer: &OfficerKey,
+        wait: StopWait,
+        progress: &dyn Progress,
+    ) -> Result<Vec<Item>, OrderError> {
+        self.send(self.sign_approval(items, officer)?, wait, progress).await
+    }
+
+    /// Declines orders, and returns them as they are afterwards. An order that was applied meanwhile stays done.
+    pub async fn decline(&self, items: &[Item], officer: &OfficerKey, reason: &Note) -> Result<Vec<Item>, OrderError> {
+        self.check_member(officer)?;
+        let digests: Vec<Sha256> = items.iter().map(|item| item.digest).collect();
+        let mut commands = Vec::new();
+        for orders in digests.chunks(INBOX_COMMAND_ORDERS_MAX) {
+            let by = officer.sign_declining(self.desk.cluster.cluster, orders, reason)?;
+            commands.push(InboxCommand::Decline(Declining { orders: orders.to_vec(), reason: reason.clone(), by }));
+        }
+        let expected = digests.into_iter().map(|digest| (digest, Arrival::Ended)).collect();
+        self.send(Submission { commands, stops: Vec::new(), expected }, StopWait::No, &Silent).await
+    }
+
+    /// Signs orders as one batch, and adds the officer's approval to those that the officer's role can approve. The
+    /// officer must have read them.
+    pub fn sign_post(&self, orders: &[OrderFile], officer: &OfficerKey) -> Result<Submission, OrderError> {
+        self.check_member(officer)?;
+        let entry = officer.officer();
+        let digests: Vec<Sha256> = orders.iter().map(|order| order.0.body.digest()).collect();
+        let batch = batch_of(&digests);
+        let mut submission = Submission { commands: Vec::new(), stops: Vec::new(), expected: Vec::new() };
+        let mut bytes = 0;
+        for (order, digest) in orders.iter().zip(digests) {
+            let approves = self.desk.cluster.role_approves(entry.role, order.0.body.command.class());
+            let has_approved = order.0.approvals.iter().any(|approval| approval.officer == entry.id);
+            let order = if approves && !has_approved { self.approved(order, officer)? } else { order.clone() };
+            if self.is_complete_stop(&order) {
+                submission.stops.push(order.clone());
+            }
+            let arrival = if approves { Arrival::ApprovedBy(entry.id.clone()) } else { Arrival::Listed };
+            submission.expected.push((digest, arrival));
+            let size = order.0.body.message().len();
+            let posting = Posting { order: order.0, batch, by: officer.sign_posting(digest, batch)? };
+            match submission.commands.last_mut() {
+                Some(InboxCommand::Post(postings))
+                    if postings.len() < INBOX_COMMAND_ORDERS_MAX && bytes + size <= COMMAND_BYTES =>
+                {
+                    postings.push(posting);
+                    bytes += size;
+                }
+                Some(_) | None => {
+                    submission.commands.push(InboxCommand::Post(vec![posting]));
+                    bytes = size;
+                }
+            }
+        }
+        Ok(submission)
+    }
+
+    /// Signs exactly the orders that the items hold; nothing is fetched. The officer must have read them.
+    ///
+    /// # Errors
+    /// [`OrderError::NotWaiting`] if [`Item::may_approve`] is false for one of them.
+    pub fn sign_approval(&self, items: &[Item], officer: &OfficerKey) -> Result<Submission, OrderError> {
+        self.check_member(officer)?;
+        let entry = officer.officer();
+        let (mut endorsements, mut stops, mut expected) = (Vec::new(), Vec::new(), Vec::new());
+        for item in items {
+            let Some(order) = item.order.as_ref().filter(|_| item.may_approve(entry)) else {
+                let (reference, officer) = (Reference::of(item.digest), entry.id.clone());
+                return Err(OrderError::NotWaiting { reference, officer, status: item.status() });
+            };
+            let order = self.approved(order, officer)?;
+            let digest = order.0.body.digest();
+            expected.push((digest, Arrival::ApprovedBy(entry.id.clone())));
+            if self.is_complete_stop(&order) {
+                stops.push(order);
+            } else {
+                let approvals = order.0.approvals.into_iter().filter(|approval| approval.officer == entry.id).collect();
+                endorsements.push(Endorsement { order: digest, approvals, consents: Vec::new() });
+            }
+        }
+        let commands = endorsements.chunks(INBOX_COMMAND_ORDERS_MAX).map(|part| InboxCommand::Endorse(part.to_vec()));
+        Ok(Submission { commands: commands.collect(), stops, expected })
+    }
+
+    /// Sends signed changes, and waits until f + 1 nodes show them and have applied the orders that are complete. Returns
+    /// an item for each order. The call is safe to repeat.
+    pub async fn send(
+        &self,
+        Submission { commands, stops, expected }: Submission,
+        wait: StopWait,
+        progress: &dyn Progress,
+    ) -> Result<Vec<Item>, OrderError> {
+        let activity = Activity::start(progress, "sending to the inbox");
+        for (sent, command) in commands.iter().enumerate() {
+            activity.update(&format!("sending part {} of {} to the inbox", sent + 1, commands.len()));
+            self.client.change_inbox(command).await.map_err(unsupported)?;
+        }
+        drop(activity);
+        let mut answers = Vec::new();
+        for stop in stops {
+            // All stops begin before the first is waited for.
+            answers.push(self.client.order(&stop.0).await?);
+        }
+        for answer in answers {
+            follow(&self.client, answer, wait, progress).await?;
+        }
+        self.settle(&expected, progress).await
+    }
+
+    async fn settle(&self, expected: &[(Sha256, Arrival)], progress: &dyn Progress) -> Result<Vec<Item>, OrderError> {
+        let activity = Activity::start(progress, "waiting for the nodes");
+        let arrivals: BTreeMap<Sha256, &Arrival> =
+            expected.iter().map(|(digest, arrival)| (*digest, arrival)).collect();
+        let has_arrived = |item: &Item| arrivals.get(&item.digest).is_some_and(|arrival| arrival.is_shown_by(item));
+        let mut pending: Vec<Sha256> = expected.iter().map(|(digest, _)| *digest).collect();
+        let (mut latest, mut until) = (BTreeMap::new(), Instant::now() + PROGRESS_DEADLINE);
+        // The nodes work in sequence, so only the oldest pending orders are polled.
+        while !pending.is_empty() {
+            let oldest = &pending[..pending.len().min(INBOX_COMMAND_ORDERS_MAX)];
+            let items = match self.find(oldest).await {
+                Err(error) if error.kind() == ErrorKind::Unknown && Instant::now() < until => Vec::new(),
+                found => found?,
+            };
+            // An order may be blocked only until one before it is applied.
+            let settled: BTreeSet<Sha256> = items
+                .iter()
+                .take_while(|item| has_arrived(item) && item.state != InboxState::Submitting)
+                .map(|item| item.digest)
+                .collect();
+            latest.extend(items.into_iter().map(|item| (item.digest, item)));
+            if !settled.is_empty() {
+                pending.retain(|digest| !settled.contains(digest));
+                activity.update(&format!("{} of {} orders", expected.len() - pending.len(), expected.len()));
+                until = Instant::now() + PROGRESS_DEADLINE;
+            } else if Instant::now() < until {
+                tokio::time::sleep(PAUSE).await;
+            } else {
+                latest.extend(self.find(&pending).await?.into_iter().map(|item| (item.digest, item)));
+                break;
+            }
+        }
+        let arrived = |(digest, _): &(Sha256, Arrival)| latest.get(digest).filter(|item| has_arrived(item)).cloned();
+        expected.iter().map(arrived).collect::<Option<_>>().ok_or(OrderError::InboxUnconfirmed)
+    }
+
+    fn approved(&self, order: &OrderFile, officer: &OfficerKey) -> Result<OrderFile, OrderError> {
+        let mut plan = Plan::new(vec![order.clone()], Attachment::None);
+        self.desk.approve(&mut plan, officer)?;
+        Ok(plan.orders().first().expect("approving keeps the order").clone())
+    }
+
+    fn is_complete_stop(&self, order: &OrderFile) -> bool {
+        order.0.body.command.is_stopping() && self.is_complete(order)
+    }
+
+    /// Refuses an officer whose signatures the nodes would refuse.
+    pub(super) fn check_member(&self, key: &OfficerKey) -> Result<(), OrderError> {
+        let officer = key.officer();
+        if self.desk.cluster.officer(&officer.id) != Some(officer) {
+            return Err(OrderError::NotAnOfficer { officer: officer.id.clone() });
+        }
+        if officer.role == OfficerRole::Auditor {
+            return Err(OrderError::Unfit {
+                reason: format!("officer {} is an auditor, who may only read", officer.id),
+            });
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,243 @@
+//! An order of the inbox, as verified on this machine.
+
+use serde::Serialize;
+use warifu_protocol::{
+    ApprovalRule, ClusterRecord, CredentialId, InboxEntry, InboxState, Name, NodeId, Objection, OfficerEntry, OrderId,
+    Posting, Sha256, UnixMillis, batch_of,
+};
+
+use crate::orders::{OrderError, OrderFile};
+
+/// An order in the inbox.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct Item {
+    /// The hash that an approval signs.
+    pub digest: Sha256,
+    pub id: OrderId,
+    /// Equal for orders that were posted together.
+    pub batch: Sha256,
+    pub kind: String,
+    /// The credential, if the order is for exactly one.
+    pub credential: Option<CredentialId>,
+    /// The first line of the order's description.
+    pub title: String,
+    /// The officer who posted it, if that signature is valid.
+    pub posted_by: Option<Name>,
+    pub posted_at: UnixMillis,
+    pub not_after: UnixMillis,
+    pub approved_by: Vec<Name>,
+    pub consented_by: Vec<NodeId>,
+    /// The approvals that it still needs.
+    pub missing: Vec<ApprovalRule>,
+    pub consents_missing: u8,
+    /// The reasons of sites that declined to consent.
+    pub objections: Vec<Objection>,
+    pub state: InboxState,
+    /// The order; absent for a binding that has ended.
+    #[serde(skip)]
+    pub order: Option<OrderFile>,
+}
+
+impl Item {
+    /// Verifies an entry that a coordinator has sent. Signatures that are invalid under the roster do not count.
+    pub(super) fn verify(cluster: &ClusterRecord, entry: InboxEntry, now: UnixMillis) -> Result<Self, OrderError> {
+        let InboxEntry { digest, batch, state, .. } = entry;
+        let poster = entry.posted_by.filter(|by| cluster.verify_officer(by, &Posting::message(digest, batch)).is_ok());
+        let mut item = Self {
+            digest,
+            id: entry.id,
+            batch,
+            title: entry.credential.map_or_else(|| entry.kind.clone(), |id| format!("{} {id}", entry.kind)),
+            kind: entry.kind,
+            credential: entry.credential,
+            posted_by: poster.map(|by| by.officer),
+            posted_at: entry.posted_at,
+            not_after: entry.not_after,
+            approved_by: entry.approved_by,
+            consented_by: Vec::new(),
+            missing: Vec::new(),
+            consents_missing: 0,
+            objections: entry.objections,
+            state,
+            order: None,
+        };
+        let Some(mut order) = entry.order else {
+            return if item.state.is_open() { Err(false_entry("an open entry has no order")) } else { Ok(item) };
+        };
+        if order.body.digest() != digest || order.body.cluster != cluster.cluster {
+            return Err(false_entry("an order does not match its hash, or is for another cluster"));
+        }
+        let (body, command) = (&order.body, &order.body.command);
+        (item.id, item.not_after, item.credential) = (body.id, body.not_after, command.credential());
+        item.kind = command.kind().to_owned();
+        item.title = body.describe().into_iter().next().unwrap_or_default();
+        if item.state.is_open() && item.not_after < now {
+            item.state = InboxState::Expired;
+        }
+        if item.state.is_open() {
+            cluster.retain_valid(&mut order);
+            if !matches!(item.state, InboxState::Dealing { .. }) {
+                (item.missing, item.consents_missing) =
+                    (cluster.approvals_missing(&order), cluster.consents_missing(&order));
+            }
+            if item.posted_by.is_none() && order.approvals.is_empty() {
+                item.state = InboxState::Blocked { reason: "no officer of the roster has signed it".to_owned() };
+            }
+        }
+        item.approved_by = order.approvals.iter().map(|approval| approval.officer.clone()).collect();
+        item.consented_by = order.consents.iter().map(|consent| consent.node).collect();
+        item.order = Some(OrderFile(order));
+        Ok(item)
+    }
+
+    /// Returns true if the order needs an approval that this officer can give.
+    #[must_use]
+    pub fn may_approve(&self, officer: &OfficerEntry) -> bool {
+        self.state == InboxState::Waiting
+            && self.missing.iter().any(|rule| rule.role == officer.role)
+            && !self.approved_by.contains(&officer.id)
+    }
+
+    /// Returns true if keys of the order wait for this officer to deal them.
+    #[must_use]
+    pub fn may_deal(&self, officer: &OfficerEntry) -> bool {
+        matches!(&self.state, InboxState::Dealing { dealer, .. } if *dealer == officer.id)
+    }
+
+    /// Returns true if this officer can approve the order or must deal its keys.
+    #[must_use]
+    pub fn waits_for(&self, officer: &OfficerEntry) -> bool {
+        self.may_approve(officer) || self.may_deal(officer)
+    }
+
+    /// Describes the state in one line, with who must act.
+    #[must_use]
+    pub fn status(&self) -> String {
+        match &self.state {
+            InboxState::Waiting => {
+                let approvals =
+                    self.missing.iter().map(|rule| format!("{} approval(s) (role: {})", rule.count, rule.role));
+                let consents =
+                    (self.consents_missing > 0).then(|| format!("the consent of {} site(s)", self.consents_missing));
+                let missing: Vec<String> = approvals.chain(consents).collect();
+                if missing.is_empty() {
+                    "complete under the current policy: an officer must submit it".to_owned()
+                } else {
+                    format!("waits for {}", missing.join(" and "))
+                }
+            }
+            InboxState::Submitting => "approved: the nodes are applying it".to_owned(),
+            InboxState::NeedsFiles => "approved: whoever has its files must submit it".to_owned(),
+            InboxState::Dealing { dealer, left, in_progress } => {
+                format!("approved: officer {dealer} must deal {} key(s)", left.len() + *in_progress as usize)
+            }
+            InboxState::Blocked { reason } => format!("blocked: {reason}"),
+            InboxState::Outdated { written, current } => format!(
+                "outdated: its object has changed from version {written} to {current}; decline it and write a new order"
+            ),
+            InboxState::Done { at } => format!("done at {at}"),
+            InboxState::Declined { by, reason } => format!("declined by {by}: {reason}"),
+            InboxState::Expired => "expired: write a new order".to_owned(),
+        }
+    }
+}
+
+/// Returns true if the items are exactly the orders that their batch identifier commits to. Only then does a batch's
+/// reference prove what is in it.
+#[must_use]
+pub fn is_whole_batch(items: &[Item]) -> bool {
+    let digests: Vec<Sha256> = items.iter().map(|item| item.digest).collect();
+    let batch = batch_of(&digests);
+    items.iter().all(|item| item.batch == batch)
+}
+
+pub(super) fn false_entry(reason: &str) -> OrderError {
+    OrderError::InboxFalse { reason: reason.to_owned() }
+}
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::{ClusterId, OfficerSignature, OrderCommand};
+    use warifu_testkit::{NOW, Officers, name, order_body, unapproved};
+
+    use super::*;
+
+    /// A resumption that operator-1 has posted and approved.
+    fn honest(number: u8) -> (ClusterRecord, InboxEntry) {
+        let officers = Officers::default();
+        let cluster = ClusterRecord::founded(&officers.found(|_| {}));
+        let command = OrderCommand::Resume { credential: CredentialId::new([number; 16]) };
+        let mut order = unapproved(order_body(cluster.cluster, number, NOW, command));
+        order.approvals.push(officers.approval(&order.body, "operator-1"));
+        let digest = order.body.digest();
+        let signature = officers.0[0].2.sign(&Posting::message(digest, digest));
+        let entry = InboxEntry {
+            digest,
+            id: order.body.id,
+            kind: "facility-enrolled".to_owned(),
+            credential: None,
+            not_after: NOW.plus(1000),
+            batch: digest,
+            posted_by: Some(OfficerSignature { officer: name("operator-1"), signature }),
+            posted_at: NOW,
+            changed_at: NOW,
+            order: Some(order),
+            approved_by: vec![name("security-1")],
+            objections: Vec::new(),
+            state: InboxState::Waiting,
+        };
+        (cluster, entry)
+    }
+
+    fn verified(edit: impl FnOnce(&mut InboxEntry)) -> Result<Item, OrderError> {
+        let (cluster, mut entry) = honest(1);
+        edit(&mut entry);
+        Item::verify(&cluster, entry, NOW)
+    }
+
+    fn order(entry: &mut InboxEntry) -> &mut warifu_protocol::Order {
+        entry.order.as_mut().expect("an order")
+    }
+
+    #[test]
+    fn an_item_shows_what_the_order_says_and_not_what_the_coordinator_says_about_it() {
+        let (cluster, entry) = honest(1);
+        let item = Item::verify(&cluster, entry.clone(), NOW).expect("an item");
+        assert!(item.title.starts_with("RESUME credential 0101"), "{}", item.title);
+        assert_eq!((item.kind.as_str(), item.not_after), ("credential-resumed", NOW));
+        assert_eq!((&item.posted_by, &item.approved_by), (&Some(name("operator-1")), &vec![name("operator-1")]));
+        assert_eq!(item.status(), "waits for 1 approval(s) (role: operator)");
+        let waits: Vec<bool> = cluster.officers.iter().map(|officer| item.waits_for(officer)).collect();
+        assert_eq!(waits, [false, true, false, false]);
+        assert_eq!(Item::verify(&cluster, entry, NOW.plus(1)).expect("an item").state, InboxState::Expired);
+    }
+
+    #[test]
+    fn an_order_that_was_swapped_is_refused_and_an_invented_one_cannot_be_approved() {
+        let other = OrderCommand::Resume { credential: CredentialId::new([2; 16]) };
+        let swapped = verified(|entry| order(entry).body.command = other.clone());
+        let foreign = verified(|entry| {
+            order(entry).body.cluster = ClusterId::new([9; 32]);
+            entry.digest = order(entry).body.digest();
+        });
+        for refused in [swapped, foreign, verified(|entry| entry.order = None)] {
+            assert!(matches!(refused, Err(OrderError::InboxFalse { .. })), "{refused:?}");
+        }
+        let invented = verified(|entry| {
+            order(entry).body.command = other;
+            entry.digest = order(entry).body.digest();
+        });
+        let invented = invented.expect("an item");
+        assert_eq!((&invented.posted_by, invented.approved_by.len()), (&None, 0));
+        assert!(honest(1).0.officers.iter().all(|officer| !invented.may_approve(officer)), "{}", invented.status());
+    }
+
+    #[test]
+    fn a_batch_with_an_order_added_or_left_out_is_not_whole() {
+        let mut items =
+            [1, 2, 3].map(honest).map(|(cluster, entry)| Item::verify(&cluster, entry, NOW).expect("valid"));
+        let batch = batch_of(&[items[0].digest, items[1].digest]);
+        items.iter_mut().for_each(|item| item.batch = batch);
+        assert_eq!([1, 2, 3].map(|count| is_whole_batch(&items[..count])), [false, true, false]);
+    }
+}

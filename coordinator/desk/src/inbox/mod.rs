@@ -1,0 +1,14 @@
+//! The inbox: orders that wait in the cluster for approvals or consents, so that nobody carries a file.
+//!
+//! A coordinator is not trusted. [`Inbox`] recomputes each order's hash and verifies its signatures against the roster,
+//! and an approval signs the order that the [`Item`] holds. Only an item's state is the coordinator's word.
+
+mod changes;
+mod item;
+mod new_keys;
+mod reads;
+
+pub use changes::Submission;
+pub use item::{Item, is_whole_batch};
+pub use reads::{Inbox, Scope};
+pub use warifu_protocol::{InboxState, Objection, Reference};

@@ -1,0 +1,91 @@
+//! The dealer's part of an order for new RSA keys. Keys are generated only after the last approval, a few at a time,
+//! and exist only in this process's memory until they are dealt.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use warifu_client::clock::now;
+use warifu_client::keys::OfficerKey;
+use warifu_protocol::limits::DEALING_MILLIS_MAX;
+use warifu_protocol::{Enrolment, InboxState, ObjectVersion, OrderCommand, OrderId, Reference};
+use warifu_threshold::rsa::KeySize;
+
+use super::item::{Item, false_entry};
+use super::reads::Inbox;
+use crate::orders::{Attachment, OrderError, OrderFile, Plan, RsaKeys, StopWait, generate_keys};
+use crate::progress::{Activity, Progress};
+
+/// Keys that exist whole at one time. Each part costs a round of one-time keys, and an interruption loses one part.
+const KEYS_AT_ONCE: usize = 16;
+/// Longer than the cluster waits for an interrupted dealing, with an election.
+const ABANDONED_WITHIN: Duration = Duration::from_millis(DEALING_MILLIS_MAX + 60_000);
+const PAUSE: Duration = Duration::from_millis(300);
+
+impl Inbox {
+    /// Generates and deals the keys that wait for this officer, and returns the items as they are afterwards. Other
+    /// items are returned unchanged. A repeated call continues with the holders who have no key yet.
+    pub async fn deal(
+        &self,
+        items: &[Item],
+        officer: &OfficerKey,
+        progress: &dyn Progress,
+    ) -> Result<Vec<Item>, OrderError> {
+        self.check_member(officer)?;
+        let mut dealt = Vec::with_capacity(items.len());
+        for item in items {
+            let is_own = item.may_deal(officer.officer());
+            dealt.push(if is_own { self.deal_all(item, officer, progress).await? } else { item.clone() });
+        }
+        Ok(dealt)
+    }
+
+    async fn deal_all(&self, item: &Item, officer: &OfficerKey, progress: &dyn Progress) -> Result<Item, OrderError> {
+        let not_ordered = || false_entry("it asks this officer for keys that the officers have not ordered");
+        let order = item.order.as_ref().filter(|order| self.is_complete(order)).ok_or_else(not_ordered)?;
+        let OrderCommand::NewRsaKeys { enrolments, bits, dealer } = &order.0.body.command else {
+            return Err(not_ordered());
+        };
+        let size = KeySize::from_bits((*bits).into()).filter(|_| *dealer == officer.officer().id);
+        let size = size.ok_or_else(not_ordered)?;
+        let (mut tried, mut until) = (BTreeSet::new(), Instant::now() + ABANDONED_WITHIN);
+        loop {
+            let found = self.find(&[item.digest]).await?.pop();
+            let current = found.ok_or_else(|| OrderError::NotInInbox { reference: Reference::of(item.digest) })?;
+            let InboxState::Dealing { left, .. } = &current.state else { return Ok(current) };
+            let is_due = |one: &&Enrolment| left.contains(&one.credential) && !tried.contains(&one.credential);
+            let part: Vec<Enrolment> = enrolments.iter().filter(is_due).take(KEYS_AT_ONCE).cloned().collect();
+            if !part.is_empty() {
+                tried.extend(part.iter().map(|one| one.credential));
+                self.deal_part(item, part, size, officer, progress).await?;
+                until = Instant::now() + ABANDONED_WITHIN;
+            } else if Instant::now() < until {
+                let _activity = Activity::start(progress, "waiting for the cluster to finish or abandon a dealing");
+                tokio::time::sleep(PAUSE).await;
+            } else {
+                return Err(OrderError::KeysNotDealt { done: tried.len(), faults: vec![current.status()] });
+            }
+        }
+    }
+
+    async fn deal_part(
+        &self,
+        item: &Item,
+        enrolments: Vec<Enrolment>,
+        size: KeySize,
+        officer: &OfficerKey,
+        progress: &dyn Progress,
+    ) -> Result<(), OrderError> {
+        let (cluster, count) = (&self.desk.cluster, enrolments.len());
+        let (keys, secrets) = generate_keys(enrolments, size, progress).await;
+        let id = OrderId::of_dealing(cluster.roster_version, rand::random());
+        let command = OrderCommand::DealNewKeys { order: item.digest, keys };
+        let life_millis = DEALING_MILLIS_MAX.min(cluster.policy.order_millis_max / 2);
+        let mut dealing = OrderFile::draft_as(id, cluster.cluster, command, ObjectVersion(0), now(), life_millis);
+        dealing.approve(officer, now())?;
+        let attachment = Attachment::RsaKeys { source: RsaKeys::InMemory(secrets), cluster: cluster.clone() };
+        let plan = Plan::new(vec![dealing], attachment);
+        plan.submit(&self.client, StopWait::No, progress).await.map_err(|failure| failure.error)?;
+        progress.note(&format!("{count} new key(s) of order {} are in use", item.id));
+        Ok(())
+    }
+}

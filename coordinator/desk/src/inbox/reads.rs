@@ -1,0 +1,117 @@
+//! Reading the inbox.
+
+use std::collections::BTreeSet;
+
+use warifu_api::{ApiClient, ApiError};
+use warifu_client::clock::now;
+use warifu_protocol::limits::{INBOX_COMMAND_ORDERS_MAX, INBOX_ORDERS_PER_OFFICER_MAX};
+use warifu_protocol::{InboxQuery, InboxSelection, Reference, Sha256};
+
+use super::item::{Item, false_entry};
+use crate::orders::{Desk, OrderError, OrderFile};
+use crate::roster;
+
+/// Pages of one read: a page for every order of ten officers' full inboxes. A coordinator cannot make a read endless.
+const PAGES_MAX: u64 = 10 * INBOX_ORDERS_PER_OFFICER_MAX;
+
+/// The inbox of one cluster.
+#[derive(Clone)]
+pub struct Inbox {
+    pub(super) desk: Desk,
+    pub(super) client: ApiClient,
+}
+
+/// The orders that a listing includes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Scope {
+    /// Those that are not done, declined or expired.
+    Open,
+    /// Also those that ended recently.
+    All,
+}
+
+impl Inbox {
+    /// Connects, and verifies the current roster from the genesis, so that officers need no roster file.
+    pub async fn open(desk: &Desk) -> Result<Self, OrderError> {
+        let mut desk = desk.clone();
+        let (_, fetched) = roster::fetch(&desk.genesis, &desk.connection).await?;
+        if fetched.revision() > desk.cluster.revision() {
+            desk.cluster = fetched;
+        }
+        Ok(Self { client: desk.connection.client()?, desk })
+    }
+
+    /// Returns the desk, with the roster as it was when the inbox was opened.
+    #[must_use]
+    pub const fn desk(&self) -> &Desk {
+        &self.desk
+    }
+
+    /// Returns true if an order has all its approvals and consents, so that it can be submitted directly.
+    #[must_use]
+    pub fn is_complete(&self, order: &OrderFile) -> bool {
+        self.desk.cluster.is_complete(&order.0)
+    }
+
+    /// Lists orders, oldest first.
+    pub async fn list(&self, scope: Scope) -> Result<Vec<Item>, OrderError> {
+        let mut items =
+            self.read(if scope == Scope::Open { InboxSelection::Open } else { InboxSelection::All }).await?;
+        items.retain(|item| scope == Scope::All || item.state.is_open());
+        Ok(items)
+    }
+
+    /// Returns the orders with these digests that the inbox has, in the given sequence.
+    pub async fn find(&self, digests: &[Sha256]) -> Result<Vec<Item>, OrderError> {
+        let mut items = Vec::with_capacity(digests.len());
+        for part in digests.chunks(INBOX_COMMAND_ORDERS_MAX) {
+            let found = self.read(InboxSelection::Orders(part.to_vec())).await?;
+            let mut asked = part.iter();
+            if !found.iter().all(|item| asked.any(|digest| *digest == item.digest)) {
+                return Err(false_entry("it returned an order that was not asked for"));
+            }
+            items.extend(found);
+        }
+        Ok(items)
+    }
+
+    /// Returns the order or the batch with this reference. [`super::is_whole_batch`] checks a batch.
+    ///
+    /// # Errors
+    /// [`OrderError::NotInInbox`] if there is none.
+    pub async fn select(&self, reference: &Reference) -> Result<Vec<Item>, OrderError> {
+        let mut items = self.list(Scope::All).await?;
+        if items.iter().any(|item| reference.matches(item.digest)) {
+            items.retain(|item| reference.matches(item.digest));
+        } else {
+            items.retain(|item| reference.matches(item.batch));
+        }
+        if items.is_empty() { Err(OrderError::NotInInbox { reference: *reference }) } else { Ok(items) }
+    }
+
+    async fn read(&self, select: InboxSelection) -> Result<Vec<Item>, OrderError> {
+        let (mut query, mut items, mut seen) = (InboxQuery { select, from: 0 }, Vec::new(), BTreeSet::new());
+        for _ in 0..PAGES_MAX {
+            let page = self.client.read_inbox(&query).await.map_err(unsupported)?;
+            for entry in page.entries.into_iter().filter(|entry| seen.insert(entry.digest)) {
+                items.push(Item::verify(&self.desk.cluster, entry, now())?);
+            }
+            match page.next {
+                None => return Ok(items),
+                Some(next) if next > query.from => query.from = next,
+                Some(_) => break,
+            }
+        }
+        Err(false_entry("its pages do not end"))
+    }
+}
+
+/// Explains the response of a coordinator of an earlier release.
+pub(super) fn unsupported(error: ApiError) -> OrderError {
+    if error.problem().is_some_and(|problem| problem.code() == "not-found") {
+        return OrderError::Unfit {
+            reason: "this coordinator has no inbox: upgrade it, or use order files".to_owned(),
+        };
+    }
+    error.into()
+}

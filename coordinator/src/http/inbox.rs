@@ -1,0 +1,54 @@
+//! Handlers for the inbox. Its orders may contain cards' certificates, so only the CA's clients may read it.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::State;
+use warifu_api::{InboxChanged, Problem};
+use warifu_protocol::limits::INBOX_COMMAND_ORDERS_MAX;
+use warifu_protocol::wire::{Read, View};
+use warifu_protocol::{Command, Fault, InboxCommand, InboxPage, InboxQuery, InboxSelection, Refusal};
+
+use super::app::App;
+use super::body::{Received, UnreadBody};
+use super::caller::{Authority, Caller};
+use super::problem_response::{ProblemResponse, malformed};
+use crate::signing::read_problem;
+
+/// Relays a change to the inbox. The nodes verify it, and it is safe to repeat.
+#[utoipa::path(post, path = "/v1/inbox", tag = "ca", request_body = InboxCommand,
+    responses((status = 200, body = InboxChanged), (status = "default", body = Problem, content_type = "application/problem+json")))]
+pub(super) async fn change_inbox(
+    State(app): State<Arc<App>>,
+    caller: Caller<Authority>,
+    body: UnreadBody,
+) -> Result<Json<InboxChanged>, ProblemResponse> {
+    let Received { value: command, .. } = body.json::<InboxCommand>(&app, &caller.client).await?;
+    let proposed = app.nodes.log(Command::Inbox(command)).await?;
+    match proposed.outcome {
+        Ok(_) => Ok(Json(InboxChanged { index: Some(proposed.index) })),
+        Err(Refusal::OrderReplayed) => Ok(Json(InboxChanged { index: None })),
+        Err(refusal) => Err(Problem::from(&refusal).into()),
+    }
+}
+
+/// Returns a page of the inbox, as f + 1 nodes report it.
+#[utoipa::path(post, path = "/v1/inbox/lookup", tag = "ca", request_body = InboxQuery,
+    responses((status = 200, body = InboxPage), (status = "default", body = Problem, content_type = "application/problem+json")))]
+pub(super) async fn read_inbox(
+    State(app): State<Arc<App>>,
+    caller: Caller<Authority>,
+    body: UnreadBody,
+) -> Result<Json<InboxPage>, ProblemResponse> {
+    let Received { value: query, .. } = body.json::<InboxQuery>(&app, &caller.client).await?;
+    if matches!(&query.select, InboxSelection::Orders(orders) if orders.len() > INBOX_COMMAND_ORDERS_MAX) {
+        return Err(malformed(format!("one lookup takes at most {INBOX_COMMAND_ORDERS_MAX} orders")).into());
+    }
+    match app.nodes.read(&Read::Inbox(query)).await.map_err(|error| read_problem(&error))? {
+        Some(View::Inbox(page)) => Ok(Json(page)),
+        Some(_) | None => {
+            let detail = "the nodes did not return the inbox; check that every node runs the current release";
+            Err(Problem::new(503, "inbox-unavailable", Fault::Cluster, detail).into())
+        }
+    }
+}

@@ -1,0 +1,237 @@
+//! The commands that change the inbox.
+
+use warifu_protocol::limits::{
+    APPROVALS_MAX, INBOX_BYTES_PER_OFFICER_MAX, INBOX_COMMAND_ORDERS_MAX, INBOX_ORDER_BYTES_MAX,
+    INBOX_ORDERS_PER_OFFICER_MAX,
+};
+use warifu_protocol::wire::Applied;
+use warifu_protocol::{
+    Approval, ClusterRecord, Consent, Declining, Endorsement, InboxCommand, InboxEntry, InboxState, NodeId, NodeSigned,
+    Objection, OfficerEntry, OfficerSignature, Order, OrderCommand, Posting, Reference, Refusal, Sha256, SiteDeclining,
+    UnixMillis,
+};
+
+use super::{entries, new_keys};
+use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::nodes::check_signature;
+use crate::registry::orders::{check_cluster, check_time};
+use crate::registry::reader::{Registry as _, encode};
+use crate::registry::store::{Overlay, StateStore, StateStoreError};
+
+/// Applies a command. Orders that have ended are skipped, so that one of them does not fail its batch. A command that
+/// changes nothing is refused as a replay, which keeps it out of the log.
+pub(in crate::registry) fn apply<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    command: &InboxCommand,
+) -> Result<Applied, ApplyAbort> {
+    let revision = entries::inbox_revision(state)?;
+    match command {
+        InboxCommand::Post(postings) => bounded(postings)?.iter().try_for_each(|one| post(state, context, one))?,
+        InboxCommand::Endorse(endorsements) => {
+            for Endorsement { order, approvals, consents } in bounded(endorsements)? {
+                let found = existing(state, *order)?;
+                endorse(state, context, found, approvals, consents)?;
+            }
+        }
+        InboxCommand::Decline(declining) => decline(state, context, declining)?,
+        InboxCommand::Object(signed) => object(state, context, signed)?,
+    }
+    if entries::inbox_revision(state)? == revision { Err(Refusal::OrderReplayed.into()) } else { Ok(Applied::Done) }
+}
+
+/// Records that an order was applied, from the inbox or from a file. An order for new keys always gets an entry, by
+/// which its dealer finds it.
+pub(in crate::registry) fn note_applied<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    now: UnixMillis,
+    order: &Order,
+    digest: Sha256,
+) -> Result<(), StateStoreError> {
+    let outcome = new_keys::dealer_of(order).map_or(InboxState::Done { at: now }, |dealer| InboxState::Dealing {
+        dealer: dealer.clone(),
+        left: Vec::new(),
+        in_progress: 0,
+    });
+    let (place, entry) = match entries::find(state, digest)? {
+        Some((place, entry)) => (Some(place), entry),
+        None if outcome.is_open() => (None, new_entry(order, digest, None, now)),
+        None => return Ok(()),
+    };
+    entries::write(state, place, InboxEntry { order: Some(order.clone()), state: outcome, ..entry }, now)
+}
+
+fn post<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>, posting: &Posting) -> Result<(), ApplyAbort> {
+    let Posting { order, batch, by } = posting;
+    let digest = order.body.digest();
+    check_cluster(context, order)?;
+    context.cluster.verify_officer(by, &Posting::message(digest, *batch))?;
+    if let Some(found) = entries::find(state, digest)? {
+        return endorse(state, context, found, &order.approvals, &order.consents);
+    }
+    check_time(context, order)?;
+    if state.order_applied(digest)? {
+        return Err(refused(format!("order {} was applied already", order.body.id)));
+    }
+    if matches!(order.body.command, OrderCommand::DealNewKeys { .. }) {
+        return Err(refused("a dealer submits a dealing directly".to_owned()));
+    }
+    if encode(&order.body).len() > INBOX_ORDER_BYTES_MAX {
+        return Err(refused(format!("an order has more than {INBOX_ORDER_BYTES_MAX} bytes; split it")));
+    }
+    let standing = check_signatures(context.cluster, order)?;
+    let entry = InboxEntry { state: standing, ..new_entry(order, *batch, Some(by.clone()), context.now) };
+    entries::write(state, None, entry, context.now)?;
+    let usage = entries::usage(state, &by.officer)?;
+    if usage.orders > INBOX_ORDERS_PER_OFFICER_MAX || usage.bytes > INBOX_BYTES_PER_OFFICER_MAX {
+        return Err(refused(format!(
+            "it holds at most {INBOX_ORDERS_PER_OFFICER_MAX} orders and {INBOX_BYTES_PER_OFFICER_MAX} bytes of officer \
+             {}; let another officer post these orders, use order files, or wait until older ones are removed",
+            by.officer
+        )));
+    }
+    Ok(())
+}
+
+fn endorse<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    (place, mut entry): (u64, InboxEntry),
+    approvals: &[Approval],
+    consents: &[NodeSigned<Consent>],
+) -> Result<(), ApplyAbort> {
+    if approvals.len() > APPROVALS_MAX || consents.len() > usize::from(NodeId::MAX) {
+        return Err(Refusal::TooLarge { what: "approvals or consents".to_owned(), limit: APPROVALS_MAX as u64 }.into());
+    }
+    let Some(stored) = collecting(&entry, context.now) else { return Ok(()) };
+    let mut order = stored.clone();
+    context.cluster.retain_valid(&mut order);
+    for approval in approvals {
+        if order.approvals.iter().all(|known| known.officer != approval.officer) {
+            order.approvals.push(approval.clone());
+        }
+    }
+    for consent in consents {
+        if order.consents.iter().all(|known| known.node != consent.node) {
+            order.consents.push(consent.clone());
+        }
+    }
+    let standing = check_signatures(context.cluster, &order)?;
+    if order == *stored && standing == entry.state {
+        return Ok(());
+    }
+    entry.objections.retain(|objection| order.consents.iter().all(|consent| consent.node != objection.node));
+    Ok(entries::write(state, Some(place), InboxEntry { order: Some(order), state: standing, ..entry }, context.now)?)
+}
+
+fn decline<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    Declining { orders, reason, by }: &Declining,
+) -> Result<(), ApplyAbort> {
+    let message = Declining::message(context.cluster.cluster, bounded(orders)?, reason);
+    let officer = context.cluster.verify_officer(by, &message)?;
+    for digest in orders {
+        let (place, entry) = existing(state, *digest)?;
+        let has_ended =
+            !entry.state.is_open() || new_keys::progress(state, &entry)?.is_some_and(|progress| !progress.is_open());
+        let Some(order) = entry.order.as_ref().filter(|_| !has_ended) else { continue };
+        if entry.posted_by.as_ref().is_none_or(|poster| poster.officer != officer.id) {
+            check_may_decline(context.cluster, officer, order)?;
+        }
+        let declined = InboxState::Declined { by: officer.id.clone(), reason: reason.clone() };
+        entries::write(state, Some(place), InboxEntry { state: declined, ..entry }, context.now)?;
+    }
+    Ok(())
+}
+
+fn check_may_decline(cluster: &ClusterRecord, officer: &OfficerEntry, order: &Order) -> Result<(), ApplyAbort> {
+    let (id, command) = (&officer.id, &order.body.command);
+    if !cluster.role_approves(officer.role, command.class()) && new_keys::dealer_of(order) != Some(id) {
+        return Err(refused(format!(
+            "officer {id} may not decline order {}; only its poster and the officers who can approve it may",
+            order.body.id
+        )));
+    }
+    if matches!(command, OrderCommand::UpdateRoster { officers, .. } if !officers.contains(officer)) {
+        return Err(refused(format!("officer {id} may not decline the order that removes or replaces that officer")));
+    }
+    Ok(())
+}
+
+fn object<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    signed: &NodeSigned<SiteDeclining>,
+) -> Result<(), ApplyAbort> {
+    check_signature(context, signed)?;
+    let node = signed.node;
+    let (place, mut entry) = existing(state, signed.body.order)?;
+    let Some(order) = collecting(&entry, context.now) else { return Ok(()) };
+    if !order.body.command.class().needs_consent() {
+        return Err(Refusal::ConsentUnneeded.into());
+    }
+    if order.consents.iter().any(|consent| consent.node == node) {
+        return Err(refused(format!("node {node} has consented already; ask an officer to decline the order")));
+    }
+    if entry.objections.iter().any(|objection| objection.node == node) {
+        return Ok(());
+    }
+    entry.objections.push(Objection { node, reason: signed.body.reason.clone() });
+    Ok(entries::write(state, Some(place), entry, context.now)?)
+}
+
+/// Returns the order of an entry that still takes signatures.
+fn collecting(entry: &InboxEntry, now: UnixMillis) -> Option<&Order> {
+    let takes_more = matches!(entry.state, InboxState::Waiting | InboxState::Submitting) && entry.not_after >= now;
+    entry.order.as_ref().filter(|_| takes_more)
+}
+
+/// Verifies every signature on an order, and returns the state that they give it.
+fn check_signatures(cluster: &ClusterRecord, order: &Order) -> Result<InboxState, Refusal> {
+    let class = order.body.command.class();
+    let mut standing = InboxState::Submitting;
+    for checked in [cluster.check_approvals(order, class), cluster.check_consents(order, class)] {
+        match checked {
+            Ok(()) => {}
+            Err(Refusal::ApprovalsMissing { .. } | Refusal::ConsentsMissing { .. }) => standing = InboxState::Waiting,
+            Err(refusal) => return Err(refusal),
+        }
+    }
+    Ok(standing)
+}
+
+fn new_entry(order: &Order, batch: Sha256, posted_by: Option<OfficerSignature>, now: UnixMillis) -> InboxEntry {
+    InboxEntry {
+        digest: order.body.digest(),
+        id: order.body.id,
+        kind: order.body.command.kind().to_owned(),
+        credential: order.body.command.credential(),
+        not_after: order.body.not_after,
+        batch,
+        posted_by,
+        posted_at: now,
+        changed_at: now,
+        order: Some(order.clone()),
+        approved_by: Vec::new(),
+        objections: Vec::new(),
+        state: InboxState::Waiting,
+    }
+}
+
+fn existing<S: StateStore>(state: &S, digest: Sha256) -> Result<(u64, InboxEntry), ApplyAbort> {
+    let missing = || refused(format!("it has no order {}; list the inbox again", Reference::of(digest)));
+    entries::find(state, digest)?.ok_or_else(missing)
+}
+
+fn bounded<T>(orders: &[T]) -> Result<&[T], Refusal> {
+    if (1..=INBOX_COMMAND_ORDERS_MAX).contains(&orders.len()) {
+        return Ok(orders);
+    }
+    let what = "the number of orders in one change to the inbox (at least 1)".to_owned();
+    Err(Refusal::TooLarge { what, limit: INBOX_COMMAND_ORDERS_MAX as u64 })
+}
+
+const fn refused(reason: String) -> ApplyAbort {
+    ApplyAbort::Refused(Refusal::InboxRefused { reason })
+}

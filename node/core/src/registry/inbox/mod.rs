@@ -1,0 +1,12 @@
+//! The inbox in the replicated state. [`warifu_protocol::inbox`] describes the protocol.
+
+mod changes;
+mod entries;
+mod new_keys;
+mod reads;
+
+pub(super) use changes::{apply, note_applied};
+pub(super) use entries::clear_ended;
+pub use entries::inbox_revision;
+pub(super) use new_keys::{deal_new_keys, order_new_keys};
+pub use reads::{inbox_page, next_to_submit};

@@ -1,0 +1,137 @@
+//! Reads of the inbox. They derive each entry's state from the registry and the log's time, so all nodes agree.
+
+use warifu_protocol::limits::{DUE_REFRESHES_OPEN_MAX, INBOX_COMMAND_ORDERS_MAX, LOG_ENTRY_BYTES_MAX};
+use warifu_protocol::{
+    ClusterRecord, Command, InboxEntry, InboxPage, InboxQuery, InboxSelection, InboxState, LogEntry, Order,
+    OrderCommand, UnixMillis,
+};
+
+use super::{entries, new_keys};
+use crate::registry::apply::{ApplyError, apply};
+use crate::registry::reader::{Registry as _, encode, table};
+use crate::registry::records::CeremonyKind;
+use crate::registry::store::{Overlay, StateStore, StateStoreError};
+use crate::registry::versions::log_version;
+
+/// Entries that one page looks at.
+const PAGE_ENTRIES_MAX: usize = 256;
+/// A page ends once it has this many bytes, so that it fits a frame with one more entry.
+const PAGE_BYTES: usize = LOG_ENTRY_BYTES_MAX;
+/// Complete orders that one page tries out, which takes some milliseconds each.
+const PAGE_TRIALS_MAX: usize = 32;
+/// Open ceremonies that are searched for a key generation.
+const CEREMONIES_SEARCHED: usize = DUE_REFRESHES_OPEN_MAX + 8;
+
+/// Reads one page of the inbox.
+///
+/// # Errors
+/// When the store fails.
+pub fn inbox_page<S: StateStore>(state: &S, query: &InboxQuery) -> Result<InboxPage, StateStoreError> {
+    let (cluster, now) = (state.cluster()?, state.time()?);
+    let mut page = InboxPage { revision: entries::inbox_revision(state)?, entries: Vec::new(), next: None };
+    let positions = match &query.select {
+        InboxSelection::Open => entries::places(state, table::INBOX_OPEN, query.from, PAGE_ENTRIES_MAX + 1)?,
+        InboxSelection::All => entries::places(state, table::INBOX, query.from, PAGE_ENTRIES_MAX + 1)?,
+        InboxSelection::Orders(orders) => (query.from..orders.len().min(INBOX_COMMAND_ORDERS_MAX) as u64).collect(),
+    };
+    let (mut bytes, mut trials) = (0, 0);
+    for (seen, position) in positions.into_iter().enumerate() {
+        if seen == PAGE_ENTRIES_MAX || bytes >= PAGE_BYTES || trials == PAGE_TRIALS_MAX {
+            page.next = Some(position);
+            break;
+        }
+        let stored = match &query.select {
+            InboxSelection::Open | InboxSelection::All => entries::at(state, position)?,
+            InboxSelection::Orders(orders) => match orders.get(position as usize) {
+                Some(digest) => entries::find(state, *digest)?.map(|(_, entry)| entry),
+                None => None,
+            },
+        };
+        let Some(stored) = stored else { continue };
+        trials += usize::from(stored.state == InboxState::Submitting);
+        let entry = current(state, &cluster, now, stored)?;
+        if entry.state.is_open() || query.select != InboxSelection::Open {
+            bytes += encode(&entry).len();
+            page.entries.push(entry);
+        }
+    }
+    Ok(page)
+}
+
+/// Returns the first order at or after the place `from` that the nodes would apply now, with its place.
+///
+/// # Errors
+/// When the store fails.
+pub fn next_to_submit<S: StateStore>(
+    state: &S,
+    mut from: u64,
+    now: UnixMillis,
+) -> Result<Option<(u64, Order)>, StateStoreError> {
+    let (cluster, now) = (state.cluster()?, now.max(state.time()?));
+    while let Some(&place) = entries::places(state, table::INBOX_COMPLETE, from, 1)?.first() {
+        from = place + 1;
+        let Some(stored) = entries::at(state, place)? else { continue };
+        let entry = current(state, &cluster, now, stored)?;
+        if let (InboxState::Submitting, Some(order)) = (entry.state, entry.order)
+            && !must_queue(state, &order)?
+        {
+            return Ok(Some((place, order)));
+        }
+    }
+    Ok(None)
+}
+
+/// Key generations run one at a time, because those that queue behind each other run out of time.
+fn must_queue<S: StateStore>(state: &S, order: &Order) -> Result<bool, StateStoreError> {
+    Ok(matches!(order.body.command, OrderCommand::Enrol { .. })
+        && state.open_ceremonies(CEREMONIES_SEARCHED)?.iter().any(|(_, open)| open.kind == CeremonyKind::Generate))
+}
+
+/// Brings a stored entry up to date.
+fn current<S: StateStore>(
+    state: &S,
+    cluster: &ClusterRecord,
+    now: UnixMillis,
+    mut entry: InboxEntry,
+) -> Result<InboxEntry, StateStoreError> {
+    let is_flagged_complete = entry.state == InboxState::Submitting;
+    let is_collecting = is_flagged_complete || entry.state == InboxState::Waiting;
+    if let Some(progress) = new_keys::progress(state, &entry)? {
+        entry.state = progress;
+    }
+    if entry.state.is_open() && entry.not_after < now {
+        entry.state = InboxState::Expired;
+    } else if let Some(order) = entry.order.as_mut().filter(|_| is_collecting) {
+        cluster.retain_valid(order);
+        entry.approved_by = order.approvals.iter().map(|approval| approval.officer.clone()).collect();
+        let body = &order.body;
+        let (written, current) = match body.dealing_roster() {
+            Some(roster) => (roster, cluster.roster_version),
+            None => (body.object_version, state.version_for(&body.command)?),
+        };
+        // An order for a later version follows one that has not been applied yet.
+        entry.state = if written < current && !body.command.is_stopping() {
+            InboxState::Outdated { written, current }
+        } else if !is_flagged_complete || !cluster.is_complete(order) {
+            InboxState::Waiting
+        } else if body.command.needs_files() {
+            InboxState::NeedsFiles
+        } else {
+            obstacle(state, now, order)?.map_or(InboxState::Submitting, |reason| InboxState::Blocked { reason })
+        };
+    }
+    Ok(entry)
+}
+
+/// Tries an order out, and returns the reason why it would be refused.
+fn obstacle<S: StateStore>(state: &S, now: UnixMillis, order: &Order) -> Result<Option<String>, StateStoreError> {
+    let bytes = match LogEntry::new(now, Command::Order(order.clone())).in_version(log_version(state)?).encode() {
+        Ok(bytes) => bytes,
+        Err(error) => return Ok(Some(error.to_string())),
+    };
+    match apply(&mut Overlay::new(state), u64::MAX, &bytes) {
+        Ok(outcome) => Ok(outcome.verdict.outcome.err().map(|refusal| refusal.to_string())),
+        Err(ApplyError::Outdated(outdated)) => Ok(Some(outdated.to_string())),
+        Err(ApplyError::Store(error)) => Err(error),
+    }
+}

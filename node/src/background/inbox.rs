@@ -1,0 +1,67 @@
+//! The leader proposes the inbox's complete orders, so that none depends on its last approver's connection.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tokio::sync::watch;
+use warifu_core::printable::error_chain;
+use warifu_core::registry::{StateStoreError, inbox_revision, next_to_submit};
+use warifu_protocol::Command;
+
+use crate::clock;
+use crate::service::OrderService;
+use crate::state::{StateDatabase, StateView};
+
+/// The interval at which the leader checks whether the inbox has changed.
+const TICK: Duration = Duration::from_millis(200);
+/// The interval at which blocked orders are tried again while the inbox does not change.
+const RETRY: Duration = Duration::from_secs(10);
+
+/// Works until `stop` says so.
+pub(crate) async fn run(orders: Arc<OrderService>, state: StateDatabase, mut stop: watch::Receiver<bool>) {
+    let mut last_pass: Option<(u64, Instant)> = None;
+    let work = async {
+        loop {
+            tokio::time::sleep(TICK).await;
+            if !orders.leads() {
+                last_pass = None;
+                continue;
+            }
+            let Some(revision) = read(&state, inbox_revision).await else {
+                tokio::time::sleep(RETRY).await;
+                continue;
+            };
+            if last_pass.is_none_or(|(seen, at)| seen != revision || at.elapsed() >= RETRY) {
+                submit_all(&orders, &state).await;
+                last_pass = Some((revision, Instant::now()));
+            }
+        }
+    };
+    tokio::select! {
+        () = work => {}
+        _ = stop.wait_for(|stop| *stop) => {}
+    }
+}
+
+/// Proposes the orders one by one, because each may depend on those before it.
+async fn submit_all(orders: &Arc<OrderService>, state: &StateDatabase) {
+    let mut from = 0;
+    while orders.leads()
+        && let Some(Some((place, order))) = read(state, move |view| next_to_submit(view, from, clock::now())).await
+    {
+        from = place + 1;
+        // The inbox shows the outcome, and the next pass repeats a proposal that was lost.
+        orders.propose(Command::Order(order)).await;
+    }
+}
+
+async fn read<T: Send + 'static>(
+    state: &StateDatabase,
+    look: impl FnOnce(&StateView) -> Result<T, StateStoreError> + Send + 'static,
+) -> Option<T> {
+    let state = state.clone();
+    let found = crate::blocking::run(move || {
+        look(&state.view().map_err(|error| error_chain(&error))?).map_err(|error| error_chain(&error))
+    });
+    found.await.ok()?.inspect_err(|reason| tracing::error!(reason, "cannot read the inbox")).ok()
+}
