@@ -120,6 +120,12 @@ pub const PACKET_CALL_DEADLINE: Duration = Duration::from_millis(3_000);
 pub const PACKETS_ANSWER_DEADLINE: Duration = Duration::from_millis(5_000);
 /// Time for a dealt key to come into use. After it the dealer is told what is missing, and repeats the request.
 pub const DEALT_KEY_DEADLINE: Duration = Duration::from_millis(25_000);
+
+/// A node's time for a query of its audit log: to wait for its turn, index new entries and search. After it the node is
+/// reported as not heard.
+pub const AUDIT_CALL_DEADLINE: Duration = Duration::from_secs(10);
+/// Largest query that is relayed: the call, a card's certificate and its intermediates.
+pub const AUDIT_CALL_BYTES_MAX: usize = 64 * 1024;
 /// Pause before a node that has not applied the order yet is tried again.
 pub const PACKET_PAUSE: Duration = Duration::from_millis(200);
 

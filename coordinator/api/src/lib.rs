@@ -6,6 +6,7 @@
 
 #![warn(missing_docs)]
 
+mod audit;
 mod client;
 mod crls;
 mod holders;
@@ -24,6 +25,7 @@ mod tls_key;
 pub mod version;
 mod views;
 
+pub use audit::{AuditAnswers, AuditBody, AuditFailure};
 pub use client::{ApiClient, ApiClientConfig, ApiError, Proxy, ProxyError};
 pub use crls::{
     ActiveCrl, CrlDetailsAnswer, CrlDetailsQuery, CrlPieceAnswer, RefusedCrl, RevocationsAnswer, RevocationsBody,

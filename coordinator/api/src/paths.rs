@@ -58,6 +58,8 @@ pub const OFFICERS: &str = "/v1/officers";
 pub const CEREMONY: &str = "/v1/ceremonies/{ceremony}";
 /// `GET` (any role; a platform for its own sessions): the progress of a stop, with the nodes' receipts.
 pub const STOP: &str = "/v1/stops/{stop}";
+/// `POST` [`AuditBody`](crate::AuditBody) (any role): relays a signed query of the audit logs to the nodes.
+pub const AUDIT: &str = "/v1/audit";
 /// `GET` (any role): the status of the cluster and its nodes.
 pub const STATUS: &str = "/v1/status";
 /// `GET` (any role): this interface in OpenAPI.

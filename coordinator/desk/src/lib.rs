@@ -24,6 +24,7 @@
 //! Results are returned as values, and a long step reports through [`Progress`]. The other modules prepare requests:
 //! [`credential`], [`crl`] and [`roster`], from the files that [`holders`] and [`rsa_keys`] read.
 
+pub mod audit;
 pub mod credential;
 pub mod crl;
 pub mod genesis;

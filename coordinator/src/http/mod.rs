@@ -1,6 +1,7 @@
 //! The HTTP interface: routes, handlers and access control.
 
 mod app;
+mod audit;
 mod body;
 mod call_window;
 mod caller;

@@ -15,7 +15,9 @@ use super::app::App;
 use super::caller::{Anyone, Caller};
 use super::description::complete;
 use super::problem_response::ProblemResponse;
-use super::{crls, dealings, drain, holders, imports, orders, reads, sessions, sign, status, stops, trace, version};
+use super::{
+    audit, crls, dealings, drain, holders, imports, orders, reads, sessions, sign, status, stops, trace, version,
+};
 
 #[derive(OpenApi)]
 #[openapi(info(
@@ -92,6 +94,7 @@ fn described() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(reads::credential_csr))
         .routes(routes!(reads::object_version))
         .routes(routes!(reads::ceremony))
+        .routes(routes!(audit::relay_audit_call))
         .routes(routes!(stops::stop))
         .routes(routes!(status::status))
 }
@@ -153,6 +156,7 @@ mod tests {
             paths::CSR,
             paths::OBJECT_VERSION,
             paths::CEREMONY,
+            paths::AUDIT,
             paths::STOP,
             paths::STATUS,
         ];

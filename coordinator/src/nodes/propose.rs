@@ -129,6 +129,7 @@ fn verdict(node: NodeId, answer: Result<OrderReply, CallFailure>) -> Result<Verd
             OrderReply::View(_)
             | OrderReply::Status(_)
             | OrderReply::Health(_)
+            | OrderReply::Audit(_)
             | OrderReply::Stop(_)
             | OrderReply::Receipts(_)
             | OrderReply::ImportPacket(_),

@@ -16,10 +16,12 @@ mod directory;
 mod error;
 mod files;
 mod frontier;
+pub mod index;
 mod item_file;
 mod kept;
 mod keys;
 mod log;
+pub mod query;
 mod segment;
 mod store;
 #[cfg(test)]

@@ -266,6 +266,16 @@ pub enum AuditEvent {
         /// The note that does not continue it, signed by the other node.
         offered: String,
     },
+    /// The node is about to answer a query of its audit log.
+    Queried {
+        asker: crate::audit_query::Asker,
+        /// The query in words.
+        what: String,
+        /// The hash of the signed call.
+        call: Sha256,
+        /// The coordinator that relayed it.
+        coordinator: crate::Name,
+    },
 }
 
 /// The facts about a login that are not restricted. They can be searched without an archive key, and after erasure.

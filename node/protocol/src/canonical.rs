@@ -56,6 +56,12 @@ pub const TAG_CEREMONY_OVERDUE: &str = "warifu-ceremony-overdue-v1";
 pub const TAG_CONSENT: &str = "warifu-consent-v1";
 /// The checkpoint of a node's audit log, as it is logged.
 pub const TAG_CHECKPOINT: &str = "warifu-checkpoint-v1";
+/// The delegation of audit queries to a temporary key.
+pub const TAG_AUDIT_GRANT: &str = "warifu-audit-grant-v1";
+/// One audit query.
+pub const TAG_AUDIT_CALL: &str = "warifu-audit-call-v1";
+/// A node's answer to an audit query.
+pub const TAG_AUDIT_ANSWER: &str = "warifu-audit-answer-v1";
 /// A node's word that nothing of a destroyed credential's shares can be read again.
 pub const TAG_GONE: &str = "warifu-gone-v1";
 /// A node's receipt for a stop that it obeys.

@@ -6,6 +6,7 @@
 #[cfg(feature = "addresses")]
 pub mod addresses;
 pub mod audit;
+pub mod audit_query;
 pub mod blob;
 pub mod canonical;
 pub mod cluster;

@@ -141,6 +141,7 @@ impl OrderCall {
             Self::Stop(stop) => in_frames(stop.since()),
             Self::Read(read) => read.since(),
             Self::Health => 3,
+            Self::Audit(_) => 3,
             Self::KeyPacket(_) => 2,
             Self::Status | Self::Receipts(_) | Self::ImportPacket(_) => 1,
         }

@@ -164,6 +164,8 @@ pub enum OrderCall {
     KeyPacket(Box<KeyPacket>),
     /// As [`Self::Status`], with typed reasons and the holders of keys.
     Health,
+    /// A signed query of the audit log.
+    Audit(Box<crate::audit_query::SignedCall>),
 }
 
 /// Reads of applied state; the answer is the node's word, not a proof.
@@ -262,6 +264,8 @@ pub enum OrderReply {
     ImportPacket(PacketAnswer),
     /// Answer to a call for the node's health.
     Health(Box<crate::health::NodeHealth>),
+    /// Answer to a query of the audit log.
+    Audit(Box<NodeSigned<crate::audit_query::AuditAnswer>>),
 }
 
 /// A node's response to a packet.

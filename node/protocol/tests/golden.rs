@@ -12,6 +12,7 @@ use std::fmt::Debug;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use warifu_protocol::audit_query::{CallBody, SignedCall};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::{
     CeremonyCall, CeremonyReply, OrderCall, OrderReply, PacketAnswer, Read, SignAnswer, SignCall, SignItem, SignReply,
@@ -105,6 +106,10 @@ fn what_is_logged_signed_and_sent_is_frozen() {
             "LogEntry" => hashes(json, signed_in_entry),
             "AuditEntry" => hashes(json, signed_in_audit_entry),
             "SessionEnquiry" => hashes(json, |enquiry: SessionEnquiry| vec![enquiry.message()]),
+            "SignedCall" => hashes(json, |SignedCall { grant, body, .. }| {
+                vec![grant.grant.message(), SignedCall::message(&grant.grant, &body)]
+            }),
+            "CallBody" => hashes(json, |_: CallBody| Vec::new()),
             "Workplace" => hashes(json, |_: Workplace| Vec::new()),
             "SignCall" => hashes(json, |_: SignCall| Vec::new()),
             "SignAnswer" => hashes(json, |_: SignAnswer| Vec::new()),

@@ -321,6 +321,7 @@ impl CeremonyService {
             OrderReply::View(_)
             | OrderReply::Status(_)
             | OrderReply::Health(_)
+            | OrderReply::Audit(_)
             | OrderReply::Stop(_)
             | OrderReply::Receipts(_)
             | OrderReply::ImportPacket(_) => {}

@@ -64,6 +64,7 @@ impl NodeRpc {
             OrderCall::Health => OrderReply::Health(Box::new(
                 self.orders.ask_health().await.map_err(|error| RpcRefusal::failed(error.to_string()))?,
             )),
+            OrderCall::Audit(_) => return Err(RpcRefusal::unsupported("a query of the audit log")),
             OrderCall::Read(read) => self.orders.read(read).await,
             OrderCall::Status => OrderReply::Status(Box::new(
                 self.orders.ask_status().await.map_err(|error| RpcRefusal::failed(error.to_string()))?,
@@ -108,6 +109,7 @@ impl RpcHandler for NodeRpc {
                 OrderCall::Propose(_)
                 | OrderCall::Read(_)
                 | OrderCall::Health
+                | OrderCall::Audit(_)
                 | OrderCall::Stop(_)
                 | OrderCall::Receipts(_)
                 | OrderCall::ImportPacket(_)

@@ -230,6 +230,11 @@ impl ApiClient {
         Ok(answer.ceremony)
     }
 
+    /// Relays a signed query of the audit logs. Coordinators before version 3 respond with status 404.
+    pub async fn audit(&self, body: &crate::AuditBody) -> Result<crate::AuditAnswers, ApiError> {
+        self.post(paths::AUDIT, body).await
+    }
+
     /// Reads the progress of a stop.
     pub async fn stop(&self, stop: StopId) -> Result<StopReport, ApiError> {
         let answer: StopAnswerBody = self.get(&fill(paths::STOP, &[stop.to_string()])).await?;

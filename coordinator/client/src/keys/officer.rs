@@ -252,6 +252,11 @@ impl OfficerKey {
         Ok(OfficerSignature { officer: self.officer.id.clone(), signature })
     }
 
+    /// Lets a temporary key query the audit logs in the officer's name.
+    pub fn sign_grant(&self, grant: &warifu_protocol::audit_query::Grant) -> Result<Blob, LocalKeyError> {
+        self.key.sign(&grant.message())
+    }
+
     /// Signs a genesis. The officer must have been shown it first.
     pub fn sign_genesis(&self, body: &GenesisBody) -> Result<GenesisSignature, LocalKeyError> {
         Ok(GenesisSignature { officer: self.officer.id.clone(), signature: self.key.sign(&body.message())? })

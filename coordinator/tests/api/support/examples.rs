@@ -68,6 +68,8 @@ pub fn bodies() -> Vec<(&'static str, &'static str, Side, Vec<Value>)> {
         ("get", paths::CSR, Side::Answer, of::<api::CsrAnswer>()),
         ("get", paths::OBJECT_VERSION, Side::Answer, of::<api::VersionAnswer>()),
         ("get", paths::CEREMONY, Side::Answer, of::<api::CeremonyAnswer>()),
+        ("post", paths::AUDIT, Side::Body, of::<api::AuditBody>()),
+        ("post", paths::AUDIT, Side::Answer, of::<api::AuditAnswers>()),
         ("get", paths::STOP, Side::Answer, of::<api::StopAnswerBody>()),
         ("get", paths::STATUS, Side::Answer, of::<api::StatusAnswer>()),
     ]

@@ -378,6 +378,7 @@ impl Sites {
                 _ if packet.sealed.is_empty() => PacketAnswer::Refused(Refusal::CeremonyStep),
                 _ => PacketAnswer::Taken,
             }),
+            OrderCall::Audit(_) => OrderReply::Unknown { reason: "simulated nodes keep no audit log".to_owned() },
             OrderCall::KeyPacket(_) => OrderReply::ImportPacket(PacketAnswer::NotYet),
             OrderCall::Status => OrderReply::Status(Box::new(self.status(node, fault))),
             OrderCall::Health => {

@@ -10,6 +10,7 @@ mod crl;
 mod due;
 mod evidence;
 mod history;
+mod holder_card;
 mod inbox;
 mod keys;
 mod nodes;
@@ -37,6 +38,7 @@ pub use crl::revocations::revocation_views;
 pub use due::DESTROYED_PER_ENTRY_MAX;
 pub use evidence::{login, retention};
 pub use history::{HISTORY_BEGINNING, HISTORY_MAX, NOTES_MAX};
+pub use holder_card::check_holder_card;
 pub use inbox::{inbox_page, inbox_revision, next_to_submit};
 pub use plan::membership_applied;
 pub use reader::{

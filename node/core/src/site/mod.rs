@@ -14,6 +14,7 @@ mod hold_schedule;
 pub mod holds;
 mod own_shares;
 mod pending_starts;
+mod query_guard;
 mod rate_bound;
 mod receipt_issuer;
 mod share_batch;
@@ -26,6 +27,7 @@ pub use ceremonies::{Ceremonies, CeremoniesStep, DELIVERY_MILLIS, Parcel, SHARES
 pub use confirming::{ANSWER_MILLIS, ConfirmStep, Confirming, RETRY_MILLIS};
 pub use hold_record::{HoldEnd, HoldRecord};
 pub use own_shares::OwnShares;
+pub use query_guard::QueryGuard;
 pub use rate_bound::RateBound;
 pub use receipt_issuer::ReceiptIssuer;
 pub use share_batch::{MapItems, REFUSALS_AUDITED_PER_SECOND, ShareBatch, ShareIssuer, unconfirmed};

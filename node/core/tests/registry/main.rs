@@ -1,6 +1,7 @@
 //! Black-box tests of the registry: the changes that each command makes, and that a refused command changes nothing.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on should stop where it is")]
 
+mod audit_queries;
 mod bindings;
 mod ceremonies;
 mod certificates;

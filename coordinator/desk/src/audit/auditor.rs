@@ -1,0 +1,244 @@
+//! One interface to the audit logs of a running cluster and of copies of its archives.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use warifu_api::ApiClient;
+use warifu_client::card::{Card, Pin};
+use warifu_client::clock::now;
+use warifu_client::keys::{KeyKind, LocalKey, OfficerKey};
+use warifu_protocol::audit_query::{
+    Asker, AuditCall, AuditReply, BUCKET_MILLIS_MIN, CARD_GRANT_MILLIS_MAX, Count, Grant, KIND_SIGNATURE,
+    OFFICER_GRANT_MILLIS_MAX, Proofs, SignedGrant, SiteFacts,
+};
+use warifu_protocol::wire::{Read, View};
+use warifu_protocol::{
+    Blob, ClusterRecord, CredentialId, Genesis, LogId, NodeId, Order, Threshold, UnixMillis, verify_roster_chain,
+};
+
+use super::copies::{ArchiveCopy, Copies};
+use super::coverage::{Answers, Coverage, Tally};
+use super::error::AuditError;
+use super::remote::{Remote, gather};
+use crate::progress::Progress;
+
+/// A reader of audit logs. It holds a temporary key, and neither the officer's key nor the card.
+pub struct Auditor {
+    genesis: Genesis,
+    cluster: ClusterRecord,
+    orders: Vec<Order>,
+    /// For each retired store, the expiry of the order that retired it.
+    retired_by: Vec<UnixMillis>,
+    backend: Backend,
+}
+
+enum Backend {
+    Cluster(Remote),
+    Copies(Arc<Copies>),
+}
+
+/// The numbers of entries in each log.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Counted {
+    pub logs: Vec<(LogId, Vec<Count>)>,
+    pub coverage: Coverage,
+    threshold: Threshold,
+}
+
+impl Counted {
+    /// Returns the signatures in each bucket that has any: the partial signatures of all logs, divided by t.
+    #[must_use]
+    pub fn signatures(&self) -> Vec<(UnixMillis, u64)> {
+        let mut shares = BTreeMap::<UnixMillis, u64>::new();
+        for count in self.logs.iter().flat_map(|(_, counts)| counts).filter(|count| count.kind == KIND_SIGNATURE) {
+            let sum = shares.entry(count.at).or_default();
+            *sum = sum.saturating_add(count.count);
+        }
+        shares.into_iter().map(|(at, shares)| (at, shares.div_ceil(self.threshold.0.into()))).collect()
+    }
+}
+
+impl Auditor {
+    /// Has an officer sign a grant for an hour. `cluster` is the local roster, which is used if the coordinator's is
+    /// older.
+    pub async fn of_officer(
+        genesis: &Genesis,
+        cluster: &ClusterRecord,
+        client: ApiClient,
+        officer: &OfficerKey,
+    ) -> Result<Self, AuditError> {
+        let orders = client.roster().await?;
+        let (grant, key) = draft(genesis, Asker::Officer(officer.officer().id.clone()), OFFICER_GRANT_MILLIS_MAX)?;
+        let grant = SignedGrant { signature: officer.sign_grant(&grant)?, grant, certificates: Vec::new() };
+        let mut auditor = Self::new(genesis, orders, Backend::Cluster(Remote::new(client, grant, key)))?;
+        if cluster.revision() > auditor.cluster.revision() {
+            auditor.cluster = cluster.clone();
+        }
+        Ok(auditor)
+    }
+
+    /// Has a holder's card sign a grant for ten minutes, which shows only the entries in her name. `cluster` is the
+    /// local roster.
+    pub fn of_holder(
+        genesis: &Genesis,
+        cluster: &ClusterRecord,
+        client: ApiClient,
+        credential: CredentialId,
+        card: &mut dyn Card,
+        pin: &Pin,
+        intermediates: Vec<Blob>,
+    ) -> Result<Self, AuditError> {
+        let (grant, key) = draft(genesis, Asker::Holder(credential), CARD_GRANT_MILLIS_MAX)?;
+        let certificates = [vec![Blob(card.certificate()?)], intermediates].concat();
+        let grant = SignedGrant { signature: Blob(card.sign(pin, &grant.message())?), grant, certificates };
+        let auditor = Self::new(genesis, Vec::new(), Backend::Cluster(Remote::new(client, grant, key)))?;
+        Ok(Self { cluster: cluster.clone(), ..auditor })
+    }
+
+    /// Opens copies of archives, verifies them against their cosigned checkpoints, and indexes them in temporary files.
+    /// The copies are not changed.
+    pub async fn of_archives(
+        genesis: &Genesis,
+        copies: &[ArchiveCopy],
+        progress: &dyn Progress,
+    ) -> Result<Self, AuditError> {
+        let (copies, orders) = Copies::open(genesis, copies, progress).await?;
+        Self::new(genesis, orders, Backend::Copies(Arc::new(copies)))
+    }
+
+    fn new(genesis: &Genesis, orders: Vec<Order>, backend: Backend) -> Result<Self, AuditError> {
+        let cluster = verify_roster_chain(genesis, &orders)?;
+        let (mut earlier, mut retired_by) = (ClusterRecord::founded(genesis), Vec::new());
+        for order in &orders {
+            earlier = earlier.revised(&order.body).unwrap_or(earlier);
+            retired_by.resize(earlier.retired.len(), order.body.not_after);
+        }
+        Ok(Self { genesis: genesis.clone(), cluster, orders, retired_by, backend })
+    }
+
+    #[must_use]
+    pub const fn genesis(&self) -> &Genesis {
+        &self.genesis
+    }
+
+    /// Returns the latest roster that is known.
+    #[must_use]
+    pub const fn cluster(&self) -> &ClusterRecord {
+        &self.cluster
+    }
+
+    /// Returns the verified orders that changed the cluster since the genesis. A holder has none.
+    #[must_use]
+    pub fn roster_orders(&self) -> &[Order] {
+        &self.orders
+    }
+
+    /// Returns the end of the grant; `None` for copies.
+    #[must_use]
+    pub fn expires(&self) -> Option<UnixMillis> {
+        self.remote().map(|remote| remote.grant.grant.not_after)
+    }
+
+    /// Returns the coordinator's client; `None` for copies.
+    #[must_use]
+    pub fn api(&self) -> Option<&ApiClient> {
+        self.remote().map(|remote| &remote.client)
+    }
+
+    /// Returns whether a running cluster answers.
+    #[must_use]
+    pub const fn is_live(&self) -> bool {
+        self.remote().is_some()
+    }
+
+    /// Makes a call of these nodes, or of all if there are none. Each reply is signed by its node for this very call.
+    ///
+    /// # Errors
+    /// [`AuditError::Refused`] or [`AuditError::NobodyHeard`] if no node replies.
+    pub async fn call(&self, call: &AuditCall, nodes: &[NodeId]) -> Result<Answers<AuditReply>, AuditError> {
+        gather(match &self.backend {
+            Backend::Cluster(remote) if nodes.is_empty() => {
+                remote.call(&self.cluster, call, &self.cluster.node_ids()).await?
+            }
+            Backend::Cluster(remote) => remote.call(&self.cluster, call, nodes).await?,
+            Backend::Copies(copies) => copies.call(call, nodes).await?,
+        })
+    }
+
+    /// Returns a cosigned checkpoint of a log with the inclusion proofs of entries. The caller verifies both.
+    pub async fn prove(&self, log: LogId, positions: &[u64]) -> Result<Proofs, AuditError> {
+        let answers = self.call(&AuditCall::Prove { log, positions: positions.to_vec() }, &[log.node]).await?;
+        let Answers { mut heard, unheard } = answers.filter_map(|reply| match reply {
+            AuditReply::Proofs(proofs) if proofs.log == log && proofs.proofs.len() == positions.len() => Some(proofs),
+            _ => None,
+        });
+        heard.pop().map(|(_, proofs)| proofs).ok_or(AuditError::NobodyHeard(unheard))
+    }
+
+    /// Counts each log's entries by kind, in buckets that start at `from`. The period and the bucket are extended to
+    /// whole minutes. Every officer may count.
+    pub async fn counts(&self, from: UnixMillis, to: UnixMillis, bucket_millis: u64) -> Result<Counted, AuditError> {
+        let up = |millis: u64| millis.div_ceil(BUCKET_MILLIS_MIN).saturating_mul(BUCKET_MILLIS_MIN);
+        let (from, to) = (from.minus(from.0 % BUCKET_MILLIS_MIN), UnixMillis(up(to.0)));
+        let answers = self.call(&AuditCall::Count { from, to, bucket_millis: up(bucket_millis.max(1)) }, &[]).await?;
+        let answers =
+            answers.filter_map(|reply| if let AuditReply::Counts(counts) = reply { Some(counts) } else { None });
+        let (mut tally, mut logs) = (Tally::default(), BTreeMap::new());
+        for (node, counts) in answers.heard {
+            for counts in counts.into_iter().filter(|counts| self.is_log_of(node, counts.state.log)) {
+                logs.insert(counts.state.log, counts.counts);
+                tally.add(counts.state);
+            }
+        }
+        for (node, reason) in answers.unheard {
+            tally.fail(self.cluster.log_of(node), reason);
+        }
+        let coverage = self.coverage(tally, Some(from));
+        Ok(Counted { logs: logs.into_iter().collect(), coverage, threshold: self.cluster.threshold })
+    }
+
+    /// Reads each node's registry.
+    pub async fn state(&self, read: Read) -> Result<Answers<Option<View>>, AuditError> {
+        let answers = self.call(&AuditCall::State(read), &[]).await?;
+        Ok(answers.filter_map(|reply| if let AuditReply::View(view) = reply { Some(view) } else { None }))
+    }
+
+    /// Asks each site to describe itself.
+    pub async fn facts(&self) -> Result<Answers<SiteFacts>, AuditError> {
+        let answers = self.call(&AuditCall::Facts, &[]).await?;
+        Ok(answers.filter_map(|reply| if let AuditReply::Facts(facts) = reply { Some(*facts) } else { None }))
+    }
+
+    /// A node speaks only for its own stores.
+    pub(super) fn is_log_of(&self, node: NodeId, log: LogId) -> bool {
+        log.node == node && self.cluster.log_key(log).is_some()
+    }
+
+    pub(super) fn coverage(&self, mut tally: Tally, from: Option<UnixMillis>) -> Coverage {
+        if let Backend::Copies(copies) = &self.backend {
+            tally.heard.values_mut().for_each(|state| state.gaps.extend(copies.unwitnessed(state.log)));
+        }
+        let is_outdated = self.remote().is_some_and(|remote| remote.is_roster_outdated(&self.cluster));
+        tally.coverage(&self.cluster, &self.retired_by, from, is_outdated)
+    }
+
+    const fn remote(&self) -> Option<&Remote> {
+        match &self.backend {
+            Backend::Cluster(remote) => Some(remote),
+            Backend::Copies(_) => None,
+        }
+    }
+}
+
+impl fmt::Debug for Auditor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Auditor").field("expires", &self.expires()).finish_non_exhaustive()
+    }
+}
+
+fn draft(genesis: &Genesis, asker: Asker, life_millis: u64) -> Result<(Grant, LocalKey), AuditError> {
+    let (key, not_before) = (LocalKey::generate(KeyKind::Ed25519)?, now());
+    let not_after = not_before.plus(life_millis);
+    Ok((Grant { cluster: genesis.cluster(), asker, key: key.public(), not_before, not_after }, key))
+}

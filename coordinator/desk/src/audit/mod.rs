@@ -1,0 +1,21 @@
+//! The auditor's tools. An [`Auditor`] queries the sites' audit logs, in a running cluster or in copies of archives, and
+//! verifies every answer.
+
+mod auditor;
+mod copies;
+mod coverage;
+mod entries;
+mod error;
+mod remote;
+mod search;
+#[cfg(test)]
+mod tests;
+mod time;
+
+pub use auditor::{Auditor, Counted};
+pub use copies::ArchiveCopy;
+pub use coverage::{Answers, Coverage, HeardLog, UnheardLog};
+pub use entries::{Found, FoundEntry};
+pub use error::AuditError;
+pub use search::{EventRow, SearchResult, Source};
+pub use time::{TimeError, japan_time, parse_end, parse_start};

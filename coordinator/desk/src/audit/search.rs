@@ -1,0 +1,261 @@
+//! Search results for people: one row for each event, with the sites that recorded it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+use warifu_protocol::audit_query::{Filter, Labels, Records, kind_of, refusal_of};
+use warifu_protocol::{
+    AuditEvent, CallRefusal, DocumentDigest, DocumentId, LogId, Refusal, Request, RequestHash, Sha256, UnixMillis,
+};
+
+use super::auditor::Auditor;
+use super::coverage::Coverage;
+use super::entries::{Found, FoundEntry};
+use super::error::AuditError;
+use super::time::japan_time;
+use crate::progress::Progress;
+use crate::spreadsheet::to_csv;
+
+/// The events that match a filter.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct SearchResult {
+    /// The events, by time.
+    pub rows: Vec<EventRow>,
+    pub coverage: Coverage,
+    /// Set if the limit was reached: events from this time on may be missing.
+    pub cut_at: Option<UnixMillis>,
+    /// The holder, facility and kinds of the filter that occur in no log.
+    pub unknown: Vec<String>,
+}
+
+/// One event.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct EventRow {
+    /// The earliest time at which a site recorded it.
+    pub at: UnixMillis,
+    pub kind: String,
+    /// The subjects that most of its sites report.
+    #[serde(flatten)]
+    pub labels: Labels,
+    /// The terminal's own reference for the document.
+    pub document_id: Option<DocumentId>,
+    pub digest: Option<DocumentDigest>,
+    /// The code of the refusal.
+    pub refusal: Option<String>,
+    /// Further facts, in words.
+    pub detail: String,
+    /// The entries that record it.
+    pub sources: Vec<Source>,
+}
+
+/// The place of an entry.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
+pub struct Source {
+    pub log: LogId,
+    pub position: u64,
+}
+
+/// The identity of an event across logs.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum EventKey {
+    Request(RequestHash, String, Option<String>),
+    Applied(u64, Sha256),
+    Query(Sha256),
+    Single(Source),
+}
+
+impl Auditor {
+    /// Returns the first `limit` events that match.
+    pub async fn search(
+        &self,
+        filter: &Filter,
+        limit: usize,
+        progress: &dyn Progress,
+    ) -> Result<SearchResult, AuditError> {
+        Ok(SearchResult::merge(self.entries(filter, Records::Omit, limit, progress).await?, limit))
+    }
+}
+
+impl SearchResult {
+    pub(super) fn merge(Found { entries, coverage, cut_at, unknown }: Found, limit: usize) -> Self {
+        let sources: BTreeSet<Source> = entries.iter().map(source).collect();
+        let (mut places, mut events) = (BTreeMap::new(), Vec::<Vec<&FoundEntry>>::new());
+        for found in &entries {
+            let before = Source { position: found.position.wrapping_sub(1), ..source(found) };
+            // A login repeats the opening before it.
+            if matches!(found.entry.event, AuditEvent::Login(_)) && sources.contains(&before) {
+                continue;
+            }
+            let place = *places.entry(key(found)).or_insert(events.len());
+            events.resize_with(events.len().max(place + 1), Vec::new);
+            events[place].push(found);
+        }
+        let shown =
+            events.iter().take(limit).take_while(|event| cut_at.is_none_or(|cut| event[0].entry.at <= cut)).count();
+        let cut_at = cut_at.into_iter().chain(events.get(shown).map(|event| event[0].entry.at)).min();
+        Self { rows: events[..shown].iter().map(|event| EventRow::of(event)).collect(), coverage, cut_at, unknown }
+    }
+
+    /// Describes everything that the result may lack, in one line each.
+    #[must_use]
+    pub fn warnings(&self) -> Vec<String> {
+        let mut warnings: Vec<String> = self.unknown.iter().map(|name| format!("no log has the {name}")).collect();
+        warnings.extend(self.coverage.warnings());
+        warnings.extend(self.cut_at.map(|at| {
+            format!("the limit was reached: events from {} on are missing; search again from that time", japan_time(at))
+        }));
+        warnings
+    }
+
+    /// Formats the rows for a spreadsheet.
+    #[must_use]
+    pub fn to_csv(&self) -> Vec<u8> {
+        let header = [
+            "time_jst",
+            "kind",
+            "holder",
+            "name",
+            "facility",
+            "document_id",
+            "refusal",
+            "detail",
+            "sites",
+            "credential",
+            "terminal",
+            "session",
+            "digest",
+            "order",
+            "officers",
+            "entries",
+        ];
+        let cells = |row: &EventRow| {
+            let Labels { credential, holder, name, facility, terminal, session, order, officers, .. } = &row.labels;
+            let entries = row.sources.iter().map(|Source { log, position }| format!("{log} entry {position}"));
+            [
+                japan_time(row.at),
+                row.kind.clone(),
+                cell(holder.as_ref()),
+                cell(name.as_ref()),
+                cell(facility.as_ref()),
+                cell(row.document_id.as_ref()),
+                cell(row.refusal.as_ref()),
+                row.detail.clone(),
+                row.sites(),
+                cell(credential.as_ref()),
+                cell(terminal.as_ref()),
+                cell(session.as_ref()),
+                cell(row.digest.as_ref()),
+                cell(order.as_ref()),
+                joined(officers, " "),
+                joined(entries, "; "),
+            ]
+        };
+        to_csv(&header, self.rows.iter().map(cells))
+    }
+}
+
+impl EventRow {
+    /// Lists the nodes that recorded the event.
+    #[must_use]
+    pub fn sites(&self) -> String {
+        let mut nodes: Vec<_> = self.sources.iter().map(|source| source.log.node).collect();
+        nodes.dedup();
+        joined(nodes, " ")
+    }
+
+    /// Merges the entries of one event, the earliest first.
+    fn of(entries: &[&FoundEntry]) -> Self {
+        let (first, mut sources) = (entries[0], entries.iter().map(|found| source(found)).collect::<Vec<_>>());
+        sources.sort_unstable();
+        let logs_with = |labels: &Labels| {
+            let logs = entries.iter().filter(|found| found.labels == *labels).map(|found| found.log);
+            logs.collect::<BTreeSet<_>>().len()
+        };
+        let is_named = |labels: &Labels| (labels.holder.is_some(), labels.facility.is_some(), labels.order.is_some());
+        let labels =
+            entries.iter().map(|found| &found.labels).max_by_key(|labels| (logs_with(labels), is_named(labels)));
+        let (event, labels) = (&first.entry.event, labels.cloned().unwrap_or_default());
+        Self {
+            at: first.entry.at,
+            kind: kind_of(event).to_owned(),
+            document_id: request(event).map(|request| request.document_id.clone()),
+            digest: request(event).map(|request| request.digest),
+            refusal: refusal_of(event).map(Refusal::code),
+            detail: detail(event, &labels),
+            labels,
+            sources,
+        }
+    }
+}
+
+const fn source(found: &FoundEntry) -> Source {
+    Source { log: found.log, position: found.position }
+}
+
+fn key(found: &FoundEntry) -> EventKey {
+    let event = &found.entry.event;
+    match (event, request(event)) {
+        (_, Some(request)) => {
+            EventKey::Request(request.hash(), kind_of(event).to_owned(), refusal_of(event).map(Refusal::code))
+        }
+        (AuditEvent::EntryApplied { index, entry, .. } | AuditEvent::RecordRecovered { index, entry, .. }, _) => {
+            EventKey::Applied(*index, *entry)
+        }
+        (AuditEvent::Login(login), _) => EventKey::Applied(login.index, Sha256::new(*login.session.as_bytes())),
+        (AuditEvent::Queried { call, .. }, _) => EventKey::Query(*call),
+        _ => EventKey::Single(source(found)),
+    }
+}
+
+const fn request(event: &AuditEvent) -> Option<&Request> {
+    match event {
+        AuditEvent::DocumentShare { request, .. }
+        | AuditEvent::ShareRefused { request: Some(request), .. }
+        | AuditEvent::ShareNotYet { request: Some(request), .. } => Some(&request.request),
+        _ => None,
+    }
+}
+
+fn detail(event: &AuditEvent, labels: &Labels) -> String {
+    if let Some(refusal) = refusal_of(event) {
+        return match event {
+            AuditEvent::CommandRefused { kind: what, .. } | AuditEvent::CallRefused { call: what, .. } => {
+                format!("{what}: {refusal}")
+            }
+            _ => format!("refused: {refusal}"),
+        };
+    }
+    match event {
+        AuditEvent::DocumentShare { request, .. } => request.request.kind.to_string(),
+        AuditEvent::EntryApplied { .. } | AuditEvent::RecordRecovered { .. } if !labels.officers.is_empty() => {
+            let many =
+                if labels.credentials > 1 { format!("{} credentials, ", labels.credentials) } else { String::new() };
+            format!("{many}approved by {}", joined(&labels.officers, ", "))
+        }
+        AuditEvent::CallRefused {
+            call,
+            refusal: CallRefusal::Denied { detail } | CallRefusal::Malformed { detail },
+            ..
+        } => {
+            format!("{call}: {detail}")
+        }
+        AuditEvent::CallRefused { call, .. } => call.clone(),
+        AuditEvent::Queried { asker, what, .. } => format!("{asker}: {what}"),
+        AuditEvent::Alarm { text } => text.clone(),
+        AuditEvent::Started { version, .. } => format!("version {version}"),
+        AuditEvent::ReceiptGiven { receipt } => receipt.kind.to_string(),
+        AuditEvent::Consented { kind, .. } => kind.clone(),
+        AuditEvent::SnapshotForged { from, .. } => format!("sent by node {from}"),
+        AuditEvent::LogBroken { log, fault, .. } => format!("the log of {log} was {fault}"),
+        AuditEvent::BackedUp { shares, .. } | AuditEvent::Restored { shares, .. } => format!("{shares} shares"),
+        _ => String::new(),
+    }
+}
+
+fn cell(value: Option<&impl ToString>) -> String {
+    value.map(ToString::to_string).unwrap_or_default()
+}
+
+fn joined(values: impl IntoIterator<Item = impl ToString>, separator: &str) -> String {
+    values.into_iter().map(|value| value.to_string()).collect::<Vec<_>>().join(separator)
+}

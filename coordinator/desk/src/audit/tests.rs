@@ -1,0 +1,158 @@
+//! Answers that a coordinator or a node has falsified, and results that lack sites.
+
+#![expect(clippy::unwrap_used, reason = "tests")]
+
+use warifu_api::{AuditAnswers, AuditFailure};
+use warifu_protocol::audit_query::{AuditAnswer, AuditReply, Cursor, Filter, Gap, Labels, LogState, Page, Record, Row};
+use warifu_protocol::canonical::sha256;
+use warifu_protocol::{
+    AuditEntry, AuditEvent, Blob, Checkpoint, ClusterId, ClusterRecord, LogId, NodeSigned, ObjectVersion, RetiredNode,
+    Sha256, UnixMillis,
+};
+use warifu_testkit::{NOW, cluster_record, identity, node};
+
+use super::coverage::{Coverage, Tally};
+use super::entries::{Found, Paging};
+use super::remote::verified_answer;
+use super::search::SearchResult;
+
+const CLUSTER: ClusterId = ClusterId::new([1; 32]);
+const CALL: Sha256 = Sha256::new([2; 32]);
+
+fn log(number: u8, store: u32) -> LogId {
+    LogId { node: node(number), store }
+}
+
+fn state(log: LogId, gaps: Vec<Gap>) -> LogState {
+    LogState { log, checkpoint: Checkpoint { size: 0, root: CALL }, first_at: Some(NOW), gaps }
+}
+
+/// A log of two applied entries, a millisecond apart, as one page.
+fn page(number: u8) -> Page {
+    let entries = [0, 1].map(|index| {
+        let event = AuditEvent::EntryApplied { index, entry: CALL, kind: "enrol".to_owned(), refusal: None };
+        AuditEntry::new(NOW.plus(index), event).encode()
+    });
+    let leaves = entries.each_ref().map(|entry| sha256(&[&[0], entry.as_slice()].concat()));
+    let root = Sha256::new(sha256(&[&[1], &leaves[0][..], &leaves[1][..]].concat()));
+    let row = |place: usize| Row {
+        position: place as u64,
+        entry: Blob(entries[place].clone()),
+        proof: vec![Sha256::new(leaves[1 - place])],
+        labels: Labels { name: Some("=HYPERLINK(\"x\")".to_owned()), ..Labels::default() },
+        record: Record::NotAsked,
+    };
+    let state = LogState { checkpoint: Checkpoint { size: 2, root }, ..state(log(number, 0), Vec::new()) };
+    Page { state, rows: vec![row(0), row(1)], next: None, unknown: Vec::new() }
+}
+
+#[test]
+fn a_coordinator_cannot_drop_change_or_substitute_an_answer_unnoticed() {
+    let cluster = cluster_record(CLUSTER);
+    let result = |page| Ok(AuditReply::Pages(vec![page]));
+    let answer = |by: u8, call| identity(CLUSTER, by).sign(AuditAnswer::new(call, ObjectVersion(1), &result(page(1))));
+    let judge = |answers, failures| verified_answer(&cluster, CALL, node(1), &AuditAnswers { answers, failures });
+    assert_eq!(judge(vec![answer(1, CALL)], vec![]), Ok((ObjectVersion(1), result(page(1)))));
+
+    let shorter = AuditAnswer::new(CALL, ObjectVersion(1), &result(Page { rows: Vec::new(), ..page(1) }));
+    let cases = [
+        (answer(2, CALL), "left its answer out"),
+        (NodeSigned { body: shorter, ..answer(1, CALL) }, "signature does not verify"),
+        (NodeSigned { node: node(1), ..answer(2, CALL) }, "signature does not verify"),
+        (answer(1, Sha256::new([3; 32])), "another call"),
+    ];
+    for (relayed, expected) in cases {
+        let reason = judge(vec![relayed], vec![]).unwrap_err();
+        assert!(reason.contains(expected), "{reason}");
+    }
+    let failure = AuditFailure { node: node(1), reason: "timeout".to_owned() };
+    assert_eq!(judge(vec![], vec![failure]), Err("the coordinator reports: timeout".to_owned()));
+}
+
+#[test]
+fn a_node_whose_rows_are_wrong_counts_as_not_heard() {
+    type Edit = fn(&mut Page, &mut Filter);
+    let cases: [(Edit, &str); 6] = [
+        (|page, _| page.rows[1].entry = page.rows[0].entry.clone(), "is not in its own log"),
+        (|page, _| page.rows[1] = page.rows[0].clone(), "repeated"),
+        (|page, _| page.rows[0].record = Record::Kept(Blob(vec![1])), "another record"),
+        (|page, _| page.next = Some(Cursor::default()), "out of order"),
+        (|_, filter| filter.kinds = vec!["alarm".to_owned()], "does not match"),
+        (|_, filter| filter.to = Some(NOW), "does not match"),
+    ];
+    for (edit, expected) in cases {
+        let (mut wrong, mut filter) = (page(1), Filter::default());
+        edit(&mut wrong, &mut filter);
+        let mut paging = Paging::new(&filter, 10);
+        paging.take(wrong);
+        let reason = &paging.tally.failed[&log(1, 0)];
+        assert!(reason.contains(expected) && paging.entries.is_empty() && paging.tally.heard.is_empty(), "{reason}");
+    }
+}
+
+#[test]
+fn pages_are_followed_to_the_end_but_not_for_ever() {
+    let (filter, whole) = (Filter::default(), page(1));
+    let mut paging = Paging::new(&filter, 10);
+    let next = Cursor { at: NOW.plus(1), position: 1 };
+    paging.take(Page { rows: whole.rows[..1].to_vec(), next: Some(next), ..page(1) });
+    paging.take(Page {
+        state: state(log(1, 0), vec![Gap::Behind { indexed: 1, size: 2 }]),
+        rows: Vec::new(),
+        ..page(1)
+    });
+    assert_eq!(paging.pending(), [(log(1, 0), next)], "an index that is behind is asked again");
+    paging.take(Page { rows: whole.rows[1..].to_vec(), ..page(1) });
+    assert_eq!((paging.entries.len(), paging.pending()), (2, vec![]));
+
+    let endless = Page { rows: Vec::new(), next: Some(next), ..page(2) };
+    assert!((0..2_000).any(|_| {
+        paging.take(endless.clone());
+        paging.tally.failed.contains_key(&log(2, 0))
+    }));
+}
+
+fn coverage(cluster: &ClusterRecord, heard: Vec<LogState>, from: Option<UnixMillis>) -> Coverage {
+    let mut tally = Tally::default();
+    heard.into_iter().for_each(|state| tally.add(state));
+    tally.coverage(cluster, &[], from, false)
+}
+
+#[test]
+fn four_of_five_sites_see_every_signature_and_a_lost_store_counts_as_missing() {
+    let mut cluster = cluster_record(CLUSTER);
+    let whole = |numbers: &[u8]| numbers.iter().map(|number| state(log(*number, 0), Vec::new())).collect::<Vec<_>>();
+    let with = |state| [whole(&[1, 2, 3]), vec![state]].concat();
+    let sees = |cluster: &ClusterRecord, heard, from| coverage(cluster, heard, from).sees_every_signature;
+    assert!(sees(&cluster, whole(&[1, 2, 3, 4]), None));
+    assert!(sees(&cluster, with(state(log(4, 0), vec![Gap::RecordsMissing])), None));
+    assert!(!sees(&cluster, with(state(log(4, 0), vec![Gap::Behind { indexed: 0, size: 1 }])), None));
+    let warnings = coverage(&cluster, whole(&[1, 2, 3]), None).warnings().join("\n");
+    assert!(
+        ["node 4 was not heard", "node 5 was not heard", "may be missing"].iter().all(|part| warnings.contains(part))
+    );
+
+    let old = &cluster.nodes[3];
+    cluster.retired.push(RetiredNode { id: old.id, tls_spki: old.tls_spki, identity: old.identity });
+    let replaced = || with(state(log(4, 1), Vec::new()));
+    assert!(!sees(&cluster, replaced(), None));
+    assert!(sees(&cluster, replaced(), Some(NOW)), "the new store has the whole period");
+    assert!(sees(&cluster, [replaced(), whole(&[4])].concat(), None), "the old store's copy is back");
+}
+
+#[test]
+fn an_event_is_one_row_a_cut_is_named_and_a_formula_stays_text() {
+    let filter = Filter::default();
+    let merged = |limit| {
+        let mut paging = Paging::new(&filter, 10);
+        [1, 3].into_iter().for_each(|number| paging.take(page(number)));
+        paging.entries.sort_by_key(|found| found.entry.at);
+        let coverage = paging.tally.coverage(&cluster_record(CLUSTER), &[], None, false);
+        SearchResult::merge(Found { entries: paging.entries, coverage, cut_at: None, unknown: Vec::new() }, limit)
+    };
+    let (all, cut) = (merged(2), merged(1));
+    assert_eq!((all.rows.len(), all.rows[0].sites().as_str(), all.cut_at), (2, "1 3", None));
+    assert_eq!((cut.rows.len(), cut.cut_at), (1, Some(NOW.plus(1))));
+    assert!(cut.warnings().iter().any(|warning| warning.contains("the limit was reached")));
+    assert!(String::from_utf8(all.to_csv()).unwrap().contains(",\"'=HYPERLINK(\"\"x\"\")\","));
+}

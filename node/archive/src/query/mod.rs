@@ -1,0 +1,9 @@
+//! Answers to auditors' calls, from a node's logs or from a copy of its archive.
+
+mod answers;
+mod indexed_log;
+#[cfg(test)]
+mod tests;
+
+pub use answers::{count, prove, search};
+pub use indexed_log::{IndexedLog, LogView};

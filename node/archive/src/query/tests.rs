@@ -1,0 +1,373 @@
+#![expect(clippy::unwrap_used, reason = "tests")]
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use proptest::prelude::*;
+use tlog_tiles::tlog::{self, Hash, HashReader};
+use warifu_core::audit::{append, verify_inclusion};
+use warifu_core::registry::MemoryStore;
+use warifu_protocol::audit_query::{AuditReply, Cursor, Filter, Gap, LogId, Page, Record, Records, Row};
+use warifu_protocol::canonical::sha256;
+use warifu_protocol::limits::CRL_SET_PIECE_BYTES;
+use warifu_protocol::{
+    AuditEntry, AuditEvent, Blob, CertificateHash, ClusterId, Command, CredentialId, CrlSet, DocumentDigest,
+    DocumentKind, Enrolment, Epoch, LogEntry, Login, NonceId, OrderCommand, OrderId, Refusal, Request, SessionId,
+    Sha256, SignedRequest, SubjectFields, TerminalId, UnixMillis,
+};
+use warifu_testkit::{HOUR, NOW, World, name, node, order_body, unapproved};
+
+use super::{IndexedLog, count, prove, search};
+use crate::{ArchiveError, AuditLog, Kept, LoggedEntry};
+
+/// A log in memory, of which a range can be made unreadable.
+#[derive(Default)]
+struct MemoryLog(Mutex<Contents>);
+
+#[derive(Default)]
+struct Contents {
+    entries: Vec<Vec<u8>>,
+    hashes: Vec<Sha256>,
+    records: BTreeMap<u64, Vec<u8>>,
+    first: u64,
+    lost: Range<u64>,
+}
+
+impl HashReader for Contents {
+    fn read_hashes(&self, indexes: &[u64]) -> Result<Vec<Hash>, tlog::Error> {
+        Ok(indexes.iter().map(|index| Hash(*self.hashes[*index as usize].as_bytes())).collect())
+    }
+}
+
+impl AuditLog for MemoryLog {
+    fn positions(&self) -> Result<Range<u64>, ArchiveError> {
+        let contents = self.0.lock();
+        Ok(contents.first..contents.entries.len() as u64)
+    }
+
+    fn read(&self, from: u64, limit: usize) -> Result<Vec<LoggedEntry>, ArchiveError> {
+        let contents = self.0.lock();
+        if contents.lost.contains(&from) || from < contents.first {
+            return Err(ArchiveError::Missing { path: "archive".into(), position: from });
+        }
+        let positions = (from..contents.entries.len() as u64).take_while(|position| !contents.lost.contains(position));
+        let read = |position| LoggedEntry { position, bytes: contents.entries[position as usize].clone() };
+        Ok(positions.take(limit).map(read).collect())
+    }
+
+    fn hashes(&self, indexes: &[u64]) -> Result<Vec<Sha256>, ArchiveError> {
+        Ok(indexes.iter().map(|index| self.0.lock().hashes[*index as usize]).collect())
+    }
+
+    fn kept(&self, position: u64) -> Result<Kept, ArchiveError> {
+        Ok(self.0.lock().records.get(&position).cloned().map_or(Kept::Absent, Kept::Record))
+    }
+}
+
+/// A log with its index.
+struct Site {
+    log: Arc<MemoryLog>,
+    indexed: IndexedLog,
+    directory: tempfile::TempDir,
+    state: MemoryStore,
+}
+
+impl Site {
+    fn new() -> Self {
+        let (log, directory) = (Arc::new(MemoryLog::default()), tempfile::tempdir().unwrap());
+        Self { indexed: Self::open(&log, &directory), log, directory, state: MemoryStore::default() }
+    }
+
+    fn open(log: &Arc<MemoryLog>, directory: &tempfile::TempDir) -> IndexedLog {
+        IndexedLog::live(LogId { node: node(1), store: 0 }, Arc::clone(log) as _, directory.path().join("log.sqlite"))
+    }
+
+    fn add(&self, at: UnixMillis, event: AuditEvent) -> u64 {
+        let (mut contents, bytes) = (self.log.0.lock(), AuditEntry::new(at, event).encode());
+        let position = contents.entries.len() as u64;
+        let hashes = append(position, &bytes, &*contents).unwrap();
+        contents.hashes.extend(hashes.into_iter().map(|(_, hash)| hash));
+        contents.entries.push(bytes);
+        position
+    }
+
+    fn apply(&self, command: Command) -> u64 {
+        let (kind, record) = (command.kind().to_owned(), LogEntry::new(NOW, command).encode().unwrap());
+        let event = AuditEvent::EntryApplied { index: 1, entry: Sha256::new(sha256(&record)), kind, refusal: None };
+        let position = self.add(NOW, event);
+        self.log.0.lock().records.insert(position, record);
+        position
+    }
+
+    fn order(&self, command: OrderCommand) -> u64 {
+        self.apply(Command::Order(unapproved(order_body(ClusterId::new([1; 32]), 1, NOW, command))))
+    }
+
+    fn enrol(&self, holders: &[(u8, &str)]) -> u64 {
+        let enrolment = |(number, holder): &(u8, &str)| Enrolment {
+            credential: credential(*number),
+            holder: name(holder),
+            subject: SubjectFields::new("JP", None, format!("Dr {holder}"), "1").unwrap(),
+        };
+        self.order(OrderCommand::Enrol { enrolments: holders.iter().map(enrolment).collect() })
+    }
+
+    /// Opens session `number` of the credential with the same number.
+    fn log_in(&self, at: UnixMillis, number: u8, facility: &str) -> u64 {
+        let login = Login {
+            index: 1,
+            at,
+            session: session(number),
+            credential: credential(number),
+            facility: name(facility),
+            terminal: TerminalId::new([number; 16]),
+            card: CertificateHash::new([0; 32]),
+            crls: Vec::new(),
+        };
+        self.add(at, AuditEvent::Login(login))
+    }
+
+    fn sign(&self, at: UnixMillis, number: u8, document: u8) -> u64 {
+        self.add(at, share(request(session(number), document), credential(number)))
+    }
+
+    fn page(&self, filter: &Filter, records: Records, limit: u32, after: Cursor) -> Page {
+        let view = self.indexed.catch_up(&self.state, || true);
+        let reply = search(&[view], filter, records, limit, &[(self.indexed.id(), after)]);
+        let AuditReply::Pages(mut pages) = reply else { panic!("no pages") };
+        let page = pages.remove(0);
+        let (size, root) = (page.state.checkpoint.size, page.state.checkpoint.root);
+        for row in &page.rows {
+            verify_inclusion(&row.proof, size, root, row.position, row.entry.as_slice()).unwrap();
+        }
+        page
+    }
+
+    fn all(&self, filter: &Filter) -> Page {
+        self.page(filter, Records::Omit, 1_000, Cursor::default())
+    }
+
+    fn found(&self, filter: &Filter) -> (Vec<u64>, Vec<Gap>) {
+        let page = self.all(filter);
+        (page.rows.iter().map(|row| row.position).collect(), page.state.gaps)
+    }
+}
+
+fn credential(number: u8) -> CredentialId {
+    CredentialId::new([number; 16])
+}
+
+fn session(number: u8) -> SessionId {
+    SessionId::new([number; 32])
+}
+
+fn request(session: SessionId, document: u8) -> SignedRequest {
+    let (document_id, digest) = (format!("rx-{document}").parse().unwrap(), DocumentDigest::new([document; 32]));
+    let request = Request { session, seq: 1, kind: DocumentKind::Prescription, document_id, digest, signing_time: NOW };
+    SignedRequest { request, signature: Blob::default() }
+}
+
+fn share(request: SignedRequest, credential: CredentialId) -> AuditEvent {
+    AuditEvent::DocumentShare {
+        request,
+        credential,
+        epoch: Epoch(1),
+        certificate: CertificateHash::new([0; 32]),
+        rendered: Sha256::new([0; 32]),
+        nonce: NonceId::new([0; 16]),
+        signers: Vec::new(),
+        coordinator: name("c1"),
+    }
+}
+
+fn filter(edit: impl FnOnce(&mut Filter)) -> Filter {
+    let mut filter = Filter::default();
+    edit(&mut filter);
+    filter
+}
+
+fn of_holder(holder: &str) -> Filter {
+    filter(|filter| filter.holder = Some(name(holder)))
+}
+
+fn at_facility(facility: &str) -> Filter {
+    filter(|filter| filter.facility = Some(name(facility)))
+}
+
+#[test]
+fn entries_are_found_by_every_subject_with_names() {
+    let site = Site::new();
+    let enrolled = site.enrol(&[(1, "sato"), (2, "suzuki")]);
+    let logins = [site.log_in(NOW, 1, "clinic"), site.log_in(NOW, 2, "pharmacy")];
+    let (first, second) = (site.sign(NOW.plus(1), 1, 7), site.sign(NOW.plus(30 * HOUR), 2, 8));
+    let (request, coordinator) = (Some(request(session(1), 9)), name("c1"));
+    let refused = AuditEvent::ShareRefused { request, credential: None, refusal: Refusal::SeqUsed, coordinator };
+    let refused = site.add(NOW.plus(2), refused);
+    let again = site.enrol(&[(3, "sato")]);
+    let cases = [
+        (of_holder("sato"), vec![enrolled, logins[0], again, first, refused]),
+        (at_facility("pharmacy"), vec![logins[1], second]),
+        (filter(|filter| filter.credential = Some(credential(2))), vec![enrolled, logins[1], second]),
+        (filter(|filter| filter.digest = Some(DocumentDigest::new([7; 32]))), vec![first]),
+        (filter(|filter| filter.document_id = "rx-8".parse().ok()), vec![second]),
+        (filter(|filter| filter.terminal = Some(TerminalId::new([1; 16]))), vec![logins[0]]),
+        (
+            filter(|filter| filter.kinds = vec!["signature-refused".into(), "enrol".into()]),
+            vec![enrolled, again, refused],
+        ),
+        (filter(|filter| (filter.from, filter.to) = (Some(NOW.plus(1)), Some(NOW.plus(2)))), vec![first]),
+        (Filter { facility: Some(name("pharmacy")), ..of_holder("sato") }, vec![]),
+    ];
+    for (filter, expected) in cases {
+        assert_eq!(site.found(&filter), (expected, Vec::new()), "{filter}");
+    }
+
+    let subject = SubjectFields::new("JP", None, "Dr Tanaka", "1").unwrap();
+    site.order(OrderCommand::Rename { credential: credential(2), subject });
+    for Row { labels, .. } in site.all(&of_holder("suzuki")).rows {
+        assert_eq!((labels.holder, labels.name.as_deref()), (Some(name("suzuki")), Some("Dr Tanaka")));
+    }
+    let mistyped =
+        Filter { facility: Some(name("clinik")), kinds: vec!["sign".into(), "enrol".into()], ..of_holder("x") };
+    assert_eq!(site.all(&mistyped).unknown, ["holder x", "facility clinik", "kind sign"]);
+}
+
+#[test]
+fn a_signature_without_its_login_or_enrolment_is_a_gap_until_they_arrive() {
+    let site = Site::new();
+    let signed = site.sign(NOW.plus(3 * HOUR), 1, 7);
+    assert_eq!(site.found(&at_facility("clinic")), (vec![], vec![Gap::FacilityUnknown]));
+    assert_eq!(site.found(&Filter { to: Some(NOW), ..at_facility("clinic") }), (vec![], vec![]));
+    assert_eq!(site.found(&of_holder("sato")), (vec![], vec![Gap::HolderUnknown]));
+    let (login, enrolled) = (site.log_in(NOW, 1, "clinic"), site.enrol(&[(1, "sato")]));
+    assert_eq!(site.found(&at_facility("clinic")), (vec![login, signed], vec![]));
+    assert_eq!(site.found(&of_holder("sato")), (vec![login, enrolled, signed], vec![]));
+
+    let applied = |kind: &str| AuditEvent::EntryApplied {
+        index: 2,
+        entry: Sha256::new([0; 32]),
+        kind: kind.into(),
+        refusal: None,
+    };
+    let erased = site.add(NOW, applied("session-opened"));
+    site.log_in(NOW, 2, "clinic");
+    let opening = Filter { session: Some(session(2)), kinds: vec!["session-opened".into()], ..Filter::default() };
+    let rows = site.page(&opening, Records::Include, 9, Cursor::default()).rows;
+    assert!(matches!(&rows[..], [Row { position, record: Record::Missing { .. }, .. }] if *position == erased));
+    site.add(NOW, applied("credential-revoked"));
+    assert_eq!(site.found(&of_holder("sato")).1, [Gap::RecordsMissing]);
+}
+
+#[test]
+fn the_registry_names_what_an_earlier_release_did_not_keep() {
+    let (mut world, [physician, _]) = World::ready();
+    let session = world.must_open(physician.credential, &physician.card);
+    let site = Site { state: world.store.clone(), ..Site::new() };
+    let signed = site.add(world.now, share(request(session, 1), physician.credential));
+    let (holder, facility) = (world.credential(physician.credential).holder, world.session(session).statement.facility);
+    assert_eq!(site.found(&Filter { facility: Some(facility), ..of_holder(holder.as_str()) }), (vec![signed], vec![]));
+}
+
+#[test]
+fn whatever_the_index_cannot_reach_is_named_and_found_once_it_is_back() {
+    let site = Site::new();
+    for number in 0..5_000 {
+        site.add(NOW.plus(number), AuditEvent::Stopped);
+    }
+    let end = filter(|filter| filter.from = Some(NOW.plus(4_998)));
+    let hurried = site.indexed.catch_up(&site.state, || false);
+    let AuditReply::Pages(pages) = search(&[hurried], &end, Records::Omit, 9, &[]) else { panic!("no pages") };
+    assert_eq!(pages[0].state.gaps, [Gap::Behind { indexed: 4_096, size: 5_000 }]);
+
+    site.log.0.lock().lost = 4_500..4_999;
+    let (found, gaps) = site.found(&end);
+    assert!(found == [4_999] && matches!(gaps[..], [Gap::Unreadable { from: 4_500, to: 4_999, .. }]), "{gaps:?}");
+    site.log.0.lock().lost = 0..0;
+    assert_eq!(site.found(&end), (vec![4_998, 4_999], vec![]));
+    site.log.0.lock().lost = 4_999..5_000;
+    assert!(matches!(site.found(&end).1[..], [Gap::Unreadable { from: 4_999, to: 5_000, .. }]), "lost after indexing");
+
+    site.log.0.lock().lost = 0..0;
+    site.log.0.lock().first = 4_998;
+    assert_eq!(site.found(&Filter::default()), (vec![4_998, 4_999], vec![Gap::Ended { before: 4_998 }]));
+    assert_eq!(site.found(&end).1, []);
+}
+
+#[test]
+fn an_index_that_is_deleted_or_damaged_is_rebuilt() {
+    let mut site = Site::new();
+    let expected = (vec![site.enrol(&[(1, "sato")])], vec![]);
+    let path = site.directory.path().join("log.sqlite");
+    for contents in [None, Some(vec![]), Some(vec![0x5a; 9_000])] {
+        assert_eq!(site.found(&of_holder("sato")), expected);
+        site.indexed = Site::open(&site.log, &site.directory);
+        contents.map_or_else(|| std::fs::remove_file(&path), |bytes| std::fs::write(&path, bytes)).unwrap();
+    }
+    assert_eq!(site.found(&of_holder("sato")), expected);
+}
+
+#[test]
+fn a_crl_is_found_by_its_hash_and_a_page_of_records_stays_small() {
+    let site = Site::new();
+    let crl = |len: usize| [&[0x30, 0x84][..], &(len as u32).to_be_bytes(), &vec![len as u8; len]].concat();
+    let crls = [crl(9), crl(10), crl(CRL_SET_PIECE_BYTES * 20), crl(CRL_SET_PIECE_BYTES + 1)];
+    for (piece, index) in CrlSet::pack(crls.iter().map(Vec::as_slice)).pieces().iter().zip(0..) {
+        site.apply(Command::CrlChunk { order: OrderId::new([1; 16]), index, bytes: Blob(piece.clone()) });
+    }
+    let of = |crl: &[u8]| filter(|filter| filter.crl = Some(Sha256::new(sha256(crl))));
+    assert_eq!(crls.each_ref().map(|crl| site.all(&of(crl)).rows.len()), [1, 1, 21, 2]);
+    let first = site.page(&of(&crls[2]), Records::Include, 100, Cursor::default());
+    let second = site.page(&of(&crls[2]), Records::Include, 100, first.next.unwrap());
+    assert_eq!((first.rows.len() + second.rows.len(), second.next), (21, None));
+    assert!(first.rows.iter().all(|row| matches!(row.record, Record::Kept(_))));
+}
+
+#[test]
+fn counts_are_by_bucket_and_proofs_need_a_checkpoint_that_covers_them() {
+    let site = Site::new();
+    let start = NOW.minus(NOW.0 % HOUR);
+    for millis in [0, HOUR - 1, HOUR, 2 * HOUR] {
+        site.sign(start.plus(millis), 1, 1);
+    }
+    let view = [site.indexed.catch_up(&site.state, || true)];
+    let Ok(AuditReply::Counts(logs)) = count(&view, start, start.plus(2 * HOUR), HOUR) else { panic!("no counts") };
+    let counts: Vec<_> = logs[0].counts.iter().map(|count| (count.at, count.kind.as_str(), count.count)).collect();
+    assert_eq!(counts, [(start, "signature", 2), (start.plus(HOUR), "signature", 1)]);
+    for (to, bucket) in [(HOUR, 0), (HOUR + 1, HOUR), (1_001 * HOUR, HOUR)] {
+        assert!(count(&view, start, start.plus(to), bucket).is_err(), "{to} {bucket}");
+    }
+    let proved = |size: Option<u64>| prove(&site.indexed, size.map(|size| (size, String::new())), &[0, 2]).is_ok();
+    assert_eq!([None, Some(2), Some(3)].map(proved), [false, false, true]);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 12, rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    /// The clock may go back, and many entries may have one time.
+    #[test]
+    fn pages_hold_exactly_what_a_scan_finds(
+        signatures in prop::collection::vec((0..9_u64, 1..=3_u8), 0..700),
+        (from, hours, limit) in (0..3_u64, 1..5_u64, 20..400_u32),
+    ) {
+        let site = Site::new();
+        site.enrol(&[(1, "sato"), (2, "sato"), (3, "suzuki")]);
+        let (from, to) = (NOW.plus(from * HOUR), NOW.plus((from + hours) * HOUR));
+        let mut expected = Vec::new();
+        for (step, number) in signatures {
+            let at = NOW.plus(step * step * step * HOUR / 100);
+            let position = site.sign(at, number, 1);
+            expected.extend((number < 3 && (from..to).contains(&at)).then_some((at, position)));
+        }
+        expected.sort_unstable();
+        let filter = Filter { from: Some(from), to: Some(to), kinds: vec!["signature".into()], ..of_holder("sato") };
+        let (mut found, mut next) = (Vec::new(), Some(Cursor::default()));
+        while let Some(after) = next {
+            let page = site.page(&filter, Records::Omit, limit, after);
+            found.extend(page.rows.iter().map(|row| row.position));
+            next = page.next;
+        }
+        prop_assert_eq!(found, expected.iter().map(|(_, position)| *position).collect::<Vec<_>>());
+    }
+}

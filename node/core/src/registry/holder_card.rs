@@ -1,0 +1,41 @@
+//! Authentication of a holder by a card's signature outside the log.
+
+use warifu_protocol::canonical::sha256;
+use warifu_protocol::{Blob, CertificateHash, CredentialId, Name, Refusal, UnixMillis};
+
+use super::bindings;
+use super::cards::{self, Evidence};
+use super::context::{ApplyAbort, Context};
+use super::reader::Registry as _;
+use super::store::{StateStore, StateStoreError};
+use super::versions::log_version;
+
+/// Checks a card's signature as a login would, whatever the credential's state, and returns the holder. `certificates`
+/// has the card's certificate, then its intermediates.
+///
+/// # Errors
+/// When the store fails.
+pub fn check_holder_card<S: StateStore>(
+    state: &S,
+    now: UnixMillis,
+    credential: CredentialId,
+    certificates: &[Blob],
+    message: &[u8],
+    signature: &Blob,
+) -> Result<Result<Name, Refusal>, StateStoreError> {
+    let check = || -> Result<Name, ApplyAbort> {
+        let record = state.credential(credential)?.ok_or(Refusal::CredentialUnknown { credential })?;
+        let (certificate, intermediates) = certificates.split_first().ok_or(Refusal::CardUnbound)?;
+        let (certificate, signature) = (certificate.as_slice(), signature.as_slice());
+        let kind = bindings::usable(&record, CertificateHash::new(sha256(certificate)))?.kind;
+        let (cluster, now) = (state.cluster()?, now.max(state.time()?));
+        let context = Context { index: u64::MAX, now, version: log_version(state)?, cluster: &cluster, verified: None };
+        cards::check(state, &context, &Evidence { kind, certificate, intermediates, message, signature })?;
+        Ok(record.holder)
+    };
+    match check() {
+        Ok(holder) => Ok(Ok(holder)),
+        Err(ApplyAbort::Refused(refusal) | ApplyAbort::ListRefused { refusal, .. }) => Ok(Err(refusal)),
+        Err(ApplyAbort::Store(error)) => Err(error),
+    }
+}

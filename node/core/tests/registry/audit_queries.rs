@@ -1,0 +1,154 @@
+//! Authorization of audit queries by a single node.
+
+use warifu_core::site::QueryGuard;
+use warifu_protocol::audit_query::{
+    Asker, AuditCall, AuditRefusal, CALL_BYTES_MAX, CallBody, Filter, Grant, Records, SignedCall, SignedGrant,
+};
+use warifu_protocol::{Blob, Challenge, ClusterId, OrderCommand, UnixMillis};
+use warifu_testkit::{Card, HOUR, Holder, Signer, World, name, node};
+
+use crate::support::Steps as _;
+
+const CHALLENGE: Challenge = Challenge::new([7; 32]);
+const MINUTE: u64 = 60 * 1000;
+
+fn guard() -> QueryGuard {
+    QueryGuard::new(node(1), CHALLENGE)
+}
+
+fn key() -> Signer {
+    Signer::ed25519(0x55)
+}
+
+fn search(holder: Option<&str>, records: Records) -> AuditCall {
+    let filter = Filter { holder: holder.map(name), ..Filter::default() };
+    AuditCall::Search { filter, records, limit: 10, after: Vec::new() }
+}
+
+fn grant(world: &World, asker: Asker) -> Grant {
+    let not_after = world.now.plus(24 * HOUR);
+    Grant { cluster: world.cluster(), asker, key: key().public(), not_before: world.now, not_after }
+}
+
+fn by_officer(grant: Grant, seed: u8) -> SignedGrant {
+    SignedGrant { signature: Signer::ed25519(seed).sign(&grant.message()), grant, certificates: Vec::new() }
+}
+
+fn security_officer(world: &World) -> SignedGrant {
+    by_officer(grant(world, Asker::Officer(name("so-1"))), 0x04)
+}
+
+fn by_card(world: &World, holder: &Holder, card: &Card) -> SignedGrant {
+    let grant = grant(world, Asker::Holder(holder.credential));
+    SignedGrant { signature: card.sign(&grant.message()), grant, certificates: vec![card.der.clone()] }
+}
+
+fn with_body(grant: &SignedGrant, body: Blob) -> SignedCall {
+    SignedCall { signature: key().sign(&SignedCall::message(&grant.grant, &body)), grant: grant.clone(), body }
+}
+
+fn signed(grant: &SignedGrant, at: UnixMillis, call: AuditCall) -> SignedCall {
+    let challenges = [(node(1), CHALLENGE)].into();
+    with_body(grant, CallBody { at, nonce: Challenge::new([1; 32]), challenges, call }.encode())
+}
+
+/// Names the verdict in one word.
+fn word(result: Result<AuditCall, AuditRefusal>) -> String {
+    match result {
+        Ok(_) => "admitted".to_owned(),
+        Err(AuditRefusal::Refused(refusal)) => refusal.code(),
+        Err(AuditRefusal::Expired { what, .. }) => format!("{what}-expired"),
+        Err(other) => format!("{other:?}").split(' ').next().unwrap().to_lowercase(),
+    }
+}
+
+#[test]
+fn a_query_needs_an_auditors_signature_and_the_grants_key() {
+    let world = World::founded();
+    let (right, now) = (security_officer(&world), world.now);
+    let facts = |grant: &SignedGrant| signed(grant, now, AuditCall::Facts);
+    let edited = |edit: fn(&mut Grant)| {
+        let mut grant = right.grant.clone();
+        edit(&mut grant);
+        by_officer(grant, 0x04)
+    };
+    let operator = by_officer(grant(&world, Asker::Officer(name("op-1"))), 0x01);
+    let count = AuditCall::Count { from: now, to: now, bucket_millis: MINUTE };
+    let many = Filter { kinds: vec!["a".to_owned(); 65], ..Filter::default() };
+    let many = AuditCall::Search { filter: many, records: Records::Omit, limit: 1, after: Vec::new() };
+    let longer = Grant { not_after: right.grant.not_after.plus(1), ..right.grant.clone() };
+    let cases = [
+        ("admitted", facts(&right)),
+        ("signature-invalid", facts(&SignedGrant { signature: Blob::default(), ..right.clone() })),
+        ("signature-invalid", facts(&by_officer(right.grant.clone(), 0x05))),
+        ("signature-invalid", facts(&SignedGrant { grant: longer, ..right.clone() })),
+        ("signature-invalid", facts(&edited(|grant| grant.key = Signer::ed25519(0x56).public()))),
+        ("signature-invalid", SignedCall { body: signed(&right, now, count.clone()).body, ..facts(&right) }),
+        ("officer-unknown", facts(&edited(|grant| grant.asker = Asker::Officer(name("nobody"))))),
+        ("wrong-cluster", facts(&edited(|grant| grant.cluster = ClusterId::new([9; 32])))),
+        ("grant-expired", facts(&edited(|grant| grant.not_after = grant.not_before))),
+        ("grant-expired", facts(&edited(|grant| grant.not_before = grant.not_before.plus(HOUR)))),
+        ("grant-expired", facts(&edited(|grant| grant.not_before = grant.not_before.minus(HOUR)))),
+        ("call-expired", signed(&right, now.minus(10 * MINUTE), AuditCall::Facts)),
+        ("call-expired", signed(&right, now.plus(10 * MINUTE), AuditCall::Facts)),
+        ("malformed", with_body(&right, Blob(vec![0xff; 9]))),
+        ("too-large", with_body(&right, Blob(vec![0; CALL_BYTES_MAX + 1]))),
+        ("too-large", signed(&right, now, many)),
+        ("forbidden", signed(&operator, now, search(None, Records::Omit))),
+        ("admitted", signed(&operator, now, count)),
+    ];
+    for (case, (expected, call)) in cases.iter().enumerate() {
+        assert_eq!(word(guard().admit(&world.store, now, call)), *expected, "case {case}");
+    }
+}
+
+#[test]
+fn a_query_is_answered_once_also_after_a_restart_or_with_the_clock_set_back() {
+    let world = World::founded();
+    let (grant, now, mut guard) = (security_officer(&world), world.now, guard());
+    let call = signed(&grant, now, AuditCall::Facts);
+    assert_eq!(word(guard.admit(&world.store, now, &call)), "admitted");
+    assert_eq!(word(guard.admit(&world.store, now, &call)), "replayed");
+
+    let later = now.plus(10 * MINUTE);
+    assert_eq!(word(guard.admit(&world.store, later, &signed(&grant, later, AuditCall::Facts))), "admitted");
+    assert_eq!(word(guard.admit(&world.store, later, &call)), "call-expired");
+    assert_eq!(word(guard.admit(&world.store, now, &call)), "replayed", "the call was forgotten, but not its time");
+
+    let challenge = Challenge::new([8; 32]);
+    let restarted = QueryGuard::new(node(1), challenge).admit(&world.store, now, &call);
+    assert_eq!(restarted, Err(AuditRefusal::ChallengeNeeded { challenge }));
+}
+
+#[test]
+fn a_card_sees_only_its_holders_entries_and_only_while_it_could_log_in() {
+    let (mut world, [physician, pharmacist]) = World::ready();
+    let holder = world.credential(physician.credential).holder;
+    let (own, now) = (by_card(&world, &physician, &physician.card), world.now);
+    let admit = |world: &World, grant: &SignedGrant, call| guard().admit(&world.store, now, &signed(grant, now, call));
+    let everything = || search(None, Records::Omit);
+    assert_eq!(admit(&world, &own, everything()), Ok(search(Some(holder.as_str()), Records::Omit)));
+    for call in [search(Some("another"), Records::Omit), search(None, Records::Include), AuditCall::Facts] {
+        assert_eq!(word(admit(&world, &own, call)), "forbidden");
+    }
+    assert_eq!(word(admit(&world, &by_card(&world, &physician, &pharmacist.card), everything())), "card-unbound");
+    let unsigned = SignedGrant { signature: Blob(vec![1; 96]), ..own.clone() };
+    assert_eq!(word(admit(&world, &unsigned, everything())), "card-signature-invalid");
+    let late = now.plus(11 * MINUTE);
+    assert_eq!(word(guard().admit(&world.store, late, &signed(&own, late, everything()))), "grant-expired");
+
+    world.must_order(OrderCommand::Suspend { credential: physician.credential });
+    assert_eq!(word(admit(&world, &own, everything())), "admitted", "a suspended holder needs to look most");
+    world.must_load_card_list(9, &[physician.card.serial]);
+    assert!(word(admit(&world, &own, everything())).starts_with("card-"));
+}
+
+#[test]
+fn a_holder_cannot_crowd_out_an_auditor() {
+    let (world, [physician, _]) = World::ready();
+    let (card, now, mut guard) = (by_card(&world, &physician, &physician.card), world.now, guard());
+    let mut ask = |grant, at| word(guard.admit(&world.store, now, &signed(grant, at, search(None, Records::Omit))));
+    assert!((0..300).any(|millis| ask(&card, now.plus(millis)) == "busy"));
+    let officer = security_officer(&world);
+    assert_eq!(ask(&officer, now), "admitted");
+}

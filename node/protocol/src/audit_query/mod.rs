@@ -1,0 +1,20 @@
+//! Queries of the nodes' audit logs.
+//!
+//! An officer or a holder's card signs one [`Grant`] for a temporary key, and that key signs each call. A coordinator
+//! only relays: every node checks both signatures against its own state, and signs an answer that names the call.
+
+mod calls;
+mod kinds;
+mod signed;
+
+pub use calls::{
+    AuditCall, AuditReply, BUCKET_MILLIS_MIN, BUCKETS_MAX, Count, Cursor, FILTER_KINDS_MAX, Filter, Gap, Labels,
+    LogCounts, LogState, PAGE_ROWS_MAX, POSITIONS_MAX, Page, Proofs, Record, Records, Row, SiteFacts,
+};
+pub use kinds::{KIND_SIGNATURE, kind_of, refusal_of};
+pub use signed::{
+    Asker, AuditAnswer, AuditRefusal, CALL_AGE_MILLIS_MAX, CALL_BYTES_MAX, CARD_GRANT_MILLIS_MAX, CallBody, Grant,
+    OFFICER_GRANT_MILLIS_MAX, SignedCall, SignedGrant,
+};
+
+pub use crate::witness::LogId;
