@@ -10,6 +10,7 @@ use warifu_core::printable;
 
 use crate::args::ConnectionArgs;
 use crate::commands::anchors::{self, AnchorsCommand};
+use crate::commands::audit::{self, AuditCommand};
 use crate::commands::card::{self, CardCommand};
 use crate::commands::completions::{self, CompletionsArgs};
 use crate::commands::credential::{self, CredentialCommand};
@@ -85,6 +86,8 @@ enum Command {
     Verify(VerifyArgs),
     /// Verify and update the nodes' receipts for an order that stops signing
     Receipts(Group<ReceiptsCommand>),
+    /// Search the audit logs, prove signatures and report to an assessor
+    Audit(Group<AuditCommand>),
     /// Show the health of the cluster
     #[command(after_help = "Exits with code 3 if the cluster cannot sign.\n\n\
         Example:\n  \
@@ -195,6 +198,7 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
             Command::Session(group) => session::run(group.command, Console::new(group.json)).await?,
             Command::Card(group) => card::run(group.command, Console::new(group.json))?,
             Command::Terminal(group) => terminal::run(group.command, Console::new(group.json)).await?,
+            Command::Audit(group) => return audit::run(group.command, Console::new(group.json)).await,
             Command::Completions(args) => completions::run(&args, self::command()),
             Command::TrialCa(group) => trial_ca::run(group.command, Console::new(group.json))?,
             Command::Status { json, connection } => {

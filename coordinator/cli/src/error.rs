@@ -28,6 +28,8 @@ pub(crate) enum CommandError {
     #[error(transparent)]
     Genesis(#[from] FoundingError),
     #[error(transparent)]
+    Audit(#[from] warifu_desk::audit::AuditError),
+    #[error(transparent)]
     Order(#[from] OrderError),
     #[error(transparent)]
     Credential(#[from] CredentialError),
@@ -133,6 +135,7 @@ impl CommandError {
         match self {
             Self::Api(error) => ErrorKind::of_api(error),
             Self::AgentClient(error) => error.kind(),
+            Self::Audit(error) => error.kind(),
             Self::Connection(error) => error.kind(),
             Self::Credential(error) => error.kind(),
             Self::Order(error) => error.kind(),

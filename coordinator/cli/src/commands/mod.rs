@@ -1,6 +1,7 @@
 //! One module for each noun of the command line.
 
 pub(crate) mod anchors;
+pub(crate) mod audit;
 pub(crate) mod card;
 pub(crate) mod completions;
 #[cfg(feature = "embedded")]

@@ -18,7 +18,7 @@ impl Hint for CommandError {
             Self::AgentClient(AgentClientError::ErrorBody { body }) if body.code == "prescription-unverified" => {
                 Some(client::ACCEPT_UNVERIFIED)
             }
-            Self::Card(error) => error.hint(),
+            Self::Card(error) | Self::Audit(warifu_desk::audit::AuditError::Card(error)) => error.hint(),
             Self::Connection(error) => error.hint(),
             Self::Credential(error) => error.hint(),
             Self::Fetch(error) => error.hint(),

@@ -1,0 +1,170 @@
+//! `warifu audit search`: the events in the sites' audit logs.
+
+use std::path::{Path, PathBuf};
+
+use serde::Serialize;
+use warifu_client::error::chain;
+use warifu_client::files::{self, FileError};
+use warifu_desk::audit::{EventRow, SearchResult, japan_time};
+use warifu_document::{DOCUMENT_FILE_BYTES_MAX, XmlDocument, canonical_digest, to_utf8};
+use warifu_protocol::audit_query::{Filter, Gap};
+use warifu_protocol::{CredentialId, DocumentDigest, DocumentId, Name, OrderId, SessionId, UnixMillis};
+
+use super::source::{AuditSource, end_time, start_time};
+use crate::args::CardArgs;
+use crate::console::{Console, put, table};
+use crate::error::{CommandError, Exit};
+
+pub(super) const AFTER_HELP: &str = "Times are in Japan time unless they have an offset. Exits with code 3 if the \
+    limit was reached or signatures may be missing; the warnings say why.\n\n\
+    Examples:\n  \
+    warifu audit search --officer auditor.key --holder 123456 --from yesterday\n  \
+    warifu audit search --officer auditor.key --kind signature --from 2026-04 \\\n    \
+    --to 2026-04 --facility 1310000001 --csv > april.csv\n  \
+    warifu audit search --card mnc --kind signature --from today\n  \
+    warifu audit search --archive /backup/archive --document signed.xml";
+
+/// A day's signatures of a large hospital.
+const ROWS_DEFAULT: u32 = 10_000;
+/// The rows are merged in memory, where this many take about a gigabyte.
+const ROWS_MAX: i64 = 200_000;
+
+#[derive(clap::Args, Debug)]
+#[command(mut_arg("card", |card| card.required_unless_present(clap::builder::Resettable::<clap::Id>::Reset)))]
+#[command(group(clap::ArgGroup::new("reader").required(true).args(["officer", "archive", "card", "pkcs11_module"])))]
+pub(crate) struct SearchArgs {
+    /// Only events of this holder ID, with any credential that the holder has or had
+    #[arg(long, value_name = "HOLDER")]
+    holder: Option<Name>,
+    /// Only events of this credential
+    #[arg(long)]
+    credential: Option<CredentialId>,
+    /// Only events from this time on: 2026-04, 2026-04-01, "2026-04-01 09:30", today or yesterday
+    #[arg(long, value_name = "TIME", value_parser = start_time)]
+    from: Option<UnixMillis>,
+    /// Only events before this time; a day or month is included
+    #[arg(long, value_name = "TIME", value_parser = end_time)]
+    to: Option<UnixMillis>,
+    /// Only events at this facility
+    #[arg(long)]
+    facility: Option<Name>,
+    /// Only events of the document in this file, signed or not
+    #[arg(long, value_name = "FILE", conflicts_with = "digest")]
+    document: Option<PathBuf>,
+    /// Only events of the document with this reference, which the terminal chose
+    #[arg(long, value_name = "ID")]
+    document_id: Option<DocumentId>,
+    /// Only events of the document with this digest
+    #[arg(long, value_name = "HEX")]
+    digest: Option<DocumentDigest>,
+    /// Only events of this session
+    #[arg(long)]
+    session: Option<SessionId>,
+    /// Only events of this order
+    #[arg(long)]
+    order: Option<OrderId>,
+    /// Only events of these kinds, such as signature, signature-refused, session-opened, authenticator-bound,
+    /// credential-revoked, alarm or queried
+    #[arg(long, value_name = "KIND", value_delimiter = ',')]
+    kind: Vec<Name>,
+    /// Show at most this many events, the earliest first
+    #[arg(long, value_name = "NUMBER", default_value_t = ROWS_DEFAULT, value_parser = clap::value_parser!(u32).range(1..=ROWS_MAX))]
+    limit: u32,
+    /// Print the events as CSV for a spreadsheet
+    #[arg(long)]
+    csv: bool,
+    #[command(flatten)]
+    source: AuditSource,
+    #[command(flatten, next_help_heading = "Card options (a holder's own search)")]
+    card: CardArgs,
+}
+
+/// The JSON output.
+#[derive(Serialize)]
+struct Output<'a> {
+    complete: bool,
+    #[serde(flatten)]
+    result: &'a SearchResult,
+}
+
+pub(super) async fn run(args: &SearchArgs, console: Console) -> Result<Exit, CommandError> {
+    if args.csv && console.is_json() {
+        return Err(CommandError::Usage("pass either --csv or --json".to_owned()));
+    }
+    let filter = args.filter()?;
+    let auditor = if args.source.officer.is_none() && args.source.archive.is_empty() {
+        args.source.open_with_card(&args.card, args.credential).await?
+    } else {
+        args.source.open(console).await?
+    };
+    let result = auditor.search(&filter, args.limit as usize, &console).await?;
+    // Whoever searches copies has chosen the sites, so only a fault in those copies makes the result incomplete.
+    let are_copies_whole = || {
+        !result.coverage.heard.is_empty()
+            && !result.coverage.heard.iter().flat_map(|log| &log.gaps).any(Gap::hides_signatures)
+    };
+    let complete =
+        result.cut_at.is_none() && (result.coverage.sees_every_signature || (!auditor.is_live() && are_copies_whole()));
+    if args.csv {
+        put(&result.to_csv());
+    } else {
+        console.data(&Output { complete, result: &result }, || text(&result));
+    }
+    result.warnings().iter().for_each(|warning| console.warn(warning));
+    if result.cut_at.is_some() {
+        console.hint("raise --limit, or pass that time as --from");
+    }
+    Ok(if complete { Exit::Done } else { Exit::Unknown })
+}
+
+impl SearchArgs {
+    fn filter(&self) -> Result<Filter, CommandError> {
+        Ok(Filter {
+            from: self.from,
+            to: self.to,
+            kinds: self.kind.iter().map(Name::to_string).collect(),
+            holder: self.holder.clone(),
+            credential: self.credential,
+            facility: self.facility.clone(),
+            session: self.session,
+            digest: self.document.as_deref().map(digest_of).transpose()?.or(self.digest),
+            document_id: self.document_id.clone(),
+            order: self.order,
+            ..Filter::default()
+        })
+    }
+}
+
+fn text(result: &SearchResult) -> String {
+    fn cell(value: Option<&impl ToString>) -> String {
+        value.map(ToString::to_string).unwrap_or_default()
+    }
+    let cells = |row: &EventRow| {
+        let labels = &row.labels;
+        [
+            japan_time(row.at),
+            row.kind.clone(),
+            labels.holder.as_ref().map_or_else(|| cell(labels.credential.as_ref()), Name::to_string),
+            cell(labels.name.as_ref()),
+            cell(labels.facility.as_ref()),
+            cell(row.document_id.as_ref()),
+            row.sites(),
+            row.detail.clone(),
+        ]
+    };
+    let header = ["time (JST)", "event", "holder", "name", "facility", "document", "sites", "detail"];
+    let heard: Vec<String> = result.coverage.heard.iter().map(|heard| heard.log.to_string()).collect();
+    let heard = if heard.is_empty() { "no log".to_owned() } else { heard.join(", ") };
+    match result.rows.len() {
+        0 => format!("no event matches; searched {heard}"),
+        count => format!("{}\n{count} event(s); searched {heard}", table(header, result.rows.iter().map(cells))),
+    }
+}
+
+/// Computes the digest that a signature of this document covers.
+fn digest_of(path: &Path) -> Result<DocumentDigest, FileError> {
+    let file = files::read(path, "document", DOCUMENT_FILE_BYTES_MAX)?;
+    let digest =
+        to_utf8(&file).and_then(|xml| canonical_digest(xml.as_bytes(), XmlDocument::parse(xml.as_bytes())?.kind()?));
+    digest.map_err(|error| files::malformed(path, "document", &chain(&error)))
+}

@@ -1,0 +1,110 @@
+//! Options that select the audit logs to read: a running cluster, or copies of archives.
+
+use std::path::PathBuf;
+
+use warifu_client::clock::now;
+use warifu_client::cluster::{load_cluster, load_genesis};
+use warifu_client::keys::OfficerKey;
+use warifu_client::terminal::show;
+use warifu_desk::audit::{ArchiveCopy, Auditor, TimeError, parse_end, parse_start};
+use warifu_protocol::{CredentialId, UnixMillis};
+
+use crate::args::{CardArgs, ConnectionArgs, PassphraseArgs};
+use crate::console::Console;
+use crate::error::CommandError;
+
+/// The audit logs to read, and the right to read them.
+#[derive(clap::Args, Clone, Debug)]
+#[command(next_help_heading = "Source options")]
+pub(crate) struct AuditSource {
+    /// Signed genesis file of the cluster
+    #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
+    pub(crate) genesis: PathBuf,
+
+    /// Roster file from `warifu roster export`; a holder needs it once the nodes have changed
+    #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
+    pub(crate) roster: Option<PathBuf>,
+
+    /// Query the cluster with this key file of an auditor or security officer
+    #[arg(long, value_name = "KEY")]
+    pub(crate) officer: Option<PathBuf>,
+
+    #[command(flatten)]
+    pub(crate) passphrase: PassphraseArgs,
+
+    /// Read this copy of a node's archive instead of the cluster (repeatable)
+    #[arg(long, value_name = "DIR")]
+    pub(crate) archive: Vec<PathBuf>,
+
+    /// Copy of the archive keys for each --archive, in the same order; they open logins and card bindings
+    #[arg(long, value_name = "DIR", requires = "archive")]
+    pub(crate) keys: Vec<PathBuf>,
+
+    #[command(flatten)]
+    pub(crate) connection: ConnectionArgs,
+}
+
+impl AuditSource {
+    /// Opens the logs.
+    pub(crate) async fn open(&self, console: Console) -> Result<Auditor, CommandError> {
+        Ok(self.open_with_key(console).await?.0)
+    }
+
+    /// Opens the logs, and also returns the officer's key if one is given.
+    pub(crate) async fn open_with_key(&self, console: Console) -> Result<(Auditor, Option<OfficerKey>), CommandError> {
+        let genesis = load_genesis(&self.genesis)?;
+        if !self.archive.is_empty() {
+            let copies = self.copies()?;
+            let key = self.officer.as_deref().map(|path| self.passphrase.open_key(path)).transpose()?;
+            return Ok((Auditor::of_archives(&genesis, &copies, &console).await?, key));
+        }
+        let Some(path) = &self.officer else {
+            let reason =
+                "pass --officer with the key of an auditor or security officer, or --archive with a copy of an archive";
+            return Err(CommandError::Usage(reason.to_owned()));
+        };
+        let (cluster, client) = (load_cluster(&genesis, self.roster.as_deref())?, self.connection.client()?);
+        let key = self.passphrase.open_key(path)?;
+        Ok((Auditor::of_officer(&genesis, &cluster, client, &key).await?, Some(key)))
+    }
+
+    /// Opens the entries in a holder's name with her card. Without `credential`, the coordinator looks it up.
+    pub(crate) async fn open_with_card(
+        &self,
+        args: &CardArgs,
+        credential: Option<CredentialId>,
+    ) -> Result<Auditor, CommandError> {
+        let genesis = load_genesis(&self.genesis)?;
+        let (cluster, client) = (load_cluster(&genesis, self.roster.as_deref())?, self.connection.client()?);
+        let mut card = args.open()?;
+        let credential = match credential {
+            Some(credential) => credential,
+            None => client.credential_by_card(&show(card.as_mut(), Vec::new())?).await?.credential,
+        };
+        // Standard output may carry CSV.
+        Console::new(true).print("The card signs a request for the audit entries in its holder's name.");
+        let pin = args.pin(card.as_ref())?;
+        Ok(Auditor::of_holder(&genesis, &cluster, client, credential, card.as_mut(), &pin, Vec::new())?)
+    }
+
+    fn copies(&self) -> Result<Vec<ArchiveCopy>, CommandError> {
+        if !self.keys.is_empty() && self.keys.len() != self.archive.len() {
+            return Err(CommandError::Usage("pass one --keys for each --archive, or none".to_owned()));
+        }
+        let copy = |(place, directory): (usize, &PathBuf)| ArchiveCopy {
+            directory: directory.clone(),
+            keys: self.keys.get(place).cloned(),
+        };
+        Ok(self.archive.iter().enumerate().map(copy).collect())
+    }
+}
+
+/// Parses the value of `--from`.
+pub(crate) fn start_time(text: &str) -> Result<UnixMillis, TimeError> {
+    parse_start(text, now())
+}
+
+/// Parses the value of `--to`.
+pub(crate) fn end_time(text: &str) -> Result<UnixMillis, TimeError> {
+    parse_end(text, now())
+}
