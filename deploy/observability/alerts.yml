@@ -297,6 +297,29 @@ groups:
           summary: "The 99th percentile of audit commit latency at site {{ $labels.site }} is above 100 ms."
           runbook: "deploy/runbooks/audit-unwritable.md"
 
+      - alert: WarifuArchiveFailing
+        expr: warifu_node_archive_failing == 1
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The node at site {{ $labels.site }} cannot write its audit archive."
+          runbook: "deploy/runbooks/archive.md"
+
+      - alert: WarifuArchiveDamaged
+        expr: warifu_node_archive_problems > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: "The audit archive at site {{ $labels.site }} has damaged or missing files."
+          runbook: "deploy/runbooks/archive.md"
+
+      - alert: WarifuArchiveIncomplete
+        expr: warifu_node_archive_uncosigned_entries + warifu_node_archive_skipped_entries > 0
+        for: 1d
+        labels: { severity: ticket }
+        annotations:
+          summary: "The audit archive at site {{ $labels.site }} has lacked a checkpoint or records for a day."
+          runbook: "deploy/runbooks/archive.md"
+
       - alert: WarifuClockBehind
         expr: >-
           increase(warifu_node_items_refused_total{code="clock-behind"}[5m]) > 0

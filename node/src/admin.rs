@@ -14,8 +14,9 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use warifu_core::printable::error_chain;
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
 use warifu_protocol::wire::NodeStatus;
-use warifu_protocol::{AuditEntry, Checkpoint, Consent, NodeSigned, Order, Sha256, WitnessedLog};
+use warifu_protocol::{ArchiveStatus, AuditEntry, Checkpoint, Consent, NodeSigned, Order, Sha256, WitnessedLog};
 
+use crate::archive::Archiver;
 use crate::background::work::Work;
 use crate::consent::{ConsentError, ConsentService};
 use crate::kek::manager::KekManager;
@@ -78,6 +79,20 @@ pub enum AdminRequest {
     Inbox(InboxRequest),
     /// Sends a backup to whoever asks: [`AdminReply::BackupFollows`] and then its bytes, to the end of the connection.
     SendBackup,
+    /// Acts on the audit archive, and reports its condition.
+    Archive(ArchiveRequest),
+}
+
+/// A request about the audit archive.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, clap::Subcommand)]
+#[serde(rename_all = "kebab-case")]
+pub enum ArchiveRequest {
+    /// Show how far the log is archived and cosigned, the retention rule, and the result of the last check.
+    Status,
+    /// Move the whole audit log into the archive now, for example before a backup.
+    Close,
+    /// Start a check of all segments in the background. The status shows the result.
+    Check,
 }
 
 /// A response to the administrator.
@@ -117,6 +132,8 @@ pub enum AdminReply {
     Error(String),
     /// What comes after this line is the backup. One that breaks off has no digest at its end.
     BackupFollows,
+    /// The condition of the audit archive.
+    Archive(Box<ArchiveStatus>),
 }
 
 /// Entries of the audit log in one reply.
@@ -150,6 +167,8 @@ pub struct AdminService {
     pub custodian: Arc<KekManager>,
     /// Cosignatures.
     pub witness: Arc<WitnessService>,
+    /// The audit archive.
+    pub archiver: Arc<Archiver>,
     /// Consent of this site.
     pub consent: ConsentService,
 }
@@ -284,9 +303,12 @@ impl AdminService {
                 look(move || {
                     local
                         .entries(from, limit)
-                        .map_or_else(|error| AdminReply::Error(error.to_string()), AdminReply::Audit)
+                        .map_or_else(|error| AdminReply::Error(error_chain(&error)), AdminReply::Audit)
                 })
                 .await
+            }
+            AdminRequest::Archive(request) => {
+                self.archive(request).await.unwrap_or_else(|error| AdminReply::Error(format!("{error:#}")))
             }
             AdminRequest::Snapshot => {
                 self.raft.snapshot_now().await;
@@ -331,6 +353,15 @@ impl AdminService {
 }
 
 impl AdminService {
+    async fn archive(&self, request: ArchiveRequest) -> anyhow::Result<AdminReply> {
+        match request {
+            ArchiveRequest::Status => {}
+            ArchiveRequest::Close => self.archiver.close().await?,
+            ArchiveRequest::Check => self.archiver.request_check(),
+        }
+        Ok(AdminReply::Archive(Box::new(self.archiver.status().await?)))
+    }
+
     async fn kek_status(&self) -> AdminReply {
         let custodian = Arc::clone(&self.custodian);
         let status = move || match custodian.status() {
@@ -384,7 +415,10 @@ pub async fn ask(path: &Path, request: &AdminRequest) -> Result<AdminReply, Admi
         BufReader::new(stream).read_line(&mut line).await?;
         serde_json::from_str(&line).map_err(std::io::Error::other)
     };
-    let deadline =
-        if matches!(request, AdminRequest::Backup { .. }) { CLIENT_DEADLINE_BACKUP } else { CLIENT_DEADLINE };
+    let deadline = if matches!(request, AdminRequest::Backup { .. } | AdminRequest::Archive(_)) {
+        CLIENT_DEADLINE_BACKUP
+    } else {
+        CLIENT_DEADLINE
+    };
     tokio::time::timeout(deadline, exchange).await.map_err(|elapsed| failed(elapsed.into()))?.map_err(failed)
 }

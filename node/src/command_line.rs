@@ -14,7 +14,7 @@ use tracing_subscriber::EnvFilter;
 use warifu_core::printable;
 use warifu_protocol::NodeId;
 
-use crate::admin::{self, AUDIT_PAGE_MAX, AdminReply, AdminRequest, RotationOutcome};
+use crate::admin::{self, AUDIT_PAGE_MAX, AdminReply, AdminRequest, ArchiveRequest, RotationOutcome};
 use crate::cluster::replacement;
 use crate::config::{LogFormat, LogSection, NodeConfig};
 use crate::keys::NodeKeys;
@@ -81,7 +81,8 @@ enum NodeCommand {
     },
     /// Check the stores of a stopped node for damage.
     ///
-    /// This command changes nothing. It exits with code 1 if it finds damage.
+    /// This command changes nothing. It exits with code 1 if it finds damage. It does not read the audit archive,
+    /// which `warifu audit check` checks.
     CheckStore {
         /// The node's configuration file.
         #[arg(long)]
@@ -122,6 +123,9 @@ enum AdminCommand {
         #[arg(long, default_value_t = 100)]
         limit: u32,
     },
+    /// Show, close or check the audit archive.
+    #[command(subcommand)]
+    Archive(ArchiveRequest),
     /// Take a Raft snapshot now.
     Snapshot,
     /// Drop all unused nonces.
@@ -239,6 +243,7 @@ async fn ask(socket: PathBuf, request: AdminCommand) -> anyhow::Result<()> {
         AdminCommand::Cosign { since } => AdminRequest::Cosign { since },
         AdminCommand::Witnessed => AdminRequest::Witnessed,
         AdminCommand::Audit { from, limit } => AdminRequest::Audit { from, limit },
+        AdminCommand::Archive(request) => AdminRequest::Archive(request),
         AdminCommand::Snapshot => AdminRequest::Snapshot,
         AdminCommand::DropNonces => AdminRequest::DropNonces,
         AdminCommand::Kek => AdminRequest::Kek,

@@ -27,6 +27,9 @@ pub struct NodeConfig {
     /// Sizes of the stores' caches.
     #[serde(default)]
     pub store: StoreSection,
+    /// The audit archive. It is not written when it has the defaults, because earlier releases refuse it.
+    #[serde(default, skip_serializing_if = "ArchiveSection::is_default")]
+    pub archive: ArchiveSection,
     /// The key that seals shares at rest.
     #[serde(default)]
     pub kek: KekSection,
@@ -94,6 +97,34 @@ pub struct StoreSection {
 impl Default for StoreSection {
     fn default() -> Self {
         Self { state_cache_bytes: 128 << 20, log_cache_bytes: 8 << 20, local_cache_bytes: 64 << 20 }
+    }
+}
+
+/// The location of the audit archive, and when its segments are closed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct ArchiveSection {
+    /// The directory of the archive. Default: `archive` in the data directory.
+    pub directory: Option<PathBuf>,
+    /// The directory of the archive keys, outside the archive. Default: `archive-keys` in the data directory.
+    pub keys: Option<PathBuf>,
+    /// The number of entries after which a segment is closed, 16 to 1,000,000. Default 32,768, which a start reads in
+    /// some tens of milliseconds.
+    pub segment_entries: u64,
+    /// The age of the oldest entry at which a segment is closed, at least 1 s. Default 1 h.
+    #[serde(with = "humantime_serde")]
+    pub segment_age: Duration,
+}
+
+impl Default for ArchiveSection {
+    fn default() -> Self {
+        Self { directory: None, keys: None, segment_entries: 32_768, segment_age: Duration::from_secs(3600) }
+    }
+}
+
+impl ArchiveSection {
+    fn is_default(&self) -> bool {
+        *self == Self::default()
     }
 }
 
@@ -284,6 +315,18 @@ impl NodeConfig {
         self.listen.admin.clone().unwrap_or_else(|| self.node.data.join("admin.sock"))
     }
 
+    /// Returns the directory of the audit archive.
+    #[must_use]
+    pub fn archive_directory(&self) -> PathBuf {
+        self.archive.directory.clone().unwrap_or_else(|| self.node.data.join("archive"))
+    }
+
+    /// Returns the directory of the archive keys.
+    #[must_use]
+    pub fn archive_keys(&self) -> PathBuf {
+        self.archive.keys.clone().unwrap_or_else(|| self.node.data.join("archive-keys"))
+    }
+
     /// Returns the directory of the KEK, if it is a file KEK.
     #[must_use]
     pub fn kek_directory(&self) -> PathBuf {
@@ -354,6 +397,18 @@ impl NodeConfig {
         if raft.snapshot_entries == 0 {
             return wrong("raft.snapshot_entries", "must be greater than 0");
         }
+        if !(16..=1_000_000).contains(&self.archive.segment_entries) {
+            return wrong("archive.segment_entries", "must be 16 to 1000000");
+        }
+        if self.archive.segment_age < Duration::from_secs(1) {
+            return wrong("archive.segment_age", "must be at least 1s");
+        }
+        if self.archive_keys().starts_with(self.archive_directory()) {
+            return wrong(
+                "archive.keys",
+                "must be outside archive.directory, or every copy of the archive has its keys",
+            );
+        }
         self.kek_source()?;
         if raft.snapshot_entries > MARKS_KEPT / 2 {
             return wrong("raft.snapshot_entries", "must be at most 32768, or other nodes cannot vouch for a snapshot");
@@ -369,6 +424,8 @@ impl NodeConfig {
         resolve(&mut self.node.keys);
         resolve(&mut self.node.data);
         self.listen.admin.as_mut().map(resolve);
+        self.archive.directory.as_mut().map(resolve);
+        self.archive.keys.as_mut().map(resolve);
         for path in [&mut self.kek.directory, &mut self.kek.module, &mut self.kek.pin_file] {
             path.as_mut().map(resolve);
         }
@@ -422,6 +479,9 @@ mod tests {
             ("PLUS [raft]\nheartbeat = \"500ms\"", "raft.election_min"),
             ("PLUS [raft]\nelection_max = \"600ms\"", "raft.election_max"),
             ("PLUS [raft]\nsnapshot_entries = 0", "raft.snapshot_entries"),
+            ("PLUS [archive]\nsegment_entries = 0", "archive.segment_entries"),
+            ("PLUS [archive]\nsegment_age = \"0s\"", "archive.segment_age"),
+            ("PLUS [archive]\nkeys = \"data/archive/keys\"", "archive.keys"),
             ("PLUS [background]\nbatch = 0", "background.batch"),
             ("PLUS [background]\nbatch = 257", "background.batch"),
             ("PLUS [raft]\nsnapshot_entries = 32769", "raft.snapshot_entries"),

@@ -6,11 +6,13 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use tokio::sync::watch;
+use warifu_archive::{Archive, StoreInfo};
 use warifu_protocol::cluster::ROSTER_FILE_BYTES_MAX;
 use warifu_protocol::transport::{PeerClient, Role, Server};
 use warifu_protocol::{AuditEntry, AuditEvent, Checkpoint, ClusterRecord, Command, Genesis, RosterFile, text};
 
 use crate::admin::AdminService;
+use crate::archive::{Archiver, Backfill, adopt_raft_log};
 use crate::background::Bulk;
 use crate::background::destroy::DestroyService;
 use crate::background::pace::Pace;
@@ -28,7 +30,7 @@ use crate::holds::Holds;
 use crate::http::{self, Pages};
 use crate::kek::manager::KekManager;
 use crate::keys::NodeKeys;
-use crate::local::{AuditWrite, LocalStore};
+use crate::local::{AuditWrite, LocalStore, open_compacted};
 use crate::metrics::NodeMetrics;
 use crate::raft::{RaftConfig, RaftHandle};
 use crate::replicated::{Inspector, NodeRaft, NodeState, members};
@@ -37,7 +39,7 @@ use crate::service::{
     StopService, WitnessService,
 };
 use crate::state::StateDatabase;
-use crate::store::{Database, DatabaseOptions};
+use crate::store::DatabaseOptions;
 use crate::vm_clone::VmCloneWatch;
 
 /// The interval at which clocks are compared and expired nonces dropped.
@@ -77,6 +79,8 @@ struct Node {
     ceremonies: Arc<CeremonyService>,
     stops: Arc<StopService>,
     witness: Arc<WitnessService>,
+    archiver: Arc<Archiver>,
+    backfill: Arc<Backfill>,
     confirm: parking_lot::Mutex<Option<ConfirmService>>,
     generation: parking_lot::Mutex<Option<VmCloneWatch>>,
     replicated: Arc<NodeState>,
@@ -122,6 +126,9 @@ impl Node {
             Arc::new(crate::blocking::run(open).await.context("reading the roster")??)
         };
         check_own_entry(&current, &own)?;
+        let number = current.cluster().store_number(id);
+        let info = StoreInfo { cluster: genesis.cluster(), node: id, store: own.store, number };
+        local.attach_archive(Archive::new(&config.archive_directory(), Some(&config.archive_keys())).store(info));
         if current.cluster().node(id).is_some_and(|entry| entry.sealing_key != *keys.sealing.public()) {
             tracing::warn!(
                 "sealing.key is not the key that the roster names for this node; the node will refuse its packets of imported keys"
@@ -165,6 +172,10 @@ impl Node {
         );
         let replicated = Arc::new(replicated.judged_by(judge));
         replicated.record_missing().await.context("the audit log")?;
+        let (keeper, raft_log) = (Arc::clone(&local), data.join("raft/raft.redb"));
+        crate::blocking::run(move || adopt_raft_log(&keeper, &raft_log))
+            .await?
+            .context("keeping the Raft log's records")?;
         let raft_config = RaftConfig {
             cache_bytes: config.store.log_cache_bytes,
             election_min: config.raft.election_min,
@@ -194,6 +205,9 @@ impl Node {
         let confirm =
             ConfirmService::new(context.clone(), Arc::clone(&orders), Arc::clone(&signing), Arc::clone(&replicated));
         let witness = Arc::new(WitnessService::new(context.clone()));
+        let archiver =
+            Archiver::new(context.clone(), Arc::clone(&genesis), Arc::clone(&witness), config.archive.clone());
+        let backfill = Arc::new(Backfill::new(context.clone(), replicated.progress()));
         let rpc = NodeRpc {
             raft: raft.service(),
             signing: Arc::clone(&signing),
@@ -201,6 +215,7 @@ impl Node {
             stops: Arc::clone(&stops),
             ceremonies: Arc::clone(&ceremonies),
             witness: Arc::clone(&witness),
+            backfill: Arc::clone(&backfill),
             refusals,
         };
         let server = Server::start(config.listen.quic, &keys.tls, roster, &Role::ALL, Arc::new(rpc))
@@ -217,6 +232,8 @@ impl Node {
             ceremonies,
             stops,
             witness,
+            archiver: Arc::new(archiver),
+            backfill,
             confirm: parking_lot::Mutex::new(Some(confirm)),
             generation: parking_lot::Mutex::new(Some(generation)),
             replicated,
@@ -242,6 +259,7 @@ impl Node {
             raft: self.raft.clone(),
             custodian: Arc::clone(&self.custodian),
             witness: Arc::clone(&self.witness),
+            archiver: Arc::clone(&self.archiver),
             consent: ConsentService::new(
                 self.context.identity.clone(),
                 self.context.state.clone(),
@@ -259,6 +277,8 @@ impl Node {
         tokio::spawn(Arc::clone(&self.ceremonies).run(self.replicated.progress(), self.stopping.subscribe()));
         tokio::spawn(Arc::clone(&self.stops).run(self.stopping.subscribe()));
         tokio::spawn(Arc::clone(&self.witness).run(self.stopping.subscribe()));
+        tokio::spawn(Arc::clone(&self.archiver).run(self.stopping.subscribe()));
+        tokio::spawn(Arc::clone(&self.backfill).run(self.stopping.subscribe()));
         tokio::spawn(Arc::new(DestroyService::new(self.context.clone())).run(self.stopping.subscribe()));
         let shred = ShredService::new(self.context.clone(), Arc::clone(&self.custodian));
         tokio::spawn(Arc::new(shred).run(self.stopping.subscribe()));
@@ -365,8 +385,12 @@ impl Node {
 fn open_stores(config: &NodeConfig, genesis: Arc<Genesis>, data: &Path) -> anyhow::Result<(StateDatabase, LocalStore)> {
     let options = |cache_bytes| DatabaseOptions { cache_bytes };
     let cluster = genesis.cluster();
-    let database =
-        Database::open(&data.join("local.redb"), options(config.store.local_cache_bytes)).context("the local store")?;
+    let database = open_compacted(
+        &data.join("local.redb"),
+        options(config.store.local_cache_bytes),
+        config.archive.segment_entries,
+    )
+    .context("the local store")?;
     let local = LocalStore::open_locked(database, config.node.id, cluster).context("the local store")?;
     let state = StateDatabase::open(&data.join("state.redb"), options(config.store.state_cache_bytes), genesis)
         .context("the state store")?;

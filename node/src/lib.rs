@@ -1,6 +1,7 @@
 //! Shell of a Warifu node: QUIC, raft, store, metrics and the admin socket around the sans-IO core.
 
 pub mod admin;
+pub mod archive;
 pub mod background;
 mod backup_command;
 pub mod blocking;

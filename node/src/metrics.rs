@@ -57,6 +57,16 @@ pub struct NodeMetrics {
     pub log_broken: IntGaugeVec,
     /// Seconds since this node cosigned each other node's audit log; -1 if it never has.
     pub log_witnessed_seconds: IntGaugeVec,
+    /// Audit entries that are not in a segment yet.
+    pub archive_waiting: IntGauge,
+    /// Archived entries that no cosigned checkpoint in the archive covers.
+    pub archive_uncosigned: IntGauge,
+    /// Raft entries that a snapshot skipped and whose records are not fetched yet.
+    pub archive_skipped: IntGauge,
+    /// 1 when the archive cannot be written.
+    pub archive_failing: IntGauge,
+    /// Problems that the last check of the archive found.
+    pub archive_problems: IntGauge,
     /// Sealed shares.
     pub shares_stored: IntGauge,
     /// Shares that do not open.
@@ -267,6 +277,26 @@ impl NodeMetrics {
                 "warifu_node_audit_log_witnessed_seconds",
                 "Seconds since this node last cosigned another node's audit log; -1 if it never has",
                 &["peer"],
+            )?,
+            archive_waiting: gauge(
+                "warifu_node_archive_waiting_entries",
+                "Audit entries that are not in a segment yet",
+            )?,
+            archive_uncosigned: gauge(
+                "warifu_node_archive_uncosigned_entries",
+                "Archived entries that no cosigned checkpoint in the archive covers",
+            )?,
+            archive_skipped: gauge(
+                "warifu_node_archive_skipped_entries",
+                "Raft entries that a snapshot skipped and whose records are not fetched yet",
+            )?,
+            archive_failing: gauge(
+                "warifu_node_archive_failing",
+                "1 when the last attempt to write or erase in the audit archive failed",
+            )?,
+            archive_problems: gauge(
+                "warifu_node_archive_problems",
+                "Damaged or missing files that the last check of the audit archive found",
             )?,
             shares_stored: gauge("warifu_node_shares_stored", "Sealed key shares")?,
             shares_damaged: gauge("warifu_node_shares_damaged", "Sealed key shares that cannot be decrypted")?,

@@ -8,10 +8,10 @@
 //! a new term.
 //!
 //! Committed entries go into `state.redb` with their position and outcomes in one transaction, then their audit
-//! entries into `local.redb`, then the proposer hears. What a crash between the two left out of the audit log is
-//! recorded at the next start. Entries that a majority has on disk are applied also where this node's own log is
-//! still being written: if its disk then fails, it restarts with more state than log, makes a snapshot and begins
-//! its log after it.
+//! entries and kept records into `local.redb`, then the proposer hears and Raft may purge them. What a crash between
+//! the two left out of the audit log is recorded at the next start. Entries that a majority has on disk are applied
+//! also where this node's own log is still being written: if its disk then fails, it restarts with more state than log,
+//! makes a snapshot and begins its log after it.
 //!
 //! If any commit fails, the store takes no more writes until a restart, because nobody knows what the disk kept.
 
@@ -26,7 +26,7 @@ use warifu_core::registry::EntryOutcome;
 use warifu_core::site::{OwnStart, Watcher};
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
 use warifu_protocol::wire::Verdict;
-use warifu_protocol::{AuditEntry, Command, Genesis, LogEntry, LogEntryError, NodeId, Sha256};
+use warifu_protocol::{Command, Genesis, LogEntry, LogEntryError, NodeId, Sha256};
 
 use crate::budget::Budgets;
 use crate::clock;
@@ -35,7 +35,7 @@ use crate::cluster::membership::plan_members;
 use crate::cluster::stale_leader::StaleEntries;
 use crate::gate::Gate;
 use crate::holds::Holds;
-use crate::local::{AuditWrite, LocalStore, StartRecord, draw_boot};
+use crate::local::{LocalStore, StartRecord, draw_boot};
 use crate::metrics::NodeMetrics;
 use crate::raft::{
     AppliedEntry, AppliedPayload, AppliedState, InspectEntries, InspectRefusal, InspectedEntry, InspectedPayload,
@@ -137,12 +137,15 @@ impl NodeState {
             let recorded = local.recorded_through().map_err(|error| reading(&error))?;
             let mut outcomes = database.last_outcomes().map_err(|error| reading(&error))?;
             outcomes.retain(|(index, _)| *index > recorded);
-            Ok(outcomes)
+            Ok((outcomes, database.last_evidence().map_err(|error| reading(&error))?))
         };
-        let missing = crate::blocking::run(look).await.map_err(|error| reading(&error))??;
+        let (missing, mut evidence) = crate::blocking::run(look).await.map_err(|error| reading(&error))??;
         let Some((through, _)) = missing.last() else { return Ok(0) };
         let (through, count, now) = (*through, missing.len(), clock::now());
-        let writes = missing.into_iter().map(|(_, event)| AuditWrite::plain(AuditEntry::new(now, event))).collect();
+        let writes = missing
+            .into_iter()
+            .flat_map(|(index, event)| evidence.remove(&index).unwrap_or_default().into_writes(now, event))
+            .collect();
         self.local
             .record_applied(writes, through)
             .await
@@ -233,6 +236,11 @@ impl ReplicatedState for NodeState {
         }
         let outcomes = self.database.apply(batch.clone()).await.map_err(|error| StateError::new("applying", error))?;
         let starts = self.starts_if_needed(&outcomes).await?;
+        let database = self.database.clone();
+        let mut evidence = crate::blocking::run(move || database.last_evidence())
+            .await
+            .map_err(|error| StateError::new("reading the records to keep", error))?
+            .map_err(|error| StateError::new("reading the records to keep", error))?;
         let watcher = Watcher {
             node: self.node,
             store: self.local.meta().store,
@@ -258,7 +266,8 @@ impl ReplicatedState for NodeState {
             } else {
                 tracing::debug!(index = entry.index, kind = outcome.kind, "entry applied");
             }
-            writes.push(AuditWrite::plain(AuditEntry::new(now, applied_event(entry.index, payload, &outcome))));
+            let event = applied_event(entry.index, payload, &outcome);
+            writes.extend(evidence.remove(&entry.index).unwrap_or_default().into_writes(now, event));
             responses.push(
                 postcard::to_stdvec(&outcome.verdict).map_err(|error| StateError::new("encoding a verdict", error))?,
             );
@@ -312,7 +321,7 @@ impl ReplicatedState for NodeState {
 
     async fn install(&self, applied: AppliedState, content: Box<dyn Read + Send>) -> Result<(), StateError> {
         let installing = |error: &dyn std::fmt::Display| StateError::new("installing a snapshot", error.to_string());
-        let (database, spool) = (self.database.clone(), self.spool.clone());
+        let (database, local, spool) = (self.database.clone(), Arc::clone(&self.local), self.spool.clone());
         let index = applied.position.map_or(0, |position| position.index);
         // Before anything of it can be seen: what a snapshot says is one peer's word.
         self.gate.unconfirm(draw_boot());
@@ -323,6 +332,8 @@ impl ReplicatedState for NodeState {
             std::io::copy(&mut content, &mut file).map_err(|error| installing(&error))?;
             let path = file.into_temp_path();
             let source = path.to_path_buf();
+            let next = read_position(&database)?.position.map_or(0, |position| position.index) + 1;
+            local.note_skipped(next..=index).map_err(|error| installing(&error))?;
             database
                 .install_snapshot(move || std::fs::File::open(&source), index, position)
                 .map_err(|error| installing(&error))

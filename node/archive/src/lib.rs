@@ -11,6 +11,7 @@
 //!
 //! The archive keys are in a separate directory. Every function of this crate may block.
 
+mod check;
 mod close;
 mod directory;
 mod error;
@@ -27,6 +28,7 @@ mod store;
 #[cfg(test)]
 mod tests;
 
+pub use check::{CheckProgress, CheckReport, StoreReport, check};
 pub use directory::{Archive, StoreInfo};
 pub use error::ArchiveError;
 pub use frontier::frontier_indexes;

@@ -41,18 +41,6 @@ impl LocalStore {
         (outcomes.map_err(LocalStoreError::from), took, made)
     }
 
-    /// Appends what applied entries came to, and notes that everything up to `through` is recorded, in one transaction.
-    ///
-    /// # Errors
-    /// As [`Self::record`].
-    pub async fn record_applied(&self, writes: Vec<AuditWrite>, through: u64) -> Result<(), LocalStoreError> {
-        let write = move |transaction: &WriteTransaction| {
-            append(transaction, &writes)?;
-            meta::note_recorded(transaction, through)
-        };
-        Ok(self.database.write(write).await?)
-    }
-
     /// Index of the last applied entry that the audit log is known to have; 0 before the first.
     ///
     /// # Errors
@@ -86,30 +74,9 @@ impl LocalStore {
     /// Proves that the first `old` entries are the beginning of the first `size`.
     ///
     /// # Errors
-    /// When the store fails, or `old` is not between 1 and `size`.
+    /// When the store or the archive fails, or `old` is not between 1 and `size`.
     pub fn consistency_proof(&self, size: u64, old: u64) -> Result<Vec<Sha256>, LocalStoreError> {
-        let proof = self
-            .database
-            .read(|transaction| Ok(audit::consistency_proof(size, old, &Reader(&transaction.open_table(HASHES)?))))?;
-        proof.map_err(|error| LocalStoreError::Audit { reason: error.to_string() })
-    }
-
-    /// Entries from a position on.
-    ///
-    /// # Errors
-    /// When the store fails or an entry is damaged.
-    pub fn entries(&self, from: u64, limit: usize) -> Result<Vec<(u64, AuditEntry)>, LocalStoreError> {
-        Ok(self.database.read(|transaction| {
-            let entries = transaction.open_table(ENTRIES)?;
-            let mut found = Vec::new();
-            for pair in entries.range(from..)?.take(limit) {
-                let (position, bytes) = pair?;
-                let entry = postcard::from_bytes(bytes.value())
-                    .map_err(|error| StoreError::Corrupt { what: "an audit entry", detail: error.to_string() })?;
-                found.push((position.value(), entry));
-            }
-            Ok(found)
-        })?)
+        Ok(warifu_archive::AuditLog::consistency_proof(self, size, old)?)
     }
 }
 
@@ -143,7 +110,7 @@ fn append(transaction: &WriteTransaction, writes: &[AuditWrite]) -> Result<Vec<S
     Ok(outcomes)
 }
 
-fn append_entry(
+pub(super) fn append_entry(
     entries: &mut Table<'_, u64, &'static [u8]>,
     hashes: &mut Table<'_, u64, [u8; 32]>,
     position: u64,
@@ -164,7 +131,7 @@ pub(super) fn size(transaction: &WriteTransaction) -> Result<u64, StoreError> {
     next_position(&transaction.open_table(ENTRIES)?)
 }
 
-fn next_position(entries: &impl ReadableTable<u64, &'static [u8]>) -> Result<u64, StoreError> {
+pub(super) fn next_position(entries: &impl ReadableTable<u64, &'static [u8]>) -> Result<u64, StoreError> {
     Ok(entries.last()?.map_or(0, |(position, _)| position.value() + 1))
 }
 

@@ -10,6 +10,7 @@ use warifu_core::signer::ShareRecord;
 use warifu_protocol::{AuditEntry, ClusterId, NodeId};
 
 use super::audit::{ENTRIES, HASHES, Reader};
+use super::marks::{Mark, read_mark};
 use super::shares::{SHARES, parse_share_key};
 use super::vault::{WRAPPED, context};
 use crate::kek::{KekGeneration, KekProvider, RecordSealer, WrappedKey};
@@ -25,7 +26,7 @@ pub struct LocalDamage {
     pub damage: Vec<String>,
     /// Shares that open.
     pub shares: u64,
-    /// Audit entries that fit their tree.
+    /// Audit entries that fit their tree, without those in the archive.
     pub audit_entries: u64,
     /// Why shares could not be opened, if they could not.
     pub locked: Option<String>,
@@ -113,8 +114,8 @@ impl LocalDamage {
             (Err(redb::TableError::TableDoesNotExist(_)), _) => return Ok(()),
             (entries, hashes) => (entries?, hashes?),
         };
-        let mut expected = 0;
-        for pair in entries.iter()? {
+        let mut expected = read_mark(transaction, Mark::Archived)?;
+        for pair in entries.range(expected..)? {
             let (position, bytes) = pair?;
             let position = position.value();
             if position != expected {

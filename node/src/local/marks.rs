@@ -1,6 +1,6 @@
 //! Persistent numbers that track this node's maintenance.
 
-use redb::TableDefinition;
+use redb::{ReadTransaction, TableDefinition, WriteTransaction};
 
 use super::{LocalStore, LocalStoreError};
 use crate::store::StoreError;
@@ -14,6 +14,16 @@ pub enum Mark {
     Shredded,
     /// The oldest KEK generation that the latest backup needs.
     BackupGeneration,
+    /// The position in the audit log before which all entries are in segments.
+    Archived,
+    /// The size of the latest cosigned checkpoint in the archive.
+    Cosigned,
+    /// The position before which an order has erased the audit log.
+    Erased,
+    /// One more than the position from which every record is kept; 0 in a store of an earlier release.
+    RecordsSince,
+    /// 1 if the file has grown with a backlog of audit entries and should be compacted.
+    Oversized,
 }
 
 impl Mark {
@@ -21,6 +31,11 @@ impl Mark {
         match self {
             Self::Shredded => "shredded",
             Self::BackupGeneration => "backup-generation",
+            Self::Archived => "archived",
+            Self::Cosigned => "cosigned",
+            Self::Erased => "erased",
+            Self::RecordsSince => "records-since",
+            Self::Oversized => "oversized",
         }
     }
 }
@@ -31,11 +46,7 @@ impl LocalStore {
     /// # Errors
     /// When the store fails.
     pub fn mark(&self, mark: Mark) -> Result<u64, LocalStoreError> {
-        Ok(self.database.read(|transaction| match transaction.open_table(MARKS) {
-            Ok(table) => Ok(table.get(mark.key())?.map_or(0, |value| value.value())),
-            Err(redb::TableError::TableDoesNotExist(_)) => Ok(0),
-            Err(error) => Err(StoreError::from(error)),
-        })?)
+        Ok(self.database.read(|transaction| read_mark(transaction, mark))?)
     }
 
     /// Sets a mark durably. Blocks.
@@ -43,9 +54,19 @@ impl LocalStore {
     /// # Errors
     /// When the store fails.
     pub fn set_mark(&self, mark: Mark, value: u64) -> Result<(), LocalStoreError> {
-        Ok(self.database.write_blocking(move |transaction| {
-            transaction.open_table(MARKS)?.insert(mark.key(), value)?;
-            Ok(())
-        })?)
+        Ok(self.database.write_blocking(move |transaction| write_mark(transaction, mark, value))?)
     }
+}
+
+pub(super) fn read_mark(transaction: &ReadTransaction, mark: Mark) -> Result<u64, StoreError> {
+    match transaction.open_table(MARKS) {
+        Ok(table) => Ok(table.get(mark.key())?.map_or(0, |value| value.value())),
+        Err(redb::TableError::TableDoesNotExist(_)) => Ok(0),
+        Err(error) => Err(error.into()),
+    }
+}
+
+pub(super) fn write_mark(transaction: &WriteTransaction, mark: Mark, value: u64) -> Result<(), StoreError> {
+    transaction.open_table(MARKS)?.insert(mark.key(), value)?;
+    Ok(())
 }

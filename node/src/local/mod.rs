@@ -8,7 +8,9 @@ mod destroyed;
 mod holds;
 mod marks;
 mod meta;
+mod records;
 mod rotation;
+mod segments;
 mod shares;
 mod spent;
 mod superseded;
@@ -20,7 +22,9 @@ pub use backup::{BackupError, BackupHeader, BackupSummary, RestoredShares};
 pub use check::LocalDamage;
 pub use marks::Mark;
 pub use meta::{BOOTS_KEPT_MAX, StartRecord, StoreMeta, draw_boot};
+pub use records::AppliedWrite;
 pub use rotation::Shredded;
+pub use segments::open_compacted;
 pub use superseded::{ShareStatus, Swept};
 pub use sweep::SweepCursor;
 pub use vault::{KEK_DEADLINE, KekStatus};
@@ -28,10 +32,11 @@ pub use warifu_core::site::{AuditWrite, HoldEnd, HoldRecord, SpendOutcome};
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
-use warifu_protocol::{BootId, ClusterId, CredentialId, Epoch, NodeId};
+use warifu_archive::{ArchiveError, StoreArchive};
+use warifu_protocol::{ArchiveStatus, BootId, ClusterId, CredentialId, Epoch, NodeId};
 
 use crate::kek::KekProvider;
 use crate::store::{Database, DatabaseOptions, StoreHealth};
@@ -40,6 +45,9 @@ use crate::store::{Database, DatabaseOptions, StoreHealth};
 pub struct LocalStore {
     database: Database,
     vault: vault::Vault,
+    archive: OnceLock<StoreArchive>,
+    /// What the archiver and the background check last found.
+    archive_notes: Mutex<ArchiveStatus>,
     /// Shares that did not open and are not noted on disk yet.
     suspects: Mutex<BTreeSet<(CredentialId, Epoch)>>,
     node: NodeId,
@@ -86,10 +94,13 @@ impl LocalStore {
         let meta = meta::start(&database, node, cluster)?;
         vault::create_tables(&database)?;
         shares::create_tables(&database)?;
+        records::create_tables(&database)?;
         let incarnation = meta.incarnation.into();
         Ok(Self {
             database,
             vault: vault::Vault::default(),
+            archive: OnceLock::new(),
+            archive_notes: Mutex::default(),
             suspects: Mutex::default(),
             node,
             cluster,
@@ -102,6 +113,10 @@ impl LocalStore {
     #[must_use]
     pub const fn meta(&self) -> &StoreMeta {
         &self.meta
+    }
+
+    pub(crate) const fn cluster(&self) -> ClusterId {
+        self.cluster
     }
 
     /// Starts of this store, this one counted.
@@ -154,6 +169,9 @@ pub enum LocalStoreError {
     /// The disk or file.
     #[error(transparent)]
     Store(#[from] crate::store::StoreError),
+    /// The archive, which has the older part of the audit log.
+    #[error(transparent)]
+    Archive(#[from] ArchiveError),
     /// The key-encryption key.
     #[error("the key-encryption key")]
     Kek(#[from] crate::kek::KekError),

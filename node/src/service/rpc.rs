@@ -11,6 +11,7 @@ use warifu_protocol::{Name, NodeId};
 
 use super::refusals::{Call, Refusals};
 use super::{CeremonyService, OrderService, SignService, StopService, WitnessService};
+use crate::archive::Backfill;
 use crate::raft::RaftService;
 use crate::replicated::{Inspector, NodeState};
 
@@ -28,6 +29,8 @@ pub struct NodeRpc {
     pub ceremonies: Arc<CeremonyService>,
     /// Cosignatures.
     pub witness: Arc<WitnessService>,
+    /// Records for nodes that skipped them.
+    pub backfill: Arc<Backfill>,
     /// What is refused.
     pub refusals: Arc<Refusals>,
 }
@@ -38,6 +41,7 @@ impl NodeRpc {
         let what = Call::from(&call);
         let reply = match call {
             CeremonyCall::Witness(offer) => self.witness.handle(node, offer).await,
+            CeremonyCall::Records { from, through } => self.backfill.handle(from, through).await,
             call => self.ceremonies.handle(node, call).await,
         };
         if let CeremonyReply::Refused(refusal) = &reply {

@@ -1,9 +1,11 @@
 //! The replicated registry on this node's disk.
 
 mod census;
+mod evidence;
 mod snapshot;
 mod store;
 
+pub(crate) use evidence::EntryEvidence;
 pub use snapshot::{FrozenState, PairWriter, SnapshotError, SnapshotSummary};
 pub use store::StateView;
 
@@ -21,6 +23,7 @@ use warifu_protocol::health::KeyGroup;
 use warifu_protocol::{AuditEvent, Genesis, NodeId, Sha256, canonical};
 
 use self::census::{Census, Counts};
+use self::evidence::EVIDENCE;
 use crate::service::AllCores;
 use crate::store::{Database, DatabaseOptions, StoreError, StoreHealth};
 
@@ -84,6 +87,7 @@ impl StateDatabase {
             transaction.open_table(POSITION)?;
             transaction.open_table(MARKS)?;
             transaction.open_table(OUTCOMES)?;
+            transaction.open_table(EVIDENCE)?;
             let view = store::WriteView::open(transaction)?;
             match view.get_cluster()? {
                 Some(cluster) if cluster == founder.cluster() => Ok(()),
@@ -203,6 +207,8 @@ impl StateDatabase {
                 // Whoever applies has recorded what came before.
                 transaction.delete_table(OUTCOMES)?;
                 let mut recent = transaction.open_table(OUTCOMES)?;
+                transaction.delete_table(EVIDENCE)?;
+                let mut kept = transaction.open_table(EVIDENCE)?;
                 let cards =
                     AllCores.map_items(entries.iter().collect(), |entry| VerifiedCard::of(entry.payload.as_ref()?));
                 for (entry, card) in entries.iter().zip(&cards) {
@@ -226,6 +232,10 @@ impl StateDatabase {
                         let event = postcard::to_stdvec(&applied_event(entry.index, payload, outcome))
                             .expect("audit events serialize to postcard");
                         recent.insert(entry.index, event.as_slice())?;
+                        if let Some(evidence) = EntryEvidence::of(&overlay, payload, outcome).map_err(corrupt)? {
+                            let evidence = postcard::to_stdvec(&evidence).expect("evidence serializes to postcard");
+                            kept.insert(entry.index, evidence.as_slice())?;
+                        }
                     }
                     outcomes.push(outcome);
                 }

@@ -202,6 +202,17 @@ impl Database {
     }
 }
 
+/// Shrinks the file of a store that is not open. It works in transactions, so a crash loses nothing.
+///
+/// # Errors
+/// [`StoreError::Open`].
+pub fn compact(path: &Path, options: DatabaseOptions) -> Result<(), StoreError> {
+    let failed = |error: redb::Error| StoreError::Open { path: path.to_owned(), source: Arc::new(error) };
+    let mut database =
+        redb::Builder::new().set_cache_size(options.cache_bytes).open(path).map_err(|error| failed(error.into()))?;
+    database.compact().map(drop).map_err(|error| failed(error.into()))
+}
+
 impl Drop for Inner {
     fn drop(&mut self) {
         drop(self.jobs.take());

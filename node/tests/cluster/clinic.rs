@@ -8,13 +8,14 @@ use frost_ed25519::keys::PublicKeyPackage;
 use frost_ed25519::round1::SigningCommitments;
 use frost_ed25519::{SigningPackage, round2};
 use warifu_node::clock;
+use warifu_node::config::NodeConfig;
 use warifu_prescription::{SignatureFields, render};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::CRL_CHUNK_BYTES;
 use warifu_protocol::wire::{CredentialState, CredentialView, SignAnswer, SignItem, SignWork, SignerCommitments};
 use warifu_protocol::{
     Blob, CertificateHash, Challenge, Command, CredentialId, DocumentDigest, DocumentKind, Enrolment, NodeId,
-    OrderCommand, Request, SessionClosing, SessionOpening, SignedRequest, Statement, SubjectFields, TerminalId,
+    OrderCommand, Policy, Request, SessionClosing, SessionOpening, SignedRequest, Statement, SubjectFields, TerminalId,
     UnixMillis, closing_message,
 };
 use warifu_testkit::{Card, HOUR, Signer, statement};
@@ -114,7 +115,15 @@ impl Holder {
 impl Clinic {
     /// Three nodes of which two sign.
     pub(crate) async fn open() -> anyhow::Result<Self> {
-        let cluster = TestCluster::start_with(3, 2, |policy| policy.clock_skew_millis_max = CLOCK_SKEW_MILLIS).await?;
+        Self::open_with(|_| ()).await
+    }
+
+    /// The same with a change to each node's configuration.
+    pub(crate) async fn open_with(change: impl Fn(&mut NodeConfig)) -> anyhow::Result<Self> {
+        let policy = Policy { clock_skew_millis_max: CLOCK_SKEW_MILLIS, ..Policy::default() };
+        let mut cluster = TestCluster::found(3, 2, policy)?;
+        cluster.configure(change);
+        cluster.start_all().await?;
         let terminal = Signer::Ed25519(SigningKey::generate(&mut rand_core::OsRng));
         let mut orders = load_lists(&cluster, 0).await?;
         let facility = name("clinic-1");

@@ -1,6 +1,7 @@
 //! Whole nodes in one process: founding, confirmation, restarts, key generation, signing, stopping, and what corrupt
 //! members can do.
 
+mod archive;
 mod clinic;
 mod corrupt_members;
 mod dealings;

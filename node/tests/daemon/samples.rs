@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;
 
-use warifu_node::config::{ConfigError, LogFormat, NodeConfig, RaftSection, StoreSection};
+use warifu_node::config::{ArchiveSection, ConfigError, LogFormat, NodeConfig, RaftSection, StoreSection};
 use warifu_node::daemon::STOP_DEADLINE;
 use warifu_node::metrics::NodeMetrics;
 use warifu_testkit::deploy::{
@@ -25,6 +25,7 @@ fn the_sample_is_accepted_and_shows_the_defaults() {
     let config = NodeConfig::from_toml(SAMPLE).expect("the sample is accepted");
     assert_eq!(config.raft, RaftSection::default());
     assert_eq!(config.store, StoreSection::default());
+    assert_eq!(config.archive, ArchiveSection::default());
     assert_eq!(config.log.format, LogFormat::Json, "what a collector of logs wants");
     assert_eq!(config.peers, BTreeMap::new());
 }

@@ -9,7 +9,7 @@ use super::support::must_open_locked;
 async fn record(store: &LocalStore, entries: u64) {
     let write = || AuditWrite::plain(AuditEntry::new(UnixMillis(0), AuditEvent::Stopped));
     let through = store.recorded_through().unwrap() + entries;
-    store.record_applied((0..entries).map(|_| write()).collect(), through).await.unwrap();
+    store.record_applied((0..entries).map(|_| write().into()).collect(), through).await.unwrap();
 }
 
 /// How long the audit log was and how far it reached, as the next start says.

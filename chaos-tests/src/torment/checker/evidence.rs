@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::Context as _;
+use warifu_archive::{Archive, StoreInfo};
 use warifu_core::registry::{NodeRecord, Registry as _};
 use warifu_node::config::NodeConfig;
 use warifu_node::local::LocalStore;
@@ -227,6 +228,9 @@ impl Evidence {
         let disk = data.display().to_string();
         let store = LocalStore::open_locked(open_unchanged(&data.join("local.redb"))?, node, self.cluster)
             .context(disk.clone())?;
+        // The store's number matters only for checkpoints, which are not read here.
+        let info = StoreInfo { cluster: self.cluster, node, store: store.meta().store, number: 0 };
+        store.attach_archive(Archive::new(&data.join("archive"), None).store(info));
         let mut entries = Vec::new();
         loop {
             let page = store.entries(entries.len() as u64, PAGE)?;

@@ -540,6 +540,7 @@ pub(super) fn make_node(
         listen: ListenSection { quic, http, admin: None },
         peers: BTreeMap::new(),
         store: Default::default(),
+        archive: Default::default(),
         kek: Default::default(),
         raft: Default::default(),
         background: BackgroundSection::default(),

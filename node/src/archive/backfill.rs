@@ -1,0 +1,181 @@
+//! Fetching the records of entries that a snapshot skipped.
+//!
+//! The node asks all others for the same range and keeps a record only if f + 1 give the same bytes. It moves past a
+//! part of the range only when 2f + 1 have answered for it, so that f nodes cannot hide a record by leaving it out.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use tokio::sync::watch;
+use warifu_archive::is_to_be_kept;
+use warifu_core::registry;
+use warifu_protocol::canonical::sha256;
+use warifu_protocol::retention::{RecordPage, SharedRecord};
+use warifu_protocol::since::RECORDS_SINCE;
+use warifu_protocol::transport::Role;
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
+use warifu_protocol::{AuditEvent, LogEntry, NodeId, Sha256};
+
+use crate::replicated::Progress;
+use crate::service::NodeContext;
+use crate::state::EntryEvidence;
+use crate::{blocking, clock};
+
+/// The pause while there is nothing to fetch, or too few nodes answer.
+const IDLE_REST: Duration = Duration::from_secs(1);
+/// The pause between two pages. It limits the load on each other node to some megabytes a second.
+const PAGE_REST: Duration = Duration::from_millis(200);
+/// The time for one node's page.
+const CALL_DEADLINE: Duration = Duration::from_secs(5);
+
+/// Fetches skipped records, and gives records to other nodes.
+pub struct Backfill {
+    context: NodeContext,
+    progress: watch::Receiver<Progress>,
+    /// Held while a page is read, so that other nodes can occupy only one thread.
+    serving: Arc<tokio::sync::Mutex<()>>,
+}
+
+impl Backfill {
+    /// Creates the service of a node.
+    #[must_use]
+    pub fn new(context: NodeContext, progress: watch::Receiver<Progress>) -> Self {
+        Self { context, progress, serving: Arc::default() }
+    }
+
+    /// Fetches until `stop` says so.
+    pub async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
+        let work = async {
+            loop {
+                let has_advanced = self.step().await.unwrap_or_else(|error| {
+                    tracing::debug!("cannot fetch skipped records: {error:#}");
+                    false
+                });
+                tokio::time::sleep(if has_advanced { PAGE_REST } else { IDLE_REST }).await;
+            }
+        };
+        tokio::select! {
+            _ = stop.wait_for(|stop| *stop) => {}
+            () = work => {}
+        }
+    }
+
+    /// Answers another node's request for records.
+    pub async fn handle(&self, from: u64, through: u64) -> CeremonyReply {
+        if !self.context.gate.is_open() || self.progress.borrow().applied < through {
+            return CeremonyReply::NotYet;
+        }
+        let (local, turn) = (Arc::clone(&self.context.local), Arc::clone(&self.serving).lock_owned().await);
+        let read = move || {
+            let _turn = turn;
+            local.record_page(from, through)
+        };
+        match blocking::run_behind_signing(read).await {
+            Ok(Ok(Some(page))) => CeremonyReply::Records(page),
+            Ok(Err(error)) => {
+                tracing::warn!(error = &error as &dyn std::error::Error, "cannot read records for another node");
+                CeremonyReply::NotYet
+            }
+            Ok(Ok(None)) | Err(_) => CeremonyReply::NotYet,
+        }
+    }
+
+    /// Fetches one page, and returns whether that succeeded.
+    async fn step(&self) -> anyhow::Result<bool> {
+        let NodeContext { identity, current, gate, local, state, .. } = &self.context;
+        if !gate.is_open() || current.log_version() < RECORDS_SINCE {
+            return Ok(false);
+        }
+        let reader = Arc::clone(local);
+        let Some(range) = blocking::run(move || reader.skipped()).await??.into_iter().next() else { return Ok(false) };
+        let (cluster, state) = (current.cluster(), state.clone());
+        let others = Vec::from_iter(cluster.node_ids().into_iter().filter(|node| *node != identity.node()));
+        let pages = join_all(others.iter().map(|node| self.ask(*node, &range))).await.into_iter().flatten().collect();
+        let (liars, from) = (usize::from(cluster.liars), *range.start());
+        let judge = move || {
+            let Some((through, records)) = agreed(&range, pages, liars, others.len()) else { return Ok(None) };
+            let (rule, now, mut writes) = (registry::retention(&state.view()?)?.rule, clock::now(), Vec::new());
+            for (SharedRecord { index, bytes, login }, from) in records {
+                let command = LogEntry::decode(bytes.as_slice())?.command;
+                let (entry, kind) = (Sha256::new(sha256(bytes.as_slice())), command.kind().to_owned());
+                let evidence = EntryEvidence { record: is_to_be_kept(&command, rule).then_some(bytes), login };
+                writes.extend(evidence.into_writes(now, AuditEvent::RecordRecovered { index, entry, kind, from }));
+            }
+            anyhow::Ok(Some((through, writes)))
+        };
+        let Some((through, writes)) = blocking::run_behind_signing(judge).await?? else { return Ok(false) };
+        local.record_recovered(writes, from..=through).await?;
+        Ok(true)
+    }
+
+    async fn ask(&self, node: NodeId, range: &RangeInclusive<u64>) -> Option<(NodeId, RecordPage)> {
+        let call = CeremonyCall::Records { from: *range.start(), through: *range.end() };
+        let request = postcard::to_stdvec(&call).expect("two numbers serialize");
+        let reply = self.context.peers.call(node, Role::Ceremony, &request, CALL_DEADLINE).await.ok()?;
+        let Ok(CeremonyReply::Records(page)) = postcard::from_bytes(&reply) else { return None };
+        Some((node, page))
+    }
+}
+
+/// A record with the nodes that gave it.
+type Vouched = (SharedRecord, Vec<NodeId>);
+
+/// Returns the last index for which enough nodes have answered, and the records up to it on which enough agree.
+fn agreed(
+    range: &RangeInclusive<u64>,
+    mut pages: Vec<(NodeId, RecordPage)>,
+    liars: usize,
+    asked: usize,
+) -> Option<(u64, Vec<Vouched>)> {
+    pages.retain(|(_, page)| range.contains(&page.through));
+    pages.sort_by_key(|(_, page)| std::cmp::Reverse(page.through));
+    let through = pages.get(asked.min(2 * liars + 1).checked_sub(1)?)?.1.through;
+    let mut given = BTreeMap::new();
+    for (node, page) in pages {
+        for record in page.records.into_iter().filter(|record| (*range.start()..=through).contains(&record.index)) {
+            let key = (record.index, sha256(&postcard::to_stdvec(&record).expect("a record serializes")));
+            given.entry(key).or_insert_with(|| (record, BTreeSet::new())).1.insert(node);
+        }
+    }
+    let records = given.into_values().filter(|(_, nodes)| nodes.len() > liars);
+    Some((through, records.map(|(record, nodes)| (record, Vec::from_iter(nodes))).collect()))
+}
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::Blob;
+    use warifu_testkit::node;
+
+    use super::*;
+
+    /// Judges the pages of nodes 1, 2, … for the indexes 10 to 20, in a cluster of five with f = 1.
+    fn judge(pages: &[(u64, &[(u64, u8)])]) -> Option<(u64, Vec<(u64, u8)>)> {
+        let record = |&(index, byte): &(u64, u8)| SharedRecord { index, bytes: Blob(vec![byte]), login: None };
+        let pages = pages.iter().zip(1..).map(|((through, records), number)| {
+            (node(number), RecordPage { records: records.iter().map(record).collect(), through: *through })
+        });
+        let (through, records) = agreed(&(10..=20), pages.collect(), 1, 4)?;
+        Some((through, records.into_iter().map(|(record, _)| (record.index, record.bytes.0[0])).collect()))
+    }
+
+    #[test]
+    fn one_node_can_neither_add_nor_change_nor_hide_a_record() {
+        let honest: &[(u64, u8)] = &[(11, 1), (15, 2)];
+        let lies: [&[(u64, u8)]; 3] = [&[], &[(11, 9), (15, 2)], &[(12, 9), (12, 9)]];
+        for lie in lies {
+            assert_eq!(judge(&[(20, lie), (20, honest)]), None);
+            assert_eq!(judge(&[(20, lie), (20, honest), (20, honest)]), Some((20, honest.to_vec())));
+        }
+        assert_eq!(judge(&[(99, honest), (20, honest), (20, honest)]), None);
+    }
+
+    #[test]
+    fn the_range_advances_only_as_far_as_three_nodes_have_answered() {
+        let (short, long): (&[(u64, u8)], &[(u64, u8)]) = (&[(11, 1)], &[(11, 1), (15, 2)]);
+        assert_eq!(judge(&[(14, short), (20, long), (20, long)]), Some((14, short.to_vec())));
+        assert_eq!(judge(&[(10, &[]), (20, long), (20, long), (20, long)]), Some((20, long.to_vec())));
+    }
+}

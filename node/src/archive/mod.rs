@@ -1,0 +1,12 @@
+//! Background work on the audit archive. None of it is on the signing path: if the archive fails, entries stay in the
+//! local store.
+
+mod archiver;
+mod backfill;
+mod check;
+mod erase;
+mod upgrade;
+
+pub use archiver::Archiver;
+pub use backfill::Backfill;
+pub(crate) use upgrade::adopt_raft_log;

@@ -1,0 +1,127 @@
+//! The archive of a running cluster: backfill after a snapshot, a failing directory, the background check and erasure.
+
+use std::fs;
+use std::ops::ControlFlow;
+
+use anyhow::{Context as _, bail, ensure};
+use warifu_archive::{Archive, AuditLog as _, Kept};
+use warifu_node::admin::{self, AdminReply, AdminRequest, ArchiveRequest};
+use warifu_node::clock;
+use warifu_protocol::{
+    ArchiveStatus, AuditEvent, Command, LogEntry, Login, NodeId, OrderCommand, Period, RetentionOrder, RetentionRule,
+};
+use warifu_testkit::eventually;
+
+use crate::clinic::Clinic;
+use crate::support::{TestCluster, node_id};
+
+async fn ask(cluster: &TestCluster, node: NodeId, request: ArchiveRequest) -> anyhow::Result<ArchiveStatus> {
+    match admin::ask(&cluster.config(node).admin_socket(), &AdminRequest::Archive(request)).await? {
+        AdminReply::Archive(status) => Ok(*status),
+        other => bail!("{other:?}"),
+    }
+}
+
+async fn until(cluster: &TestCluster, node: NodeId, reached: impl Fn(&ArchiveStatus) -> bool) -> anyhow::Result<()> {
+    let judge = |status| if reached(&status) { Ok(()) } else { bail!("{status:?}") };
+    eventually(async || judge(ask(cluster, node, ArchiveRequest::Status).await?)).await
+}
+
+fn archive(cluster: &TestCluster, node: NodeId) -> Archive {
+    let config = cluster.config(node);
+    Archive::new(&config.archive_directory(), Some(&config.archive_keys()))
+}
+
+/// Closes a node's log, and reads from the files each login with the event before it and that event's record.
+async fn logins(cluster: &TestCluster, node: NodeId) -> anyhow::Result<Vec<(Login, AuditEvent, Kept)>> {
+    ask(cluster, node, ArchiveRequest::Close).await?;
+    let (store, mut found) = (archive(cluster, node).stores()?.remove(0), Vec::new());
+    for position in store.positions()? {
+        if let AuditEvent::Login(login) = store.entry(position)?.decode()?.event {
+            found.push((login, store.entry(position - 1)?.decode()?.event, store.kept(position - 1)?));
+        }
+    }
+    Ok(found)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn evidence_is_archived_fetched_after_a_snapshot_checked_and_erased_by_order() -> anyhow::Result<()> {
+    let mut clinic =
+        Clinic::open_with(|config| (config.raft.snapshot_entries, config.archive.segment_entries) = (8, 16)).await?;
+    let [first, second, third] = [1, 2, 3].map(node_id);
+
+    // Node 3 misses a login, which the others then purge from their Raft logs.
+    clinic.cluster.stop_node(third).await?;
+    let session = clinic.session(&clinic.physician, 1);
+    let opening = Command::SessionOpened(clinic.opening(&clinic.physician, &session));
+    clinic.cluster.until_proposed(first, opening.clone()).await?.outcome?;
+    for id in 100..124 {
+        clinic.cluster.write(first, id).await?;
+    }
+    until(&clinic.cluster, first, |status| status.cosigned > 0).await?;
+    clinic.cluster.start_node(third, false);
+    clinic.cluster.until_confirmed(&[third]).await?;
+    let cluster = &clinic.cluster;
+    until(cluster, third, |status| status.skipped == 0).await?;
+    let (applied, fetched) = (logins(cluster, first).await?, logins(cluster, third).await?);
+    let ([(login, _, Kept::Record(record))], [(same, event, kept)]) = (applied.as_slice(), fetched.as_slice()) else {
+        bail!("{applied:?} {fetched:?}")
+    };
+    assert_eq!((LogEntry::decode(record)?.command, login.crls.len()), (opening, 1));
+    assert!(matches!(event, AuditEvent::RecordRecovered { .. }), "{event:?}");
+    assert_eq!((same, kept), (login, &Kept::Record(record.clone())));
+
+    // Signing continues while the archive cannot be written.
+    let (directory, away) = (cluster.config(second).archive_directory(), cluster.directory.path().join("away"));
+    ask(cluster, second, ArchiveRequest::Close).await?;
+    fs::rename(&directory, &away)?;
+    fs::write(&directory, "not a directory")?;
+    clinic.must_sign(&[second, third], &session.prescription(1, 1)?).await?;
+    let refused = ask(cluster, second, ArchiveRequest::Close).await.err().context("the close fails")?;
+    assert!(refused.to_string().contains("cannot create"), "{refused}");
+    until(cluster, second, |status| status.failure.is_some() && status.archived < status.entries).await?;
+    clinic.must_sign(&[second, third], &session.prescription(2, 2)?).await?;
+    fs::remove_file(&directory)?;
+    fs::rename(&away, &directory)?;
+    let status = ask(cluster, second, ArchiveRequest::Close).await?;
+    assert_eq!((status.failure, status.cosigned), (None, status.archived));
+    let page = AdminRequest::Audit { from: 0, limit: 1000 };
+    let AdminReply::Audit(entries) = admin::ask(&cluster.config(second).admin_socket(), &page).await? else {
+        bail!("no entries")
+    };
+    assert_eq!(entries.iter().filter(|(_, entry)| matches!(entry.event, AuditEvent::DocumentShare { .. })).count(), 2);
+
+    // The background check names a damaged segment until it is restored.
+    let segment = archive(cluster, second).stores()?[0].directory().join("000000000000.segment");
+    let intact = fs::read(&segment)?;
+    fs::write(&segment, [&intact[..99], &[!intact[99]], &intact[100..]].concat())?;
+    ask(cluster, second, ArchiveRequest::Check).await?;
+    until(cluster, second, |status| status.damage.iter().any(|text| text.contains("000000000000.segment"))).await?;
+    fs::write(&segment, intact)?;
+    ask(cluster, second, ArchiveRequest::Check).await?;
+    until(cluster, second, |status| status.damage.is_empty()).await?;
+
+    // A rule that forbids cards' certificates stops their keeping and lets officers erase the old ones.
+    let set = RetentionOrder::Set { rule: RetentionRule { log_years: 10, card_years: 0 } };
+    clinic.must_apply(Command::Order(cluster.change(200, 0, OrderCommand::Retention(set), &[1, 2]).await?)).await?;
+    clinic.log_in(&clinic.physician, 2).await?;
+    let erase = OrderCommand::Retention(RetentionOrder::EraseCards { through: "9999-12".parse()? });
+    clinic.must_apply(Command::Order(cluster.order(201, erase, 2))).await?;
+    for node in [first, second, third] {
+        let keys = cluster.config(node).archive_keys();
+        eventually(async || {
+            ensure!(fs::read_dir(&keys)?.count() == 0, "keys remain");
+            Ok(())
+        })
+        .await?;
+        let kept = Vec::from_iter(logins(cluster, node).await?.into_iter().map(|(_, _, kept)| kept));
+        assert!(
+            matches!(kept[..], [Kept::Erased { period }, Kept::Absent] if period <= Period::of(clock::now())),
+            "{kept:?}"
+        );
+        let report =
+            warifu_archive::check(&archive(cluster, node), Some(&cluster.genesis), &mut |_| ControlFlow::Continue(()))?;
+        assert_eq!((report.problems.len(), report.stores[0].records_erased), (0, 3), "{report:?}");
+    }
+    Ok(())
+}
