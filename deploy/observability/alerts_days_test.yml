@@ -55,3 +55,20 @@ tests:
       - { eval_time: 26h5m, alertname: WarifuRefreshOverdue }
       - { eval_time: 26h20m, alertname: WarifuRefreshOverdue }
       - { eval_time: 27h, alertname: WarifuRefreshOverdue }
+
+  - name: an archive that stays incomplete
+    interval: 4m
+    input_series:
+      - series: 'warifu_node_archive_uncosigned_entries{site="1"}'
+        values: "0x380"
+      - series: 'warifu_node_archive_skipped_entries{site="1"}'
+        values: "9x380"
+    alert_rule_test:
+      - { eval_time: 23h, alertname: WarifuArchiveIncomplete }
+      - eval_time: 25h
+        alertname: WarifuArchiveIncomplete
+        exp_alerts:
+          - exp_labels: { severity: ticket, site: "1" }
+            exp_annotations:
+              summary: "The audit archive at site 1 has lacked a checkpoint or records for a day."
+              runbook: "deploy/runbooks/archive.md"

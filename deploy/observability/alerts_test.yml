@@ -395,20 +395,15 @@ tests:
               runbook: "deploy/runbooks/rsa-refresh-stalled.md"
       - { eval_time: 80m, alertname: WarifuRsaRefreshForeignKey }
 
-  - name: an archive that fails, is damaged and stays incomplete
+  - name: an archive that fails and is damaged
     interval: 4m
     input_series:
       - series: 'warifu_node_archive_failing{site="1"}'
         values: "1x5"
       - series: 'warifu_node_archive_problems{site="1"}'
         values: "2x5"
-      - series: 'warifu_node_archive_uncosigned_entries{site="1"}'
-        values: "0x370"
-      - series: 'warifu_node_archive_skipped_entries{site="1"}'
-        values: "9x370"
     alert_rule_test:
       - { eval_time: 4m, alertname: WarifuArchiveFailing }
-      - { eval_time: 23h, alertname: WarifuArchiveIncomplete }
       - eval_time: 6m
         alertname: WarifuArchiveFailing
         exp_alerts:
@@ -422,13 +417,6 @@ tests:
           - exp_labels: { severity: ticket, site: "1" }
             exp_annotations:
               summary: "The audit archive at site 1 has damaged or missing files."
-              runbook: "deploy/runbooks/archive.md"
-      - eval_time: 24h5m
-        alertname: WarifuArchiveIncomplete
-        exp_alerts:
-          - exp_labels: { severity: ticket, site: "1" }
-            exp_annotations:
-              summary: "The audit archive at site 1 has lacked a checkpoint or records for a day."
               runbook: "deploy/runbooks/archive.md"
 
   - name: a rotation that no backup follows

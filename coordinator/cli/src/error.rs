@@ -64,6 +64,8 @@ pub(crate) enum CommandError {
     #[error(transparent)]
     Crl(#[from] UnreadableCrl),
     #[error(transparent)]
+    Archive(#[from] warifu_archive::ArchiveError),
+    #[error(transparent)]
     Receipt(#[from] ReceiptError),
     #[error("the holder's subject is invalid")]
     Subject(#[from] SubjectFieldsError),

@@ -2,6 +2,7 @@
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, BufWriter, Read as _, Write as _};
+#[cfg(unix)]
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
@@ -21,9 +22,13 @@ pub(crate) struct NewFile {
 
 impl NewFile {
     /// Begins a file. The temporary name depends only on the extension, so a retry replaces what a crash left.
+    #[cfg_attr(not(unix), expect(unused_variables, reason = "only Unix has modes, and nodes run only there"))]
     pub(crate) fn create(path: &Path, mode: u32) -> Result<Self, ArchiveError> {
         let temporary = path.with_file_name(format!(".{}.tmp", path.extension().unwrap_or_default().display()));
-        let file = File::options().write(true).create(true).truncate(true).mode(mode).open(&temporary);
+        let mut options = File::options();
+        #[cfg(unix)]
+        options.mode(mode);
+        let file = options.write(true).create(true).truncate(true).open(&temporary);
         let writer = BufWriter::new(file.map_err(ArchiveError::io("create", path))?);
         Ok(Self { writer, temporary, path: path.to_owned() })
     }
@@ -70,6 +75,7 @@ pub(crate) fn read_text(path: &Path, limit: usize) -> Result<String, ArchiveErro
 }
 
 /// Creates a directory and its parents. Whoever may read files of this mode may also enter it.
+#[cfg_attr(not(unix), expect(clippy::only_used_in_recursion, reason = "only Unix has modes"))]
 pub(crate) fn create_directory(path: &Path, file_mode: u32) -> Result<(), ArchiveError> {
     if path.is_dir() || path.as_os_str().is_empty() {
         return Ok(());
@@ -77,8 +83,10 @@ pub(crate) fn create_directory(path: &Path, file_mode: u32) -> Result<(), Archiv
     if let Some(parent) = path.parent() {
         create_directory(parent, file_mode)?;
     }
-    let mode = file_mode | (file_mode & 0o444) >> 2;
-    DirBuilder::new().recursive(true).mode(mode).create(path).map_err(ArchiveError::io("create", path))?;
+    let mut builder = DirBuilder::new();
+    #[cfg(unix)]
+    builder.mode(file_mode | ((file_mode & 0o444) >> 2));
+    builder.recursive(true).create(path).map_err(ArchiveError::io("create", path))?;
     sync_parent(path)
 }
 

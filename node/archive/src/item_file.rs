@@ -13,7 +13,7 @@
 //! Numbers are little-endian.
 
 use std::fs::File;
-use std::os::unix::fs::FileExt as _;
+use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 
 use aws_lc_rs::digest::{Context, SHA256};
@@ -149,7 +149,9 @@ impl ItemReader {
         let len = to.checked_sub(from).filter(|len| to <= self.len && *len <= READ_BYTES_MAX);
         let len = len.and_then(|len| usize::try_from(len).ok());
         let mut bytes = vec![0; len.ok_or_else(|| self.damaged("it is cut off, or an offset in it is wrong"))?];
-        self.file.read_exact_at(&mut bytes, from).map_err(ArchiveError::io("read", &self.path))?;
+        let mut file = &self.file;
+        let read = file.seek(SeekFrom::Start(from)).and_then(|_| file.read_exact(&mut bytes));
+        read.map_err(ArchiveError::io("read", &self.path))?;
         Ok(bytes)
     }
 }

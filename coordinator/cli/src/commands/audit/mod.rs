@@ -1,5 +1,7 @@
 //! `warifu audit`: the auditor's commands.
 
+mod check;
+mod retention;
 mod search;
 mod source;
 
@@ -11,10 +13,22 @@ pub(crate) enum AuditCommand {
     /// Search the sites' audit logs by holder, time, facility, document and kind of event
     #[command(after_help = search::AFTER_HELP)]
     Search(Box<search::SearchArgs>),
+    /// Check a node's audit archive or a copy of it, offline
+    #[command(after_help = check::AFTER_HELP)]
+    Check(check::CheckArgs),
+    /// Set how long the nodes keep the audit log and cards' certificates
+    #[command(after_help = retention::RETENTION_HELP)]
+    Retention(Box<retention::RetentionArgs>),
+    /// Erase records that the retention rule no longer requires
+    #[command(after_help = retention::ERASE_HELP)]
+    Erase(Box<retention::EraseArgs>),
 }
 
 pub(crate) async fn run(command: AuditCommand, console: Console) -> Result<Exit, CommandError> {
     match command {
         AuditCommand::Search(args) => search::run(&args, console).await,
+        AuditCommand::Check(args) => check::run(&args, console),
+        AuditCommand::Retention(args) => retention::set(&args, console).await,
+        AuditCommand::Erase(args) => retention::erase(&args, console).await,
     }
 }
