@@ -1,8 +1,34 @@
 //! The assessment report, without I/O, and the parts of its page that other pages share.
+//!
+//! 1. The desk reads [`facts`] from the sites.
+//! 2. [`SignedReport::new`] judges the criteria from them.
+//! 3. The preparer, the custodian and the CA sign in turn: [`SignedReport::draft`], then [`SignedReport::add`].
+//! 4. [`SignedReport::to_html`] and [`SignedReport::to_json`] write the file, and [`verify`] checks it.
+//!
+//! # Compatibility
+//! Signatures cover the JSON of a report, and [`verify`] renders that again to compare it with the page. So a release
+//! freezes both the serialized types and the page's markup; changing either takes a new format beside this one. The
+//! criteria and the wording of findings are data in the file, and may change freely.
 
+mod answers;
+mod attestation;
+mod criteria;
+pub mod facts;
+mod file;
 mod language;
+mod page;
 pub mod plot;
+mod report;
+#[cfg(test)]
+mod tests;
 mod time;
+mod verification;
 
+pub use answers::{ANSWERS_BYTES_MAX, Answer, Answers, AnswersError, Opinion, answers_template};
+pub use attestation::{Attestation, AttestationBody, ChainError, Party};
+pub use criteria::{Criterion, Finding, Outcome, Part, Status};
+pub use file::{Form, REPORT_BYTES_MAX, ReadError, is_report};
 pub use language::{Language, Text};
+pub use report::{Report, SignedReport, Tally};
 pub use time::{Period, PeriodError, japan_time};
+pub use verification::{Check, Verdict, Verification, verify};

@@ -1,0 +1,139 @@
+//! A party's answers to the criteria, as it writes them in a TOML file.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use warifu_core::printable;
+use warifu_protocol::note::is_hidden;
+
+use crate::attestation::Party;
+use crate::criteria::{Criterion, Outcome};
+
+/// The largest file of answers: the longest statement for every criterion, with room to spare.
+pub const ANSWERS_BYTES_MAX: usize = 512 * 1024;
+/// The longest statement, in characters: about a printed page.
+const STATEMENT_CHARACTERS_MAX: usize = 2_000;
+const ORGANIZATION_CHARACTERS_MAX: usize = 200;
+
+/// The content of an attestation.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Answers {
+    /// The signer's own statement of whom they sign for.
+    #[serde(default)]
+    pub organization: String,
+    /// The answers, by the id of their criterion.
+    #[serde(default)]
+    pub criteria: BTreeMap<String, Answer>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Answer {
+    pub answer: Opinion,
+    /// The grounds, such as the records that were examined.
+    #[serde(default)]
+    pub statement: String,
+}
+
+/// A party's position on a criterion. It never changes the computed status.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Opinion {
+    /// The statements that are for a person to attest are true.
+    Confirmed,
+    /// They are not true, or the party disputes a finding.
+    Denied,
+    /// The party comments on a criterion that has nothing to attest.
+    Noted,
+    /// The template's blank, which is never signed.
+    #[serde(rename = "")]
+    Blank,
+}
+
+/// Answers cannot be signed.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum AnswersError {
+    #[error("the {party} must answer `confirmed` or `denied` for: {}", criteria.join(", "))]
+    Unanswered { party: Party, criteria: Vec<String> },
+    #[error("`{criterion}` is not a criterion that the {party} attests; remove it from the answers")]
+    NotInScope { party: Party, criterion: String },
+    #[error("criterion {criterion} has nothing for a person to confirm; answer `noted` or `denied`, or remove it")]
+    NothingToConfirm { criterion: String },
+    #[error("{field} is empty; fill it in")]
+    Empty { field: String },
+    #[error("{field} has more than {limit} characters; shorten it, and refer to a document for the rest")]
+    TooLong { field: String, limit: usize },
+    #[error("{field} contains the unprintable character {}; remove it", character.escape_unicode())]
+    Hidden { field: String, character: char },
+}
+
+impl Answers {
+    /// Checks that the party answers all that it must, and nothing outside its parts.
+    pub fn check(&self, party: Party, criteria: &[Criterion]) -> Result<(), AnswersError> {
+        let own: BTreeMap<&str, &Criterion> = in_scope(party, criteria).map(|own| (own.id.as_str(), own)).collect();
+        if let Some(id) = self.criteria.keys().find(|id| !own.contains_key(id.as_str())) {
+            return Err(AnswersError::NotInScope { party, criterion: id.clone() });
+        }
+        let is_decided = |id: &str| {
+            self.criteria.get(id).is_some_and(|given| matches!(given.answer, Opinion::Confirmed | Opinion::Denied))
+        };
+        let open = in_scope(party, criteria).filter(|own| own.has(Outcome::ToAttest) && !is_decided(&own.id));
+        let open: Vec<String> = open.map(|own| own.id.clone()).collect();
+        if !open.is_empty() {
+            return Err(AnswersError::Unanswered { party, criteria: open });
+        }
+        for (id, given) in &self.criteria {
+            if !own[id.as_str()].has(Outcome::ToAttest) && !matches!(given.answer, Opinion::Noted | Opinion::Denied) {
+                return Err(AnswersError::NothingToConfirm { criterion: id.clone() });
+            }
+            check_text(&given.statement, format!("the statement for {id}"), STATEMENT_CHARACTERS_MAX)?;
+        }
+        if party == Party::Preparer && self.organization.is_empty() {
+            return Ok(());
+        }
+        check_text(&self.organization, "`organization`".to_owned(), ORGANIZATION_CHARACTERS_MAX)
+    }
+}
+
+fn in_scope(party: Party, criteria: &[Criterion]) -> impl Iterator<Item = &Criterion> {
+    criteria.iter().filter(move |criterion| party.attests(criterion.part))
+}
+
+fn check_text(text: &str, field: String, limit: usize) -> Result<(), AnswersError> {
+    if text.trim().is_empty() {
+        return Err(AnswersError::Empty { field });
+    }
+    if text.chars().count() > limit {
+        return Err(AnswersError::TooLong { field, limit });
+    }
+    match text.replace("\r\n", "\n").chars().find(|character| is_hidden(*character) && !"\n\t".contains(*character)) {
+        Some(character) => Err(AnswersError::Hidden { field, character }),
+        None => Ok(()),
+    }
+}
+
+/// Returns a TOML file with a blank for everything that a party must answer.
+#[must_use]
+pub fn answers_template(party: Party, criteria: &[Criterion]) -> String {
+    let mut lines = Vec::from(
+        [
+            "# answer には confirmed（事実である）か denied（事実でない）を、statement には根拠を書いてください。",
+            "# 他の項目への所見は、同じ形式の表に answer = \"noted\" と書いて追加できます。",
+            "# Set each answer to confirmed or denied, and give your grounds in its statement.",
+            "# To comment on another criterion, add a table like these with answer = \"noted\".",
+            "",
+            "# 組織名 / The organization that you sign for",
+            "organization = \"\"",
+        ]
+        .map(str::to_owned),
+    );
+    for criterion in in_scope(party, criteria).filter(|criterion| criterion.has(Outcome::ToAttest)) {
+        let statements = criterion.findings.iter().filter(|finding| finding.outcome == Outcome::ToAttest);
+        let texts = statements.flat_map(|finding| [&finding.text.ja, &finding.text.en]);
+        lines.extend([String::new(), format!("[criteria.{}]", printable::line(&criterion.id))]);
+        lines.extend(texts.map(|text| format!("# {}", printable::line(text))));
+        lines.extend(["answer = \"\"", "statement = \"\""].map(str::to_owned));
+    }
+    lines.join("\n") + "\n"
+}

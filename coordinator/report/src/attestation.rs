@@ -1,0 +1,107 @@
+//! One party's signed attestation.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use warifu_protocol::canonical::{json_message, sha256};
+use warifu_protocol::{Blob, ClusterId, Name, OfficerRole, RosterChainError, Sha256, UnixMillis};
+
+use crate::answers::{Answers, AnswersError};
+use crate::criteria::Part;
+
+const TAG_ATTESTATION: &str = "warifu-attestation-v1";
+/// The domain tag of an attestation's digest.
+const TAG_BODY: &str = "warifu-attestation-body-v1";
+
+/// The parties, in the order in which they sign.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Party {
+    /// The officer who read the facts from the sites. This signature is optional and has no answers.
+    Preparer,
+    /// The key custodian, who assesses remote signing.
+    Custodian,
+    /// The CA, which assesses custody and the custodian's attestation.
+    Ca,
+}
+
+impl Party {
+    /// Returns true if the party attests the criteria of a part.
+    #[must_use]
+    pub const fn attests(self, part: Part) -> bool {
+        matches!(
+            (self, part),
+            (Self::Custodian, Part::RemoteSigning | Part::Both) | (Self::Ca, Part::Custody | Part::Both)
+        )
+    }
+}
+
+impl fmt::Display for Party {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Preparer => "preparer",
+            Self::Custodian => "custodian",
+            Self::Ca => "CA",
+        })
+    }
+}
+
+/// The signed part of an attestation.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct AttestationBody {
+    /// The digest of the attestation before this one, or of the report.
+    pub previous: Sha256,
+    pub party: Party,
+    pub officer: Name,
+    /// The signer's clock.
+    pub at: UnixMillis,
+    pub answers: Answers,
+}
+
+impl AttestationBody {
+    #[must_use]
+    pub fn digest(&self) -> Sha256 {
+        Sha256::new(sha256(&json_message(TAG_BODY, self)))
+    }
+
+    /// Returns the bytes that the officer's key signs.
+    #[must_use]
+    pub fn message(&self) -> Vec<u8> {
+        json_message(TAG_ATTESTATION, &self.digest())
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Attestation {
+    pub body: AttestationBody,
+    pub signature: Blob,
+}
+
+/// A report's roster or one of its attestations is invalid.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ChainError {
+    #[error("the report is about cluster {found}, but the genesis is that of cluster {expected}")]
+    OtherCluster { found: ClusterId, expected: ClusterId },
+    #[error("the report's roster does not follow from the genesis")]
+    Roster(#[from] RosterChainError),
+    #[error("the report's sites, officers or policy are not those that its orders lead to")]
+    RosterDiffers,
+    #[error("the report or an earlier attestation was changed after the {party} signed")]
+    Changed { party: Party },
+    #[error("the {party} has already signed this report; to change an attestation, prepare a new report")]
+    SignedAlready { party: Party },
+    #[error("the custodian must sign before the CA")]
+    CustodianFirst,
+    #[error("officer {officer} was not in the roster when the report was prepared")]
+    OfficerUnknown { officer: Name },
+    #[error("officer {officer} has the role {role}; only auditors and security officers sign reports")]
+    OfficerRole { officer: Name, role: OfficerRole },
+    #[error("the roster has another key for officer {officer}; use the key that belongs to this cluster")]
+    OtherKey { officer: Name },
+    #[error("officer {officer} signed for the custodian; another officer must sign for the CA")]
+    SameOfficer { officer: Name },
+    #[error("the signature of officer {officer} is invalid: the attestation was changed, or another key signed it")]
+    SignatureInvalid { officer: Name },
+    #[error(transparent)]
+    Answers(#[from] AnswersError),
+}

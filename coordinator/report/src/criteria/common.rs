@@ -1,0 +1,187 @@
+//! The criteria A1 to A5, which apply to custody and to remote signing.
+
+use std::collections::BTreeSet;
+
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{CommandClass, OfficerRole, UnixMillis};
+
+use super::finding::{Findings, Number, Outcome, listed};
+use crate::facts::{Facts, IncidentKind};
+use crate::language::{Text, text};
+use crate::time::{DAY, duration};
+
+/// The orders that give somebody the use of a key, end a key, or change the rules.
+const CRITICAL: [CommandClass; 9] = [
+    CommandClass::BindFirst,
+    CommandClass::BindFurther,
+    CommandClass::BindWithNotice,
+    CommandClass::Import,
+    CommandClass::Destroy,
+    CommandClass::Repair,
+    CommandClass::Roster,
+    CommandClass::Policy,
+    CommandClass::Anchors,
+];
+/// The years for which records must outlive a certificate.
+const YEARS_AFTER_CERTIFICATE: u64 = 7;
+/// 2031-01-01 in Japan. CRYPTREC's strength requirements allow no new RSA-2048 signatures from then on.
+const RSA_2048_ENDS: UnixMillis = UnixMillis(1_924_959_600_000);
+
+pub(super) fn roles(facts: &Facts, found: &mut Findings) {
+    let (officers, policy) = (&facts.cluster.officers, &facts.cluster.policy);
+    let [security, operators, auditors] = [OfficerRole::SecurityOfficer, OfficerRole::Operator, OfficerRole::Auditor]
+        .map(|role| Number::of(officers.iter().filter(|officer| officer.role == role)));
+    found.check(security.0 > 0 && operators.0 > 0 && auditors.0 > 0, text!(
+        "それぞれ 1 名以上が必要な役割: セキュリティ責任者 {security} 名、オペレーター {operators} 名、監査担当者 {auditors} 名。",
+        "Each of these roles needs a member. Security officers: {security}; operators: {operators}; auditors: {auditors}."
+    ));
+    let fewest = CRITICAL.map(|class| policy.approvals_for(class).count).into_iter().min().unwrap_or(0);
+    let by_auditors =
+        Number::of(CommandClass::ALL.iter().filter(|class| policy.approvals_for(**class).role == OfficerRole::Auditor));
+    found.check(fewest >= 2 && by_auditors.0 == 0, text!(
+        "カードの登録、鍵のインポートと廃棄、名簿・ポリシー・認証局の変更に必要な承認者: {fewest} 名以上。監査担当者が承認できる命令: {by_auditors} 種類。",
+        "Binding a card, importing or destroying a key, and changing the roster, policy or CAs need at least {fewest} officers. Kinds of order that auditors can approve: {by_auditors}."
+    ));
+    found.attest(text!(
+        "名簿の担当者はすべて別人であり、各自の鍵を本人だけが管理している。",
+        "The officers in the roster are different persons, and each alone controls their key."
+    ));
+}
+
+pub(super) fn audit(facts: &Facts, found: &mut Findings) {
+    found.need_sites(facts);
+    found.need_logs(facts);
+    let heard = Number::of(facts.statuses());
+    let entries = Number(facts.statuses().fold(0, |sum, (_, status)| status.entries.saturating_add(sum)));
+    if heard.0 > 0 {
+        let cosigned = Number::of(facts.statuses().filter(|(_, status)| status.cosigned.is_some()));
+        found.check(cosigned.0 == heard.0, text!(
+            "応答した {heard} 拠点（記録 {entries} 件）のうち、他の拠点が副署したチェックポイントを検証できた拠点: {cosigned}。",
+            "Sites heard: {heard}, with {entries} entries. Those with a verified checkpoint that other sites cosigned: {cosigned}."
+        ));
+        let damaged = Number::of(facts.statuses().filter(|(_, status)| !status.archive_problems.is_empty()));
+        found.check(
+            damaged.0 == 0,
+            text!(
+                "アーカイブの破損、欠落または書込み障害を報告した拠点: {damaged}。",
+                "Sites that report a damaged, incomplete or failing archive: {damaged}."
+            ),
+        );
+    }
+    let reports = Number(facts.incidents_of(&[IncidentKind::LogBroken]));
+    let accused: BTreeSet<_> = facts.statuses().flat_map(|(_, status)| &status.accuses).collect();
+    found.check(
+        reports.0 == 0,
+        text!(
+            "期間内に報告された、ログの書換えまたは切詰め: {reports} 件。",
+            "Reports of a rewritten or cut log in the period: {reports}."
+        ),
+    );
+    if !accused.is_empty() {
+        let accused = listed(accused);
+        found.add(
+            Outcome::Failed,
+            text!(
+                "副署済みの内容とログが続いていない拠点: {accused}。",
+                "Sites whose log does not continue what was cosigned: {accused}."
+            ),
+        );
+    }
+}
+
+pub(super) fn retention(facts: &Facts, found: &mut Findings) {
+    found.need_sites(facts);
+    let logs = facts.statuses().map(|(_, status)| status.retention.logs).min();
+    let cards = facts.statuses().map(|(_, status)| status.retention.cards).min();
+    if let (Some(keys), Some(logs), Some(cards)) = (found.keys(facts), logs, cards) {
+        // A record from a certificate's first day must last through its validity, and then seven years.
+        let validity = keys.longest_certificate_millis.div_ceil(366 * DAY);
+        let needed = validity + YEARS_AFTER_CERTIFICATE;
+        found.check(u64::from(logs) >= needed, text!(
+            "ログの保存期間: {logs} 年。必要な期間: {needed} 年（証明書の最長の有効期間 {validity} 年に 7 年を加えたもの）。",
+            "Years for which logs are kept: {logs}. Years needed: {needed} (the longest certificate's {validity}, plus 7)."
+        ));
+        found.check(
+            u64::from(cards) >= needed,
+            text!(
+                "カードの証明書を含む記録（ログインとカードの登録）の保存期間: {cards} 年。",
+                "Years for which records with a card's certificate (logins and bindings) are kept: {cards}."
+            ),
+        );
+    }
+    if let Some(missing) = facts.statuses().map(|(_, status)| status.records_missing).max().map(Number) {
+        found.check(
+            missing.0 == 0,
+            text!(
+                "命令やログインの原本のうち、拠点に保存されていないもの: 最大 {missing} 件。",
+                "Most records of orders and logins that any one site lacks: {missing}."
+            ),
+        );
+    }
+    let upgraded =
+        listed(facts.statuses().filter(|(_, status)| status.entries_before_records > 0).map(|(node, _)| node));
+    if !upgraded.is_empty() {
+        found.note(text!(
+            "旧版が記録したログを持つ拠点: {upgraded}。旧版は原本を保存しなかったため、当時の署名の証拠は不完全である。",
+            "Sites with entries of an earlier release: {upgraded}. It kept no records, so evidence for its signatures is incomplete."
+        ));
+    }
+    found.attest(text!(
+        "各拠点はアーカイブとその鍵を別々の場所に複製しており、複製を定期的に検査している。",
+        "Each site copies its archive and its archive keys to separate places, and checks the copies regularly."
+    ));
+}
+
+pub(super) fn algorithms(facts: &Facts, found: &mut Findings) {
+    found.need_sites(facts);
+    if let Some(offset) = facts.statuses().map(|(_, status)| status.clock_offset_millis.unsigned_abs()).max() {
+        let limit = facts.cluster.policy.clock_skew_millis_max;
+        let (Text { ja, en }, Text { ja: limit_ja, en: limit_en }) = (duration(offset), duration(limit));
+        found.check(
+            offset <= limit,
+            text!(
+                "作成端末の時計に対する拠点の時計のずれ: 最大 {ja}（許容値 {limit_ja}）。",
+                "Largest offset of a site's clock from the preparer's: {en} (the policy allows {limit_en})."
+            ),
+        );
+    }
+    if let Some(keys) = found.keys(facts) {
+        let usable = keys.groups.iter().filter(|group| group.state < CredentialState::Revoked);
+        let suites: BTreeSet<&str> = usable.filter_map(|group| group.suite.as_deref()).collect();
+        if !suites.is_empty() {
+            let names = listed(&suites);
+            found.note(text!("使用中の署名方式: {names}。", "Signature suites in use: {names}."));
+        }
+        if suites.contains("rsa-2048") {
+            found.add(
+                if facts.prepared_at < RSA_2048_ENDS { Outcome::Note } else { Outcome::Failed },
+                text!(
+                    "RSA-2048 で新たに署名できるのは 2030 年末までである。",
+                    "RSA-2048 may make new signatures only until the end of 2030."
+                ),
+            );
+        }
+    }
+    found.attest(text!(
+        "運用規程は署名方式、しきい値、シェアの更新方針を公開している。各拠点の時計は UTC に同期している。",
+        "The practice statement publishes the suites, the threshold and the refresh policy. Each site's clock is synchronized with UTC."
+    ));
+}
+
+pub(super) fn operations(facts: &Facts, found: &mut Findings) {
+    found.need_logs(facts);
+    let (alarms, starts) = (Number(facts.incidents_of(&IncidentKind::ALARMS)), Number(facts.activity.starts));
+    found.note(text!(
+        "期間内のアラーム: {alarms} 件。ノードの起動: {starts} 回。",
+        "Alarms in the period: {alarms}. Starts of nodes: {starts}."
+    ));
+    let alarmed = listed(facts.statuses().filter(|(_, status)| status.alarm.is_some()).map(|(node, _)| node));
+    if !alarmed.is_empty() {
+        let text = text!("アラームが解除されていない拠点: {alarmed}。", "Sites with an unresolved alarm: {alarmed}.");
+        found.add(Outcome::Failed, text);
+    }
+    found.attest(text!(
+        "各拠点は互いに独立して運用され、入退室と要員を管理している。すべてのアラームとインシデントを調査し、記録した。",
+        "The sites are operated independently, and control their premises and staff. Every alarm and incident was investigated and recorded."
+    ));
+}

@@ -1,0 +1,270 @@
+//! The criteria K1 to K9, for key custody.
+
+use std::collections::BTreeSet;
+
+use warifu_protocol::limits::NONCE_LIFE_MILLIS;
+
+use super::finding::{Findings, Number, Outcome, listed};
+use crate::facts::{Ending, EndingKind, Facts, IncidentKind, KeyOrigin};
+use crate::language::{Text, text};
+use crate::time::{duration, japan_time};
+
+pub(super) fn origin(facts: &Facts, found: &mut Findings) {
+    let Some(keys) = found.keys(facts) else { return };
+    let [generated, dealt, imported] =
+        [KeyOrigin::Generated, KeyOrigin::Dealt, KeyOrigin::Imported].map(|origin| Number(keys.of_origin(origin)));
+    found.add(Outcome::Passed, text!(
+        "登録簿に記録された鍵の由来: 拠点による分散生成 {generated} 件、認証局のツールで生成して分割 {dealt} 件、既存の鍵のインポート {imported} 件。",
+        "The registry records the origin of each key: {generated} generated jointly by the sites, {dealt} generated and dealt by the CA's tool, {imported} imported."
+    ));
+    if dealt.0 + imported.0 > 0 {
+        let single = Number(keys.without_dual_control);
+        found.check(
+            single.0 == 0,
+            text!(
+                "分割またはインポートした鍵のうち、承認者が 2 名未満のもの: {single} 件。",
+                "Dealt or imported keys that fewer than two officers approved: {single}."
+            ),
+        );
+        found.attest(text!(
+            "これらの鍵は一度、完全な形で存在した。鍵は管理された端末でのみ扱い、複製は残していない。",
+            "These keys once existed whole. They were handled only on a controlled machine, and no copy was kept."
+        ));
+    }
+}
+
+pub(super) fn imports(facts: &Facts, found: &mut Findings) {
+    let Some(keys) = found.keys(facts) else { return };
+    let imported = Number(keys.of_origin(KeyOrigin::Imported));
+    if imported.0 == 0 {
+        found.add(Outcome::Passed, text!("外部からインポートした鍵はない。", "No key was imported."));
+        return;
+    }
+    found.note(text!(
+        "インポートした鍵: {imported} 件。記録から承認者は分かるが、鍵の送り主は証明できない。",
+        "Imported keys: {imported}. The records name the approving officers, but do not prove who sent the keys."
+    ));
+    found.attest(text!(
+        "インポートした鍵は、すべて信頼できる認証局から受領した。",
+        "Every imported key came from a trusted CA."
+    ));
+}
+
+pub(super) fn transport(facts: &Facts, found: &mut Findings) {
+    let nodes = &facts.cluster.nodes;
+    let sites = Number::of(nodes);
+    let sealing = Number::of(nodes.iter().map(|node| node.sealing_key.as_slice()).collect::<BTreeSet<_>>());
+    let tls = Number::of(nodes.iter().map(|node| node.tls_spki).collect::<BTreeSet<_>>());
+    found.check(sealing.0 == sites.0 && tls.0 == sites.0, text!(
+        "シェアの宛先は、署名付きの名簿にある {sites} 拠点である。互いに異なる暗号化鍵（X25519 と ML-KEM-768）: {sealing} 個、TLS 鍵: {tls} 個。",
+        "Shares go to the {sites} sites of the signed roster. Distinct encryption keys (X25519 and ML-KEM-768): {sealing}; distinct TLS keys: {tls}."
+    ));
+    if found.keys(facts).is_some_and(|keys| keys.of_origin(KeyOrigin::Imported) > 0) {
+        found.attest(text!(
+            "インポートした鍵は、分割する端末に届くまでの間も保護されていた。",
+            "Imported keys were protected on their way to the dealing machine."
+        ));
+    }
+}
+
+pub(super) fn storage(facts: &Facts, found: &mut Findings) {
+    found.need_sites(facts);
+    let threshold = facts.cluster.threshold.0;
+    let in_token = Number::of(facts.statuses().filter(|(_, status)| status.kek_in_token));
+    let in_file = Number::of(facts.statuses().filter(|(_, status)| !status.kek_in_token));
+    let places = text!(
+        "シェアを暗号化する鍵（KEK）の保管先: PKCS#11 トークン {in_token} 拠点、ファイル {in_file} 拠点。鍵の復元には {threshold} 拠点のシェアが必要である。",
+        "Sites whose key-encryption key (KEK) is in a PKCS#11 token: {in_token}; in a file: {in_file}. A key can be rebuilt from the shares of {threshold} sites."
+    );
+    let are_files_enough = in_file.0 >= threshold.into();
+    found.add(if are_files_enough || !facts.unheard().is_empty() { Outcome::Note } else { Outcome::Passed }, places);
+    if are_files_enough {
+        found.attest(text!(
+            "各拠点は KEK のファイルをデータとは別に保護しており、{threshold} 拠点のファイルに触れられる者はいない。",
+            "Each site protects its KEK file apart from its data, and nobody has access to the files of {threshold} sites."
+        ));
+    }
+    let Some(refresh) = &facts.refresh else {
+        let text = text!("シェアの更新状況を読み取れなかった。", "The progress of refreshes could not be read.");
+        found.add(Outcome::Unknown, text);
+        return;
+    };
+    let (due, blocking) = (Number(refresh.due), Number::of(&refresh.waits_for));
+    found.check(blocking.0 == 0, text!(
+        "コーディネーターの報告によると、シェアの更新を待つ鍵は {due} 件、更新を妨げている拠点は {blocking} か所である。更新が済むまで、古いシェアは有効なままである。",
+        "As the coordinator reports, keys due for a refresh: {due}; sites that block it: {blocking}. Old shares stay valid until their refresh."
+    ));
+}
+
+pub(super) fn module(facts: &Facts, found: &mut Findings) {
+    found.add(
+        Outcome::Failed,
+        text!(
+            "Warifu はシェアを通常のサーバーのメモリー上で使用する。認証を受けたモジュールの中では署名しない。",
+            "Warifu uses shares in the memory of ordinary servers. It does not sign inside a certified module."
+        ),
+    );
+    let (sites, threshold) = (Number::of(&facts.sites), facts.cluster.threshold.0);
+    found.note(text!(
+        "代わりに鍵を {sites} 拠点に分割しており、{threshold} 拠点未満では署名も鍵の復元もできない。",
+        "Instead, each key is split over {sites} sites, and fewer than {threshold} can neither sign nor learn it."
+    ));
+}
+
+pub(super) fn one_key(facts: &Facts, found: &mut Findings) {
+    let Some(keys) = found.keys(facts) else { return };
+    let [live, holders, repeated, unreadable] =
+        [keys.live(), keys.repeated_holders, keys.repeated_keys, keys.unreadable_certificates].map(Number);
+    found.check(holders.0 == 0 && repeated.0 == 0, text!(
+        "廃棄されていない鍵: {live} 件。同じ利用者の二つ目の鍵: {holders} 件。他の鍵と公開鍵が同じ証明書: {repeated} 件。",
+        "Keys that are not destroyed: {live}. Second keys of a holder: {holders}. Certificates for another credential's key: {repeated}."
+    ));
+    if unreadable.0 > 0 {
+        let text = text!("読み取れない証明書: {unreadable} 件。", "Certificates that cannot be parsed: {unreadable}.");
+        found.add(Outcome::Unknown, text);
+    }
+}
+
+pub(super) fn copies(facts: &Facts, found: &mut Findings) {
+    found.need_logs(facts);
+    let [backups, restores] =
+        [IncidentKind::BackedUp, IncidentKind::Restored].map(|kind| Number(facts.incidents_of(&[kind])));
+    found.check(
+        backups.0 + restores.0 == 0,
+        text!(
+            "期間内のシェアのバックアップ: {backups} 回、復元: {restores} 回。",
+            "Backups of shares in the period: {backups}; restores: {restores}."
+        ),
+    );
+    found.note(text!(
+        "Warifu は二人目を強制も記録もしない。どちらの操作も管理者一人で実行できる。",
+        "Warifu neither requires nor records a second person: one administrator can do either."
+    ));
+    found.attest(text!(
+        "各拠点はバックアップと復元に二人の立会いを義務付けており、ディスクや仮想マシンの複製は作っていない。",
+        "Each site requires two persons for a backup or a restore, and makes no copies of disks or virtual machines."
+    ));
+}
+
+pub(super) fn revocation(facts: &Facts, found: &mut Findings) {
+    found.need_logs(facts);
+    let revocations = endings(facts, EndingKind::Revocation);
+    let (all, open) = (Number::of(&revocations), unfinished(&revocations));
+    if all.0 == 0 {
+        found.note(text!("期間内に失効した鍵はない。", "No key was revoked in the period."));
+    } else {
+        found.add(
+            outcome_of(facts, open),
+            text!(
+                "期間内の失効: {all} 件。必要な数の受領証がそろっていないもの: {open} 件。",
+                "Revocations in the period: {all}. Those without enough receipts: {open}."
+            ),
+        );
+        if let Some(Text { ja, en }) = slowest(&revocations) {
+            let drain = NONCE_LIFE_MILLIS / 1000;
+            found.note(text!(
+                "受領証がそろうまでの最長時間: {ja}。その {drain} 秒後には、開始済みの署名も完了できなくなる。",
+                "Longest time until enough receipts: {en}. Signatures already begun cannot finish {drain} s later."
+            ));
+        }
+    }
+    if !facts.endings.is_empty() {
+        let late = Number(facts.endings.iter().map(|ending| ending.late_signatures).sum());
+        found.check(
+            late.0 == 0,
+            text!(
+                "拠点が受領証を発行した後に行った部分署名: {late} 件。",
+                "Partial signatures that a site issued after its receipt: {late}."
+            ),
+        );
+    }
+    crls(facts, found);
+}
+
+/// Checks that the active CRLs are fresh.
+pub(super) fn crls(facts: &Facts, found: &mut Findings) {
+    let Some(crls) = facts.crls else {
+        found.add(Outcome::Unknown, text!("失効リストを読み取れなかった。", "The CRLs could not be read."));
+        return;
+    };
+    let (active, stale) = (Number(crls.active), Number(crls.stale));
+    let until = crls.fresh_until.map_or_else(|| "—".to_owned(), japan_time);
+    found.check(
+        active.0 > 0 && stale.0 == 0,
+        text!(
+            "使用中の失効リスト（CRL）: {active} 件、うち期限切れ {stale} 件。最も早い期限: {until}。",
+            "Active CRLs: {active}, of which stale: {stale}. The earliest is fresh until {until}."
+        ),
+    );
+}
+
+pub(super) fn destruction(facts: &Facts, found: &mut Findings) {
+    found.need_logs(facts);
+    let destructions = endings(facts, EndingKind::Destruction);
+    let (all, open) = (Number::of(&destructions), unfinished(&destructions));
+    if all.0 == 0 {
+        found.note(text!("期間内に廃棄した鍵はない。", "No key was destroyed in the period."));
+    } else {
+        found.add(
+            outcome_of(facts, open),
+            text!(
+                "期間内の廃棄: {all} 件。全拠点の廃棄証明がそろっていないもの: {open} 件。",
+                "Destructions in the period: {all}. Those without a destruction receipt from every site: {open}."
+            ),
+        );
+    }
+    if let Some(Text { ja, en }) = slowest(&destructions) {
+        found.note(text!(
+            "全拠点で廃棄を終えるまでの最長時間: {ja}。",
+            "Longest time until every site had finished: {en}."
+        ));
+    }
+    if let Some(keys) = found.keys(facts) {
+        let [unscheduled, scheduled, expired] =
+            [keys.destruction_unscheduled, keys.destruction_scheduled, keys.expired].map(Number);
+        found.check(unscheduled.0 == 0, text!(
+            "失効済みで、廃棄の予定がないか予定を過ぎた鍵: {unscheduled} 件。廃棄予定の鍵: {scheduled} 件。",
+            "Revoked keys whose destruction is unscheduled or overdue: {unscheduled}. Scheduled for destruction: {scheduled}."
+        ));
+        if expired.0 > 0 {
+            found.attest(text!(
+                "証明書の有効期間が過ぎた鍵（{expired} 件）は、更新または廃棄の手続中である。",
+                "The keys whose certificate has expired ({expired}) are being renewed or destroyed."
+            ));
+        }
+    }
+    let erasures = destructions.iter().flat_map(|ending| &ending.erasures);
+    let unproved =
+        listed(erasures.filter(|erasure| !erasure.proved).map(|erasure| erasure.node).collect::<BTreeSet<_>>());
+    if !unproved.is_empty() {
+        found.attest(text!(
+            "消去を証明できないファイル形式の KEK（拠点 {unproved}）は、古い世代の複製を残していない。",
+            "No copy remains of the old KEK files, whose erasure cannot be proved (sites: {unproved})."
+        ));
+    }
+    found.attest(text!(
+        "廃棄した鍵を含むバックアップや、交換したディスクは残っていない。",
+        "No backup or replaced disk that contains a destroyed key remains."
+    ));
+}
+
+fn endings(facts: &Facts, kind: EndingKind) -> Vec<&Ending> {
+    facts.endings.iter().filter(|ending| ending.kind == kind).collect()
+}
+
+fn unfinished(endings: &[&Ending]) -> Number {
+    Number::of(endings.iter().filter(|ending| ending.took_millis().is_none()))
+}
+
+fn slowest(endings: &[&Ending]) -> Option<Text> {
+    endings.iter().filter_map(|ending| ending.took_millis()).max().map(duration)
+}
+
+/// A missing receipt may be in a log that was not read.
+const fn outcome_of(facts: &Facts, unfinished: Number) -> Outcome {
+    match unfinished.0 {
+        0 => Outcome::Passed,
+        _ if facts.gaps.is_empty() => Outcome::Failed,
+        _ => Outcome::Unknown,
+    }
+}

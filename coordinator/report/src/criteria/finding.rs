@@ -1,0 +1,107 @@
+//! Findings, and the rules for facts that could not be read.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use warifu_protocol::NodeId;
+
+use crate::facts::{Facts, Keys};
+use crate::language::{Text, grouped, text};
+
+/// One thing that was found for a criterion.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Finding {
+    pub outcome: Outcome,
+    pub text: Text,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Outcome {
+    /// A check succeeded.
+    Passed,
+    /// A check failed.
+    Failed,
+    /// The data for a check could not be read. This never counts as passed.
+    Unknown,
+    /// The text is a statement that only a person can confirm.
+    ToAttest,
+    /// The text informs and decides nothing.
+    Note,
+}
+
+/// Displays a count with commas between thousands.
+#[derive(Clone, Copy)]
+pub(super) struct Number(pub(super) u64);
+
+impl Number {
+    pub(super) fn of<T>(items: impl IntoIterator<Item = T>) -> Self {
+        Self(items.into_iter().count() as u64)
+    }
+}
+
+impl fmt::Display for Number {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&grouped(self.0))
+    }
+}
+
+pub(super) fn listed<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
+    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(", ")
+}
+
+/// The findings for one criterion.
+#[derive(Default)]
+pub(super) struct Findings(pub(super) Vec<Finding>);
+
+impl Findings {
+    pub(super) fn add(&mut self, outcome: Outcome, text: Text) {
+        self.0.push(Finding { outcome, text });
+    }
+
+    pub(super) fn check(&mut self, holds: bool, text: Text) {
+        self.add(if holds { Outcome::Passed } else { Outcome::Failed }, text);
+    }
+
+    pub(super) fn attest(&mut self, text: Text) {
+        self.add(Outcome::ToAttest, text);
+    }
+
+    pub(super) fn note(&mut self, text: Text) {
+        self.add(Outcome::Note, text);
+    }
+
+    /// Returns the keys, or records that they are unknown.
+    pub(super) fn keys<'a>(&mut self, facts: &'a Facts) -> Option<&'a Keys> {
+        if facts.keys.is_none() {
+            let text = text!("鍵の登録簿を読み取れなかった。", "The registry of keys could not be read.");
+            self.add(Outcome::Unknown, text);
+        }
+        facts.keys.as_ref()
+    }
+
+    /// Records the sites that did not describe themselves.
+    pub(super) fn need_sites(&mut self, facts: &Facts) {
+        let unheard = listed(facts.unheard());
+        if !unheard.is_empty() {
+            self.add(Outcome::Unknown, text!("状態を確認できなかった拠点: {unheard}。", "Sites not heard: {unheard}."));
+        }
+    }
+
+    /// Records the logs that were not read in full.
+    pub(super) fn need_logs(&mut self, facts: &Facts) {
+        let nodes = listed(facts.gaps.iter().filter_map(|gap| gap.node).collect::<BTreeSet<NodeId>>());
+        if !nodes.is_empty() {
+            let text = text!(
+                "監査ログを全部は読み取れなかった拠点: {nodes}。",
+                "Sites whose audit log was not read in full: {nodes}."
+            );
+            self.add(Outcome::Unknown, text);
+        }
+        if facts.gaps.iter().any(|gap| gap.node.is_none()) {
+            let text = text!("期間内の記録の一部を読み取っていない。", "Some entries of the period were not read.");
+            self.add(Outcome::Unknown, text);
+        }
+    }
+}

@@ -1,0 +1,11 @@
+//! The criteria, and their judgement from [`Facts`](crate::facts::Facts).
+
+mod catalogue;
+mod common;
+mod custody;
+mod finding;
+mod signing;
+
+pub(crate) use catalogue::judge;
+pub use catalogue::{Criterion, Part, Status};
+pub use finding::{Finding, Outcome};

@@ -1,0 +1,126 @@
+//! The keys in the registry, counted one credential at a time.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use warifu_pki::Certificate;
+use warifu_protocol::wire::{CredentialState, CredentialView};
+use warifu_protocol::{Epoch, Name, Origin, SpkiHash, UnixMillis};
+use warifu_threshold::Suite;
+
+use crate::plot::total;
+
+/// The keys at the time of preparation. A key is *live* until it is destroyed.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Keys {
+    pub groups: Vec<KeyGroup>,
+    /// Dealt or imported keys whose order has fewer than two officers.
+    pub without_dual_control: u64,
+    /// Live keys beyond the first of a holder.
+    pub repeated_holders: u64,
+    /// Live keys whose certificate is for the public key of another credential.
+    pub repeated_keys: u64,
+    /// Live keys whose certificate cannot be parsed.
+    pub unreadable_certificates: u64,
+    /// Keys that are neither revoked nor destroyed, and whose certificate has expired.
+    pub expired: u64,
+    /// Revoked keys that the policy will destroy.
+    pub destruction_scheduled: u64,
+    /// Revoked keys whose destruction is not scheduled, or is overdue.
+    pub destruction_unscheduled: u64,
+    /// Live keys whose shares were refreshed at least once.
+    pub refreshed: u64,
+    /// Bound cards.
+    pub cards: u64,
+    /// The longest validity of an installed certificate.
+    pub longest_certificate_millis: u64,
+}
+
+/// The keys with one origin, suite and state.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct KeyGroup {
+    pub origin: KeyOrigin,
+    /// `None` while the key is being generated.
+    pub suite: Option<String>,
+    pub state: CredentialState,
+    pub keys: u64,
+}
+
+/// An [`Origin`] without its order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum KeyOrigin {
+    Generated,
+    Dealt,
+    Imported,
+}
+
+impl Keys {
+    pub(crate) fn count(&self, wanted: impl Fn(&KeyGroup) -> bool) -> u64 {
+        total(self.groups.iter().filter(|group| wanted(group)).map(|group| &group.keys))
+    }
+
+    pub(crate) fn of_origin(&self, origin: KeyOrigin) -> u64 {
+        self.count(|group| group.origin == origin)
+    }
+
+    pub(crate) fn live(&self) -> u64 {
+        self.count(|group| group.state != CredentialState::Destroyed)
+    }
+}
+
+/// Counts [`Keys`] without keeping the credentials.
+#[derive(Debug, Default)]
+pub struct KeyCensus {
+    keys: Keys,
+    groups: BTreeMap<(KeyOrigin, Option<String>, CredentialState), u64>,
+    holders: BTreeSet<Name>,
+    public_keys: BTreeSet<SpkiHash>,
+}
+
+impl KeyCensus {
+    /// Counts one credential.
+    pub fn add(&mut self, view: &CredentialView, now: UnixMillis) {
+        let keys = &mut self.keys;
+        let (origin, officers) = match &view.origin {
+            Origin::Generated => (KeyOrigin::Generated, None),
+            Origin::Dealt { officers, .. } => (KeyOrigin::Dealt, Some(officers)),
+            Origin::Imported { officers, .. } => (KeyOrigin::Imported, Some(officers)),
+        };
+        keys.without_dual_control += u64::from(officers.is_some_and(|officers| officers.len() < 2));
+        let suite = view.public_key_package.as_ref().and_then(|package| Suite::of(package.as_slice()));
+        *self.groups.entry((origin, suite.map(|suite| suite.to_string()), view.state)).or_default() += 1;
+
+        let certificate = view.certificate.as_ref().map(|der| Certificate::parse(der.as_slice()));
+        if let Some(Ok(certificate)) = &certificate {
+            let validity = certificate.not_after().distance(certificate.not_before());
+            keys.longest_certificate_millis = keys.longest_certificate_millis.max(validity);
+        }
+        if view.state == CredentialState::Destroyed {
+            return;
+        }
+        keys.repeated_holders += u64::from(!self.holders.insert(view.holder.clone()));
+        keys.refreshed += u64::from(view.epoch > Epoch(1));
+        keys.cards += view.authenticators.len() as u64;
+        let is_revoked = view.state == CredentialState::Revoked;
+        match &certificate {
+            Some(Ok(certificate)) => {
+                keys.repeated_keys += u64::from(!self.public_keys.insert(certificate.spki_hash()));
+                keys.expired += u64::from(!is_revoked && certificate.not_after() < now);
+            }
+            Some(Err(_)) => keys.unreadable_certificates += 1,
+            None => {}
+        }
+        if is_revoked && view.destroy_at.is_some_and(|at| at >= now) {
+            keys.destruction_scheduled += 1;
+        } else if is_revoked {
+            keys.destruction_unscheduled += 1;
+        }
+    }
+
+    #[must_use]
+    pub fn finish(self) -> Keys {
+        let group = |((origin, suite, state), keys)| KeyGroup { origin, suite, state, keys };
+        Keys { groups: self.groups.into_iter().map(group).collect(), ..self.keys }
+    }
+}

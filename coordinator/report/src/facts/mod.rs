@@ -1,0 +1,18 @@
+//! The facts that a report is judged from. They are also the `facts` of its JSON form.
+
+mod activity;
+mod changes;
+mod endings;
+mod keys;
+mod sample;
+mod whole;
+
+pub use activity::{Activity, EventCount, Refreshes, RefusalCount, RefusalOf};
+pub(crate) use changes::role_text;
+pub use changes::{ClusterChange, cluster_changes};
+pub use endings::{Ending, EndingKind, Erasure, SiteReceipt};
+pub use keys::{KeyCensus, KeyGroup, KeyOrigin, Keys};
+pub use sample::{Defect, DefectKind, Sample, SampledSignature};
+pub use whole::{
+    Anchor, Binding, Crls, Facts, Holder, Incident, IncidentKind, LogGap, RetentionYears, Site, SiteStatus, Source,
+};

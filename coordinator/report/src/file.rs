@@ -1,0 +1,107 @@
+//! The two forms of a report file. The page embeds the JSON form, and must be exactly its rendering.
+
+use serde_json::Value;
+use warifu_protocol::text;
+
+use crate::page;
+use crate::report::{FORMAT, SignedReport};
+
+/// The largest file that is read. A year with 200,000 bindings and 20,000 revocations takes about 110 MB.
+pub const REPORT_BYTES_MAX: usize = 256 * 1024 * 1024;
+
+/// Both forms name their format within this many bytes, also in UTF-16.
+const HEAD_BYTES: usize = 1024;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Form {
+    Html,
+    Json,
+}
+
+/// A file is not an intact report.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ReadError {
+    #[error("the file has more than {REPORT_BYTES_MAX} bytes, so it is not a report")]
+    TooLarge,
+    #[error("the file is not an assessment report; use the HTML or JSON file that was written, not a PDF of it")]
+    NotAReport,
+    #[error("the report has the format `{format}`, which this program does not know; upgrade it")]
+    UnknownFormat { format: String },
+    #[error("the report is incomplete or damaged: {reason}")]
+    Malformed { reason: String },
+    #[error("the report has fields that no signature covers")]
+    ForeignFields,
+    #[error(
+        "line {line} of the page is not what the report's data say: the file was edited, or saved again by a browser; \
+         get the original file"
+    )]
+    PageDiffers { line: usize },
+}
+
+/// Returns true if a file claims to be a report.
+#[must_use]
+pub fn is_report(bytes: &[u8]) -> bool {
+    let head: Vec<u8> = bytes.iter().take(HEAD_BYTES).copied().filter(|byte| *byte != 0).collect();
+    String::from_utf8_lossy(&head).contains("\"warifu-report-v")
+}
+
+impl SignedReport {
+    /// Renders one self-contained page, in both languages.
+    #[must_use]
+    pub fn to_html(&self) -> String {
+        page::render(self)
+    }
+
+    /// Returns the JSON form.
+    ///
+    /// # Panics
+    /// Never: a report has no map whose keys are not text.
+    #[must_use]
+    pub fn to_json(&self) -> String {
+        serde_json::to_string_pretty(self).expect("a report serializes to JSON") + "\n"
+    }
+
+    /// Reads either form, with any line endings. It checks that a page shows its data, but checks no signature.
+    pub fn read(bytes: &[u8]) -> Result<(Self, Form), ReadError> {
+        if bytes.len() > REPORT_BYTES_MAX {
+            return Err(ReadError::TooLarge);
+        }
+        if !is_report(bytes) {
+            return Err(ReadError::NotAReport);
+        }
+        let text = text::decode(bytes).ok_or_else(|| malformed(text::NO_TEXT))?;
+        if text.trim_start().starts_with('{') {
+            return Ok((Self::from_json(&text)?, Form::Json));
+        }
+        let data = text.split_once(page::DATA_START).and_then(|(_, rest)| rest.split_once(page::DATA_END));
+        let signed = Self::from_json(data.ok_or_else(|| malformed("the page has no data"))?.0)?;
+        let expected = signed.to_html();
+        let (mut found, mut expected) = (text.trim_end().lines(), expected.trim_end().lines());
+        for line in 1.. {
+            match (found.next(), expected.next()) {
+                (None, None) => break,
+                (found, expected) if found == expected => {}
+                _ => return Err(ReadError::PageDiffers { line }),
+            }
+        }
+        Ok((signed, Form::Html))
+    }
+
+    fn from_json(json: &str) -> Result<Self, ReadError> {
+        let found: Value = serde_json::from_str(json).map_err(malformed)?;
+        let format = found["format"].as_str().ok_or(ReadError::NotAReport)?;
+        if format != FORMAT {
+            return Err(ReadError::UnknownFormat { format: format.chars().take(64).collect() });
+        }
+        // Parsing the text again refuses a field that occurs twice, of which a `Value` keeps one.
+        let signed: Self = serde_json::from_str(json).map_err(malformed)?;
+        if serde_json::to_value(&signed).map_err(malformed)? != found {
+            return Err(ReadError::ForeignFields);
+        }
+        Ok(signed)
+    }
+}
+
+fn malformed(reason: impl ToString) -> ReadError {
+    ReadError::Malformed { reason: reason.to_string() }
+}

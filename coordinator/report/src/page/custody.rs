@@ -1,0 +1,145 @@
+//! The tables of keys, revocations, destructions and refreshes.
+
+use maud::{Markup, html};
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{NodeId, UnixMillis};
+
+use super::bits::{both, heading, holder, list, number, plain, plot, remark, table, time};
+use crate::facts::{Ending, EndingKind, Facts, KeyOrigin, Keys};
+use crate::plot::{Tone, total};
+use crate::time::duration;
+
+pub(super) fn tables(facts: &Facts) -> Markup {
+    let of_kind = |kind| facts.endings.iter().filter(move |ending| ending.kind == kind);
+    let columns = |receipts| {
+        [
+            ["日時", "Time"],
+            ["利用者と鍵", "Holder and credential"],
+            ["承認者", "Officers"],
+            receipts,
+            ["所要時間", "Took"],
+        ]
+    };
+    html! {
+        (heading("鍵の内訳（作成時点）", "Keys by origin, suite and state, at preparation"))
+        @match &facts.keys {
+            Some(found) => (keys(found)),
+            None => p.missing { (both("読み取れなかった。", "They could not be read.")) },
+        }
+        (heading("失効", "Revocations"))
+        (remark(
+            "所要時間は、最初の拠点が命令を受けてから必要な数の受領証がそろうまでの時間で、各拠点の時計による。受領証は「拠点: 経過時間 #監査ログ内の位置」の形で示す。",
+            "A revocation lasts from the first site's action until enough receipts exist, by the sites' clocks. Each receipt reads \"site: delay #position in its audit log\".",
+        ))
+        (table(&columns(["受領証", "Receipts"]), of_kind(EndingKind::Revocation).map(ending)))
+        (heading("廃棄", "Destructions"))
+        (remark(
+            "所要時間は、全拠点がシェアと古い KEK を消去するまでの時間である。* は KEK がファイルであり、消去を証明できないことを示す。ポリシーによる自動廃棄には承認者がいない。",
+            "A destruction lasts until every site has erased its shares and old KEKs. * marks a KEK file, whose erasure cannot be proved. A destruction by policy has no officers.",
+        ))
+        (table(&columns(["廃棄証明", "Destruction receipts"]), of_kind(EndingKind::Destruction).map(ending)))
+        (refreshes(facts))
+    }
+}
+
+fn keys(keys: &Keys) -> Markup {
+    let rows = keys.groups.iter().map(|group| {
+        let origin = match group.origin {
+            KeyOrigin::Generated => both("拠点による分散生成", "generated"),
+            KeyOrigin::Dealt => both("ツールで生成して分割", "dealt"),
+            KeyOrigin::Imported => both("インポート", "imported"),
+        };
+        let state = match group.state {
+            CredentialState::Generating => "生成中",
+            CredentialState::Generated => "生成済み",
+            CredentialState::Certified => "証明書登録済み",
+            CredentialState::Active => "有効",
+            CredentialState::Suspended => "一時停止",
+            CredentialState::Revoked => "失効",
+            CredentialState::Destroyed => "廃棄済み",
+        };
+        html! {
+            td.inline { (origin) }
+            td { (list(group.suite.as_deref().map(plain))) }
+            td.inline { (both(state, &group.state.to_string())) }
+            (number(group.keys))
+        }
+    });
+    let sum = html! { td.inline colspan="3" { (both("合計", "Total")) } (number(keys.count(|_| true))) };
+    table(&[["由来", "Origin"], ["署名方式", "Suite"], ["状態", "State"], ["件数", "Keys"]], rows.chain([sum]))
+}
+
+fn ending(ending: &Ending) -> Markup {
+    let receipt = |node: NodeId, at: UnixMillis, position: u64, mark: &str| {
+        let after = duration(at.0.saturating_sub(ending.at.0)).en;
+        html! { span.receipt { b { (node) (mark) ":" } " +" (after) " #" (position) } " " }
+    };
+    let (count, needed) = match ending.kind {
+        EndingKind::Revocation => (ending.receipts.len(), ending.receipts_needed),
+        EndingKind::Destruction => (ending.erasures.len(), ending.erasures_owed.len()),
+    };
+    let (missing, late) = (ending.erasures_missing(), ending.late_signatures);
+    html! {
+        td { (time(ending.at)) }
+        td { (holder(&ending.holder)) }
+        td { (list(&ending.officers)) }
+        td {
+            div.inline { (both(&format!("{count} 拠点（必要 {needed}）"), &format!("{count} sites ({needed} needed)"))) }
+            @match ending.kind {
+                EndingKind::Revocation => @for given in &ending.receipts { (receipt(given.node, given.at, given.position, "")) },
+                EndingKind::Destruction => @for given in &ending.erasures {
+                    (receipt(given.node, given.at, given.position, if given.proved { "" } else { "*" }))
+                },
+            }
+            @if !missing.is_empty() { div.inline.not-met { (both("未提出の拠点", "Missing sites")) ": " (list(missing)) } }
+            @if late > 0 { div.inline.not-met { (both("受領後の部分署名", "Partial signatures afterwards")) ": " (late) } }
+        }
+        td.word {
+            @match ending.took_millis() {
+                Some(millis) => (duration(millis)),
+                None => span.not-met { (both("未完了", "Unfinished")) },
+            }
+        }
+    }
+}
+
+fn refreshes(facts: &Facts) -> Markup {
+    let refreshes = &facts.activity.refreshes;
+    let rounds = total(&refreshes.rounds);
+    let counts = [
+        (both("担当者による更新命令", "Refresh orders by officers"), Some(refreshes.ordered)),
+        (
+            both(
+                "拠点が開始した更新（1 回で複数の鍵を扱う）",
+                "Rounds that the sites started, each for a batch of keys",
+            ),
+            Some(rounds),
+        ),
+        (both("RSA 鍵の更新の失敗報告", "Reports of a failed RSA refresh attempt"), Some(refreshes.failures)),
+        (both("失われたシェアの修復", "Repairs of lost shares"), Some(refreshes.repairs)),
+        (both("KEK の更新（全拠点の合計）", "KEK rotations, of all sites"), Some(refreshes.kek_rotations)),
+        (
+            both("一度以上更新された鍵（作成時点）", "Keys refreshed at least once, at preparation"),
+            facts.keys.as_ref().map(|keys| keys.refreshed),
+        ),
+    ];
+    let rows = counts.into_iter().filter_map(|(label, count)| Some(html! { td.inline { (label) } (number(count?)) }));
+    let schedule = match facts.cluster.policy.refresh_after_millis {
+        0 => remark("ポリシーは定期的な更新を定めていない。", "The policy does not refresh shares by age."),
+        millis => {
+            let age = duration(millis);
+            remark(
+                &format!("ポリシーは {}ごとの更新を定めている。", age.ja),
+                &format!("The policy refreshes shares after {}.", age.en),
+            )
+        }
+    };
+    html! {
+        div.together {
+            (heading("シェアの更新", "Refreshes"))
+            (schedule)
+            (table(&[["事象", "Event"], ["件数", "Count"]], rows))
+        }
+        @if rounds > 0 { (plot(["更新", "Refresh rounds"], Tone::Good, facts.activity.buckets, &refreshes.rounds)) }
+    }
+}

@@ -1,0 +1,171 @@
+//! A report, and its chain of attestations.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use warifu_protocol::canonical::{json_message, sha256};
+use warifu_protocol::{Blob, Genesis, OfficerEntry, OfficerRole, Order, Sha256, UnixMillis, verify_roster_chain};
+
+use crate::answers::Answers;
+use crate::attestation::{Attestation, AttestationBody, ChainError, Party};
+use crate::criteria::{Criterion, Status, judge};
+use crate::facts::Facts;
+
+/// The name of the file format, and the domain tag of a report's digest.
+pub(crate) const FORMAT: &str = "warifu-report-v1";
+
+/// The judged criteria and their facts.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Report {
+    /// The version of the program that prepared it.
+    pub program: String,
+    pub criteria: Vec<Criterion>,
+    pub facts: Facts,
+    /// Every order that changed the cluster. They lead from the genesis to the officers who may sign.
+    pub roster_orders: Vec<Order>,
+}
+
+/// The number of criteria with each status.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
+pub struct Tally {
+    pub met: usize,
+    pub not_met: usize,
+    pub to_attest: usize,
+}
+
+impl fmt::Display for Tally {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} met, {} not met, {} for a person to attest", self.met, self.not_met, self.to_attest)
+    }
+}
+
+impl Report {
+    /// Returns the hash that the first attestation names.
+    #[must_use]
+    pub fn digest(&self) -> Sha256 {
+        Sha256::new(sha256(&json_message(FORMAT, self)))
+    }
+
+    #[must_use]
+    pub fn tally(&self) -> Tally {
+        let count = |status| self.criteria.iter().filter(|criterion| criterion.status == status).count();
+        Tally { met: count(Status::Met), not_met: count(Status::NotMet), to_attest: count(Status::ToAttest) }
+    }
+
+    /// Checks that the report's roster follows from the genesis.
+    pub(crate) fn check_roster(&self, genesis: &Genesis) -> Result<(), ChainError> {
+        let found = self.facts.cluster.cluster;
+        if found != genesis.cluster() {
+            return Err(ChainError::OtherCluster { found, expected: genesis.cluster() });
+        }
+        if verify_roster_chain(genesis, &self.roster_orders)? != self.facts.cluster {
+            return Err(ChainError::RosterDiffers);
+        }
+        Ok(())
+    }
+}
+
+/// A report with the attestations that it has so far: the content of a report file.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct SignedReport {
+    pub(crate) format: String,
+    pub report: Report,
+    pub attestations: Vec<Attestation>,
+}
+
+impl SignedReport {
+    /// Judges the criteria. Nobody has signed the result.
+    #[must_use]
+    pub fn new(facts: Facts, roster_orders: Vec<Order>) -> Self {
+        let program = env!("CARGO_PKG_VERSION").to_owned();
+        let report = Report { program, criteria: judge(&facts), facts, roster_orders };
+        Self { format: FORMAT.to_owned(), report, attestations: Vec::new() }
+    }
+
+    /// Returns the attestation of a party, if it has signed.
+    #[must_use]
+    pub fn signed_by(&self, party: Party) -> Option<&AttestationBody> {
+        self.attestations.iter().map(|attestation| &attestation.body).find(|body| body.party == party)
+    }
+
+    /// Returns the party that must sign next; `None` once the CA has signed.
+    #[must_use]
+    pub fn awaits(&self) -> Option<Party> {
+        [Party::Custodian, Party::Ca].into_iter().find(|party| self.signed_by(*party).is_none())
+    }
+
+    /// Checks the roster and every attestation.
+    pub fn check(&self, genesis: &Genesis) -> Result<(), ChainError> {
+        self.report.check_roster(genesis)?;
+        (0..self.attestations.len()).try_for_each(|place| self.check_attestation(place))
+    }
+
+    /// Checks that it is a party's turn.
+    pub fn check_turn(&self, party: Party) -> Result<(), ChainError> {
+        check_turn(&self.attestations, party)
+    }
+
+    /// Drafts the next attestation, and checks all of it but the signature. The officer signs its
+    /// [digest](AttestationBody::digest).
+    pub fn draft(
+        &self,
+        party: Party,
+        officer: &OfficerEntry,
+        answers: Answers,
+        at: UnixMillis,
+    ) -> Result<AttestationBody, ChainError> {
+        let place = self.attestations.len();
+        let body = AttestationBody { previous: self.previous(place), party, officer: officer.id.clone(), at, answers };
+        if self.check_body(place, &body)?.key != officer.key {
+            return Err(ChainError::OtherKey { officer: officer.id.clone() });
+        }
+        Ok(body)
+    }
+
+    /// Appends an attestation. If it is refused, the report is unchanged.
+    pub fn add(&mut self, body: AttestationBody, signature: Blob) -> Result<(), ChainError> {
+        self.attestations.push(Attestation { body, signature });
+        self.check_attestation(self.attestations.len() - 1).inspect_err(|_| {
+            self.attestations.pop();
+        })
+    }
+
+    pub(crate) fn check_attestation(&self, place: usize) -> Result<(), ChainError> {
+        let Attestation { body, signature } = &self.attestations[place];
+        if body.previous != self.previous(place) {
+            return Err(ChainError::Changed { party: body.party });
+        }
+        let officer = self.check_body(place, body)?;
+        let invalid = |_| ChainError::SignatureInvalid { officer: body.officer.clone() };
+        officer.key.verify(&body.message(), signature.as_slice()).map_err(invalid)
+    }
+
+    /// Returns the hash that the attestation at a place must name.
+    fn previous(&self, place: usize) -> Sha256 {
+        self.attestations[..place].last().map_or_else(|| self.report.digest(), |earlier| earlier.body.digest())
+    }
+
+    fn check_body(&self, place: usize, body: &AttestationBody) -> Result<&OfficerEntry, ChainError> {
+        let (earlier, officer) = (&self.attestations[..place], body.officer.clone());
+        check_turn(earlier, body.party)?;
+        let Some(entry) = self.report.facts.cluster.officer(&officer) else {
+            return Err(ChainError::OfficerUnknown { officer });
+        };
+        if !matches!(entry.role, OfficerRole::Auditor | OfficerRole::SecurityOfficer) {
+            return Err(ChainError::OfficerRole { officer, role: entry.role });
+        }
+        if earlier.iter().any(|other| other.body.party == Party::Custodian && other.body.officer == officer) {
+            return Err(ChainError::SameOfficer { officer });
+        }
+        body.answers.check(body.party, &self.report.criteria)?;
+        Ok(entry)
+    }
+}
+
+fn check_turn(earlier: &[Attestation], party: Party) -> Result<(), ChainError> {
+    match (earlier.last().map(|attestation| attestation.body.party), party) {
+        (Some(last), _) if last >= party => Err(ChainError::SignedAlready { party: last }),
+        (None | Some(Party::Preparer), Party::Ca) => Err(ChainError::CustodianFirst),
+        _ => Ok(()),
+    }
+}

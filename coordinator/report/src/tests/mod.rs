@@ -1,0 +1,4 @@
+mod chain;
+mod facts;
+mod fixture;
+mod judging;

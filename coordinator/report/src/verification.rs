@@ -1,0 +1,119 @@
+//! Checks with verdicts, and the offline check of a report file.
+
+use serde::Serialize;
+use warifu_core::printable::{self, error_chain};
+use warifu_protocol::Genesis;
+
+use crate::answers::Opinion;
+use crate::attestation::{AttestationBody, Party};
+use crate::file::Form;
+use crate::report::SignedReport;
+use crate::time::japan_time;
+
+/// The result of a check, or of all checks: the worst one decides.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Verdict {
+    Proved,
+    /// Something is missing, and nothing is wrong.
+    Incomplete,
+    /// Something is wrong.
+    Refuted,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct Check {
+    pub name: String,
+    pub verdict: Verdict,
+    pub reason: String,
+}
+
+/// The checks of a file.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct Verification {
+    pub verdict: Verdict,
+    pub checks: Vec<Check>,
+}
+
+/// Checks a report file against the genesis of its cluster, up to the first check that refutes it. *Proved* means that
+/// the custodian and the CA signed exactly this report, whatever it says about the criteria.
+#[must_use]
+pub fn verify(bytes: &[u8], genesis: &Genesis) -> Verification {
+    let mut verification = Verification { verdict: Verdict::Proved, checks: Vec::new() };
+    if let Err((name, reason)) = verification.run(bytes, genesis) {
+        verification.add(&name, Verdict::Refuted, reason);
+    }
+    verification
+}
+
+impl Verification {
+    /// Returns the result for a terminal, one check on each line.
+    #[must_use]
+    pub fn lines(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for Check { name, verdict, reason } in &self.checks {
+            let mark = match verdict {
+                Verdict::Proved => "ok",
+                Verdict::Incomplete => "MISSING",
+                Verdict::Refuted => "FAILED",
+            };
+            lines.push(printable::line(&format!("{mark:<8}{name}: {reason}")));
+        }
+        lines.push(String::from(match self.verdict {
+            Verdict::Proved => "Verdict: PROVED",
+            Verdict::Incomplete => "Verdict: INCOMPLETE",
+            Verdict::Refuted => "Verdict: REFUTED",
+        }));
+        lines
+    }
+
+    fn run(&mut self, bytes: &[u8], genesis: &Genesis) -> Result<(), (String, String)> {
+        let (signed, form) = SignedReport::read(bytes).map_err(|error| ("file".to_owned(), error_chain(&error)))?;
+        let report = &signed.report;
+        let digest = report.digest();
+        self.add(
+            "file",
+            Verdict::Proved,
+            match form {
+                Form::Html => format!("the page shows exactly the data of report {digest}"),
+                Form::Json => format!("it has the data of report {digest}"),
+            },
+        );
+        report.check_roster(genesis).map_err(|error| ("roster".to_owned(), error_chain(&error)))?;
+        let version = report.facts.cluster.roster_version;
+        self.add("roster", Verdict::Proved, format!("roster version {version} follows from the genesis"));
+        for (place, attestation) in signed.attestations.iter().enumerate() {
+            let party = attestation.body.party.to_string();
+            signed.check_attestation(place).map_err(|error| (party.clone(), error_chain(&error)))?;
+            self.add(&party, Verdict::Proved, describe(&attestation.body));
+        }
+        for party in [Party::Custodian, Party::Ca].into_iter().filter(|party| signed.signed_by(*party).is_none()) {
+            self.add(&party.to_string(), Verdict::Incomplete, format!("the {party} has not signed"));
+        }
+        let (from, to) = (japan_time(report.facts.period.from), japan_time(report.facts.period.to));
+        let content = format!("from {from} to {to} JST; criteria: {}; no conformity is claimed", report.tally());
+        self.add("content", Verdict::Proved, content);
+        Ok(())
+    }
+
+    /// Appends a check, which may worsen the verdict.
+    pub fn add(&mut self, name: &str, verdict: Verdict, reason: String) {
+        self.verdict = self.verdict.max(verdict);
+        self.checks.push(Check { name: name.to_owned(), verdict, reason });
+    }
+}
+
+fn describe(body: &AttestationBody) -> String {
+    let mut text = format!("officer {} signed at {} JST", body.officer, japan_time(body.at));
+    if body.party != Party::Preparer {
+        text += &format!(" for {}", body.answers.organization);
+    }
+    for (opinion, word) in [(Opinion::Confirmed, "confirms"), (Opinion::Denied, "DENIES")] {
+        let given = body.answers.criteria.iter().filter(|(_, given)| given.answer == opinion);
+        let ids: Vec<&str> = given.map(|(id, _)| id.as_str()).collect();
+        if !ids.is_empty() {
+            text += &format!("; {word} {}", ids.join(", "));
+        }
+    }
+    text
+}
