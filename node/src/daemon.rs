@@ -14,7 +14,9 @@ use warifu_protocol::{AuditEntry, AuditEvent, Checkpoint, ClusterRecord, Command
 use crate::admin::AdminService;
 use crate::archive::{Archiver, Backfill, adopt_raft_log};
 use crate::background::Bulk;
+use crate::background::bulk::BulkThread;
 use crate::background::destroy::DestroyService;
+use crate::background::index::SearchedLogs;
 use crate::background::pace::Pace;
 use crate::background::retention::Retention;
 use crate::background::shred::ShredService;
@@ -23,7 +25,7 @@ use crate::cluster::current::{CurrentCluster, OwnKeys};
 use crate::cluster::leader_changes::LeaderChanges;
 use crate::cluster::membership;
 use crate::cluster::stale_leader::{self, StaleEntries};
-use crate::config::NodeConfig;
+use crate::config::{KekSource, NodeConfig};
 use crate::consent::ConsentService;
 use crate::gate::Gate;
 use crate::holds::Holds;
@@ -35,8 +37,8 @@ use crate::metrics::NodeMetrics;
 use crate::raft::{RaftConfig, RaftHandle};
 use crate::replicated::{Inspector, NodeRaft, NodeState, members};
 use crate::service::{
-    CeremonyService, ConfirmService, NodeContext, NodeRpc, OrderService, Refusals, SignService, SnapshotVerifier,
-    StopService, WitnessService,
+    AuditService, CeremonyService, ConfirmService, NodeContext, NodeRpc, OrderService, Refusals, SignService,
+    SnapshotVerifier, StopService, WitnessService,
 };
 use crate::state::StateDatabase;
 use crate::store::DatabaseOptions;
@@ -81,6 +83,7 @@ struct Node {
     witness: Arc<WitnessService>,
     archiver: Arc<Archiver>,
     backfill: Arc<Backfill>,
+    searched: Arc<SearchedLogs>,
     confirm: parking_lot::Mutex<Option<ConfirmService>>,
     generation: parking_lot::Mutex<Option<VmCloneWatch>>,
     replicated: Arc<NodeState>,
@@ -139,6 +142,7 @@ impl Node {
         // Before the first nonce is made.
         let generation = VmCloneWatch::start(config.node.vm_generation_id_file.clone())?;
         let source = config.kek_source().context("the key-encryption key")?;
+        let kek = if matches!(source, KekSource::File(_)) { "file" } else { "pkcs11" };
         let custodian = Arc::new(KekManager::new(
             id,
             genesis.cluster(),
@@ -208,6 +212,15 @@ impl Node {
         let archiver =
             Archiver::new(context.clone(), Arc::clone(&genesis), Arc::clone(&witness), config.archive.clone());
         let backfill = Arc::new(Backfill::new(context.clone(), replicated.progress()));
+        let searched = Arc::new(SearchedLogs::new(Arc::clone(&context.local), data.join("index")));
+        let audit = AuditService::new(
+            context.clone(),
+            Arc::clone(&orders),
+            Arc::clone(&witness),
+            Arc::clone(&refusals),
+            Arc::clone(&searched),
+            kek,
+        );
         let rpc = NodeRpc {
             raft: raft.service(),
             signing: Arc::clone(&signing),
@@ -216,6 +229,7 @@ impl Node {
             ceremonies: Arc::clone(&ceremonies),
             witness: Arc::clone(&witness),
             backfill: Arc::clone(&backfill),
+            audit: Arc::new(audit),
             refusals,
         };
         let server = Server::start(config.listen.quic, &keys.tls, roster, &Role::ALL, Arc::new(rpc))
@@ -234,6 +248,7 @@ impl Node {
             witness,
             archiver: Arc::new(archiver),
             backfill,
+            searched,
             confirm: parking_lot::Mutex::new(Some(confirm)),
             generation: parking_lot::Mutex::new(Some(generation)),
             replicated,
@@ -278,6 +293,9 @@ impl Node {
         tokio::spawn(Arc::clone(&self.stops).run(self.stopping.subscribe()));
         tokio::spawn(Arc::clone(&self.witness).run(self.stopping.subscribe()));
         tokio::spawn(Arc::clone(&self.archiver).run(self.stopping.subscribe()));
+        let (state, thread) =
+            (self.context.state.clone(), BulkThread::start().context("the thread for the audit index")?);
+        tokio::spawn(Arc::clone(&self.searched).run(state, thread, self.stopping.subscribe()));
         tokio::spawn(Arc::clone(&self.backfill).run(self.stopping.subscribe()));
         tokio::spawn(Arc::new(DestroyService::new(self.context.clone())).run(self.stopping.subscribe()));
         let shred = ShredService::new(self.context.clone(), Arc::clone(&self.custodian));

@@ -4,6 +4,7 @@ pub mod bulk;
 pub(crate) mod census;
 pub mod destroy;
 pub(crate) mod inbox;
+pub(crate) mod index;
 pub mod pace;
 pub mod retention;
 pub mod shred;

@@ -1,6 +1,7 @@
 //! The node's services for coordinators and other nodes.
 
 mod all_cores;
+mod audit;
 mod background;
 mod ceremony;
 mod confirm;
@@ -18,6 +19,7 @@ mod stop;
 mod witness;
 
 pub use all_cores::AllCores;
+pub use audit::AuditService;
 pub(crate) use background::share_standing;
 pub use ceremony::CeremonyService;
 pub use confirm::{ConfirmService, announcement};

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tokio::sync::Semaphore;
 use warifu_core::site::RateBound;
+use warifu_protocol::audit_query::{AuditRefusal, SignedCall};
 use warifu_protocol::transport::{Role, RpcRefusal};
 use warifu_protocol::wire::CeremonyCall;
 use warifu_protocol::{
@@ -58,6 +59,23 @@ impl Refusals {
             subject: call.subject,
             request: Some(digest(request)),
             refusal: CallRefusal::Refused(refusal),
+        })
+        .await;
+    }
+
+    /// Records that a query of the audit log was refused.
+    pub(super) async fn query(&self, peer: PeerId, call: &SignedCall, refusal: &AuditRefusal) {
+        let refusal = match refusal {
+            AuditRefusal::Refused(refusal) => CallRefusal::Refused(refusal.clone()),
+            AuditRefusal::Busy | AuditRefusal::Failed { .. } => return,
+            denied => CallRefusal::Denied { detail: denied.to_string() },
+        };
+        self.record(|| AuditEvent::CallRefused {
+            peer,
+            call: format!("audit query in the name of {}", call.grant.grant.asker),
+            subject: AuditSubject::default(),
+            request: Some(call.digest()),
+            refusal,
         })
         .await;
     }

@@ -10,7 +10,7 @@ use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderCall, OrderReply, 
 use warifu_protocol::{Name, NodeId};
 
 use super::refusals::{Call, Refusals};
-use super::{CeremonyService, OrderService, SignService, StopService, WitnessService};
+use super::{AuditService, CeremonyService, OrderService, SignService, StopService, WitnessService};
 use crate::archive::Backfill;
 use crate::raft::RaftService;
 use crate::replicated::{Inspector, NodeState};
@@ -31,6 +31,8 @@ pub struct NodeRpc {
     pub witness: Arc<WitnessService>,
     /// Records for nodes that skipped them.
     pub backfill: Arc<Backfill>,
+    /// Queries of the audit log.
+    pub audit: Arc<AuditService>,
     /// What is refused.
     pub refusals: Arc<Refusals>,
 }
@@ -68,7 +70,7 @@ impl NodeRpc {
             OrderCall::Health => OrderReply::Health(Box::new(
                 self.orders.ask_health().await.map_err(|error| RpcRefusal::failed(error.to_string()))?,
             )),
-            OrderCall::Audit(_) => return Err(RpcRefusal::unsupported("a query of the audit log")),
+            OrderCall::Audit(call) => OrderReply::Audit(Box::new(self.audit.answer(coordinator, *call).await)),
             OrderCall::Read(read) => self.orders.read(read).await,
             OrderCall::Status => OrderReply::Status(Box::new(
                 self.orders.ask_status().await.map_err(|error| RpcRefusal::failed(error.to_string()))?,

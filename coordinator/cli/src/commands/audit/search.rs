@@ -18,7 +18,7 @@ use crate::error::{CommandError, Exit};
 pub(super) const AFTER_HELP: &str = "Times are in Japan time unless they have an offset. Exits with code 3 if the \
     limit was reached or signatures may be missing; the warnings say why.\n\n\
     Examples:\n  \
-    warifu audit search --officer auditor.key --holder 123456 --from yesterday\n  \
+    warifu audit search --officer auditor.key --holder dr-1 --from yesterday\n  \
     warifu audit search --officer auditor.key --kind signature --from 2026-04 \\\n    \
     --to 2026-04 --facility 1310000001 --csv > april.csv\n  \
     warifu audit search --card mnc --kind signature --from today\n  \
