@@ -73,8 +73,17 @@ pub(crate) enum CommandError {
     #[error("{0}")]
     Usage(String),
     /// Generated keys are in memory only, so they must be dealt at once.
-    #[error("RSA keys are generated, dealt and zeroized in a single run: pass the officers' keys with --approve-with")]
+    #[error(
+        "RSA keys are generated, dealt and zeroized in a single run: pass the officers' keys with --approve-with, or name a --dealer"
+    )]
     KeysNotKept,
+    /// Orders in the inbox were signed, but the nodes do not apply them.
+    #[error("{count} order(s) were not applied; the inbox shows the reasons")]
+    NotApplied { count: usize },
+    #[error("order {reference} cannot be submitted ({status})")]
+    NotSubmittable { reference: warifu_protocol::Reference, status: String },
+    #[error("nothing was declined: the orders are done already")]
+    DoneAlready,
     /// Keys or their certificates are not in the cluster after their import.
     #[error("{count} key(s) are not in use: keep the files that the report marks KEEP")]
     NotInUse { count: usize },

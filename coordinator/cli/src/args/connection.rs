@@ -49,5 +49,38 @@ impl ConnectionArgs {
     }
 }
 
+/// As [`ConnectionArgs`], for commands whose `--key` is the officer's key.
+#[derive(clap::Args, Clone, Debug)]
+pub(crate) struct OfficerConnectionArgs {
+    /// Coordinator URL, such as https://coordinator:8443
+    #[arg(long, value_name = "URL", env = "WARIFU_API", global = true)]
+    api: Option<String>,
+
+    /// CA certificate that verifies the coordinator (PEM)
+    #[arg(long, value_name = "FILE", env = "WARIFU_CA", global = true)]
+    ca: Option<PathBuf>,
+
+    /// Client certificate (PEM)
+    #[arg(long, value_name = "FILE", env = "WARIFU_CERT", global = true)]
+    cert: Option<PathBuf>,
+
+    /// Client private key (PEM); not the officer key, which is --key
+    #[arg(long, value_name = "FILE", env = "WARIFU_KEY", global = true)]
+    client_key: Option<PathBuf>,
+
+    /// HTTP proxy for the coordinator, or `none` [default: HTTPS_PROXY, unless NO_PROXY lists the host]
+    #[arg(long, value_name = "URL", env = "WARIFU_PROXY", hide_env_values = true, global = true)]
+    proxy: Option<Proxy>,
+}
+
+impl OfficerConnectionArgs {
+    /// The connection options, with the default timeout.
+    #[must_use]
+    pub(crate) fn connection(&self) -> ConnectionArgs {
+        let Self { api, ca, cert, client_key, proxy } = self.clone();
+        ConnectionArgs { api, ca, cert, key: client_key, proxy, timeout: DEADLINE_SECONDS }
+    }
+}
+
 /// Long enough for a request that must wait for a leader election.
 const DEADLINE_SECONDS: u64 = 15;

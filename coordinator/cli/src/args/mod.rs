@@ -2,14 +2,16 @@
 
 mod card;
 mod connection;
+mod inbox;
 mod key_files;
 mod order;
 mod passphrase;
 mod stop;
 
 pub(crate) use card::{CardArgs, CardKind, prompt_pin};
-pub(crate) use connection::ConnectionArgs;
+pub(crate) use connection::{ConnectionArgs, OfficerConnectionArgs};
+pub(crate) use inbox::{conclude, post_to_inbox, print_items};
 pub(crate) use key_files::{RsaKeyArgs, key_passphrase};
-pub(crate) use order::{OrderArgs, applied_text, approval_question, print_outcomes};
+pub(crate) use order::{OrderArgs, applied_text, approval_question, print_outcomes, print_review};
 pub(crate) use passphrase::PassphraseArgs;
 pub(crate) use stop::StopArgs;

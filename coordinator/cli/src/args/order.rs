@@ -3,15 +3,17 @@
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use warifu_api::OrderAnswer;
+use warifu_api::{ApiClient, OrderAnswer};
 use warifu_client::cluster::{load_cluster, load_genesis};
 use warifu_client::error::chain;
 use warifu_client::files;
+use warifu_desk::inbox::Inbox;
 use warifu_desk::orders::{Attachment, HolderLookup, OrderFile, Review, approvals_text};
 use warifu_desk::{Desk, Outcome, Plan, Request};
 use warifu_protocol::{ClusterRecord, ObjectVersion, OrderCommand, OrderId, limits};
 
 use super::connection::ConnectionArgs;
+use super::inbox::post_to_inbox;
 use super::passphrase::PassphraseArgs;
 use super::stop::StopArgs;
 use crate::console::Console;
@@ -45,6 +47,11 @@ pub(crate) struct OrderArgs {
     /// Approve the order with these officer key files and submit it immediately
     #[arg(long, value_name = "KEY", num_args = 1..)]
     pub(crate) approve_with: Vec<PathBuf>,
+
+    /// With --approve-with: if approvals or consents are missing, let the order wait in the cluster's inbox. The first
+    /// key posts it, and may be of a role that cannot approve it
+    #[arg(long, requires = "approve_with")]
+    pub(crate) inbox: bool,
 
     /// With --approve-with: skip the confirmation prompt
     #[arg(long)]
@@ -92,16 +99,26 @@ impl OrderArgs {
         self.run(&self.desk()?, self.request(command), console).await
     }
 
-    /// Plans a request and shows its orders. Then it writes them to files, or has them approved and submits them.
+    /// Plans a request and shows its orders. [`Self::finish`] does the rest.
     pub(crate) async fn run(&self, desk: &Desk, request: Request, console: Console) -> Result<(), CommandError> {
-        let mut plan = desk.plan(request, &console).await?;
+        let inbox = if self.inbox { Some(Inbox::open(desk).await?) } else { None };
+        let desk = inbox.as_ref().map_or(desk, Inbox::desk);
+        let plan = desk.plan(request, &console).await?;
         self.show(desk, &plan, console).await?;
+        Box::pin(self.finish(desk, plan, console)).await
+    }
+
+    /// Writes a plan that was shown to files, or has it approved and then submits or posts it.
+    pub(crate) async fn finish(&self, desk: &Desk, mut plan: Plan, console: Console) -> Result<(), CommandError> {
         if !self.submits() {
             return self.write(&desk.cluster, plan.orders(), console);
         }
+        if self.inbox {
+            return self.submit_or_post(&Inbox::open(desk).await?, plan, console).await;
+        }
         if plan.orders().iter().any(|order| order.0.body.command.class().needs_consent()) {
-            let reason = "this order needs the consent of sites before it is submitted: omit --approve-with and \
-                follow the printed steps";
+            let reason = "this order needs the consent of sites before it is submitted: add --inbox, or omit \
+                --approve-with and follow the printed steps";
             return Err(CommandError::Usage(reason.to_owned()));
         }
         let client = desk.connection.client()?;
@@ -109,9 +126,38 @@ impl OrderArgs {
         for path in &self.approve_with {
             desk.approve(&mut plan, &self.passphrase.open_key(path)?)?;
         }
-        let outcomes = self.stop.submit(&client, &plan, console).await;
+        self.submit(&client, &plan, console).await
+    }
+
+    async fn submit_or_post(&self, inbox: &Inbox, mut plan: Plan, console: Console) -> Result<(), CommandError> {
+        let desk = inbox.desk();
+        console.confirm(&approval_question(plan.orders().len()), self.yes)?;
+        let mut keys = Vec::new();
+        for path in &self.approve_with {
+            let key = self.passphrase.open_key(path)?;
+            inbox.check_member(&key)?;
+            let can_approve =
+                |order: &OrderFile| desk.cluster.role_approves(key.officer().role, order.0.body.command.class());
+            if !keys.is_empty() || plan.orders().iter().all(can_approve) {
+                desk.approve(&mut plan, &key)?;
+            }
+            keys.push(key);
+        }
+        // New keys are dealt from the inbox.
+        let is_ready = |order: &OrderFile| {
+            inbox.is_complete(order) && !matches!(order.0.body.command, OrderCommand::NewRsaKeys { .. })
+        };
+        if plan.orders().iter().all(is_ready) {
+            drop(keys);
+            return self.submit(&desk.connection.client()?, &plan, console).await;
+        }
+        post_to_inbox(inbox, &plan, &keys, console).await
+    }
+
+    async fn submit(&self, client: &ApiClient, plan: &Plan, console: Console) -> Result<(), CommandError> {
+        let outcomes = self.stop.submit(client, plan, console).await;
         if outcomes.as_ref().is_err_and(|error| error.exit() == Exit::Unknown) {
-            keep(&plan, console);
+            keep(plan, console);
         }
         print_outcomes(console, outcomes?);
         Ok(())
@@ -131,6 +177,12 @@ impl OrderArgs {
     #[must_use]
     pub(crate) const fn submits(&self) -> bool {
         !self.approve_with.is_empty()
+    }
+
+    /// Returns true if the order may have to be submitted by a later command, which then needs its files.
+    #[must_use]
+    pub(crate) const fn may_wait(&self) -> bool {
+        self.inbox || !self.submits()
     }
 
     /// Writes each order to its file. Writes nothing if any of the files exists.
@@ -166,6 +218,18 @@ impl OrderArgs {
         console.data_all(&written.collect::<Vec<_>>(), orders.iter().map(|order| format!("order {}", order.0.body.id)));
         Ok(())
     }
+}
+
+/// Shows everything that an officer reads before the key is used.
+pub(crate) fn print_review(Review { description, changes, warnings, holders, digest }: Review, console: Console) {
+    description.iter().for_each(|line| console.print(line));
+    if !changes.is_empty() {
+        console.print("changes to the cluster, according to the local genesis and roster:");
+        changes.iter().for_each(|line| console.print(format!("  {line}")));
+    }
+    warnings.iter().for_each(|warning| console.warn(warning));
+    holders.iter().for_each(|line| console.print(line));
+    console.print(format!("SHA-256 of the order: {digest}"));
 }
 
 /// Prints the outcomes of a plan.

@@ -10,6 +10,7 @@ pub(crate) mod credential;
 pub(crate) mod crl;
 pub(crate) mod facility;
 pub(crate) mod genesis;
+mod inbox;
 pub(crate) mod officer;
 pub(crate) mod policy;
 pub(crate) mod receipts;

@@ -4,21 +4,22 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use serde::Serialize;
-use warifu_api::Proxy;
 use warifu_client::cluster::{load_cluster, load_genesis};
 use warifu_client::files;
 use warifu_client::hardening::harden_for_keys;
 use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::credential::ImportedFile;
-use warifu_desk::orders::{
-    Attachment, HolderLookup, LOOKUP_SECONDS, OrderError, OrderFile, Review, RsaKeys, approvals_text, read_packets,
-};
+use warifu_desk::orders::{Attachment, HolderLookup, OrderError, OrderFile, RsaKeys, approvals_text, read_packets};
 use warifu_desk::rsa_keys::KeyStore;
 use warifu_desk::{Desk, Plan};
-use warifu_protocol::{KeyToDeal, Name, OfficerEntry, OfficerRole, Sha256, limits};
+use warifu_protocol::{KeyToDeal, Name, OfficerEntry, OfficerRole, Reference, Sha256, limits};
 
 use super::credential::report_import;
-use crate::args::{ConnectionArgs, PassphraseArgs, StopArgs, applied_text, approval_question, key_passphrase};
+use super::inbox::{self, InboxArgs};
+use crate::args::{
+    ConnectionArgs, OfficerConnectionArgs, PassphraseArgs, StopArgs, applied_text, approval_question, key_passphrase,
+    print_review,
+};
 use crate::console::Console;
 use crate::error::CommandError;
 
@@ -94,6 +95,13 @@ pub(crate) enum OfficerCommand {
         #[command(flatten)]
         lookup: LookupArgs,
     },
+    /// List the orders that wait in the cluster, and approve, decline or deal them
+    #[command(after_help = "Any order command puts its order into the inbox with `--approve-with KEY --inbox`.\n\n\
+        Examples:\n  \
+        warifu officer inbox --key op-2.key\n  \
+        warifu officer inbox approve --key op-2.key\n  \
+        warifu officer inbox decline 3f9c... --reason 'wrong card' --key op-2.key")]
+    Inbox(InboxArgs),
     /// Submit approved orders to the cluster
     #[command(after_help = "If the outcome is unknown (exit code 3), it is safe to submit the same order again.\n\n\
         Example:\n  \
@@ -101,8 +109,11 @@ pub(crate) enum OfficerCommand {
         --cert ca-desk.pem --key ca-desk.key")]
     Submit {
         /// Approved order files, submitted in the given sequence
-        #[arg(long, value_name = "FILE", required = true, num_args = 1..)]
+        #[arg(long, value_name = "FILE", required_unless_present = "inbox", num_args = 1..)]
         order: Vec<PathBuf>,
+        /// Submit this approved order or batch from the inbox, instead of order files
+        #[arg(long, value_name = "REFERENCE", conflicts_with = "order")]
+        inbox: Option<Reference>,
         /// For a CRL order: the CRL files (DER or PEM), or directories of them
         #[arg(long, value_name = "FILE|DIR", num_args = 1..)]
         crl: Vec<PathBuf>,
@@ -118,7 +129,7 @@ pub(crate) enum OfficerCommand {
         /// Holder list with a passphrase for each RSA key, as for `credential import`
         #[arg(long, value_name = "FILE", requires = "rsa_key")]
         key_list: Option<PathBuf>,
-        /// With --rsa-key: signed genesis file of the cluster
+        /// With --rsa-key or --inbox: signed genesis file of the cluster
         #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
         genesis: Option<PathBuf>,
         /// With --rsa-key: roster file from `warifu roster export`
@@ -140,32 +151,8 @@ pub(crate) struct LookupArgs {
     #[arg(long, value_name = "FILE", num_args = 1..)]
     about: Vec<PathBuf>,
 
-    /// Coordinator URL, such as https://coordinator:8443
-    #[arg(long, value_name = "URL", env = "WARIFU_API")]
-    api: Option<String>,
-
-    /// CA certificate that verifies the coordinator (PEM)
-    #[arg(long, value_name = "FILE", env = "WARIFU_CA")]
-    ca: Option<PathBuf>,
-
-    /// Client certificate (PEM)
-    #[arg(long, value_name = "FILE", env = "WARIFU_CERT")]
-    cert: Option<PathBuf>,
-
-    /// Client private key (PEM); not the officer key, which is --key
-    #[arg(long, value_name = "FILE", env = "WARIFU_KEY")]
-    client_key: Option<PathBuf>,
-
-    /// HTTP proxy for the coordinator, or `none` [default: HTTPS_PROXY, unless NO_PROXY lists the host]
-    #[arg(long, value_name = "URL", env = "WARIFU_PROXY", hide_env_values = true)]
-    proxy: Option<Proxy>,
-}
-
-impl LookupArgs {
-    fn connection(&self) -> ConnectionArgs {
-        let Self { api, ca, cert, client_key, proxy, .. } = self.clone();
-        ConnectionArgs { api, ca, cert, key: client_key, proxy, timeout: LOOKUP_SECONDS }
-    }
+    #[command(flatten)]
+    connection: OfficerConnectionArgs,
 }
 
 /// Roles of EN 419 241-1
@@ -208,12 +195,13 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
         OfficerCommand::Show { key } => print_entry(console, &OfficerKeyFile::read(&key)?.officer),
         OfficerCommand::Approve { order: paths, key, genesis, roster, yes, passphrase, lookup } => {
             let genesis = load_genesis(&genesis)?;
-            let (cluster, connection) = (load_cluster(&genesis, roster.as_deref())?, lookup.connection().connection());
+            let (cluster, connection) =
+                (load_cluster(&genesis, roster.as_deref())?, lookup.connection.connection().connection());
             let desk = Desk { genesis, cluster, connection, order_life_millis: limits::ORDER_MILLIS_MAX };
             let mut plan = Plan::new(load_orders(&paths)?, Attachment::None);
             let lookup = HolderLookup::new(&desk.connection, &lookup.about)?;
             for order in plan.orders() {
-                show(desk.review(order, &lookup).await, console);
+                print_review(desk.review(order, &lookup).await, console);
             }
             console.confirm(&approval_question(plan.orders().len()), yes)?;
             desk.approve(&mut plan, &passphrase.open_key(&key)?)?;
@@ -231,8 +219,10 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
             };
             console.data_all(&approved.collect::<Vec<_>>(), orders.iter().zip(&paths).map(text));
         }
+        OfficerCommand::Inbox(args) => Box::pin(inbox::run(args, console)).await?,
         OfficerCommand::Submit {
             order: paths,
+            inbox: reference,
             crl,
             packets,
             rsa_key,
@@ -243,7 +233,13 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
             stop,
             connection,
         } => {
-            let orders = load_orders(&paths)?;
+            let (orders, current) = match reference {
+                Some(reference) => {
+                    let opened = inbox::open(genesis.as_deref(), roster.as_deref(), &connection).await?;
+                    (inbox::to_submit(&opened, reference).await?, Some(opened.desk().cluster.clone()))
+                }
+                None => (load_orders(&paths)?, None),
+            };
             let wanted: Vec<&KeyToDeal> = orders.iter().flat_map(OrderFile::keys_to_deal).collect();
             let mut imported = None;
             let attachment = if !crl.is_empty() {
@@ -253,7 +249,10 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
             } else if let Some(path) = packets {
                 Attachment::Packets(read_packets(&path)?)
             } else if let Some(genesis) = genesis.filter(|_| !rsa_key.is_empty()) {
-                let cluster = load_cluster(&load_genesis(&genesis)?, roster.as_deref())?;
+                let cluster = match current {
+                    Some(cluster) => cluster,
+                    None => load_cluster(&load_genesis(&genesis)?, roster.as_deref())?,
+                };
                 harden_for_keys(|warning| console.warn(warning));
                 let passphrase = key_passphrase(key_passphrase_file.as_deref());
                 let store = KeyStore::find(&rsa_key, key_list.as_deref(), passphrase, &wanted, &console)
@@ -273,18 +272,6 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
         }
     }
     Ok(())
-}
-
-/// Shows everything that an officer reads before the key is used.
-fn show(Review { description, changes, warnings, holders, digest }: Review, console: Console) {
-    description.iter().for_each(|line| console.print(line));
-    if !changes.is_empty() {
-        console.print("changes to the cluster, according to the local genesis and roster:");
-        changes.iter().for_each(|line| console.print(format!("  {line}")));
-    }
-    warnings.iter().for_each(|warning| console.warn(warning));
-    holders.iter().for_each(|line| console.print(line));
-    console.print(format!("SHA-256 of the order: {digest}"));
 }
 
 fn load_orders(paths: &[PathBuf]) -> Result<Vec<OrderFile>, CommandError> {

@@ -26,6 +26,9 @@ impl Hint for OrderError {
         Some(match self {
             Self::Connection(error) => return error.hint(),
             Self::RsaKeys(error) => return error.hint(),
+            Self::Api(error) if error.problem().is_some_and(|problem| problem.code() == "approvals-missing") => {
+                "to let the order wait in the cluster for the other officers, write it with `--approve-with KEY --inbox`"
+            }
             Self::OfficerUnknown { .. } | Self::OneTimeKeysRefused { .. } | Self::RosterUnknown { .. } => {
                 "run `warifu roster export` for the current roster, and pass that file with `--roster`"
             }

@@ -10,6 +10,7 @@ mod desk_reads;
 mod hammer;
 mod holders;
 mod import;
+mod inbox;
 mod partition;
 mod readiness;
 mod refresh;

@@ -218,7 +218,7 @@ impl Inbox {
     }
 
     /// Refuses an officer whose signatures the nodes would refuse.
-    pub(super) fn check_member(&self, key: &OfficerKey) -> Result<(), OrderError> {
+    pub fn check_member(&self, key: &OfficerKey) -> Result<(), OrderError> {
         let officer = key.officer();
         if self.desk.cluster.officer(&officer.id) != Some(officer) {
             return Err(OrderError::NotAnOfficer { officer: officer.id.clone() });

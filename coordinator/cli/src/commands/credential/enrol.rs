@@ -7,6 +7,7 @@ use serde::Serialize;
 use warifu_api::CredentialView;
 use warifu_client::error::chain;
 use warifu_client::hardening::harden_for_keys;
+use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::credential::{CredentialError, Selection, enrolments, find_enrolled, read_holder_list, select};
 use warifu_desk::holders::{COUNTRY, LineFault, ListedHolder};
 use warifu_desk::{Desk, Progress as _, Request};
@@ -47,9 +48,13 @@ pub(crate) struct EnrolArgs {
     /// With --csv: accept values that look damaged by a spreadsheet
     #[arg(long, requires = "csv")]
     as_written: bool,
-    /// Key type: rsa-2048, rsa-3072, rsa-4096 or ed25519; RSA requires --approve-with [default: ed25519]
+    /// Key type: rsa-2048, rsa-3072, rsa-4096 or ed25519; RSA requires --approve-with or --dealer [default: ed25519]
     #[arg(long)]
     suite: Option<Suite>,
+    /// RSA only: the officer who generates and deals the keys after the last approval, so that the approving officers
+    /// need not be at this machine [default with --inbox: the officer of the first key]
+    #[arg(long, value_name = "OFFICER")]
+    dealer: Option<Name>,
     /// List the holders that would be enrolled, without creating an order
     #[arg(long)]
     dry_run: bool,
@@ -101,7 +106,14 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
         console.data(&[(); 0], || format!("no holders to enrol: {} were skipped", left_out.len()));
         return Ok(());
     }
-    if suite != Suite::Ed25519 && !args.order.submits() {
+    let dealer = match (&args.dealer, args.order.approve_with.first()) {
+        (Some(_), _) if suite == Suite::Ed25519 => {
+            return Err(CommandError::Usage("--dealer is for RSA keys: pass `--suite rsa-2048`".to_owned()));
+        }
+        (None, Some(key)) if args.order.inbox => Some(OfficerKeyFile::read(key)?.officer.id),
+        (dealer, _) => dealer.clone(),
+    };
+    if suite != Suite::Ed25519 && !args.order.submits() && dealer.is_none() {
         return Err(CommandError::KeysNotKept);
     }
     let (desk, enrolments) = (args.order.desk()?, enrolments(holders));
@@ -111,9 +123,17 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
         }
     }
     let count = enrolments.len();
-    let outcome = match suite {
-        Suite::Rsa(size) => enrol_rsa(&args.order, &desk, &enrolments, size, console).await,
-        Suite::Ed25519 => args.order.run(&desk, Request::GenerateEd25519(enrolments), console).await,
+    let outcome = match (suite, dealer) {
+        (Suite::Rsa(size), Some(dealer)) => {
+            let next = format!("once the order is applied, officer {dealer} runs: warifu officer inbox deal --key KEY");
+            args.order.run(&desk, Request::NewRsaKeys { enrolments, size, dealer }, console).await?;
+            if !args.order.inbox {
+                console.print(next);
+            }
+            Ok(())
+        }
+        (Suite::Rsa(size), None) => enrol_rsa(&args.order, &desk, &enrolments, size, console).await,
+        (Suite::Ed25519, _) => args.order.run(&desk, Request::GenerateEd25519(enrolments), console).await,
     };
     if outcome.is_err() && count > per_order && args.order.submits() {
         console.print("to enrol the remaining holders, run the same command with --skip-existing");

@@ -66,7 +66,7 @@ pub(super) async fn import(args: &ImportArgs, console: Console) -> Result<(), Co
     let SplitKey { id, import, packets } = split_seed(&desk.cluster, enrolment, read_seed(args.seed.as_deref())?)?;
     let public_key = import.group_key().expect("a split key has a public key");
     console.print(format!("holder {holder} gets credential {credential} with the imported key ed25519:{public_key}"));
-    let is_kept = args.packets_out.is_some() || !args.order.submits();
+    let is_kept = args.packets_out.is_some() || args.order.may_wait();
     let path = args.packets_out.clone().unwrap_or_else(|| PathBuf::from(format!("order-{id}.packets.json")));
     if is_kept {
         // Written first, because the order is useless without them.

@@ -48,7 +48,7 @@ pub(super) async fn import_rsa(
     console: Console,
 ) -> Result<(), CommandError> {
     let desk = order.desk()?;
-    let deals = order.submits() && !mode.dry_run;
+    let deals = !order.may_wait() && !mode.dry_run;
     // An order that is written without a coordinator may be for CAs that were pinned after the genesis.
     let roster_is_current = order.roster.is_some() || mode.dry_run;
     let check = if deals { ClusterCheck::Required } else { ClusterCheck::Optional { roster_is_current } };

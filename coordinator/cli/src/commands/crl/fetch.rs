@@ -128,7 +128,7 @@ impl Upload<'_> {
         let path = self.save(&format!("crls-{}.crls", Sha256::new(sha256(&bytes))), &bytes)?;
         self.console.print(format!("saved as {}", path.display()));
         self.order.run(&self.desk, crl_set(&self.desk.cluster, ders, &self.issuers)?, self.console).await?;
-        if self.order.submits() {
+        if !self.order.may_wait() {
             files::remove(&path)?;
         }
         Ok(())

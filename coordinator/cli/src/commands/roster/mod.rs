@@ -10,7 +10,9 @@ use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_core::officer_reserve;
 use warifu_desk::Desk;
 use warifu_desk::roster::{self, Change, Preview};
-use warifu_protocol::{CoordinatorEntry, Name, NodeEntry, NodeId, OfficerEntry, OrderCommand, RosterFile, StoreId};
+use warifu_protocol::{
+    CoordinatorEntry, Name, NodeEntry, NodeId, OfficerEntry, OrderCommand, PublicKey, RosterFile, StoreId,
+};
 
 use crate::args::{ConnectionArgs, OrderArgs};
 use crate::console::Console;
@@ -117,6 +119,24 @@ pub(crate) enum RosterCommand {
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
+    /// Replace an officer with a successor of the same role, in one order
+    #[command(after_help = "The successor runs `warifu officer new-key`, and reads out or sends the public key. \
+        Each approving officer should compare it with the successor.\n\n\
+        Example:\n  \
+        warifu roster replace-officer op-2 --id op-4 --public-key ed25519:58f6... \\\n    \
+        --approve-with so-1.key --inbox")]
+    ReplaceOfficer {
+        /// ID of the officer who leaves
+        old: Name,
+        /// ID of the successor
+        #[arg(long)]
+        id: Name,
+        /// The successor's public key, as `warifu officer new-key` prints it
+        #[arg(long, value_name = "KEY")]
+        public_key: PublicKey,
+        #[command(flatten)]
+        order: Box<OrderArgs>,
+    },
     /// Remove an officer
     RemoveOfficer {
         /// Officer ID
@@ -186,6 +206,13 @@ pub(crate) async fn run(command: RosterCommand, console: Console) -> Result<(), 
             let entry = read_toml::<OfficerEntry>(&file, "officer entry")?;
             update(console, &order, Change::PutOfficer(entry)).await
         }
+        RosterCommand::ReplaceOfficer { old, id, public_key: key, order } => {
+            let desk = current_desk(&order).await?;
+            let unknown = || CommandError::Usage(format!("there is no officer {old}; `warifu roster show` lists them"));
+            let new = OfficerEntry { id, role: desk.cluster.officer(&old).ok_or_else(unknown)?.role, key };
+            order_change(console, &order, &desk, roster::members(&desk.cluster, Change::ReplaceOfficer { old, new })?)
+                .await
+        }
         RosterCommand::RemoveOfficer { id, order } => update(console, &order, Change::RemoveOfficer(id)).await,
     }
 }
@@ -212,7 +239,7 @@ pub(super) async fn order_change(
 /// A desk with the current roster: from the roster file if one is given, otherwise from the coordinator.
 pub(super) async fn current_desk(order: &OrderArgs) -> Result<Desk, CommandError> {
     let mut desk = order.desk()?;
-    if order.roster.is_none() {
+    if order.roster.is_none() || order.inbox {
         (_, desk.cluster) = roster::fetch(&desk.genesis, &desk.connection).await?;
     }
     Ok(desk)

@@ -1,0 +1,144 @@
+//! The steps and the output that order commands share with `warifu officer inbox`.
+
+use serde::Serialize;
+use warifu_client::hardening::harden_for_keys;
+use warifu_client::keys::OfficerKey;
+use warifu_core::printable;
+use warifu_desk::Plan;
+use warifu_desk::inbox::{Inbox, InboxState, Item, Reference};
+use warifu_protocol::OfficerEntry;
+
+use crate::console::Console;
+use crate::error::CommandError;
+
+/// The JSON output of a command about the inbox.
+#[derive(Serialize)]
+struct Listing<'a> {
+    /// Present if all orders are of one batch.
+    reference: Option<Reference>,
+    orders: Vec<Row<'a>>,
+}
+
+#[derive(Serialize)]
+struct Row<'a> {
+    reference: Reference,
+    batch_reference: Reference,
+    /// Absent if no officer was named.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    waits_for_you: Option<bool>,
+    status: String,
+    #[serde(flatten)]
+    item: &'a Item,
+}
+
+/// Posts a plan in the name of the first key, and reports what it waits for.
+pub(crate) async fn post_to_inbox(
+    inbox: &Inbox,
+    plan: &Plan,
+    keys: &[OfficerKey],
+    console: Console,
+) -> Result<(), CommandError> {
+    let poster = keys.first().ok_or_else(|| CommandError::Usage("the inbox needs an officer's key".to_owned()))?;
+    conclude(inbox, inbox.post(plan.orders(), poster, &console).await?, keys, console).await
+}
+
+/// Deals the keys that wait for these officers, and prints the orders.
+///
+/// # Errors
+/// [`CommandError::NotApplied`] if the nodes refuse one of the orders.
+pub(crate) async fn conclude(
+    inbox: &Inbox,
+    mut items: Vec<Item>,
+    keys: &[OfficerKey],
+    console: Console,
+) -> Result<(), CommandError> {
+    for key in keys {
+        if items.iter().any(|item| item.may_deal(key.officer())) {
+            harden_for_keys(|warning| console.warn(warning));
+            items = inbox.deal(&items, key, &console).await?;
+        }
+    }
+    print_items(&items, None, console);
+    let mut steps: Vec<&str> = items.iter().filter_map(next_step).collect();
+    steps.sort_unstable();
+    steps.dedup();
+    steps.iter().for_each(|step| console.print(format!("next: {step}")));
+    let has_failed = |item: &&Item| {
+        use InboxState::{Blocked, Declined, Expired, Outdated};
+        matches!(item.state, Blocked { .. } | Outdated { .. } | Declined { .. } | Expired)
+    };
+    match items.iter().filter(has_failed).count() {
+        0 => Ok(()),
+        count => Err(CommandError::NotApplied { count }),
+    }
+}
+
+/// Prints orders. Those of one batch that are in the same state share a paragraph.
+pub(crate) fn print_items(items: &[Item], officer: Option<&OfficerEntry>, console: Console) {
+    let rows = items.iter().map(|item| Row {
+        reference: Reference::of(item.digest),
+        batch_reference: Reference::of(item.batch),
+        waits_for_you: officer.map(|officer| item.waits_for(officer)),
+        status: item.status(),
+        item,
+    });
+    let batch = items.first().map(|first| first.batch).filter(|batch| items.iter().all(|item| item.batch == *batch));
+    console.data(&Listing { reference: batch.map(Reference::of), orders: rows.collect() }, || {
+        let are_alike = |left: &Item, right: &Item| {
+            let are_done = [left, right].iter().all(|item| matches!(item.state, InboxState::Done { .. }));
+            left.batch == right.batch
+                && left.approved_by == right.approved_by
+                && (are_done || left.state == right.state)
+        };
+        let paragraphs: Vec<String> = items.chunk_by(are_alike).map(|group| paragraph(group, officer)).collect();
+        if paragraphs.is_empty() { "the inbox has no such orders".to_owned() } else { paragraphs.join("\n\n") }
+    });
+}
+
+fn paragraph(group: &[Item], officer: Option<&OfficerEntry>) -> String {
+    let [first, others @ ..] = group else { return String::new() };
+    let (reference, more) = match others.len() {
+        0 => (first.digest, String::new()),
+        count => (first.batch, format!(", and {count} more order(s) of this batch")),
+    };
+    let mark = if officer.is_some_and(|officer| first.waits_for(officer)) { "FOR YOU: " } else { "" };
+    let mut facts: Vec<String> = first.posted_by.iter().map(|poster| format!("posted by {poster}")).collect();
+    facts.push(format!("approved by {}", listed(&first.approved_by)));
+    if first.consents_missing > 0 || !first.consented_by.is_empty() {
+        facts.push(format!("consent of nodes: {}", listed(&first.consented_by)));
+    }
+    if first.state.is_open() {
+        facts.push(format!("valid until {}", first.not_after));
+    }
+    let mut lines = vec![
+        format!("{}  {mark}{}", Reference::of(reference), first.status()),
+        format!("  {}{more}", first.title),
+        format!("  {}", facts.join("; ")),
+    ];
+    lines.extend(first.objections.iter().map(|site| format!("  node {} does not consent: {}", site.node, site.reason)));
+    lines.iter().map(|line| printable::line(line)).collect::<Vec<_>>().join("\n")
+}
+
+fn listed(names: &[impl ToString]) -> String {
+    if names.is_empty() {
+        "none".to_owned()
+    } else {
+        names.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+    }
+}
+
+fn next_step(item: &Item) -> Option<&'static str> {
+    Some(match item.state {
+        InboxState::Waiting if !item.missing.is_empty() => {
+            "another officer runs `warifu officer inbox approve --key KEY`"
+        }
+        InboxState::Waiting if item.consents_missing > 0 => {
+            "each site's administrator runs `warifu-node admin --socket SOCKET inbox consent`"
+        }
+        InboxState::Waiting | InboxState::NeedsFiles => {
+            "run `warifu officer submit --inbox REFERENCE`, with --rsa-key, --packets or --crl for the order's files"
+        }
+        InboxState::Dealing { .. } => "the dealer runs `warifu officer inbox deal --key KEY`",
+        _ => return None,
+    })
+}

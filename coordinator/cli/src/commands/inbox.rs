@@ -1,0 +1,231 @@
+//! `warifu officer inbox`: the orders that wait in the cluster.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use warifu_client::cluster::{load_cluster, load_genesis};
+use warifu_client::keys::{OfficerKey, OfficerKeyFile};
+use warifu_desk::inbox::{Inbox, InboxState, Item, Reference, Scope, is_whole_batch};
+use warifu_desk::orders::{Attachment, HolderLookup, OrderError, OrderFile};
+use warifu_desk::{Desk, Plan, StopWait};
+use warifu_protocol::{Note, OfficerEntry, limits};
+
+use crate::args::{
+    ConnectionArgs, OfficerConnectionArgs, PassphraseArgs, approval_question, conclude, post_to_inbox, print_items,
+    print_review,
+};
+use crate::console::Console;
+use crate::error::CommandError;
+
+#[derive(clap::Args, Debug)]
+pub(crate) struct InboxArgs {
+    #[command(subcommand)]
+    action: Option<InboxAction>,
+    /// Also list orders that were done, declined or expired recently
+    #[arg(long)]
+    all: bool,
+    /// Officer's key file; a listing marks what waits for this officer, and needs no passphrase
+    #[arg(long, value_name = "FILE", global = true)]
+    key: Option<PathBuf>,
+    /// Signed genesis file of the cluster; the current roster is fetched and verified against it
+    #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS", global = true)]
+    genesis: Option<PathBuf>,
+    /// Roster file from `warifu roster export`, which counts if the coordinator's roster is older
+    #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER", global = true)]
+    roster: Option<PathBuf>,
+    #[command(flatten)]
+    connection: OfficerConnectionArgs,
+}
+
+#[derive(clap::Subcommand, Debug)]
+enum InboxAction {
+    /// Show an order or a batch in full
+    Show {
+        /// Reference from the listing
+        reference: Reference,
+    },
+    /// Review orders and approve them; the last approval submits an order
+    Approve {
+        /// References of orders or batches [default: everything that waits for this officer]
+        reference: Vec<Reference>,
+        /// Skip the confirmation prompt; a reference is a hash, so it names exactly the orders that you read
+        #[arg(long, requires = "reference")]
+        yes: bool,
+        /// After approving a stop, do not wait until signatures in progress can no longer be completed
+        #[arg(long)]
+        no_wait: bool,
+        #[command(flatten)]
+        passphrase: PassphraseArgs,
+    },
+    /// Decline orders, or withdraw your own
+    Decline {
+        /// References of orders or batches
+        #[arg(required = true)]
+        reference: Vec<Reference>,
+        /// The reason, in one line; every officer can read it
+        #[arg(long, value_name = "TEXT")]
+        reason: Note,
+        #[command(flatten)]
+        passphrase: PassphraseArgs,
+    },
+    /// Generate and deal the new RSA keys that wait for this officer; run it again to resume
+    Deal {
+        /// Skip the confirmation prompt
+        #[arg(long)]
+        yes: bool,
+        #[command(flatten)]
+        passphrase: PassphraseArgs,
+    },
+    /// Put order files into the inbox, with this officer's approval if the role can give one
+    Post {
+        /// Order files, which form one batch
+        #[arg(long, value_name = "FILE", required = true, num_args = 1..)]
+        order: Vec<PathBuf>,
+        /// Skip the confirmation prompt
+        #[arg(long)]
+        yes: bool,
+        #[command(flatten)]
+        passphrase: PassphraseArgs,
+    },
+}
+
+pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), CommandError> {
+    let InboxArgs { action, all, key, genesis, roster, connection } = args;
+    let officer = key.as_deref().map(OfficerKeyFile::read).transpose()?.map(|file| file.officer);
+    let signer = key.as_deref().zip(officer.as_ref());
+    let signer = || signer.ok_or_else(|| CommandError::Usage("pass the officer's key file with --key".to_owned()));
+    let inbox = open(genesis.as_deref(), roster.as_deref(), &connection.connection()).await?;
+    match action {
+        None => print_items(&inbox.list(if all { Scope::All } else { Scope::Open }).await?, officer.as_ref(), console),
+        Some(InboxAction::Show { reference }) => {
+            let items = inbox.select(&reference).await?;
+            review(&inbox, items.iter().filter_map(|item| item.order.as_ref()).collect(), console).await?;
+            print_items(&items, officer.as_ref(), console);
+        }
+        Some(InboxAction::Approve { reference, yes, no_wait, passphrase }) => {
+            let (path, officer) = signer()?;
+            let items = to_approve(&inbox, &reference, yes, officer).await?;
+            let Some(key) = agree(&inbox, &items, yes, (path, &passphrase), console).await? else { return Ok(()) };
+            let wait = if no_wait { StopWait::No } else { StopWait::UntilDone };
+            let items = inbox.approve(&items, &key, wait, &console).await?;
+            conclude(&inbox, items, &[key], console).await?;
+        }
+        Some(InboxAction::Decline { reference, reason, passphrase }) => {
+            let (items, key) = (selected(&inbox, &reference, false).await?, passphrase.open_key(signer()?.0)?);
+            let items = inbox.decline(&items, &key, &reason).await?;
+            print_items(&items, None, console);
+            if items.iter().all(|item| matches!(item.state, InboxState::Done { .. })) {
+                return Err(CommandError::DoneAlready);
+            }
+        }
+        Some(InboxAction::Deal { yes, passphrase }) => {
+            let (path, officer) = signer()?;
+            let mut items = inbox.list(Scope::Open).await?;
+            items.retain(|item| item.may_deal(officer));
+            let Some(key) = agree(&inbox, &items, yes, (path, &passphrase), console).await? else { return Ok(()) };
+            conclude(&inbox, items, &[key], console).await?;
+        }
+        Some(InboxAction::Post { order, yes, passphrase }) => {
+            let (path, _) = signer()?;
+            let orders = order.iter().map(|file| OrderFile::load(file)).collect::<Result<_, _>>()?;
+            let plan = Plan::new(orders, Attachment::None);
+            review(&inbox, plan.orders().iter().collect(), console).await?;
+            console.confirm(&approval_question(plan.orders().len()), yes)?;
+            post_to_inbox(&inbox, &plan, &[passphrase.open_key(path)?], console).await?;
+        }
+    }
+    Ok(())
+}
+
+pub(super) async fn open(
+    genesis: Option<&Path>,
+    roster: Option<&Path>,
+    connection: &ConnectionArgs,
+) -> Result<Inbox, CommandError> {
+    let missing = || CommandError::Usage("pass the genesis with --genesis, or set WARIFU_GENESIS".to_owned());
+    let genesis = load_genesis(genesis.ok_or_else(missing)?)?;
+    let (cluster, connection) = (load_cluster(&genesis, roster)?, connection.connection());
+    Ok(Inbox::open(&Desk { genesis, cluster, connection, order_life_millis: limits::ORDER_MILLIS_MAX }).await?)
+}
+
+/// Returns the orders for `warifu officer submit`. Those that were applied are included, so that an upload resumes.
+pub(super) async fn to_submit(inbox: &Inbox, reference: Reference) -> Result<Vec<OrderFile>, CommandError> {
+    let mut items = inbox.select(&reference).await?;
+    let status = items.first().map(Item::status).unwrap_or_default();
+    items.retain(|item| item.state.is_open() || matches!(item.state, InboxState::Done { .. }));
+    let orders: Vec<OrderFile> =
+        items.into_iter().filter_map(|item| item.order).filter(|order| inbox.is_complete(order)).collect();
+    if orders.is_empty() {
+        return Err(CommandError::NotSubmittable { reference, status });
+    }
+    Ok(orders)
+}
+
+async fn to_approve(
+    inbox: &Inbox,
+    references: &[Reference],
+    is_unread: bool,
+    officer: &OfficerEntry,
+) -> Result<Vec<Item>, CommandError> {
+    let mut items = if references.is_empty() {
+        inbox.list(Scope::Open).await?
+    } else {
+        selected(inbox, references, is_unread).await?
+    };
+    if let (Some(reference), Some(first)) = (references.first(), items.first())
+        && !items.iter().any(|item| item.may_approve(officer))
+    {
+        let (reference, officer, status) = (*reference, officer.id.clone(), first.status());
+        return Err(OrderError::NotWaiting { reference, officer, status }.into());
+    }
+    items.retain(|item| item.may_approve(officer));
+    Ok(items)
+}
+
+/// Returns each order that the references name, once. If the officer will not read them, they must be exactly the
+/// orders that the references commit to.
+async fn selected(inbox: &Inbox, references: &[Reference], is_unread: bool) -> Result<Vec<Item>, CommandError> {
+    let (mut all, mut seen) = (Vec::new(), BTreeSet::new());
+    for reference in references {
+        let items = inbox.select(reference).await?;
+        if is_unread && !items.iter().all(|item| reference.matches(item.digest)) && !is_whole_batch(&items) {
+            return Err(CommandError::Usage(format!(
+                "the inbox does not show exactly the orders of batch {reference}: omit --yes, and read each order"
+            )));
+        }
+        all.extend(items.into_iter().filter(|item| seen.insert(item.digest)));
+    }
+    Ok(all)
+}
+
+/// Shows the orders, asks the officer, and opens the key. Returns `None` if there are no orders.
+async fn agree(
+    inbox: &Inbox,
+    items: &[Item],
+    yes: bool,
+    (key, passphrase): (&Path, &PassphraseArgs),
+    console: Console,
+) -> Result<Option<OfficerKey>, CommandError> {
+    let Some(first) = items.first() else {
+        print_items(items, None, console);
+        return Ok(None);
+    };
+    review(inbox, items.iter().filter_map(|item| item.order.as_ref()).collect(), console).await?;
+    for site in items.iter().flat_map(|item| &item.objections) {
+        console.warn(format!("node {} does not consent: {}", site.node, site.reason));
+    }
+    let question = match first.state {
+        InboxState::Dealing { .. } => "Generate and deal these keys on this machine?".to_owned(),
+        _ => approval_question(items.len()),
+    };
+    console.confirm(&question, yes)?;
+    passphrase.open_key(key).map(Some)
+}
+
+async fn review(inbox: &Inbox, orders: Vec<&OrderFile>, console: Console) -> Result<(), CommandError> {
+    let lookup = HolderLookup::new(&inbox.desk().connection, &[])?;
+    for order in orders {
+        print_review(inbox.desk().review(order, &lookup).await, console);
+    }
+    Ok(())
+}

@@ -1,0 +1,181 @@
+//! Officers and sites who never meet and carry no file: every order goes through the inbox.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, ensure};
+use serde_json::{Value, json};
+use warifu_protocol::NodeId;
+use warifu_trial::cluster::NODE_COMMAND;
+
+use crate::commands::{Desk, Ended, words};
+use crate::{READY, running};
+
+/// The operator who replaces operator-2.
+const SUCCESSOR: &str = "operator-3";
+
+impl Desk<'_> {
+    fn key_of(&self, officer: &str) -> String {
+        self.run.cluster.officers.passphrase_file.with_file_name(format!("{officer}.key")).display().to_string()
+    }
+
+    /// Runs a line that ends with the option for an officer's key.
+    fn by(&self, officer: &str, code: i32, line: &str) -> anyhow::Result<Ended> {
+        let (key, passphrase) = (self.key_of(officer), self.run.cluster.officers.passphrase_file.display().to_string());
+        self.ends(code, &[words(line), vec![&key, "--passphrase-file", &passphrase, "--json"]].concat())
+    }
+
+    /// Runs an order command with the inbox, and returns the reference.
+    fn posts(&self, officer: &str, line: &str) -> anyhow::Result<String> {
+        text(&self.by(officer, 0, &format!("{line} --inbox --yes --approve-with"))?.json()?["reference"])
+    }
+
+    fn approves(&self, officer: &str, reference: &str) -> anyhow::Result<Value> {
+        self.by(officer, 0, &format!("officer inbox approve {reference} --no-wait --yes --key"))?.json()
+    }
+
+    fn at_site(&self, site: u8, line: &str) -> anyhow::Result<Value> {
+        let socket = self.run.cluster.admin_socket(NodeId::new(site).context("1 to 15")?).display().to_string();
+        Ok(self.ends(0, &[vec![NODE_COMMAND, "admin", "--socket", &socket], words(line)].concat())?.json()?["inbox"]
+            .take())
+    }
+
+    /// Waits until the order is in this state, and returns it.
+    fn reaches(&self, reference: &str, state: &str) -> anyhow::Result<Value> {
+        let until = Instant::now() + READY;
+        loop {
+            let order = self.json(&["officer", "inbox", "show", reference])?["orders"][0].take();
+            if is_in(&order, state) {
+                return Ok(order);
+            }
+            ensure!(Instant::now() < until, "not {state}: {order}");
+            std::thread::sleep(Duration::from_millis(100));
+        }
+    }
+
+    fn credential_of(&self, holder: &str) -> anyhow::Result<Value> {
+        let page = self.json(&words("credential list"))?;
+        let found = page["credentials"].as_array().into_iter().flatten().find(|view| view["holder"] == holder);
+        found.cloned().with_context(|| format!("{holder} is not in {page}"))
+    }
+}
+
+fn text(value: &Value) -> anyhow::Result<String> {
+    Ok(value.as_str().with_context(|| format!("{value} is no text"))?.to_owned())
+}
+
+fn is_in(order: &Value, state: &str) -> bool {
+    order["state"] == state || order["state"].get(state).is_some()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_officer_is_replaced_and_rsa_keys_are_made_without_a_file_being_carried() -> anyhow::Result<()> {
+    let run = running().await?;
+    let desk = Desk { run: &run };
+    replace_an_officer(&desk)?;
+    let credential = make_rsa_keys(&desk)?;
+    // The CSR is signed with the key's shares.
+    run.cluster.certify(credential.parse()?, &["Medical Doctor"]).await?;
+    import_a_key(&desk)?;
+    let files =
+        std::fs::read_dir(run.directory.path())?.map(|file| Ok(file?.path())).collect::<anyhow::Result<Vec<_>>>()?;
+    ensure!(files.iter().all(|file| file.extension().is_none_or(|ending| ending != "json")), "{files:?}");
+    outdate_decline_and_destroy(&desk, &credential)?;
+    approve_a_batch(&desk)
+}
+
+fn replace_an_officer(desk: &Desk<'_>) -> anyhow::Result<()> {
+    let entry = desk.by(SUCCESSOR, 0, &format!("officer new-key --id {SUCCESSOR} --role operator --out"))?.json()?;
+    let line = format!("roster replace-officer operator-2 --id {SUCCESSOR} --public-key {}", text(&entry["key"])?);
+    let without = desk.by("security-1", 2, &format!("{line} --yes --approve-with"))?;
+    ensure!(without.err.contains("--inbox"), "{}", without.err);
+    let reference = desk.posts("security-1", &line)?;
+
+    let listed = |officer| desk.ends(0, &["officer", "inbox", "--key", &desk.key_of(officer)]).map(|ended| ended.out);
+    let said = listed("security-2")?;
+    let expected =
+        format!("{reference}  FOR YOU: waits for 1 approval(s) (role: security officer) and the consent of 2");
+    ensure!(
+        said.contains(&expected) && said.contains("approved by security-1") && said.contains("valid until"),
+        "{said}"
+    );
+    ensure!(!listed("security-1")?.contains("FOR YOU"));
+    let unread = desk.by("security-2", 2, "officer inbox approve --yes --key")?;
+    ensure!(unread.err.contains("REFERENCE"), "{}", unread.err);
+    desk.approves("security-2", &reference)?;
+
+    let waiting = desk.at_site(1, "inbox")?;
+    ensure!(waiting[0]["reference"] == reference && waiting[0]["waits_for_this_site"] == true, "{waiting}");
+    ensure!(waiting[0]["description"].to_string().contains(SUCCESSOR), "{waiting}");
+    desk.at_site(3, &format!("inbox decline {reference} --reason unannounced"))?;
+    for site in [1, 2] {
+        desk.at_site(site, &format!("inbox consent {reference} --yes"))?;
+    }
+    // No officer is connected: the nodes submit it.
+    let done = desk.reaches(&reference, "done")?;
+    ensure!(done["consented_by"] == json!([1, 2]) && done["objections"][0]["reason"] == "unannounced", "{done}");
+    let former = desk.by("operator-2", 1, "facility enrol 1310000009 --inbox --yes --approve-with")?;
+    ensure!(former.err.contains("does not list officer operator-2"), "{}", former.err);
+    Ok(())
+}
+
+/// The successor, who has no roster file, asks for keys and deals them. Returns one of the credentials.
+fn make_rsa_keys(desk: &Desk<'_>) -> anyhow::Result<String> {
+    std::fs::write(desk.path("holders.csv"), "dr-1,TRIAL One,1\ndr-2,TRIAL Two,2\n")?;
+    let reference = desk.posts(SUCCESSOR, "credential enrol --csv holders.csv --suite rsa-2048")?;
+    let deals = |officer| desk.by(officer, 0, "officer inbox deal --yes --key")?.json();
+    std::thread::scope(|scope| {
+        let reference = reference.as_str();
+        let both = ["security-1", "security-2"].map(|officer| scope.spawn(move || desk.approves(officer, reference)));
+        both.into_iter().try_for_each(|approval| approval.join().expect("no panic").map(drop))
+    })?;
+    let approved = desk.reaches(&reference, "dealing")?;
+    ensure!(approved["approved_by"].as_array().is_some_and(|names| names.len() == 2), "{approved}");
+    ensure!(deals("security-1")?["orders"] == json!([]) && desk.credential_of("dr-1").is_err());
+    let dealt = deals(SUCCESSOR)?;
+    ensure!(is_in(&dealt["orders"][0], "done"), "{dealt}");
+    let view = desk.credential_of("dr-2")?;
+    ensure!(view["state"] == "generated" && view["origin"]["dealt"]["officers"][2] == SUCCESSOR, "{view}");
+    text(&view["credential"])
+}
+
+fn import_a_key(desk: &Desk<'_>) -> anyhow::Result<()> {
+    std::fs::create_dir(desk.path("keys"))?;
+    desk.run.cluster.deposit_second_key(&desk.path("keys"), "dr-3")?;
+    let reference = desk.posts("security-1", "credential import --rsa-key keys")?;
+    let submit = ["officer", "submit", "--inbox", &reference, "--rsa-key", "keys"];
+    let early = desk.ends(1, &submit)?;
+    ensure!(early.err.contains("waits for 1 approval"), "{}", early.err);
+    let approved = desk.approves("security-2", &reference)?;
+    ensure!(is_in(&approved["orders"][0], "needs-files"), "{approved}");
+    let said = desk.ends(0, &submit)?.out;
+    ensure!(said.contains("safe to destroy"), "{said}");
+    Ok(())
+}
+
+fn outdate_decline_and_destroy(desk: &Desk<'_>, credential: &str) -> anyhow::Result<()> {
+    let rename = format!("credential rename {credential} --common-name Renamed --serial-number 2");
+    let reference = desk.posts("operator-1", &rename)?;
+    let destruction = desk.posts("security-1", &format!("credential destroy {credential}"))?;
+    let destroyed = desk.approves("security-2", &destruction)?;
+    ensure!(is_in(&destroyed["orders"][0], "done"), "{destroyed}");
+
+    let late = desk.by(SUCCESSOR, 1, &format!("officer inbox approve {reference} --yes --key"))?;
+    ensure!(late.err.contains("its object has changed"), "{}", late.err);
+    let declined =
+        desk.by(SUCCESSOR, 0, &format!("officer inbox decline {reference} --reason <b>gone --key"))?.json()?;
+    ensure!(declined["orders"][0]["status"] == "declined by operator-3: <b>gone", "{declined}");
+    let unknown = desk.ends(1, &["officer", "inbox", "show", &"0".repeat(32)])?;
+    ensure!(unknown.err.contains("no order or batch"), "{}", unknown.err);
+    Ok(())
+}
+
+fn approve_a_batch(desk: &Desk<'_>) -> anyhow::Result<()> {
+    for number in [7, 8] {
+        desk.json(&words(&format!("facility enrol 131000000{number} --order-out {number}.json")))?;
+    }
+    let posted = desk.by("security-1", 0, "officer inbox post --order 7.json 8.json --yes --key")?.json()?;
+    let approved = desk.approves("operator-1", &text(&posted["reference"])?)?;
+    ensure!([0, 1].iter().all(|place| is_in(&approved["orders"][place], "done")), "{approved}");
+    ensure!(desk.json(&words("officer inbox"))?["orders"] == json!([]));
+    Ok(())
+}
