@@ -306,6 +306,7 @@ impl Node {
         tokio::spawn(crate::background::census::run(self.context.state.clone(), self.stopping.subscribe()));
         let (orders, state) = (Arc::clone(&self.orders), self.context.state.clone());
         tokio::spawn(crate::background::inbox::run(orders, state, self.stopping.subscribe()));
+        tokio::spawn(crate::background::directory::run(self.context.clone(), self.stopping.subscribe()));
         let (compared, context) = (Arc::clone(&self.orders.peer_watch), self.context.clone());
         tokio::spawn(crate::cluster::peer_watch::run(compared, context, self.raft.clone(), self.stopping.subscribe()));
         if let Some(confirm) = self.confirm.lock().take() {

@@ -91,6 +91,8 @@ pub struct NodeMetrics {
     pub leaders_replaced: IntCounter,
     /// Shares that this node lacks.
     pub shares_missing: IntGauge,
+    /// Holders' certificates that end soon, by period.
+    pub holder_certificates_ending: IntGaugeVec,
     /// RSA keys in use, by the number of sites that have their shares.
     rsa_keys: IntGaugeVec,
     /// The same, as it was set.
@@ -334,6 +336,11 @@ impl NodeMetrics {
             shares_missing: gauge(
                 "warifu_node_shares_missing",
                 "Shares that this node lacks and will receive by repair",
+            )?,
+            holder_certificates_ending: gauges(
+                "warifu_node_holder_certificates_ending",
+                "Certificates of holders that are still valid and end within the period",
+                &["within"],
             )?,
             rsa_keys: gauges(
                 "warifu_node_rsa_keys",

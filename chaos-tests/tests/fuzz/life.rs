@@ -14,6 +14,7 @@ use warifu_core::registry::Registry as _;
 use warifu_desk::credential::{bind_command, with_notice};
 use warifu_pki::{CertificateKey, CertificateSerial, assemble_csr, render_csr};
 use warifu_protocol::canonical::sha256;
+use warifu_protocol::directory::{Annotation, Naming};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
     AuthenticatorKind, Blob, BootId, CeremonyAbort, CeremonyAccusation, CeremonyId, CeremonyOverdue, CertificateHash,
@@ -161,6 +162,8 @@ fn equip(trial: &mut Trial) -> anyhow::Result<TerminalKey> {
         trial.order(OrderCommand::EnrolTerminal { terminal, facility: CLINIC.parse()?, key: desk.public() })?;
     }
     trial.order(OrderCommand::RetireTerminal { terminal: old })?;
+    trial.order(OrderCommand::EnrolFacility { facility: "closed".parse()? })?;
+    trial.order(OrderCommand::EndFacility { facility: "closed".parse()? })?;
     Ok(desk)
 }
 
@@ -239,6 +242,9 @@ fn use_cards(trial: &mut Trial, credential: CredentialId, desk: &TerminalKey) ->
     trial.order(OrderCommand::UnbindAuthenticator { credential, card: further.hash() })?;
     trial.order(OrderCommand::Rename { credential, subject: SubjectFields::new("JP", None, "TRIAL Yakuzai", "1")? })?;
     trial.order(OrderCommand::Annotate { credential, note: "married".parse()? })?;
+    trial.order(OrderCommand::AnnotateAll { notes: vec![Annotation { credential, note: "moved".parse()? }] })?;
+    let names = vec![Naming::Holder { credential, kanji: Some("薬剤 花子".parse()?), kana: None }];
+    trial.order(OrderCommand::RecordNames { names, with_keys: false })?;
     Ok(bound)
 }
 

@@ -37,6 +37,9 @@ pub const CRL_DETAILS: &str = "/v1/crls/details";
 pub const REVOCATIONS: &str = "/v1/revocations";
 /// `GET` (ca, operations, auditor): a page of credentials; query `after`, `limit`.
 pub const CREDENTIALS: &str = "/v1/credentials";
+/// `POST` a `DirectoryQuery` (ca, operations, auditor): searches for holders, or lists sessions, facilities, terminals
+/// or pending bindings.
+pub const DIRECTORY: &str = "/v1/directory";
 /// `GET` (ca, operations, auditor): one credential.
 pub const CREDENTIAL: &str = "/v1/credentials/{credential}";
 /// `POST` [`CardShown`](crate::CardShown) (platform): the credential that a card opens sessions for.

@@ -23,10 +23,13 @@
 //!
 //! Results are returned as values, and a long step reports through [`Progress`]. The other modules prepare requests:
 //! [`credential`], [`crl`] and [`roster`], from the files that [`holders`] and [`rsa_keys`] read.
+//! [`directory`] finds holders, and [`batch`] makes one change for each line of a list.
 
 pub mod audit;
+pub mod batch;
 pub mod credential;
 pub mod crl;
+pub mod directory;
 pub mod genesis;
 pub mod holders;
 pub mod inbox;

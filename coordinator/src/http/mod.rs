@@ -10,6 +10,7 @@ mod connections;
 mod crls;
 mod dealings;
 mod description;
+mod directory;
 mod drain;
 mod holders;
 mod imports;

@@ -16,7 +16,8 @@ use super::caller::{Anyone, Caller};
 use super::description::complete;
 use super::problem_response::ProblemResponse;
 use super::{
-    audit, crls, dealings, drain, holders, imports, orders, reads, sessions, sign, status, stops, trace, version,
+    audit, crls, dealings, directory, drain, holders, imports, orders, reads, sessions, sign, status, stops, trace,
+    version,
 };
 
 #[derive(OpenApi)]
@@ -92,6 +93,7 @@ fn described() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(reads::credential))
         .routes(routes!(reads::credential_history))
         .routes(routes!(reads::credential_csr))
+        .routes(routes!(directory::directory))
         .routes(routes!(reads::object_version))
         .routes(routes!(reads::ceremony))
         .routes(routes!(audit::relay_audit_call))
@@ -154,6 +156,7 @@ mod tests {
             paths::CREDENTIAL,
             paths::HISTORY,
             paths::CSR,
+            paths::DIRECTORY,
             paths::OBJECT_VERSION,
             paths::CEREMONY,
             paths::AUDIT,

@@ -7,6 +7,7 @@ use warifu_protocol::DealingKeyView;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout_at};
+use warifu_protocol::directory::{DirectoryAnswer, HolderRow};
 use warifu_protocol::wire::{OrderCall, OrderReply, Read, View};
 
 use super::fleet::{Nodes, encode};
@@ -132,6 +133,15 @@ fn newness(view: Option<&View>) -> u64 {
         Some(View::OpenSessions(open)) => {
             let latest = open.iter().map(|open| open.statement.not_before.0).max().unwrap_or(0);
             1 + latest.saturating_mul(32) + 31u64.saturating_sub(open.len() as u64)
+        }
+        Some(View::Directory(answer)) => {
+            let of_rows = |rows: &[HolderRow]| rows.iter().map(|row| 1 + row.version.0).sum::<u64>();
+            match answer {
+                DirectoryAnswer::Indexing => 0,
+                DirectoryAnswer::Holders(page) => 1 + page.total + of_rows(&page.holders),
+                DirectoryAnswer::Found(found) => 1 + found.iter().map(|rows| of_rows(rows)).sum::<u64>(),
+                _ => 1,
+            }
         }
         Some(View::CredentialOf(view)) => 1 + view.credential.version.0,
         Some(View::Inbox(page)) => page.revision.saturating_add(1),

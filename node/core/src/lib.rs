@@ -4,6 +4,7 @@ pub mod audit;
 pub mod ceremony;
 pub mod confirmation;
 pub mod describe;
+pub mod directory;
 pub mod identity;
 pub mod import;
 pub mod officer_reserve;

@@ -4,6 +4,7 @@
 //! name, so the rules of RFC 5280 are applied here to exactly the profile that those two infrastructures use; whatever
 //! is outside it is refused.
 
+mod alternative_name;
 pub mod card;
 pub mod certificate;
 pub mod certificate_key;
@@ -25,6 +26,7 @@ pub mod signing_certificate;
 #[cfg(test)]
 mod tests;
 
+pub use alternative_name::alternative_names;
 pub use card::{CardAlgorithm, CardSignatureError, ecdsa_p384_raw_from_der, verify_card_signature};
 pub use certificate::{Certificate, CertificateError};
 pub use certificate_key::{CertificateKey, CertificateKeyError, SignatureAlgorithm, SignatureError};

@@ -186,7 +186,7 @@ pub(super) fn encode_subject(subject: &SubjectFields) -> der::Result<Name> {
 }
 
 /// Text of the string types that directory names use here; the rest (BMPString, UniversalString) is no text to us.
-fn text_of(value: &Any) -> Option<String> {
+pub(super) fn text_of(value: &Any) -> Option<String> {
     let der = value.to_der().ok()?;
     let text = match value.tag() {
         Tag::PrintableString => PrintableStringRef::from_der(&der).ok()?.as_str().to_owned(),

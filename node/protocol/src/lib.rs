@@ -13,6 +13,7 @@ pub mod cluster;
 pub mod command;
 pub mod crl_set;
 pub mod dealing;
+pub mod directory;
 pub mod document;
 pub mod genesis;
 pub mod health;

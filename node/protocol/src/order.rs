@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::canonical::{TAG_BINDING, TAG_CONSENT, TAG_ORDER, json_message, sha256};
+use crate::directory::{Annotation, Naming};
 use crate::{
     AnchorEntry, AuthenticatorKind, Blob, CertificateHash, Challenge, ClusterId, CoordinatorEntry, CredentialId,
     KeyImport, KeyToDeal, Name, NodeEntry, NodeId, NodeSigned, NodeStatement, Note, ObjectVersion, OfficerEntry,
@@ -209,6 +210,20 @@ pub enum OrderCommand {
         order: Sha256,
         /// Keys for some or all of its holders.
         keys: Vec<KeyToDeal>,
+    },
+    /// Ends a facility's enrolment. Its terminals cannot open sessions or sign, until it is enrolled again.
+    EndFacility { facility: Name },
+    /// Records names for searches and lists.
+    RecordNames {
+        /// 1 to 64 names.
+        names: Vec<Naming>,
+        /// True if the names accompany new RSA keys, so that the officers who approve those approve them too.
+        with_keys: bool,
+    },
+    /// Adds notes to the histories of several credentials, whatever their versions.
+    AnnotateAll {
+        /// 1 to 64 notes.
+        notes: Vec<Annotation>,
     },
 }
 

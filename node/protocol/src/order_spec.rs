@@ -154,6 +154,30 @@ impl OrderCommand {
                     vec![format!("ENROL TERMINAL {terminal} at facility {facility}"), format!("  with the key {key}")]
                 })
             }
+            Self::EndFacility { facility } => {
+                let object = OrderObject::Existing(ObjectRef::Facility(facility.clone()));
+                OrderSpec::new("facility-ended", 3, CommandClass::Facility, object, move || {
+                    vec![
+                        format!("END FACILITY {facility}; its terminals cannot open sessions, and its open sessions cannot sign"),
+                        "  if the facility is enrolled again, its terminals work again unless they were retired".to_owned(),
+                    ]
+                })
+            }
+            Self::RecordNames { names, with_keys } => {
+                let class = if *with_keys { CommandClass::Import } else { CommandClass::Enrol };
+                OrderSpec::new("names-recorded", 3, class, OrderObject::Unversioned, move || {
+                    let mut lines = vec![format!("RECORD {} NAME(S) for searches and lists; certificates do not change", names.len())];
+                    lines.extend(names.iter().map(|naming| format!("  {naming}")));
+                    lines
+                })
+            }
+            Self::AnnotateAll { notes } => {
+                OrderSpec::new("credentials-annotated", 3, CommandClass::Enrol, OrderObject::Unversioned, move || {
+                    let mut lines = vec![format!("ADD {} NOTE(S) to the histories of credentials; they cannot be removed", notes.len())];
+                    lines.extend(notes.iter().map(|one| format!("  credential {}: {}", one.credential, one.note)));
+                    lines
+                })
+            }
             Self::RetireTerminal { terminal } => {
                 let object = OrderObject::Existing(ObjectRef::Terminal(*terminal));
                 OrderSpec::new("terminal-retired", first, CommandClass::Facility, object, move || {

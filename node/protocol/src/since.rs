@@ -153,7 +153,7 @@ impl Read {
     #[must_use]
     pub const fn since(&self) -> u8 {
         match self {
-            Self::Revocations(_) | Self::Inbox(_) => 3,
+            Self::Revocations(_) | Self::Inbox(_) | Self::Directory(_) => 3,
             Self::OpenSessions(_) | Self::Dealing(_) | Self::RsaKeys | Self::CrlsAfter(_) | Self::CredentialOf(_) => 2,
             Self::Credential(_)
             | Self::Session(_)

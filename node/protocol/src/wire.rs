@@ -212,6 +212,8 @@ pub enum Read {
     Revocations(Vec<RevocationQuery>),
     /// A page of the inbox.
     Inbox(crate::InboxQuery),
+    /// A search for holders, or a page of a list.
+    Directory(crate::directory::DirectoryQuery),
 }
 
 /// By what a credential is looked for.
@@ -385,6 +387,8 @@ pub enum View {
     Revocations(Vec<RevocationView>),
     /// A page of the inbox.
     Inbox(crate::InboxPage),
+    /// The answer of the directory.
+    Directory(crate::directory::DirectoryAnswer),
 }
 
 /// A certificate to look up in the active CRLs.

@@ -3,6 +3,7 @@
 pub mod bulk;
 pub(crate) mod census;
 pub mod destroy;
+pub(crate) mod directory;
 pub(crate) mod inbox;
 pub(crate) mod index;
 pub mod pace;

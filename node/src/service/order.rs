@@ -208,6 +208,10 @@ impl OrderService {
         if *read == Read::RsaKeys {
             return Ok(Some(View::RsaKeys(self.context.metrics.rsa_keys_by_sites())));
         }
+        if let Read::Directory(query) = read {
+            let answer = self.context.state.query_directory(query).map_err(|error| error.to_string())?;
+            return Ok(answer.map(View::Directory));
+        }
         let view = self.context.state.view().map_err(|error| error.to_string())?;
         answer(&view, read).map_err(|error| error.to_string())
     }
@@ -262,7 +266,7 @@ fn answer(state: &StateView, read: &Read) -> Result<Option<View>, StateStoreErro
         }
         Read::Revocations(queries) => registry::revocation_views(state, queries)?.map(View::Revocations),
         Read::Inbox(query) => Some(View::Inbox(registry::inbox_page(state, query)?)),
-        Read::RsaKeys => None,
+        Read::RsaKeys | Read::Directory(_) => None,
         Read::OrderApplied(digest) => state.order_applied(*digest)?.then_some(View::OrderApplied(*digest)),
         Read::History(id) => Some(View::History(state.history(*id)?)),
         Read::RosterOrders { after } => {

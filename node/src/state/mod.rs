@@ -1,6 +1,7 @@
 //! The replicated registry on this node's disk.
 
 mod census;
+mod directory;
 mod evidence;
 mod snapshot;
 mod store;
@@ -15,6 +16,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use redb::TableDefinition;
+use warifu_core::directory::changed_credentials;
 use warifu_core::registry::{
     self, ApplyError, EntryOutcome, Overlay, PlanMember, Registry as _, StateStoreError, VerifiedCard, state_root,
 };
@@ -23,6 +25,7 @@ use warifu_protocol::health::KeyGroup;
 use warifu_protocol::{AuditEvent, Genesis, NodeId, Sha256, canonical};
 
 use self::census::{Census, Counts};
+use self::directory::Directory;
 use self::evidence::EVIDENCE;
 use crate::service::AllCores;
 use crate::store::{Database, DatabaseOptions, StoreError, StoreHealth};
@@ -71,6 +74,7 @@ pub struct StateDatabase {
     /// `None` until [`Self::begin_census`].
     census: Arc<Mutex<Option<Census<StateView>>>>,
     database: Database,
+    directory: Arc<Directory>,
     genesis: Arc<Genesis>,
 }
 
@@ -100,7 +104,7 @@ impl StateDatabase {
                 }
             }
         })?;
-        Ok(Self { census: Arc::default(), database, genesis })
+        Ok(Self { census: Arc::default(), database, directory: Arc::default(), genesis })
     }
 
     /// A view for reading.
@@ -197,7 +201,7 @@ impl StateDatabase {
     /// # Errors
     /// When the store fails: then none of them is applied.
     pub async fn apply(&self, entries: Vec<EntryBytes>) -> Result<Vec<Option<EntryOutcome>>, StoreError> {
-        let (outcomes, difference) = self
+        let (outcomes, difference, changed) = self
             .database
             .write(move |transaction| {
                 let view = store::WriteView::open(transaction)?;
@@ -245,9 +249,10 @@ impl StateDatabase {
                 if let Some(last) = entries.last() {
                     transaction.open_table(POSITION)?.insert(APPLIED, last.position.as_slice())?;
                 }
-                Ok((outcomes, difference))
+                Ok((outcomes, difference, changed_credentials(&changes)))
             })
             .await?;
+        self.directory.note(changed);
         if let Some(census) = &mut *self.census.lock() {
             census.add(difference);
         }

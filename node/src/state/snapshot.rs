@@ -201,6 +201,7 @@ impl StateDatabase {
             Ok(())
         });
         result?;
+        self.directory.reset();
         if self.census.lock().take().is_some() {
             self.begin_census()?;
         }

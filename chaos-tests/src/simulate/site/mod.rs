@@ -334,6 +334,7 @@ impl World {
             Read::Session(id) => state.session(*id).ok().flatten().map(|record| View::Session(Box::new(record.view()))),
             Read::Ceremony(_)
             | Read::Dealing(_)
+            | Read::Directory(_)
             | Read::ObjectVersion(_)
             | Read::Credentials { .. }
             | Read::Crls

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::Method;
+use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery};
 use warifu_protocol::limits::{CRL_CHUNK_BYTES, CRL_UPLOAD_MILLIS_MAX, CRLS_MAX};
 use warifu_protocol::wire::{CeremonyView, ObjectRef, SessionView};
 use warifu_protocol::{
@@ -191,6 +192,11 @@ impl ApiClient {
     pub async fn credentials(&self, after: Option<CredentialId>, limit: u16) -> Result<CredentialsAnswer, ApiError> {
         let after = after.map(|credential| format!("&after={credential}")).unwrap_or_default();
         self.get(&format!("{}?limit={limit}{after}", paths::CREDENTIALS)).await
+    }
+
+    /// Searches or lists the registry. Coordinators before version 3 respond with status 404.
+    pub async fn directory(&self, query: &DirectoryQuery) -> Result<DirectoryAnswer, ApiError> {
+        self.post(paths::DIRECTORY, query).await
     }
 
     /// Reads a credential.

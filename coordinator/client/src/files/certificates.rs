@@ -18,14 +18,15 @@ use crate::error::chain;
 /// # Errors
 /// As [`read`], and [`FileError::Malformed`], which says what the file holds instead.
 pub fn read_certificates(path: &Path) -> Result<Vec<Certificate>, FileError> {
-    let bytes = read(path, WHAT, CERTIFICATES_BYTES_MAX)?;
-    let found = certificates(&bytes).and_then(|found| {
-        let parse = |der: &Vec<u8>| {
-            Certificate::parse(der).map_err(|error| format!("a certificate in it is invalid: {}", chain(&error)))
-        };
-        found.iter().map(parse).collect::<Result<Vec<_>, _>>()
-    });
-    found.map_err(|reason| malformed(path, WHAT, &reason))
+    parse_certificates(&read(path, WHAT, CERTIFICATES_BYTES_MAX)?).map_err(|reason| malformed(path, WHAT, &reason))
+}
+
+/// As [`read_certificates`], for the content of a file.
+pub fn parse_certificates(bytes: &[u8]) -> Result<Vec<Certificate>, String> {
+    let parse = |der: &Vec<u8>| {
+        Certificate::parse(der).map_err(|error| format!("a certificate in it is invalid: {}", chain(&error)))
+    };
+    certificates(bytes)?.iter().map(parse).collect()
 }
 
 /// As [`read_certificates`], without parsing them. This is for TLS, whose CAs use other algorithms than HPKI.

@@ -22,7 +22,7 @@ pub mod pem;
 
 pub use certificates::from_der as certificates_in_der;
 pub use certificates::{
-    CERTIFICATES_BYTES_MAX, read_as_pem, read_authority, read_certificates, read_certificates_der,
+    CERTIFICATES_BYTES_MAX, parse_certificates, read_as_pem, read_authority, read_certificates, read_certificates_der,
     read_holders_certificate,
 };
 pub use crls::read_crls;

@@ -76,6 +76,22 @@ const ORGANIZATION: Field = Field {
 };
 const COUNTRY: Field = Field { plain: &["country", "country_code", "c", "国コード"], vague: &["国", "国名"] };
 
+/// A column that a list may have.
+#[derive(Clone, Copy, Debug)]
+pub struct Column {
+    /// The names that clearly mean this column. Messages use the first.
+    pub plain: &'static [&'static str],
+    /// The names that mean it only if no column has a plain name.
+    pub vague: &'static [&'static str],
+    pub is_required: bool,
+    /// True if a value that a spreadsheet has reformatted could identify something else.
+    pub is_identifier: bool,
+}
+
+/// The holder's column in the lists of other batches.
+pub(crate) const HOLDER_COLUMN: Column =
+    Column { plain: HOLDER.plain, vague: HOLDER.vague, is_required: true, is_identifier: true };
+
 const PASSPHRASE: Field =
     Field { plain: &["passphrase", "パスフレーズ"], vague: &["password", "パスワード"] };
 
@@ -146,22 +162,22 @@ pub(super) fn quoted_cells(row: &Row) -> String {
 
 impl Field {
     fn places(&self, names: &[String]) -> Vec<usize> {
-        let named = |words: &[&str]| {
-            let words: Vec<String> = words.iter().map(|word| key(word)).collect();
-            names
-                .iter()
-                .enumerate()
-                .filter(|(_, name)| words.contains(name))
-                .map(|(place, _)| place)
-                .collect::<Vec<_>>()
-        };
-        let plainly = named(self.plain);
-        if plainly.is_empty() { named(self.vague) } else { plainly }
+        places(self.plain, self.vague, names)
     }
 
     fn name(&self) -> &'static str {
         self.plain.first().copied().unwrap_or_default()
     }
+}
+
+/// Returns the indices of the normalized `names` that are plain words, or else of those that are vague words.
+pub(super) fn places(plain: &[&str], vague: &[&str], names: &[String]) -> Vec<usize> {
+    let named = |words: &[&str]| {
+        let words: Vec<String> = words.iter().map(|word| key(word)).collect();
+        names.iter().enumerate().filter(|(_, name)| words.contains(name)).map(|(place, _)| place).collect::<Vec<_>>()
+    };
+    let plainly = named(plain);
+    if plainly.is_empty() { named(vague) } else { plainly }
 }
 
 fn needed(field: &Field, names: &[String], row: &Row) -> Result<usize, ListError> {
@@ -189,12 +205,12 @@ fn only(field: &Field, names: &[String], row: &Row) -> Result<Option<usize>, Lis
 }
 
 /// Normalizes a column name: case, spaces, underscores and brackets are ignored.
-fn key(cell: &str) -> String {
+pub(super) fn key(cell: &str) -> String {
     plain(cell).chars().filter(|character| character.is_alphanumeric()).flat_map(char::to_lowercase).collect()
 }
 
 /// Rows among which the header is looked for: titles, dates and remarks take a few.
-const HEADER_ROWS_MAX: usize = 20;
+pub(super) const HEADER_ROWS_MAX: usize = 20;
 
 #[cfg(test)]
 mod tests {

@@ -8,10 +8,14 @@ mod columns;
 mod error;
 mod list;
 mod passphrases;
+mod sheet;
 mod table;
 mod text;
 
+pub use columns::Column;
+pub(crate) use columns::HOLDER_COLUMN;
 pub use error::{LineFault, ListError};
 pub use list::COUNTRY;
 pub use list::{HolderList, ListedHolder, read_holders};
 pub use passphrases::{PassphraseList, read_passphrases};
+pub use sheet::{Sheet, SheetRow, read_sheet};

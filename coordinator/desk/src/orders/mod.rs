@@ -21,5 +21,6 @@ pub use file::OrderFile;
 pub use holder_lookup::{HolderLookup, LOOKUP_SECONDS};
 pub use import::read_packets;
 pub use plan::{Attachment, Outcome, Plan, RsaKeys, SubmitError};
+pub(crate) use send::REPLAYED;
 pub(crate) use stop::follow;
 pub use stop::{StopWait, stop_text};

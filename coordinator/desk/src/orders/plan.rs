@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use warifu_api::{ApiClient, ApiError, OrderAnswer};
+use warifu_api::{ApiClient, ApiError, OrderAnswer, StopReportState};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{CeremonyId, ClusterRecord, ImportPacket, OrderCommand, OrderId};
 
@@ -90,7 +90,8 @@ impl Plan {
         progress: &dyn Progress,
     ) -> Result<Vec<Outcome>, SubmitError> {
         let mut applied: Vec<Outcome> = Vec::new();
-        for order in &self.orders {
+        let mut draining = Vec::new();
+        for (place, order) in self.orders.iter().enumerate() {
             let (id, command) = (order.0.body.id, &order.0.body.command);
             let submitted = async {
                 // Ceremonies that queue behind each other would run out of time.
@@ -99,7 +100,14 @@ impl Plan {
                 {
                     await_keys(client, *ceremony, progress).await?;
                 }
-                follow(client, self.send(client, order, progress).await?, wait, progress).await
+                let answer = self.send(client, order, progress).await?;
+                // Stops that follow each other are waited for together.
+                let is_draining = answer.stop.as_ref().is_some_and(|stop| stop.state == StopReportState::Draining);
+                if is_draining && self.orders.get(place + 1).is_some_and(|next| next.0.body.command.is_stopping()) {
+                    draining.push(place);
+                    return Ok(answer);
+                }
+                follow(client, answer, wait, progress).await
             };
             let answer = match submitted.await {
                 Ok(answer) => answer,
@@ -113,6 +121,12 @@ impl Plan {
                 Err(error) => return Err(SubmitError { applied, order: id, error }),
             };
             applied.push(Outcome { order: id, answer });
+        }
+        for place in draining {
+            match follow(client, applied[place].answer.clone(), wait, progress).await {
+                Ok(answer) => applied[place].answer = answer,
+                Err(error) => return Err(SubmitError { order: applied[place].order, applied, error }),
+            }
         }
         Ok(applied)
     }

@@ -71,4 +71,4 @@ pub(super) fn applied_before(OrderFile(order): &OrderFile) -> OrderAnswer {
 /// The maximum number of retries of a CRL upload. Each attempt outlasts an election.
 const CRL_REPEATS_MAX: u32 = 3;
 /// The log's refusal of an order that was applied before.
-pub(super) const REPLAYED: &str = "order-replayed";
+pub(crate) const REPLAYED: &str = "order-replayed";

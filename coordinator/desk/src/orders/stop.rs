@@ -35,8 +35,10 @@ pub(crate) async fn follow(
         let nodes = report.receipts.len() + report.missing.len();
         report.state == StopReportState::Done && (report.kind != StopKind::Destroy || report.gone.len() == nodes)
     };
+    let mut pause = Duration::ZERO;
     while wait == StopWait::UntilDone && !is_over(report) && Instant::now() < until {
-        tokio::time::sleep(FOLLOW_PAUSE).await;
+        // A stop that was sent long before may be over already, so the first query is immediate.
+        tokio::time::sleep(std::mem::replace(&mut pause, FOLLOW_PAUSE)).await;
         *report = client.stop(report.stop).await?;
         activity.update(&stop_text(report));
     }

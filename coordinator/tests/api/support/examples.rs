@@ -4,6 +4,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use warifu_api::{self as api, paths};
+use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery};
 use warifu_protocol::{CardClosing, Order, SessionClosing, SessionOpening, SignedEnquiry};
 
 use super::Side;
@@ -65,6 +66,8 @@ pub fn bodies() -> Vec<(&'static str, &'static str, Side, Vec<Value>)> {
         ("get", paths::CREDENTIALS, Side::Answer, of::<api::CredentialsAnswer>()),
         ("get", paths::CREDENTIAL, Side::Answer, of::<api::CredentialAnswer>()),
         ("get", paths::HISTORY, Side::Answer, of::<api::HistoryAnswer>()),
+        ("post", paths::DIRECTORY, Side::Body, of::<DirectoryQuery>()),
+        ("post", paths::DIRECTORY, Side::Answer, of::<DirectoryAnswer>()),
         ("get", paths::CSR, Side::Answer, of::<api::CsrAnswer>()),
         ("get", paths::OBJECT_VERSION, Side::Answer, of::<api::VersionAnswer>()),
         ("get", paths::CEREMONY, Side::Answer, of::<api::CeremonyAnswer>()),

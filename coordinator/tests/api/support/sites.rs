@@ -485,6 +485,7 @@ impl Sites {
                 is_it.then(|| View::CredentialOf(Box::new(HolderView { credential, workplaces })))
             }
             Read::ObjectVersion(_) => Some(View::ObjectVersion(credential.version)),
+            Read::Directory(_) => Some(View::Directory(warifu_protocol::directory::DirectoryAnswer::Indexing)),
             Read::RsaKeys => Some(View::RsaKeys([(5, 3)].into())),
             Read::Ceremony(_) | Read::History(_) | Read::Dealing(_) | Read::Revocations(_) | Read::Inbox(_) => None,
             Read::Crls => Some(View::Crls(self.said.lock().crls.clone())),

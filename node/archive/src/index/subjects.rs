@@ -105,7 +105,10 @@ impl Subjects {
         if let Command::Order(order) = &command {
             match &order.body.command {
                 OrderCommand::Refresh { credentials } => self.credentials.clone_from(credentials),
-                OrderCommand::EnrolFacility { facility } => self.facility = Some(facility.clone()),
+                OrderCommand::AnnotateAll { notes } => self.credentials.extend(notes.iter().map(|one| one.credential)),
+                OrderCommand::EnrolFacility { facility } | OrderCommand::EndFacility { facility } => {
+                    self.facility = Some(facility.clone());
+                }
                 OrderCommand::EnrolTerminal { terminal, facility, .. } => {
                     (self.terminal, self.facility) = (Some(*terminal), Some(facility.clone()));
                 }

@@ -33,7 +33,7 @@ pub(super) fn note<S: StateStore>(
     let ids: Vec<CredentialId> = trial.changes().keys().filter_map(|changed| credential_of(changed)).collect();
     let (order, officers) = behind(command);
     let event = |change| CredentialEvent { index, at, change, order, officers: officers.clone() };
-    if let Some((id, note)) = command.and_then(annotation) {
+    for (id, note) in annotations(command) {
         let mut history: Vec<CredentialEvent> = trial.history(id)?;
         let is_note = |event: &CredentialEvent| matches!(event.change, CredentialChange::Annotated { .. });
         if history.iter().filter(|event| is_note(event)).count() >= NOTES_MAX
@@ -82,13 +82,12 @@ fn write<S: StateStore>(trial: &mut Overlay<'_, S>, id: CredentialId, mut histor
     trial.put(key(table::HISTORY, &[id.as_ref()]), encode(&history));
 }
 
-fn annotation(command: &Command) -> Option<(CredentialId, &Note)> {
-    match command {
-        Command::Order(order) => match &order.body.command {
-            OrderCommand::Annotate { credential, note } => Some((*credential, note)),
-            _ => None,
-        },
-        _ => None,
+fn annotations(command: Option<&Command>) -> Vec<(CredentialId, &Note)> {
+    let Some(Command::Order(order)) = command else { return Vec::new() };
+    match &order.body.command {
+        OrderCommand::Annotate { credential, note } => vec![(*credential, note)],
+        OrderCommand::AnnotateAll { notes } => notes.iter().map(|one| (one.credential, &one.note)).collect(),
+        _ => Vec::new(),
     }
 }
 

@@ -28,6 +28,14 @@ pub mod table {
     pub const FACILITY: u8 = 0x17;
     /// Terminals.
     pub const TERMINAL: u8 = 0x18;
+    /// The times at which facilities were ended.
+    pub const FACILITY_ENDED: u8 = 0x68;
+    /// Holders' names in Japanese, by credential.
+    pub const HOLDER_NAMES: u8 = 0x69;
+    /// Names of facilities.
+    pub const FACILITY_NAME: u8 = 0x6a;
+    /// Names of terminals.
+    pub const TERMINAL_NAME: u8 = 0x6b;
     /// Cards and certificates by digest of issuer and serial.
     pub const SERIAL: u8 = 0x19;
     /// Orders applied.

@@ -13,6 +13,7 @@ mod history;
 mod holder_card;
 mod inbox;
 mod keys;
+mod names;
 mod nodes;
 mod orders;
 mod plan;
@@ -40,9 +41,11 @@ pub use evidence::{login, retention};
 pub use history::{HISTORY_BEGINNING, HISTORY_MAX, NOTES_MAX};
 pub use holder_card::check_holder_card;
 pub use inbox::{inbox_page, inbox_revision, next_to_submit};
+pub use names::{HolderNames, facility_name, holder_names, terminal_name};
 pub use plan::membership_applied;
 pub use reader::{
-    CeremonyMessage, Registry, ceremony_message_key, decode, encode, key, prefix_end, read, repair_message_key, table,
+    CeremonyMessage, Registry, ceremony_message_key, decode, encode, facility_ended_at, key, prefix_end, read,
+    repair_message_key, table,
 };
 pub use records::*;
 pub use roster::{check_rsa_fits, rsa_misfit};

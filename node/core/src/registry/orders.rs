@@ -9,10 +9,10 @@ use super::context::{ApplyAbort, Context};
 use super::crl::sets::{self, AnnouncedSet};
 use super::crl::uploads;
 use super::crl::uploads::Announced;
-use super::reader::{Registry, encode, key, table};
+use super::reader::{Registry, encode, key, read, table};
 use super::records::{FacilityRecord, TerminalRecord};
 use super::store::{Overlay, StateStore};
-use super::{credentials, evidence, inbox, roster, sessions};
+use super::{credentials, evidence, inbox, names, roster, sessions};
 
 /// Ended orders that one order clears away: more than one, so that they cannot pile up.
 const CLEARED_PER_ORDER: usize = 8;
@@ -116,6 +116,9 @@ fn carry_out<S: StateStore>(
         OrderCommand::RefreshAll { held_by } => refreshes_due::order_all(state, context, *held_by),
         OrderCommand::Import { import } => imports::start(state, context, order, import),
         OrderCommand::EnrolFacility { facility } => enrol_facility(state, facility),
+        OrderCommand::EndFacility { facility } => end_facility(state, context, facility),
+        OrderCommand::RecordNames { names, .. } => names::record(state, names),
+        OrderCommand::AnnotateAll { notes } => names::check_notes(state, notes),
         OrderCommand::EnrolTerminal { terminal, facility, key } => enrol_terminal(state, *terminal, facility, *key),
         OrderCommand::RetireTerminal { terminal } => retire_terminal(state, *terminal),
         OrderCommand::UpdateCrl { hash, number, size, pieces, issuer } => {
@@ -138,8 +141,26 @@ fn enrol_facility<S: StateStore>(state: &mut Overlay<'_, S>, facility: &Name) ->
     if state.facility(facility)?.is_some() {
         return Err(Refusal::FacilityExists { facility: facility.clone() }.into());
     }
-    let record = FacilityRecord { version: ObjectVersion(1) };
-    state.put(key(table::FACILITY, &[facility.as_str().as_bytes()]), encode(&record));
+    let id = facility.as_str().as_bytes();
+    let ended: Option<FacilityRecord> = read(state, &key(table::FACILITY, &[id]))?;
+    if ended.is_some() {
+        state.delete(key(table::FACILITY_ENDED, &[id]));
+    }
+    // The version continues, so that an order to end the earlier enrolment cannot end this one.
+    let record = FacilityRecord { version: ObjectVersion(ended.map_or(1, |ended| ended.version.0 + 1)) };
+    state.put(key(table::FACILITY, &[id]), encode(&record));
+    Ok(Applied::Done)
+}
+
+fn end_facility<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    facility: &Name,
+) -> Result<Applied, ApplyAbort> {
+    if state.facility(facility)?.is_none() {
+        return Err(Refusal::FacilityUnknown { facility: facility.clone() }.into());
+    }
+    state.put(key(table::FACILITY_ENDED, &[facility.as_str().as_bytes()]), encode(&context.now));
     Ok(Applied::Done)
 }
 

@@ -181,11 +181,14 @@ pub trait Registry: StateStore {
         Ok(open)
     }
 
-    /// A facility.
+    /// A facility that is enrolled and not ended.
     ///
     /// # Errors
     /// When the store fails.
     fn facility(&self, id: &Name) -> Result<Option<FacilityRecord>, StateStoreError> {
+        if facility_ended_at(self, id)?.is_some() {
+            return Ok(None);
+        }
         read(self, &key(table::FACILITY, &[id.as_str().as_bytes()]))
     }
 
@@ -568,6 +571,14 @@ pub trait Registry: StateStore {
 }
 
 impl<S: StateStore + ?Sized> Registry for S {}
+
+/// Returns the time at which a facility was ended, unless it has been enrolled again.
+///
+/// # Errors
+/// When the store fails.
+pub fn facility_ended_at<S: StateStore + ?Sized>(state: &S, id: &Name) -> Result<Option<UnixMillis>, StateStoreError> {
+    read(state, &key(table::FACILITY_ENDED, &[id.as_str().as_bytes()]))
+}
 
 /// The sessions that are open for a credential, with the cards that opened them.
 pub(super) fn open_sessions<S: StateStore + ?Sized>(

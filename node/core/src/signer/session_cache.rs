@@ -4,12 +4,15 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use warifu_protocol::SessionId;
 
-use crate::registry::{CredentialRecord, Registry as _, SessionRecord, StateStore, StateStoreError, TerminalRecord};
+use crate::registry::{
+    CredentialRecord, Registry as _, SessionRecord, StateStore, StateStoreError, TerminalRecord, facility_ended_at,
+};
 
 /// A session with its terminal and its holder's credential.
 #[derive(Debug)]
 pub(super) struct CachedSession {
     pub(super) session: SessionRecord,
+    /// `None` also if its facility has ended.
     pub(super) terminal: Option<TerminalRecord>,
     pub(super) credential: Option<CredentialRecord>,
     /// Set once the CAs were found to stand for the card and the certificate.
@@ -32,8 +35,9 @@ impl SessionCache {
             return Ok(Some(Arc::clone(known)));
         }
         let Some(session) = state.session(id)? else { return Ok(None) };
+        let has_ended = facility_ended_at(state, &session.statement.facility)?.is_some();
         let cached = Arc::new(CachedSession {
-            terminal: state.terminal(session.statement.terminal)?,
+            terminal: state.terminal(session.statement.terminal)?.filter(|_| !has_ended),
             credential: state.credential(session.statement.credential)?,
             session,
             is_vouched_for: OnceLock::new(),

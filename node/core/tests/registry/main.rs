@@ -10,6 +10,7 @@ mod crls;
 mod dealings;
 mod destruction;
 mod determinism;
+mod directory;
 mod enrolment;
 mod imports;
 mod inbox;

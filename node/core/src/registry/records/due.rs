@@ -6,7 +6,7 @@ use crate::registry::keys::{key, table};
 
 /// Something that comes due.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(in crate::registry) enum Due {
+pub(crate) enum Due {
     /// A pending binding takes effect.
     Binding {
         credential: CredentialId,
@@ -38,7 +38,7 @@ impl Due {
     }
 
     /// Decodes a key of either table.
-    pub(in crate::registry) fn read(key: &[u8]) -> Option<Self> {
+    pub(crate) fn read(key: &[u8]) -> Option<Self> {
         let (&table, rest) = key.split_first()?;
         let rest = rest.get(size_of::<u64>()..)?;
         if table == table::CERTIFICATE_END {

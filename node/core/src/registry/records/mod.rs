@@ -14,7 +14,7 @@ pub use ceremony::*;
 pub use credential::*;
 pub use crl::*;
 pub use dealing::*;
-pub(super) use due::Due;
+pub(crate) use due::Due;
 pub use plan::*;
 pub use rsa_refresh::*;
 pub use warifu_protocol::ClusterRecord;

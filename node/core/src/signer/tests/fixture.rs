@@ -111,6 +111,11 @@ impl Fixture {
         self.store.0.insert(key(table::CRL, &[issuer.as_ref(), &series]), encode(&record));
     }
 
+    pub(super) fn end_facility(&mut self) {
+        let facility = statement(&self.session_key).facility;
+        self.store.0.insert(key(table::FACILITY_ENDED, &[facility.as_str().as_bytes()]), encode(&NOW));
+    }
+
     pub(super) fn put_terminal(&mut self, retired: bool) {
         let statement = statement(&self.session_key);
         let record = TerminalRecord {

@@ -192,6 +192,11 @@ fn the_sessions_of_a_retired_terminal_sign_nothing() {
 }
 
 #[test]
+fn the_sessions_at_an_ended_facility_sign_nothing() {
+    assert_refused(verdict(|fixture, _| fixture.end_facility()), Refusal::SessionClosed);
+}
+
+#[test]
 fn a_session_signs_while_it_is_open_and_within_its_times() {
     assert_refused(verdict(|fixture, _| fixture.put_session(|record| record.closed = true)), Refusal::SessionClosed);
     let ends = |end: UnixMillis| verdict(|fixture, _| fixture.put_session(|record| record.statement.not_after = end));

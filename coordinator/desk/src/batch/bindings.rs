@@ -1,0 +1,99 @@
+//! Bindings of cards that were collected as order files.
+
+use std::collections::BTreeMap;
+
+use warifu_api::ApiClient;
+use warifu_client::clock::now;
+use warifu_client::files;
+use warifu_pki::{Certificate, verify_card_signature};
+use warifu_protocol::directory::{HolderRow, Lookup};
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{Binding, Blob, Order, OrderCommand};
+
+use super::draft::{Changes, Draft};
+use super::error::BatchError;
+use super::input::Input;
+use super::line::Line;
+use crate::directory::{card_kind, look_up};
+use crate::orders::OrderFile;
+
+/// An order that ends sooner may expire while officers read the batch, so it is written again.
+const REMAINING_MILLIS_MIN: u64 = 10 * 60 * 1000;
+
+pub(super) async fn plan(draft: &mut Draft<'_>, client: &ApiClient, inputs: &[Input]) -> Result<(), BatchError> {
+    let orders: Vec<Result<(Order, Binding), String>> = inputs.iter().map(|input| read(draft, &input.bytes)).collect();
+    let keys: Vec<Lookup> =
+        orders.iter().flatten().map(|(_, binding)| Lookup::Credential(binding.credential)).collect();
+    let mut rows = look_up(client, &keys).await?.into_iter();
+    let (mut by_credential, mut by_card) = (BTreeMap::new(), BTreeMap::new());
+    for (input, order) in inputs.iter().zip(orders) {
+        let mut line = Line::of(&input.name);
+        let changes = order.and_then(|(order, Binding { credential, card, kind, .. })| {
+            let row = rows.next().and_then(|mut rows| rows.pop());
+            let row = row.ok_or_else(|| format!("the cluster has no credential {credential}"))?;
+            line.identify(&row);
+            let notice =
+                if matches!(order.body.command, OrderCommand::BindWithNotice { .. }) { " WITH NOTICE" } else { "" };
+            line.action = format!("bind the {}{notice}", card_kind(kind));
+            if [&row.cards, &row.suspended_cards, &row.pending_cards].iter().any(|cards| cards.contains(&card)) {
+                return Ok(Changes::default());
+            }
+            let order = current(draft, order, &row)?;
+            match (by_credential.get(&credential), by_card.get(&card)) {
+                (Some(earlier), Some(same)) if earlier == same => {
+                    line.detail = format!("it repeats {earlier}");
+                    Ok(Changes::default())
+                }
+                (_, Some(earlier)) => Err(format!("{earlier} binds the same card to another holder")),
+                (Some(earlier), _) => Err(format!("{earlier} binds another card of this holder: bind one at a time")),
+                (None, None) => {
+                    by_credential.insert(credential, line.mention());
+                    by_card.insert(card, line.mention());
+                    Ok(Changes { order: Some(order), ..Changes::default() })
+                }
+            }
+        });
+        draft.add(line, changes);
+    }
+    Ok(())
+}
+
+/// Reads an order that binds a card, and verifies the card's signature.
+pub(super) fn read(draft: &Draft<'_>, bytes: &[u8]) -> Result<(Order, Binding), String> {
+    let order: Order = files::from_json(bytes).map_err(|reason| format!("it is not an order file: {reason}"))?;
+    let (OrderCommand::BindAuthenticator { binding, certificate, card_signature, .. }
+    | OrderCommand::BindWithNotice { binding, certificate, card_signature, .. }) = &order.body.command
+    else {
+        return Err("the order does not bind a card".to_owned());
+    };
+    if binding.cluster != draft.desk.cluster.cluster || order.body.cluster != binding.cluster {
+        return Err("the binding is for another cluster".to_owned());
+    }
+    if !is_signed(binding, certificate, card_signature) {
+        return Err("the card's signature is invalid: collect the binding again".to_owned());
+    }
+    let binding = binding.clone();
+    Ok((order, binding))
+}
+
+fn is_signed(binding: &Binding, certificate: &Blob, signature: &Blob) -> bool {
+    Certificate::parse(certificate.as_slice()).is_ok_and(|card| {
+        card.hash() == binding.card
+            && verify_card_signature(card.key(), &binding.message(), signature.as_slice()).is_ok()
+    })
+}
+
+/// Returns an order that the nodes can apply now. The card signed only the binding, so an order that has expired or
+/// whose credential has changed is written again, without its approvals.
+pub(super) fn current(draft: &Draft<'_>, order: Order, row: &HolderRow) -> Result<OrderFile, String> {
+    if !matches!(row.state, CredentialState::Certified | CredentialState::Active) {
+        return Err(format!("the credential is {}; it must be certified or active", row.state));
+    }
+    let has_cards = !row.cards.is_empty() || !row.suspended_cards.is_empty();
+    if has_cards && matches!(order.body.command, OrderCommand::BindAuthenticator { bound_card: None, .. }) {
+        return Err("the holder has a card already, which must agree to this one".to_owned());
+    }
+    let is_current =
+        order.body.object_version == row.version && order.body.not_after > now().plus(REMAINING_MILLIS_MIN);
+    Ok(if is_current { OrderFile(order) } else { draft.order(order.body.command, row.version) })
+}

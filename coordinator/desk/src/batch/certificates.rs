@@ -1,0 +1,142 @@
+//! Certificates from the CA, matched to their credentials by key.
+
+use std::collections::BTreeMap;
+
+use warifu_api::ApiClient;
+use warifu_client::clock::now;
+use warifu_client::error::chain;
+use warifu_client::files::parse_certificates;
+use warifu_pki::{
+    Certificate, CertificateKey, PathError, SigningCertificateError, TrustAnchor, check_signing_certificate,
+};
+use warifu_protocol::directory::{HolderRow, Lookup};
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{AnchorKind, Blob, CertificateHash, CredentialId, OrderCommand, Sha256};
+use warifu_threshold::rsa::PublicKey;
+
+use super::draft::{Changes, Draft};
+use super::error::BatchError;
+use super::input::Input;
+use super::line::Line;
+use crate::directory::{japan_time, look_up};
+
+/// The CAs that a certificate may chain to.
+pub(super) struct Issuers {
+    pub(super) anchors: Vec<TrustAnchor>,
+    pub(super) intermediates: Vec<Certificate>,
+}
+
+pub(super) async fn plan(
+    draft: &mut Draft<'_>,
+    client: &ApiClient,
+    files: &[Input],
+    intermediates: &[Blob],
+) -> Result<(), BatchError> {
+    let mut authorities: Vec<Certificate> =
+        intermediates.iter().filter_map(|der| Certificate::parse(der.as_slice()).ok()).collect();
+    let mut found: Vec<(Line, Result<Certificate, String>)> = Vec::new();
+    for Input { name, bytes } in files {
+        match parse_certificates(bytes) {
+            Err(reason) => found.push((Line::of(name), Err(reason))),
+            Ok(all) => {
+                let (of_cas, of_holders): (Vec<_>, Vec<_>) = all.into_iter().partition(Certificate::is_ca);
+                authorities.extend(of_cas);
+                found.extend(of_holders.into_iter().map(|certificate| (Line::of(name), Ok(certificate))));
+            }
+        }
+    }
+    if found.is_empty() {
+        let name = files.first().map(|file| file.name.clone()).unwrap_or_default();
+        return Err(BatchError::Empty { name, what: "certificate of a holder".to_owned() });
+    }
+    let pinned = draft.desk.cluster.anchors.iter().filter(|entry| entry.kind == AnchorKind::HpkiSigning);
+    let anchors: Vec<TrustAnchor> = pinned.filter_map(|entry| TrustAnchor::from_entry(entry).ok()).collect();
+    // Every file may carry the whole chain.
+    authorities.retain(|authority| anchors.iter().all(|anchor| anchor.certificate != *authority));
+    authorities.sort_by_key(Certificate::hash);
+    authorities.dedup();
+    let issuers = Issuers { anchors, intermediates: authorities };
+
+    let ids: Vec<Option<Sha256>> = found.iter().map(|(_, one)| key_id(one.as_ref().ok()?.key())).collect();
+    let keys: Vec<Lookup> = ids.iter().flatten().copied().map(Lookup::Key).collect();
+    let mut rows = look_up(client, &keys).await?.into_iter();
+    let mut first: BTreeMap<CredentialId, (String, CertificateHash)> = BTreeMap::new();
+    for ((mut line, certificate), id) in found.into_iter().zip(ids) {
+        let row = id.and_then(|_| rows.next()?.pop());
+        let changes = certificate.and_then(|certificate| {
+            line.action = format!("install the certificate, valid until {} JST", japan_time(certificate.not_after()));
+            line.name = certificate.subject().common_name().unwrap_or_default().to_owned();
+            let row = row.ok_or("no credential has the key of this certificate: issue it for the holder's CSR")?;
+            line.identify(&row);
+            let changes = changes(draft, &certificate, &row, &issuers)?;
+            if changes.order.is_none() {
+                return Ok(changes);
+            }
+            match first.get(&row.credential) {
+                Some((earlier, hash)) if *hash == certificate.hash() => {
+                    line.detail = format!("it repeats {earlier}");
+                    Ok(Changes::default())
+                }
+                Some((earlier, _)) => Err(format!("{earlier} has another certificate for this holder: remove one")),
+                None => {
+                    first.insert(row.credential, (line.mention(), certificate.hash()));
+                    Ok(changes)
+                }
+            }
+        });
+        draft.add(line, changes);
+    }
+    Ok(())
+}
+
+pub(super) fn changes(
+    draft: &Draft<'_>,
+    certificate: &Certificate,
+    row: &HolderRow,
+    issuers: &Issuers,
+) -> Result<Changes, String> {
+    if row.certificate == Some(certificate.hash()) {
+        return Ok(Changes::default());
+    }
+    if matches!(row.state, CredentialState::Generating | CredentialState::Revoked | CredentialState::Destroyed) {
+        return Err(format!("the credential is {}", row.state));
+    }
+    // Running last year's directory again must not undo a renewal.
+    if let Some(ends) = row.certificate_ends.filter(|ends| *ends > certificate.not_after()) {
+        return Err(format!(
+            "the installed certificate is valid for longer, until {} JST: remove the file, or install it separately",
+            japan_time(ends)
+        ));
+    }
+    let is_issuer = |authority: &&Certificate| authority.subject() == certificate.issuer();
+    let candidates: Vec<Certificate> = issuers.intermediates.iter().filter(is_issuer).cloned().collect();
+    let checked =
+        check_signing_certificate(certificate, certificate.key(), &row.subject, &candidates, &issuers.anchors, now());
+    let checked = checked.map_err(|error| match error {
+        SigningCertificateError::OtherSubject => {
+            format!("the certificate is for {}, but its key belongs to {}", certificate.subject(), row.subject)
+        }
+        SigningCertificateError::Path {
+            source: PathError::NoAnchor { issuer, .. } | PathError::NoIssuer { issuer, .. },
+        } => {
+            format!(
+                "its issuer `{issuer}` is not pinned: add the intermediate CA's certificate, or use the current roster"
+            )
+        }
+        error => chain(&error),
+    })?;
+    let command = OrderCommand::InstallCertificate {
+        credential: row.credential,
+        certificate: certificate.der().into(),
+        intermediates: checked.path.intermediate().map(|authority| Blob::from(authority.der())).into_iter().collect(),
+    };
+    Ok(Changes { order: Some(draft.order(command, row.version)), ..Changes::default() })
+}
+
+/// Returns the identifier under which the cluster knows a key, if it can have such a key.
+pub(super) fn key_id(key: &CertificateKey) -> Option<Sha256> {
+    match key {
+        CertificateKey::Ed25519(key) => Some(Sha256::new(*key)),
+        other => Some(Sha256::new(PublicKey::from_modulus(&other.rsa_modulus()?).ok()?.id().0)),
+    }
+}

@@ -1,0 +1,86 @@
+//! The orders of a batch, while its lines are checked.
+
+use warifu_client::clock::now;
+use warifu_protocol::directory::{Annotation, Naming, ORDER_ENTRIES_MAX};
+use warifu_protocol::{Note, ObjectVersion, OrderCommand};
+
+use super::line::{Line, Status};
+use crate::Desk;
+use crate::orders::OrderFile;
+
+/// The lines and orders so far.
+pub(super) struct Draft<'a> {
+    pub(super) desk: &'a Desk,
+    pub(super) reading: Option<String>,
+    lines: Vec<Line>,
+    orders: Vec<OrderFile>,
+    /// Names and notes with the index of their line. Many share one order.
+    names: Vec<(usize, Naming)>,
+    notes: Vec<(usize, Annotation)>,
+}
+
+/// The changes that one valid line needs. A line that needs none is done already.
+#[derive(Default)]
+pub(super) struct Changes {
+    pub(super) order: Option<OrderFile>,
+    pub(super) name: Option<Naming>,
+    pub(super) note: Option<Annotation>,
+}
+
+impl<'a> Draft<'a> {
+    pub(super) const fn new(desk: &'a Desk) -> Self {
+        Self { desk, reading: None, lines: Vec::new(), orders: Vec::new(), names: Vec::new(), notes: Vec::new() }
+    }
+
+    pub(super) fn order(&self, command: OrderCommand, version: ObjectVersion) -> OrderFile {
+        let cluster = &self.desk.cluster;
+        let life = self.desk.order_life_millis.min(cluster.policy.order_millis_max);
+        OrderFile::draft(cluster.cluster, command, version, now(), life)
+    }
+
+    /// Adds a line with its changes, or with the reason why it is invalid.
+    pub(super) fn add(&mut self, mut line: Line, changes: Result<Changes, String>) {
+        let place = self.lines.len();
+        match changes {
+            Err(reason) => line.refuse(reason),
+            Ok(Changes { order: None, name: None, note: None }) => line.status = Status::AlreadyDone,
+            Ok(Changes { order, name, note }) => {
+                line.orders.extend(order.iter().map(|order| order.0.body.id));
+                self.orders.extend(order);
+                self.names.extend(name.map(|name| (place, name)));
+                self.notes.extend(note.map(|note| (place, note)));
+            }
+        }
+        self.lines.push(line);
+    }
+
+    /// Adds a line whose status is settled.
+    pub(super) fn add_settled(&mut self, line: Line) {
+        self.lines.push(line);
+    }
+
+    /// Returns the lines and their orders. Names and notes come last, because a stop must not wait for a leader.
+    pub(super) fn finish(mut self) -> (Vec<Line>, Vec<OrderFile>) {
+        let (names, notes) = (std::mem::take(&mut self.names), std::mem::take(&mut self.notes));
+        self.share(&names, |names| OrderCommand::RecordNames { names, with_keys: false });
+        self.share(&notes, |notes| OrderCommand::AnnotateAll { notes });
+        (self.lines, self.orders)
+    }
+
+    fn share<T: Clone>(&mut self, entries: &[(usize, T)], command: fn(Vec<T>) -> OrderCommand) {
+        for part in entries.chunks(ORDER_ENTRIES_MAX) {
+            let order = self.order(command(part.iter().map(|(_, entry)| entry.clone()).collect()), ObjectVersion(0));
+            part.iter().for_each(|(place, _)| self.lines[*place].orders.push(order.0.body.id));
+            self.orders.push(order);
+        }
+    }
+}
+
+/// Reads an optional cell of free text.
+pub(super) fn optional_text(what: &str, cell: &str) -> Result<Option<Note>, String> {
+    if cell.is_empty() {
+        Ok(None)
+    } else {
+        cell.parse().map(Some).map_err(|error| format!("the {what} is refused: {error}"))
+    }
+}

@@ -1,0 +1,53 @@
+//! The errors that end a whole batch. The fault of a single line is part of that line.
+
+use warifu_api::ApiError;
+use warifu_client::connection::ConnectionError;
+use warifu_client::error::ErrorKind;
+use warifu_client::files::FileError;
+
+use crate::directory::DirectoryError;
+use crate::holders::ListError;
+use crate::orders::OrderError;
+
+/// An error that ends a batch.
+#[derive(Debug, thiserror::Error)]
+pub enum BatchError {
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[error("the list `{name}` is refused")]
+    List {
+        name: String,
+        #[source]
+        source: ListError,
+    },
+    #[error("`{name}` contains no {what}")]
+    Empty { name: String, what: String },
+    #[error("line {line} of the list is invalid: {reason}")]
+    Name { line: usize, reason: String },
+    #[error("the batch has more than {max} lines: split it")]
+    TooLong { max: usize },
+    #[error(transparent)]
+    Directory(#[from] DirectoryError),
+    #[error(transparent)]
+    Order(#[from] OrderError),
+    #[error(transparent)]
+    Connection(#[from] ConnectionError),
+    #[error(transparent)]
+    Api(#[from] ApiError),
+}
+
+impl BatchError {
+    /// Classifies the error.
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Directory(error) => error.kind(),
+            Self::Order(error) => error.kind(),
+            Self::Connection(error) => error.kind(),
+            Self::Api(error) => ErrorKind::of_api(error),
+            Self::File(_) | Self::List { .. } | Self::Empty { .. } | Self::Name { .. } | Self::TooLong { .. } => {
+                ErrorKind::Refused
+            }
+        }
+    }
+}

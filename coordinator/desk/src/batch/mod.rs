@@ -1,0 +1,33 @@
+//! Batches: one change for each line of a list or each file of a directory.
+//!
+//! [`Desk::plan_batch`](crate::Desk::plan_batch) compares every line with the cluster's state, and drafts orders only
+//! for what is still missing. A batch can therefore be run again after any failure, and a dry run stops there. Each
+//! officer then approves the whole batch once, and [`Batch::run`] reports the result of every line.
+
+mod bindings;
+mod certificates;
+mod columns;
+mod csrs;
+mod draft;
+mod enrolment;
+mod error;
+mod input;
+mod line;
+mod names;
+mod places;
+mod request;
+mod run;
+mod selection;
+mod stops;
+#[cfg(test)]
+mod tests;
+mod waiting;
+
+pub use csrs::{fetch_csrs, plan_csrs};
+pub use enrolment::{EnrolmentPlan, name_orders, namesakes, plan_enrolment};
+pub use error::BatchError;
+pub use input::{CERTIFICATE_EXTENSIONS, Input, List, read_inputs};
+pub use line::{Line, Report, Status};
+pub use request::BatchRequest;
+pub use run::Batch;
+pub use selection::Holders;

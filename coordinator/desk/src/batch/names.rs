@@ -1,0 +1,42 @@
+//! Holders' names in kanji and kana.
+
+use warifu_api::ApiClient;
+use warifu_core::directory::fold;
+use warifu_protocol::CredentialId;
+use warifu_protocol::directory::Naming;
+
+use super::columns::{HOLDER, KANA, KANJI};
+use super::draft::{Changes, Draft, optional_text};
+use super::error::BatchError;
+use super::input::List;
+use super::selection::{Holders, Selected};
+
+pub(super) async fn plan(draft: &mut Draft<'_>, client: &ApiClient, list: List) -> Result<(), BatchError> {
+    let (selected, reading) = Holders::List(list).select(client, [&HOLDER, &KANJI, &KANA]).await?;
+    draft.reading = reading;
+    for Selected { mut line, row, values: [_, kanji, kana] } in selected {
+        let Some(row) = row else {
+            draft.add_settled(line);
+            continue;
+        };
+        line.action = format!("record the name {kanji} {kana}").trim_end().to_owned();
+        // Certificates separate the parts of a name with a full-width space, which a list's cell has lost.
+        let has = |known: &Option<String>, new: &str| {
+            new.is_empty() || known.as_ref().is_some_and(|known| known.replace('\u{3000}', " ") == new)
+        };
+        let changes = naming(row.credential, &kanji, &kana).and_then(|name| match name {
+            None => Err("the line has no name in kanji or kana".to_owned()),
+            Some(_) if has(&row.kanji, &kanji) && has(&row.kana, &kana) => Ok(Changes::default()),
+            name => Ok(Changes { name, ..Changes::default() }),
+        });
+        draft.add(line, changes);
+    }
+    Ok(())
+}
+
+/// Returns the names of two cells. A cell in Latin letters is ignored, because the subject has that name.
+pub(super) fn naming(credential: CredentialId, kanji: &str, kana: &str) -> Result<Option<Naming>, String> {
+    let japanese = |cell: &str| if fold(cell).is_ascii() { Ok(None) } else { optional_text("name", cell) };
+    let (kanji, kana) = (japanese(kanji)?, japanese(kana)?);
+    Ok((kanji.is_some() || kana.is_some()).then_some(Naming::Holder { credential, kanji, kana }))
+}

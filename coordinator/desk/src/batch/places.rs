@@ -1,0 +1,166 @@
+//! Facilities and terminals.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+use std::str::FromStr;
+
+use warifu_api::ApiClient;
+use warifu_protocol::directory::{FacilityRow, Naming, TerminalRow};
+use warifu_protocol::{Name, Note, ObjectVersion, OrderCommand, PublicKey, TerminalId};
+
+use super::columns::{FACILITY, FACILITY_NAME, TERMINAL, TERMINAL_FACILITY, TERMINAL_KEY, TERMINAL_NAME};
+use super::draft::{Changes, Draft, optional_text};
+use super::error::BatchError;
+use super::input::List;
+use super::line::Line;
+use crate::directory::{facilities_by_id, terminals_by_id};
+use crate::holders::SheetRow;
+
+pub(super) async fn plan_facilities(draft: &mut Draft<'_>, client: &ApiClient, list: &List) -> Result<(), BatchError> {
+    let sheet = list.sheet([&FACILITY, &FACILITY_NAME])?;
+    draft.reading = Some(sheet.reading);
+    // Nothing else shows that a facility's identifier is wrong, so a header with unknown names must not pass for one.
+    let has_digit = |row: &SheetRow<2>| row.values[0].contains(|character: char| character.is_ascii_digit());
+    let has_codes = !sheet.has_header && sheet.rows.iter().any(has_digit);
+    let known = facilities(client, &sheet.rows, 0).await?;
+    for (mut line, row) in distinct(list, &sheet.rows) {
+        let Some(row) = row else {
+            draft.add_settled(line);
+            continue;
+        };
+        (line.name, line.action) = (row.values[1].clone(), "enrol the facility".to_owned());
+        let changes = if has_codes && !has_digit(row) {
+            Err("the line looks like a title or a header: name the column of identifiers `facility`".to_owned())
+        } else {
+            facility_changes(draft, &row.values, &known)
+        };
+        draft.add(line, changes);
+    }
+    Ok(())
+}
+
+fn facility_changes(
+    draft: &Draft<'_>,
+    [id, name]: &[String; 2],
+    known: &BTreeMap<Name, FacilityRow>,
+) -> Result<Changes, String> {
+    let facility: Name = parse("facility", id)?;
+    let known = known.get(&facility);
+    if known.is_some_and(|known| known.ended_at.is_some()) {
+        return Err("the facility has ended: remove the line, or enrol it separately".to_owned());
+    }
+    let name = new_name(name, known.and_then(|known| known.name.as_deref()))?;
+    let command = OrderCommand::EnrolFacility { facility: facility.clone() };
+    Ok(Changes {
+        order: known.is_none().then(|| draft.order(command, ObjectVersion(0))),
+        name: name.map(|name| Naming::Facility { facility, name }),
+        note: None,
+    })
+}
+
+pub(super) async fn plan_terminals(draft: &mut Draft<'_>, client: &ApiClient, list: &List) -> Result<(), BatchError> {
+    let sheet = list.sheet([&TERMINAL, &TERMINAL_KEY, &TERMINAL_FACILITY, &TERMINAL_NAME])?;
+    draft.reading = Some(sheet.reading);
+    let ids: Vec<TerminalId> = sheet.rows.iter().filter_map(|row| parse("", &row.values[0]).ok()).collect();
+    let known = terminals_by_id(client, &ids).await?.into_iter().map(|row| (row.terminal, row)).collect();
+    let facilities = facilities(client, &sheet.rows, 2).await?;
+    let mut keys = BTreeMap::new();
+    for (mut line, row) in distinct(list, &sheet.rows) {
+        let Some(SheetRow { values, .. }) = row else {
+            draft.add_settled(line);
+            continue;
+        };
+        let facility = parse("", &values[2]).ok().and_then(|id: Name| facilities.get(&id)?.name.clone());
+        line.action =
+            format!("enrol the terminal at {} {}", values[2], facility.unwrap_or_default()).trim_end().to_owned();
+        line.name.clone_from(&values[3]);
+        let changes = terminal_changes(draft, values, &known, &facilities).and_then(|changes| {
+            match keys.insert(values[1].to_ascii_lowercase(), line.mention()) {
+                Some(earlier) => Err(format!("{earlier} has the same key: each terminal generates its own")),
+                None => Ok(changes),
+            }
+        });
+        draft.add(line, changes);
+    }
+    Ok(())
+}
+
+pub(super) fn terminal_changes(
+    draft: &Draft<'_>,
+    [terminal, key, facility, name]: &[String; 4],
+    known: &BTreeMap<TerminalId, TerminalRow>,
+    facilities: &BTreeMap<Name, FacilityRow>,
+) -> Result<Changes, String> {
+    let (terminal, key): (TerminalId, PublicKey) = (parse("terminal", terminal)?, parse("public key", key)?);
+    let facility: Name = parse("facility", facility)?;
+    let known = known.get(&terminal);
+    let fault = match (known, facilities.get(&facility)) {
+        (Some(known), _) if known.retired => Some("the terminal is retired: generate a new key at it".to_owned()),
+        (Some(known), _) if known.key != key || known.facility != facility => {
+            Some(format!("the terminal is enrolled already, at {} with the key {}", known.facility, known.key))
+        }
+        (_, None) => Some(format!("facility {facility} is not enrolled: correct it, or enrol it first")),
+        (_, Some(FacilityRow { ended_at: Some(_), .. })) => Some(format!("facility {facility} has ended")),
+        _ if matches!(key, PublicKey::EcdsaP384(_)) => Some("a terminal's key must be Ed25519 or P-256".to_owned()),
+        _ => None,
+    };
+    if let Some(fault) = fault {
+        return Err(fault);
+    }
+    let name = new_name(name, known.and_then(|known| known.name.as_deref()))?;
+    let command = OrderCommand::EnrolTerminal { terminal, facility, key };
+    Ok(Changes {
+        order: known.is_none().then(|| draft.order(command, ObjectVersion(0))),
+        name: name.map(|name| Naming::Terminal { terminal, name }),
+        note: None,
+    })
+}
+
+pub(super) async fn plan_end(draft: &mut Draft<'_>, client: &ApiClient, facility: Name) -> Result<(), BatchError> {
+    let mut line = Line { id: facility.to_string(), action: "END the facility".to_owned(), ..Line::of("") };
+    let found = facilities_by_id(client, std::slice::from_ref(&facility)).await?.pop();
+    let changes = found.ok_or_else(|| format!("facility {facility} is not enrolled")).map(|row| {
+        line.name = row.name.unwrap_or_default();
+        let order = row.ended_at.is_none().then(|| draft.order(OrderCommand::EndFacility { facility }, row.version));
+        Changes { order, ..Changes::default() }
+    });
+    draft.add(line, changes);
+    Ok(())
+}
+
+/// Returns each row's line, and the row unless it is invalid or has the identifier of an earlier one.
+fn distinct<'a, const N: usize>(list: &List, rows: &'a [SheetRow<N>]) -> Vec<(Line, Option<&'a SheetRow<N>>)> {
+    let mut first: BTreeMap<String, &SheetRow<N>> = BTreeMap::new();
+    let line = |row: &'a SheetRow<N>| {
+        let mut line = list.line(row);
+        if row.fault.is_some() {
+            return (line, None);
+        }
+        match *first.entry(line.id.to_ascii_lowercase()).or_insert(row) {
+            earlier if earlier.line == row.line => return (line, Some(row)),
+            earlier if earlier.values == row.values => line.skip(format!("it repeats line {}", earlier.line)),
+            earlier => line.refuse(format!("line {} has the same identifier with other values", earlier.line)),
+        }
+        (line, None)
+    };
+    rows.iter().map(line).collect()
+}
+
+/// Reads the facilities that one column names.
+async fn facilities<const N: usize>(
+    client: &ApiClient,
+    rows: &[SheetRow<N>],
+    column: usize,
+) -> Result<BTreeMap<Name, FacilityRow>, BatchError> {
+    let ids: BTreeSet<Name> = rows.iter().filter_map(|row| parse("", &row.values[column]).ok()).collect();
+    let found = facilities_by_id(client, &Vec::from_iter(ids)).await?;
+    Ok(found.into_iter().map(|row| (row.facility.clone(), row)).collect())
+}
+
+fn new_name(cell: &str, known: Option<&str>) -> Result<Option<Note>, String> {
+    Ok(optional_text("name", cell)?.filter(|name| known != Some(name.as_str())))
+}
+
+fn parse<T: FromStr<Err: Display>>(what: &str, cell: &str) -> Result<T, String> {
+    cell.to_ascii_lowercase().parse().map_err(|error| format!("the {what} `{cell}` is refused: {error}"))
+}

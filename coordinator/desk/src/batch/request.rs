@@ -1,0 +1,69 @@
+//! The first step of a batch: a request becomes lines and orders.
+
+use std::collections::BTreeMap;
+
+use warifu_protocol::{Blob, Name, Note};
+
+use super::draft::Draft;
+use super::error::BatchError;
+use super::input::{Input, LINES_MAX, List};
+use super::run::Batch;
+use super::selection::Holders;
+use super::stops::{self, Stop};
+use super::{bindings, certificates, names, places, waiting};
+use crate::orders::Attachment;
+use crate::progress::Activity;
+use crate::{Desk, Plan, Progress};
+
+/// The changes that a batch is asked for.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum BatchRequest {
+    /// Installs certificates. The files may also contain the certificates of intermediate CAs.
+    Certificates { files: Vec<Input>, intermediates: Vec<Blob> },
+    /// Binds the cards of collected order files.
+    Bindings { files: Vec<Input> },
+    /// Suspends credentials. A list's column `reason` takes precedence over `reason`.
+    Suspend { holders: Holders, reason: Option<Note> },
+    /// Revokes credentials, with reasons as for suspensions.
+    Revoke { holders: Holders, reason: Option<Note> },
+    /// Enrols terminals from the columns `terminal`, `public_key`, `facility` and optionally `name`.
+    Terminals(List),
+    /// Enrols facilities from the columns `facility` and optionally `name`.
+    Facilities(List),
+    /// Records holders' names from the columns `holder`, `kanji` and `kana`.
+    Names(List),
+    /// Ends a facility.
+    EndFacility(Name),
+}
+
+impl Desk {
+    /// Checks every line against the cluster, and drafts the orders for those that need a change. The cluster does not
+    /// change. Invalid lines get no order, so the caller decides whether the others go ahead.
+    pub async fn plan_batch(&self, request: BatchRequest, progress: &dyn Progress) -> Result<Batch, BatchError> {
+        let _activity = Activity::start(progress, "comparing the batch with the cluster");
+        let (client, mut draft) = (self.connection.client()?, Draft::new(self));
+        match request {
+            BatchRequest::Certificates { files, .. } | BatchRequest::Bindings { files } if files.len() > LINES_MAX => {
+                return Err(BatchError::TooLong { max: LINES_MAX });
+            }
+            BatchRequest::Certificates { files, intermediates } => {
+                certificates::plan(&mut draft, &client, &files, &intermediates).await?;
+            }
+            BatchRequest::Bindings { files } => bindings::plan(&mut draft, &client, &files).await?,
+            BatchRequest::Suspend { holders, reason } => {
+                stops::plan(&mut draft, &client, Stop::Suspend, &holders, reason.as_ref()).await?;
+            }
+            BatchRequest::Revoke { holders, reason } => {
+                stops::plan(&mut draft, &client, Stop::Revoke, &holders, reason.as_ref()).await?;
+            }
+            BatchRequest::Terminals(list) => places::plan_terminals(&mut draft, &client, &list).await?,
+            BatchRequest::Facilities(list) => places::plan_facilities(&mut draft, &client, &list).await?,
+            BatchRequest::Names(list) => names::plan(&mut draft, &client, list).await?,
+            BatchRequest::EndFacility(facility) => places::plan_end(&mut draft, &client, facility).await?,
+        }
+        let reading = draft.reading.take();
+        let (mut lines, mut orders) = draft.finish();
+        waiting::adopt(self, &mut lines, &mut orders).await?;
+        Ok(Batch { lines, plan: Plan::new(orders, Attachment::None), reading, results: BTreeMap::new() })
+    }
+}

@@ -1,0 +1,217 @@
+//! The approval and submission of a batch.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use futures::future::join_all;
+use warifu_api::{ApiClient, ApiError, StopReport, StopReportState};
+use warifu_client::error::{ErrorKind, chain};
+use warifu_client::keys::OfficerKey;
+use warifu_core::describe;
+use warifu_protocol::{OrderId, StopCommand};
+
+use super::error::BatchError;
+use super::line::{Line, Report, Status};
+use crate::directory::patiently;
+use crate::orders::{Attachment, OrderError, OrderFile, REPLAYED, approvals_text, stop_text};
+use crate::progress::Activity;
+use crate::receipts::ReceiptsFile;
+use crate::{Desk, Plan, Progress, StopWait};
+
+/// Requests in flight at once: enough to share the nodes' disk writes, and few beside signing.
+pub(super) const AT_ONCE: usize = 8;
+/// The wait for all stops together: longer than a nonce lives, with time for nodes that are slow to respond.
+const STOPS_DEADLINE: Duration = Duration::from_secs(60);
+const STOPS_PAUSE: Duration = Duration::from_secs(1);
+
+/// A planned batch.
+#[derive(Debug)]
+pub struct Batch {
+    pub lines: Vec<Line>,
+    /// The orders of the planned lines.
+    pub plan: Plan,
+    /// A description of the list's format, if the batch has a list.
+    pub reading: Option<String>,
+    /// The status of each order that is settled, with the reason.
+    pub(super) results: BTreeMap<OrderId, (Status, String)>,
+}
+
+impl Batch {
+    /// Counts the lines with a status.
+    #[must_use]
+    pub fn count(&self, status: Status) -> usize {
+        self.lines.iter().filter(|line| line.status == status).count()
+    }
+
+    /// Describes the orders that an approval signs, from the orders alone.
+    #[must_use]
+    pub fn descriptions(&self) -> Vec<String> {
+        self.plan.orders().iter().flat_map(|order| describe::order(&order.0.body)).collect()
+    }
+
+    /// Adds an officer's approval to every order that the officer's role may approve.
+    ///
+    /// # Errors
+    /// As [`Desk::approve`]. The role is an error only if it fits no order.
+    pub fn approve(&mut self, desk: &Desk, key: &OfficerKey) -> Result<(), OrderError> {
+        let (mut orders, mut unfit, mut fits_any) = (Vec::new(), None, false);
+        for order in self.plan.orders() {
+            let mut one = Plan::new(vec![order.clone()], Attachment::None);
+            match desk.approve(&mut one, key) {
+                Ok(()) | Err(OrderError::ApprovedAlready { .. }) => fits_any = true,
+                Err(error @ OrderError::OfficerRole { .. }) => unfit = Some(error),
+                Err(error) => return Err(error),
+            }
+            orders.extend_from_slice(one.orders());
+        }
+        self.plan = Plan::new(orders, Attachment::None);
+        unfit.filter(|_| !fits_any).map_or(Ok(()), Err)
+    }
+
+    /// Submits the orders that [`Self::post_incomplete`] has not taken, and then waits for all stops together. A refused order does
+    /// not affect the others. If the cluster becomes unavailable, the remaining orders are not sent.
+    ///
+    /// # Errors
+    /// Only if nothing was sent. Every later failure is in the report.
+    pub async fn run(self, desk: &Desk, wait: StopWait, progress: &dyn Progress) -> Result<Report, BatchError> {
+        let client = desk.connection.client()?;
+        let Self { mut lines, plan, mut results, .. } = self;
+        let mut ready = Vec::new();
+        for order in plan.orders() {
+            let id = order.0.body.id;
+            if results.contains_key(&id) {
+                continue;
+            }
+            match desk.cluster.check_approvals(&order.0, order.0.body.command.class()) {
+                Ok(()) => ready.push(order),
+                Err(refusal) => {
+                    results.insert(
+                        id,
+                        (Status::Failed, format!("{refusal}; it has {}", approvals_text(&desk.cluster, order))),
+                    );
+                }
+            }
+        }
+        let mut stops = send_all(&client, &ready, &mut results, progress).await;
+        if wait == StopWait::UntilDone {
+            await_stops(&client, &mut stops, progress).await;
+        }
+        let mut receipts = Vec::new();
+        for (order, report) in stops {
+            let result = match (report.state, wait) {
+                (StopReportState::Done, _) => (Status::Done, String::new()),
+                (StopReportState::Draining, StopWait::No) => (Status::Done, stop_text(&report)),
+                (StopReportState::Draining | StopReportState::Incomplete, _) => (Status::Unknown, stop_text(&report)),
+            };
+            results.insert(order.0.body.id, result);
+            receipts.push(ReceiptsFile {
+                stop: StopCommand::Order(order.0.clone()),
+                receipts: report.receipts,
+                gone: report.gone,
+            });
+        }
+        lines.iter_mut().for_each(|line| conclude(line, &results));
+        Ok(Report { lines, receipts })
+    }
+}
+
+/// Gives a line the status of its least successful order.
+pub(super) fn conclude(line: &mut Line, results: &BTreeMap<OrderId, (Status, String)>) {
+    let not_sent = (Status::NotSent, String::new());
+    let own: Vec<_> = line.orders.iter().map(|order| results.get(order).unwrap_or(&not_sent)).collect();
+    let Some((status, reason)) = own.iter().rev().max_by_key(|(status, _)| *status) else { return };
+    line.status = *status;
+    if *status != Status::Done && own[0].0 == Status::Done {
+        line.detail = format!("the change was made, but its name or reason is not recorded yet: {reason}");
+    } else if !reason.is_empty() {
+        line.detail.clone_from(reason);
+    }
+}
+
+/// Sends the orders, one kind after the other, and returns the reports of the stops.
+async fn send_all<'a>(
+    client: &ApiClient,
+    orders: &[&'a OrderFile],
+    results: &mut BTreeMap<OrderId, (Status, String)>,
+    progress: &dyn Progress,
+) -> Vec<(&'a OrderFile, StopReport)> {
+    let (mut counter, mut stops) = (Counter::start(progress, "orders sent", orders.len()), Vec::new());
+    let kinds: Vec<&[&OrderFile]> =
+        orders.chunk_by(|one, other| one.0.body.command.kind() == other.0.body.command.kind()).collect();
+    let parts: Vec<&[&OrderFile]> = kinds.into_iter().flat_map(|kind| kind.chunks(AT_ONCE)).collect();
+    for part in parts {
+        let calls: Vec<_> = part.iter().map(|order| send(client, order)).collect();
+        let answers = join_all(calls).await;
+        let mut is_available = false;
+        for (order, answer) in part.iter().zip(answers) {
+            let result = match answer {
+                Ok(report) => {
+                    stops.extend(report.map(|report| (*order, report)));
+                    (Status::Done, String::new())
+                }
+                Err(error) if ErrorKind::of_api(&error) == ErrorKind::Unknown => (Status::Unknown, chain(&error)),
+                Err(error) => (Status::Failed, chain(&error)),
+            };
+            is_available |= result.0 != Status::Unknown;
+            results.insert(order.0.body.id, result);
+        }
+        counter.add(part.len());
+        if !is_available {
+            break;
+        }
+    }
+    stops
+}
+
+async fn send(client: &ApiClient, OrderFile(order): &OrderFile) -> Result<Option<StopReport>, ApiError> {
+    match patiently(|| client.order(order)).await {
+        // A replayed stop stays an error: the log refuses it only if the stop has been lifted since.
+        Err(ApiError::Problem(problem)) if problem.code() == REPLAYED && !order.body.command.is_stopping() => Ok(None),
+        answer => Ok(answer?.stop),
+    }
+}
+
+/// The stops began together, so the others are complete or nearly so once the first is.
+async fn await_stops(client: &ApiClient, stops: &mut [(&OrderFile, StopReport)], progress: &dyn Progress) {
+    let until = Instant::now() + STOPS_DEADLINE;
+    let mut counter =
+        Counter::start(progress, "stops complete; signatures that had begun expire within 30 s", stops.len());
+    for (_, report) in stops {
+        while report.state != StopReportState::Done {
+            let stop = report.stop;
+            match patiently(|| client.stop(stop)).await {
+                Ok(latest) => *report = latest,
+                Err(ApiError::Unreachable { .. } | ApiError::Deadline { .. }) if Instant::now() >= until => return,
+                Err(_) => {}
+            }
+            if report.state == StopReportState::Done || Instant::now() >= until {
+                break;
+            }
+            tokio::time::sleep(STOPS_PAUSE).await;
+        }
+        counter.add(1);
+    }
+}
+
+/// An activity that counts its items.
+pub(super) struct Counter<'a> {
+    progress: &'a dyn Progress,
+    activity: Activity<'a>,
+    what: &'static str,
+    done: usize,
+    total: usize,
+}
+
+impl<'a> Counter<'a> {
+    pub(super) fn start(progress: &'a dyn Progress, what: &'static str, total: usize) -> Self {
+        let mut counter = Self { progress, activity: Activity::start(progress, what), what, done: 0, total };
+        counter.add(0);
+        counter
+    }
+
+    pub(super) fn add(&mut self, items: usize) {
+        self.done += items;
+        self.activity.update(&format!("{} of {} {}", self.done, self.total, self.what));
+        self.progress.count(self.done, self.total);
+    }
+}

@@ -1,0 +1,228 @@
+//! The verdicts on lines, against rows from a real registry.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use warifu_client::clock::now;
+use warifu_client::connection::Connection;
+use warifu_client::files::json_bytes;
+use warifu_core::directory::{HolderIndex, answer};
+use warifu_core::registry::Registry as _;
+use warifu_pki::{Certificate, TrustAnchor};
+use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, HolderRow, Lookup};
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{AnchorKind, CredentialId, OrderCommand, OrderId};
+use warifu_testkit::{Ca, DAY, DESK, Holder, RETIRED, Signer, World, name, set_validity};
+
+use super::certificates::{self, Issuers, key_id};
+use super::draft::{Changes, Draft};
+use super::selection::{Selected, settle};
+use super::stops::{self, Stop};
+use super::{BatchRequest, Holders, Input, Line, List, Status, bindings, name_orders, places, run};
+use crate::{Desk, Silent, StopWait};
+
+fn desk_of(world: &World) -> Desk {
+    let connection =
+        Connection { url: None, ca: None, certificate: None, key: None, proxy: None, timeout: Duration::ZERO };
+    let cluster = world.store.cluster().expect("a cluster");
+    Desk { genesis: world.genesis.clone(), cluster, connection, order_life_millis: DAY }
+}
+
+fn ask(world: &World, query: &DirectoryQuery) -> DirectoryAnswer {
+    answer(&world.store, &HolderIndex::default(), query).expect("read").expect("within limits")
+}
+
+fn row_of(world: &World, credential: CredentialId) -> HolderRow {
+    match ask(world, &DirectoryQuery::LookUp(vec![Lookup::Credential(credential)])) {
+        DirectoryAnswer::Found(mut found) => found.remove(0).remove(0),
+        other => panic!("{other:?}"),
+    }
+}
+
+/// Returns the kind of a line's order, `done`, or its fault.
+fn verdict(changes: Result<Changes, String>) -> String {
+    changes.map_or_else(
+        |fault| fault,
+        |changes| changes.order.map_or("done", |order| order.0.body.command.kind()).to_owned(),
+    )
+}
+
+#[track_caller]
+fn assert_says(verdict: &str, expected: &str) {
+    assert!(verdict.contains(expected), "`{expected}` is not in `{verdict}`");
+}
+
+#[test]
+fn a_stop_is_planned_only_where_it_changes_something() {
+    let (world, [physician, _]) = World::ready();
+    let (desk, row) = (desk_of(&world), row_of(&world, physician.credential));
+    let long = "長".repeat(200);
+    for (stop, state, suspended_by_order, reason, expected) in [
+        (Stop::Revoke, CredentialState::Suspended, true, "left", "credential-revoked"),
+        (Stop::Revoke, CredentialState::Destroyed, false, "", "done"),
+        (Stop::Revoke, CredentialState::Generating, false, "", "not ready"),
+        (Stop::Revoke, CredentialState::Active, false, long.as_str(), "the reason is refused"),
+        (Stop::Revoke, CredentialState::Active, false, "a\u{1b}[2J", "unprintable"),
+        // A new certificate would lift a suspension that only its expiry caused.
+        (Stop::Suspend, CredentialState::Suspended, false, "", "credential-suspended"),
+        (Stop::Suspend, CredentialState::Suspended, true, "", "done"),
+        (Stop::Suspend, CredentialState::Revoked, false, "", "done"),
+        (Stop::Suspend, CredentialState::Generated, false, "", "no certificate"),
+    ] {
+        let row = HolderRow { state, suspended_by_order, ..row.clone() };
+        assert_says(&verdict(stops::changes(&Draft::new(&desk), stop, &row, reason)), expected);
+    }
+}
+
+#[test]
+fn a_holder_who_is_listed_twice_counts_once_unless_the_lines_differ() {
+    let (world, [physician, _]) = World::generated();
+    let row = Some(row_of(&world, physician.credential));
+    let mut selected = [(row.clone(), "a"), (row.clone(), "a"), (row, "b"), (None, "a")]
+        .map(|(row, reason)| Selected { line: Line::of("list"), row, values: [String::new(), reason.to_owned()] });
+    settle(&mut selected);
+    let expected =
+        [(Status::Planned, true), (Status::AlreadyDone, false), (Status::Invalid, false), (Status::Invalid, false)];
+    assert_eq!(selected.map(|one| (one.line.status, one.row.is_some())), expected);
+}
+
+#[test]
+fn a_certificate_must_be_the_holders_from_a_pinned_ca_and_not_older_than_the_installed_one() {
+    let (world, [physician, pharmacist]) = World::generated();
+    let [pinned, foreign] = ["Pinned", "Foreign"].map(|ca| Ca::at(AnchorKind::HpkiSigning, ca, now()));
+    let anchors = vec![TrustAnchor::from_entry(&pinned.anchor()).expect("an anchor")];
+    let (desk, row, issuers) =
+        (desk_of(&world), row_of(&world, physician.credential), Issuers { anchors, intermediates: Vec::new() });
+    let issue = |ca: &Ca, holder: &Holder| {
+        let key = world.group_key(physician.credential);
+        let der = ca.certify(1, &key, &holder.subject, holder.role, |params| {
+            set_validity(params, now().minus(DAY), now().plus(DAY))
+        });
+        Certificate::parse(der.as_slice()).expect("a certificate")
+    };
+    let good = issue(&pinned, &physician);
+    assert_eq!(key_id(good.key()), row.key);
+    for (certificate, row, expected) in [
+        (&good, row.clone(), "certificate-installed"),
+        (&good, HolderRow { certificate: Some(good.hash()), ..row.clone() }, "done"),
+        (&good, HolderRow { certificate_ends: Some(now().plus(2 * DAY)), ..row.clone() }, "valid for longer"),
+        (&good, HolderRow { state: CredentialState::Revoked, ..row.clone() }, "revoked"),
+        (&issue(&pinned, &pharmacist), row.clone(), "its key belongs to"),
+        (&issue(&foreign, &physician), row.clone(), "not pinned"),
+    ] {
+        assert_says(&verdict(certificates::changes(&Draft::new(&desk), certificate, &row, &issuers)), expected);
+    }
+}
+
+#[test]
+fn a_collected_binding_is_verified_and_written_again_if_it_has_expired() {
+    let (mut world, [physician, _]) = World::certified();
+    let command = world.binding(physician.credential, &physician.card, None);
+    let (order, desk, row) = (world.order(command), desk_of(&world), row_of(&world, physician.credential));
+    let draft = Draft::new(&desk);
+    let (mut read, _) = bindings::read(&draft, &json_bytes(&order)).expect("a binding");
+    read.body.not_after = now().minus(1);
+    let again = bindings::current(&draft, read.clone(), &row).expect("an order").0;
+    assert!(again.body.not_after > now() && again.approvals.is_empty() && again.body.command == order.body.command);
+    read.body.not_after = now().plus(DAY);
+    assert_eq!(bindings::current(&draft, read.clone(), &row).expect("an order").0, read);
+
+    let mut forged = order.clone();
+    let OrderCommand::BindAuthenticator { binding, .. } = &mut forged.body.command else { panic!("a binding") };
+    let card = binding.card;
+    binding.credential = CredentialId::new([9; 16]);
+    let other = world.order(OrderCommand::Revoke { credential: physician.credential });
+    for (bytes, expected) in
+        [(&json_bytes(&forged)[..], "signature"), (&json_bytes(&other)[..], "does not bind"), (b"{", "not an order")]
+    {
+        assert_says(&bindings::read(&draft, bytes).expect_err(expected), expected);
+    }
+    let has_card = HolderRow { cards: vec![card], ..row };
+    assert_says(&bindings::current(&draft, order, &has_card).expect_err("a second card"), "must agree");
+}
+
+#[test]
+fn a_terminal_needs_an_enrolled_facility_and_keeps_its_key() {
+    let world = World::equipped();
+    let desk = desk_of(&world);
+    let (DirectoryAnswer::Terminals { rows, .. }, DirectoryAnswer::Facilities { rows: facilities, .. }) = (
+        ask(&world, &DirectoryQuery::Terminals { facility: None, after: None }),
+        ask(&world, &DirectoryQuery::Facilities { after: None }),
+    ) else {
+        panic!("no lists")
+    };
+    let known = rows.into_iter().map(|row| (row.terminal, row)).collect();
+    let facilities = facilities.into_iter().map(|row| (row.facility.clone(), row)).collect();
+    let (new, key) = ("AB".repeat(16), |seed| Signer::ed25519(seed).public().to_string());
+    for (terminal, key, facility, expected) in [
+        (new.clone(), key(1), "clinic-1", "terminal-enrolled"),
+        (new.clone(), key(1), "clinic-9", "not enrolled"),
+        (new.clone(), Signer::p384().public().to_string(), "clinic-1", "Ed25519 or P-256"),
+        (new, "ed25519:00".to_owned(), "clinic-1", "the public key"),
+        (DESK.to_string(), key(0xd1), "clinic-1", "done"),
+        (DESK.to_string(), key(1), "clinic-1", "enrolled already"),
+        (RETIRED.to_string(), key(0xd2), "clinic-1", "retired"),
+    ] {
+        let values = [terminal, key, facility.to_owned(), String::new()];
+        assert_says(&verdict(places::terminal_changes(&Draft::new(&desk), &values, &known, &facilities)), expected);
+    }
+}
+
+#[test]
+fn only_japanese_names_of_a_holder_list_are_recorded() {
+    let (_, [physician, _]) = World::generated();
+    let enrolments = [warifu_protocol::Enrolment { holder: name("dr-1"), ..physician.enrolment() }];
+    for (text, expected) in [
+        (
+            "ID,氏名,フリガナ,ローマ字,番号\ndr-1,髙橋　花子,タカハシ,Hanako,1\ndr-2,山田,,Yamada,2",
+            Some(": 髙橋 花子, タカハシ"),
+        ),
+        ("ID,氏名,番号\ndr-1,Ｈａｎａｋｏ,1", None),
+        ("dr-1,Hanako,1", None),
+    ] {
+        let list = List { input: Input { name: "list".to_owned(), bytes: text.into() }, as_written: false };
+        match (name_orders(&list, &enrolments, true).expect(text).as_slice(), expected) {
+            ([OrderCommand::RecordNames { names, with_keys: true }], Some(expected)) if names.len() == 1 => {
+                assert_says(&names[0].to_string(), expected);
+            }
+            ([], None) => {}
+            (orders, _) => panic!("{text}: {orders:?}"),
+        }
+    }
+}
+
+#[test]
+fn a_line_is_done_only_if_all_its_orders_are() {
+    let [stop, note] = [1, 2].map(|byte| OrderId::new([byte; 16]));
+    for (of_stop, of_note, expected, says) in [
+        (Status::Done, Some(Status::Done), Status::Done, "stop"),
+        (Status::Done, Some(Status::Unknown), Status::Unknown, "the change was made"),
+        (Status::Done, None, Status::NotSent, "the change was made"),
+        (Status::Failed, Some(Status::Done), Status::Failed, "stop"),
+    ] {
+        let mut results = BTreeMap::from([(stop, (of_stop, "stop".to_owned()))]);
+        results.extend(of_note.map(|status| (note, (status, "note".to_owned()))));
+        let mut line = Line { orders: vec![stop, note], ..Line::of("") };
+        run::conclude(&mut line, &results);
+        assert_eq!(line.status, expected);
+        assert_says(&line.detail, says);
+    }
+}
+
+#[tokio::test]
+async fn a_batch_can_run_as_a_task_of_its_own() {
+    let desk = desk_of(&World::founded());
+    let task = tokio::spawn(async move {
+        let batch = desk
+            .plan_batch(BatchRequest::Revoke { holders: Holders::Named(Vec::new()), reason: None }, &Silent)
+            .await?;
+        let client = desk.connection.client()?;
+        let lines = super::plan_csrs(&client, Holders::Named(Vec::new()), &[]).await?;
+        super::fetch_csrs(&client, lines, &|_| Ok(()), &Silent).await;
+        super::namesakes(&client, &[]).await?;
+        crate::directory::sessions(&client, None).await?;
+        crate::directory::terminals(&client, None).await?;
+        batch.run(&desk, StopWait::No, &Silent).await
+    });
+    assert!(matches!(task.await.expect("no panic"), Err(super::BatchError::Connection(_))));
+}

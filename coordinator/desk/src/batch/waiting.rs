@@ -1,0 +1,75 @@
+//! The orders of a batch that wait in the inbox for further approvals.
+
+use std::collections::BTreeMap;
+
+use warifu_client::error::{ErrorKind, chain};
+use warifu_client::keys::OfficerKey;
+use warifu_protocol::{OrderBody, OrderId, Sha256, UnixMillis};
+
+use super::line::{Line, Status};
+use super::run::Batch;
+use crate::inbox::{Inbox, InboxState, Reference, Scope};
+use crate::orders::{OrderError, OrderFile};
+use crate::{Desk, Progress};
+
+impl Batch {
+    /// Posts the orders that lack approvals to the inbox, in the name of an officer who has approved the batch.
+    /// [`Self::run`] then sends the others, and reports on all.
+    pub async fn post_incomplete(&mut self, inbox: &Inbox, officer: &OfficerKey, progress: &dyn Progress) {
+        let orders: Vec<OrderFile> =
+            self.plan.orders().iter().filter(|order| !inbox.is_complete(order)).cloned().collect();
+        if orders.is_empty() {
+            return;
+        }
+        match inbox.post(&orders, officer, progress).await {
+            Ok(items) => self.results.extend(items.into_iter().map(|item| {
+                let status = match item.state {
+                    InboxState::Done { .. } => return (item.id, (Status::Done, String::new())),
+                    InboxState::Waiting | InboxState::Submitting => Status::InInbox,
+                    _ => Status::Failed,
+                };
+                (item.id, (status, format!("{} (reference {})", item.status(), Reference::of(item.batch))))
+            })),
+            Err(error) => {
+                let status = if error.kind() == ErrorKind::Unknown { Status::Unknown } else { Status::Failed };
+                self.results.extend(orders.iter().map(|order| (order.0.body.id, (status, chain(&error)))));
+            }
+        }
+    }
+}
+
+/// Replaces each order by an equal one that waits in the inbox, with its approvals. A batch that is run again, by the
+/// same officer or by the next, then adds nothing to the inbox.
+pub(super) async fn adopt(desk: &Desk, lines: &mut [Line], orders: &mut [OrderFile]) -> Result<(), OrderError> {
+    let needs_several = |order: &OrderFile| {
+        let rules = desk.cluster.policy.rules_for(order.0.body.command.class());
+        rules.iter().map(|rule| usize::from(rule.count)).sum::<usize>() > 1
+    };
+    if !orders.iter().any(needs_several) {
+        return Ok(());
+    }
+    let items = Inbox::open(desk).await?.list(Scope::Open).await?;
+    let waiting = items.into_iter().filter(|item| item.state == InboxState::Waiting).filter_map(|item| item.order);
+    let mut waiting: BTreeMap<Sha256, OrderFile> = waiting.map(|order| (content(&order), order)).collect();
+    let mut replaced = BTreeMap::new();
+    for order in orders {
+        if let Some(mut equal) = waiting.remove(&content(order)) {
+            if equal.0.body == order.0.body {
+                let mut more = std::mem::take(&mut order.0.approvals);
+                more.retain(|approval| equal.0.approvals.iter().all(|known| known.officer != approval.officer));
+                equal.0.approvals.extend(more);
+            }
+            replaced.insert(order.0.body.id, equal.0.body.id);
+            *order = equal;
+        }
+    }
+    for id in lines.iter_mut().flat_map(|line| &mut line.orders) {
+        *id = replaced.get(id).copied().unwrap_or(*id);
+    }
+    Ok(())
+}
+
+/// The hash of an order without its identifier and expiry.
+fn content(OrderFile(order): &OrderFile) -> Sha256 {
+    OrderBody { id: OrderId::new([0; OrderId::LEN]), not_after: UnixMillis(0), ..order.body.clone() }.digest()
+}

@@ -1,0 +1,176 @@
+//! The queries, with their paging and retries.
+
+use std::time::Duration;
+
+use warifu_api::{ApiClient, ApiError};
+use warifu_client::clock::now;
+use warifu_protocol::directory::{
+    DirectoryAnswer, DirectoryQuery, FacilityRow, HolderPage, HolderRow, LOOKUP_KEYS_MAX, Lookup, PAGE_ROWS_MAX,
+    PendingRow, Search, SessionRow, TerminalRow,
+};
+use warifu_protocol::{Blob, Name, TerminalId};
+
+use super::error::DirectoryError;
+
+/// Returns one page of a search. `after` is the `next` of the previous page, and `limit` is at most [`PAGE_ROWS_MAX`].
+pub async fn find(
+    client: &ApiClient,
+    search: &Search,
+    after: Option<Blob>,
+    limit: u16,
+) -> Result<HolderPage, DirectoryError> {
+    match ask(client, &DirectoryQuery::Search { search: search.clone(), after, limit }).await? {
+        DirectoryAnswer::Holders(page) => Ok(page),
+        _ => Err(DirectoryError::Unexpected),
+    }
+}
+
+/// Returns the first `limit` matches of a search, from as many pages as that takes.
+pub async fn find_all(client: &ApiClient, search: &Search, limit: usize) -> Result<HolderPage, DirectoryError> {
+    let mut all = HolderPage::default();
+    for _ in 0..PAGES_MAX {
+        let wanted = limit.saturating_sub(all.holders.len()).min(PAGE_ROWS_MAX.into()) as u16;
+        let page = find(client, search, all.next.take(), wanted).await?;
+        all.holders.extend(page.holders);
+        (all.total, all.next) = (page.total, page.next);
+        if all.next.is_none() || all.holders.len() >= limit {
+            return Ok(all);
+        }
+    }
+    Err(DirectoryError::Unexpected)
+}
+
+/// Returns the credentials of each key, in the order of the keys.
+pub async fn look_up(client: &ApiClient, keys: &[Lookup]) -> Result<Vec<Vec<HolderRow>>, DirectoryError> {
+    let mut all = Vec::with_capacity(keys.len());
+    for part in keys.chunks(LOOKUP_KEYS_MAX) {
+        match ask(client, &DirectoryQuery::LookUp(part.to_vec())).await? {
+            DirectoryAnswer::Found(found) if answers(part, &found) => all.extend(found),
+            _ => return Err(DirectoryError::Unexpected),
+        }
+    }
+    Ok(all)
+}
+
+/// Checks that each row has the key that it is returned for.
+fn answers(keys: &[Lookup], found: &[Vec<HolderRow>]) -> bool {
+    let has = |row: &HolderRow, key: &Lookup| match key {
+        Lookup::Holder(holder) => row.holder == *holder,
+        Lookup::Credential(credential) => row.credential == *credential,
+        Lookup::SerialNumber(number) => row.subject.serial_number() == number,
+        // A key is registered before its credential has it.
+        Lookup::Key(key) => row.key.is_none_or(|its| its == *key),
+    };
+    keys.len() == found.len() && keys.iter().zip(found).all(|(key, rows)| rows.iter().all(|row| has(row, key)))
+}
+
+/// Lists the sessions that can sign now, by holder.
+pub async fn sessions(client: &ApiClient, facility: Option<&Name>) -> Result<Vec<SessionRow>, DirectoryError> {
+    let (facility, at) = (facility.cloned(), now());
+    let query = |after| DirectoryQuery::Sessions { facility: facility.clone(), at, after };
+    let mut rows = list(client, query, |answer| match answer {
+        DirectoryAnswer::Sessions { rows, next } => Some((rows, next)),
+        _ => None,
+    })
+    .await?;
+    rows.sort_by(|one, other| (&one.person.holder, one.not_before).cmp(&(&other.person.holder, other.not_before)));
+    Ok(rows)
+}
+
+/// Lists all facilities, including those that have ended.
+pub async fn facilities(client: &ApiClient) -> Result<Vec<FacilityRow>, DirectoryError> {
+    list(client, |after| DirectoryQuery::Facilities { after }, facility_rows).await
+}
+
+/// Lists terminals by facility, including those that are retired.
+pub async fn terminals(client: &ApiClient, facility: Option<&Name>) -> Result<Vec<TerminalRow>, DirectoryError> {
+    let facility = facility.cloned();
+    let mut rows =
+        list(client, |after| DirectoryQuery::Terminals { facility: facility.clone(), after }, terminal_rows).await?;
+    rows.sort_by(|one, other| (&one.facility, &one.name).cmp(&(&other.facility, &other.name)));
+    Ok(rows)
+}
+
+/// Lists the cards whose binding has not taken effect yet, the earliest first.
+pub async fn pending_bindings(client: &ApiClient) -> Result<Vec<PendingRow>, DirectoryError> {
+    let rows = |answer| match answer {
+        DirectoryAnswer::PendingBindings { rows, next } => Some((rows, next)),
+        _ => None,
+    };
+    list(client, |after| DirectoryQuery::PendingBindings { after }, rows).await
+}
+
+pub(crate) async fn facilities_by_id(client: &ApiClient, ids: &[Name]) -> Result<Vec<FacilityRow>, DirectoryError> {
+    let mut all = Vec::new();
+    for part in ids.chunks(LOOKUP_KEYS_MAX) {
+        all.extend(list(client, |_| DirectoryQuery::FacilitiesById(part.to_vec()), facility_rows).await?);
+    }
+    Ok(all)
+}
+
+pub(crate) async fn terminals_by_id(
+    client: &ApiClient,
+    ids: &[TerminalId],
+) -> Result<Vec<TerminalRow>, DirectoryError> {
+    let mut all = Vec::new();
+    for part in ids.chunks(LOOKUP_KEYS_MAX) {
+        all.extend(list(client, |_| DirectoryQuery::TerminalsById(part.to_vec()), terminal_rows).await?);
+    }
+    Ok(all)
+}
+
+/// The rows of a page and the position after it, or `None` for an answer of another kind.
+type Page<T> = Option<(Vec<T>, Option<Blob>)>;
+
+fn facility_rows(answer: DirectoryAnswer) -> Page<FacilityRow> {
+    if let DirectoryAnswer::Facilities { rows, next } = answer { Some((rows, next)) } else { None }
+}
+
+fn terminal_rows(answer: DirectoryAnswer) -> Page<TerminalRow> {
+    if let DirectoryAnswer::Terminals { rows, next } = answer { Some((rows, next)) } else { None }
+}
+
+async fn list<T>(
+    client: &ApiClient,
+    query: impl Fn(Option<Blob>) -> DirectoryQuery,
+    page: fn(DirectoryAnswer) -> Page<T>,
+) -> Result<Vec<T>, DirectoryError> {
+    let (mut all, mut after) = (Vec::new(), None);
+    for _ in 0..PAGES_MAX {
+        let (rows, next) = page(ask(client, &query(after)).await?).ok_or(DirectoryError::Unexpected)?;
+        all.extend(rows);
+        if next.is_none() {
+            return Ok(all);
+        }
+        after = next;
+    }
+    Err(DirectoryError::Unexpected)
+}
+
+async fn ask(client: &ApiClient, query: &DirectoryQuery) -> Result<DirectoryAnswer, DirectoryError> {
+    match patiently(|| client.directory(query)).await {
+        Ok(DirectoryAnswer::Indexing) => Err(DirectoryError::Indexing),
+        Err(ApiError::Problem(problem)) if problem.code() == "not-found" => Err(DirectoryError::Unsupported),
+        answer => Ok(answer?),
+    }
+}
+
+/// Repeats a request while the coordinator says that this client is too fast, which a long list may well be.
+pub(crate) async fn patiently<T, F: Future<Output = Result<T, ApiError>>>(
+    request: impl Fn() -> F,
+) -> Result<T, ApiError> {
+    for _ in 0..RETRIES_MAX {
+        match request().await {
+            Err(ApiError::Problem(problem)) if matches!(problem.code(), "rate-limited" | "busy") => {}
+            result => return result,
+        }
+        tokio::time::sleep(RETRY_PAUSE).await;
+    }
+    request().await
+}
+
+/// Ten million rows. A coordinator that returns more pages never ends.
+const PAGES_MAX: usize = 10_000;
+/// Enough for several concurrent requests under the lowest rate limit, one a second.
+const RETRIES_MAX: u32 = 30;
+const RETRY_PAUSE: Duration = Duration::from_secs(1);

@@ -1,0 +1,127 @@
+//! Credentials and dates as people type them.
+
+use std::fmt;
+use std::str::FromStr;
+
+use jiff::civil::Date;
+use jiff::tz::{TimeZone, offset};
+use warifu_api::ApiClient;
+use warifu_client::clock::now;
+use warifu_client::connection::Connection;
+use warifu_client::text::half_width;
+use warifu_protocol::directory::{HolderRow, Lookup};
+use warifu_protocol::{CredentialId, Name, UnixMillis};
+
+use super::error::DirectoryError;
+use super::queries::look_up;
+
+/// A credential, named by its own identifier or by its holder's.
+///
+/// 32 hexadecimal digits always name a credential, so that no coordinator is needed or trusted for them. The prefix
+/// `holder:` marks a holder's identifier of that form.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum CredentialRef {
+    Credential(CredentialId),
+    Holder(Name),
+}
+
+impl CredentialRef {
+    /// Returns the credential's identifier. Only a holder's identifier needs the coordinator.
+    pub async fn id(&self, connection: &Connection) -> Result<CredentialId, DirectoryError> {
+        match self {
+            Self::Credential(credential) => Ok(*credential),
+            Self::Holder(_) => Ok(self.row(&connection.client()?).await?.credential),
+        }
+    }
+
+    /// Returns the credential. For a holder it is the current one, or else a destroyed one.
+    pub async fn row(&self, client: &ApiClient) -> Result<HolderRow, DirectoryError> {
+        let found = look_up(client, &[self.lookup()]).await?;
+        found.into_iter().flatten().next().ok_or_else(|| DirectoryError::Unknown { id: self.to_string() })
+    }
+
+    pub(crate) fn lookup(&self) -> Lookup {
+        match self {
+            Self::Credential(credential) => Lookup::Credential(*credential),
+            Self::Holder(holder) => Lookup::Holder(holder.clone()),
+        }
+    }
+}
+
+impl FromStr for CredentialRef {
+    type Err = DirectoryError;
+
+    fn from_str(text: &str) -> Result<Self, DirectoryError> {
+        let plain = narrow(text).to_ascii_lowercase();
+        if let Ok(credential) = plain.parse() {
+            return Ok(Self::Credential(credential));
+        }
+        let holder = plain.strip_prefix("holder:").unwrap_or(&plain).parse();
+        holder.map(Self::Holder).map_err(|_| DirectoryError::Reference { text: text.escape_debug().to_string() })
+    }
+}
+
+impl fmt::Display for CredentialRef {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Credential(credential) => write!(f, "{credential}"),
+            Self::Holder(holder) => write!(f, "{holder}"),
+        }
+    }
+}
+
+/// Reads a day as `2027-03-31`, `2027/3/31` or `2027年3月31日` and returns its start in Japan, or reads `30d` and returns
+/// the time that many days from now.
+pub fn parse_date(text: &str) -> Result<UnixMillis, DirectoryError> {
+    let plain = narrow(text);
+    if let Some(days) = plain.strip_suffix('d').and_then(|days| days.parse::<u16>().ok()) {
+        return Ok(now().plus(u64::from(days) * DAY_MILLIS));
+    }
+    let day = || {
+        let parts: Vec<&str> = plain.trim_end_matches('日').split(['-', '/', '年', '月']).collect();
+        let [year, month, day] = parts[..] else { return None };
+        let date = Date::new(year.parse().ok()?, month.parse().ok()?, day.parse().ok()?).ok()?;
+        u64::try_from(date.to_zoned(JAPAN).ok()?.timestamp().as_millisecond()).ok().map(UnixMillis)
+    };
+    day().ok_or_else(|| DirectoryError::Date { text: text.escape_debug().to_string() })
+}
+
+/// Formats a time as people in Japan read it, and as Excel recognizes it.
+pub(crate) fn japan_time(time: UnixMillis) -> String {
+    let instant = i64::try_from(time.0).ok().and_then(|millis| jiff::Timestamp::from_millisecond(millis).ok());
+    instant.map_or_else(|| time.to_string(), |instant| instant.to_zoned(JAPAN).strftime("%Y-%m-%d %H:%M").to_string())
+}
+
+fn narrow(text: &str) -> String {
+    text.trim().chars().map(half_width).collect()
+}
+
+const JAPAN: TimeZone = TimeZone::fixed(offset(9));
+const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hexadecimal_digits_name_a_credential_and_other_identifiers_a_holder() {
+        let (read, digits) = (|text: &str| text.parse::<CredentialRef>().ok(), "ab".repeat(16));
+        let holder = |text: &str| Some(CredentialRef::Holder(text.parse().expect("a name")));
+        assert_eq!(read(&digits.to_uppercase()), Some(CredentialRef::Credential(CredentialId::new([0xab; 16]))));
+        assert_eq!(read(&format!("holder:{digits}")), holder(&digits));
+        assert_eq!(read(" ＤＲ－１"), holder("dr-1"));
+        assert_eq!([read(""), read("高橋"), read("a b")], [None, None, None]);
+    }
+
+    #[test]
+    fn a_date_is_the_start_of_that_day_in_japan() {
+        for text in ["2027-04-01", "2027/4/1", "２０２７年４月１日"] {
+            let time = parse_date(text).expect(text);
+            assert_eq!([time.to_string(), japan_time(time)], ["2027-03-31T15:00:00Z", "2027-04-01 00:00"]);
+        }
+        assert!(parse_date("30d").expect("days") > now().plus(29 * DAY_MILLIS));
+        for text in ["", "4/1/2027", "27-04-01", "2027-02-30", "2027-04", "-1d"] {
+            assert!(parse_date(text).is_err(), "{text}");
+        }
+    }
+}

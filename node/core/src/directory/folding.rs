@@ -1,0 +1,104 @@
+//! Folding of names, so that the usual spellings of one name compare equal.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use unicode_normalization::UnicodeNormalization as _;
+use warifu_protocol::note::is_hidden;
+
+/// Removes the differences of width, case, accents, spacing, katakana and hiragana, small and large kana, and common
+/// variants of kanji. The result is for comparison only.
+#[must_use]
+pub fn fold(text: &str) -> String {
+    if text.is_ascii() {
+        return text.chars().filter(|character| !is_ignored(*character)).map(|one| one.to_ascii_lowercase()).collect();
+    }
+    let composed = text.nfkd().filter(|character| !is_ignored(*character)).nfc();
+    composed.flat_map(char::to_lowercase).map(hiragana).map(|one| VARIANTS.get(&one).copied().unwrap_or(one)).collect()
+}
+
+fn is_ignored(character: char) -> bool {
+    let is_accent = matches!(character, '\u{300}'..='\u{36f}');
+    let is_variation_selector = matches!(character, '\u{fe00}'..='\u{fe0f}' | '\u{e0100}'..='\u{e01ef}');
+    let is_separator = character.is_whitespace() || matches!(character, ',' | '、' | '・');
+    is_separator || is_accent || is_variation_selector || is_hidden(character)
+}
+
+fn hiragana(character: char) -> char {
+    match character {
+        'ァ'..='ヶ' => char::from_u32(u32::from(character) - KATAKANA_OFFSET).unwrap_or(character),
+        _ => character,
+    }
+}
+
+const KATAKANA_OFFSET: u32 = 'ァ' as u32 - 'ぁ' as u32;
+
+static VARIANTS: LazyLock<BTreeMap<char, char>> = LazyLock::new(|| {
+    let mut variants = BTreeMap::new();
+    for group in GROUPS.split_whitespace() {
+        let mut characters = group.chars();
+        if let Some(usual) = characters.next() {
+            variants.extend(characters.map(|variant| (variant, usual)));
+        }
+    }
+    variants
+});
+
+/// Each group is a usual character and its variants: old and popular forms that occur in family registers. Unicode
+/// normalization already covers the compatibility ideographs, except 﨑.
+const GROUPS: &str = "\
+    -‐‒–—− '‘’ あぁ いぃゐ うぅ えぇゑ おぉ かゕ けゖ つっ やゃ ゆゅ よょ わゎ じぢ ずづ 高髙 崎﨑嵜碕 辺邊邉 斉斎齋齊 \
+    吉𠮷 沢澤 浜濱濵 島嶋嶌 広廣 国國 桜櫻 徳德 恵惠 栄榮 真眞 竜龍 滝瀧 関關 黒黑 瀬瀨 柳栁 桑桒 富冨 峰峯 \
+    舘館 野埜 淵渕渊 薮藪籔 桧檜 蔵藏 寿壽 実實 学學 会會 円圓 万萬 与與 亜亞 伝傳 仏佛 来來 児兒 内內 剣劍劔 \
+    勲勳 薫薰 厳嚴 塩鹽 増增 寛寬 将將 巌巖 巣巢 弥彌 彦彥 恒恆 慎愼 戸戶 晋晉 暁曉 条條 楽樂 横橫 権權 \
+    歩步 浅淺 渋澁 満滿 清淸 礼禮 禄祿 稲稻 穂穗 穣穰 糸絲 経經 継繼 緑綠 緒緖 縄繩 聡聰 芦蘆 荘莊 薬藥 \
+    豊豐 賛贊 頼賴 郎郞 郷鄕 鉄鐵 静靜 青靑 顕顯 鶴靏靍 麦麥 黄黃 亀龜 槙槇 尭堯 遥遙 瑶瑤 凛凜 曽曾 秋穐龝 \
+    松枩 杉杦 岡崗 土圡𡈽 丈𠀋 橋𣘺 原厡 今𫝆 船舩 栃杤 宝寶 当當 医醫 団團 対對 県縣 双雙 昇曻 脇𦚰 熙煕凞 \
+    鷗鴎 鯵鰺 篭籠 蛍螢 壮壯 乗乘 従從 応應 涼凉";
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
+    use super::*;
+
+    #[test]
+    fn the_usual_spellings_of_a_name_are_equal() {
+        for (one, other) in [
+            ("髙橋　花子", "高橋花子"),
+            ("山﨑", "山崎"),
+            ("渡邉 齋藤", "渡辺斉藤"),
+            ("𠮷田", "吉田"),
+            ("葛\u{e0100}西", "葛西"),
+            ("\u{fa19}田", "神田"),
+            ("ﾀｶﾊｼ ｼﾞｭﾝｺ", "たかはしじゅんこ"),
+            ("キヨウコ", "きょうこ"),
+            ("ツヅキ", "つす\u{3099}き"),
+            ("ＳＡＴＯ，Ｙｕｋｏ", "Satō Yūko"),
+            ("ＤＲ－１２", "dr-12"),
+        ] {
+            assert_eq!(fold(one), fold(other), "{one}");
+        }
+        for (one, other) in [("はしだ", "はした"), ("高橋", "高端"), ("dr-1", "dr1")] {
+            assert_ne!(fold(one), fold(other), "{one}");
+        }
+    }
+
+    #[test]
+    fn no_character_is_in_two_groups() {
+        let mut seen = std::collections::BTreeSet::new();
+        for character in GROUPS.chars().filter(|character| !character.is_whitespace()) {
+            assert!(seen.insert(character), "{character}");
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { failure_persistence: None, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn a_folded_text_has_no_line_break_that_could_join_two_fields(text in "(?s).{0,12}") {
+            prop_assert!(!fold(&text).contains('\n'));
+        }
+    }
+}

@@ -1,0 +1,11 @@
+//! The directory: searches and lists over applied state. Equal states give equal answers, so that a coordinator can
+//! compare those of several nodes.
+
+mod folding;
+mod index;
+mod queries;
+mod rows;
+
+pub use folding::fold;
+pub use index::{HolderIndex, changed_credentials};
+pub use queries::{answer, needs_index};

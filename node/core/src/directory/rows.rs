@@ -1,0 +1,108 @@
+//! The rows of the directory, each made from the records of one object.
+
+use warifu_pki::alternative_names;
+use warifu_protocol::directory::{FacilityRow, HolderRow, PendingRow, Person, SessionRow, TerminalRow};
+use warifu_protocol::{CertificateHash, CredentialId, Name, SessionId, Sha256, TerminalId, UnixMillis};
+
+use crate::registry::{
+    CredentialRecord, FacilityRecord, Registry as _, StateStore, StateStoreError, facility_ended_at, facility_name,
+    holder_names, key, read, table, terminal_name,
+};
+
+type Row<T> = Result<Option<T>, StateStoreError>;
+
+pub(super) fn holder(state: &impl StateStore, credential: CredentialId) -> Row<HolderRow> {
+    state.credential(credential)?.map(|record| holder_of(state, credential, &record)).transpose()
+}
+
+fn holder_of(
+    state: &impl StateStore,
+    credential: CredentialId,
+    record: &CredentialRecord,
+) -> Result<HolderRow, StateStoreError> {
+    let (recorded, certificate) = (holder_names(state, credential)?, record.certificate.as_ref());
+    let mut certified = certificate.map(|one| alternative_names(one.der.as_slice())).unwrap_or_default().into_iter();
+    let cards = |suspended: bool| -> Vec<CertificateHash> {
+        record.authenticators.iter().filter(|bound| bound.suspended == suspended).map(|bound| bound.card).collect()
+    };
+    Ok(HolderRow {
+        credential,
+        holder: record.holder.clone(),
+        subject: record.subject.clone(),
+        kanji: certified.next().or(recorded.kanji),
+        kana: recorded.kana.or_else(|| certified.next()),
+        state: record.state,
+        suspended_by_order: record.suspended_by_order,
+        version: record.version,
+        suite: record.suite().map(|suite| suite.to_string()),
+        key: record.key.as_ref().map(|key| Sha256::new(key.group_key)),
+        certificate: certificate.map(|certificate| certificate.hash),
+        certificate_ends: certificate.map(|certificate| certificate.not_after),
+        cards: cards(false),
+        suspended_cards: cards(true),
+        pending_cards: record.pending.iter().map(|pending| pending.authenticator.card).collect(),
+    })
+}
+
+fn person(HolderRow { credential, holder, subject, kanji, .. }: HolderRow) -> Person {
+    Person { credential, holder, common_name: subject.common_name().to_owned(), kanji }
+}
+
+/// Returns the row of a session if it can sign at the time `at`, and is at the given facility.
+pub(super) fn session(state: &impl StateStore, id: SessionId, only: Option<&Name>, at: UnixMillis) -> Row<SessionRow> {
+    let Some(statement) = state.session(id)?.map(|record| record.statement) else { return Ok(None) };
+    if statement.not_after < at {
+        return Ok(None);
+    }
+    let Some(place) = terminal(state, statement.terminal, only)?.filter(|row| !row.retired && !row.facility_ended)
+    else {
+        return Ok(None);
+    };
+    Ok(holder(state, statement.credential)?.map(|row| SessionRow {
+        session: id,
+        person: person(row),
+        facility: place.facility,
+        facility_name: place.facility_name,
+        terminal: place.terminal,
+        terminal_name: place.name,
+        not_before: statement.not_before,
+        not_after: statement.not_after,
+    }))
+}
+
+pub(super) fn facility(state: &impl StateStore, id: &Name) -> Row<FacilityRow> {
+    let record: Option<FacilityRecord> = read(state, &key(table::FACILITY, &[id.as_str().as_bytes()]))?;
+    let Some(FacilityRecord { version }) = record else { return Ok(None) };
+    let (name, ended_at) = (facility_name(state, id)?, facility_ended_at(state, id)?);
+    Ok(Some(FacilityRow { facility: id.clone(), name, version, ended_at }))
+}
+
+/// Returns the row of a terminal if it is at the given facility.
+pub(super) fn terminal(state: &impl StateStore, id: TerminalId, only: Option<&Name>) -> Row<TerminalRow> {
+    let Some(record) = state.terminal(id)?.filter(|record| only.is_none_or(|only| *only == record.facility)) else {
+        return Ok(None);
+    };
+    Ok(Some(TerminalRow {
+        terminal: id,
+        name: terminal_name(state, id)?,
+        facility_name: facility_name(state, &record.facility)?,
+        facility_ended: facility_ended_at(state, &record.facility)?.is_some(),
+        facility: record.facility,
+        key: record.key,
+        retired: record.retired,
+    }))
+}
+
+pub(super) fn pending(state: &impl StateStore, credential: CredentialId, card: CertificateHash) -> Row<PendingRow> {
+    let Some(record) = state.credential(credential)? else { return Ok(None) };
+    let Some(pending) = record.pending.iter().find(|pending| pending.authenticator.card == card) else {
+        return Ok(None);
+    };
+    Ok(Some(PendingRow {
+        person: person(holder_of(state, credential, &record)?),
+        card,
+        kind: pending.authenticator.kind,
+        effective_at: pending.effective_at,
+        order: pending.order,
+    }))
+}

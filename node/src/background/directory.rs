@@ -1,0 +1,53 @@
+//! Builds the search index of holders, and counts the certificates that end soon.
+
+use std::time::Duration;
+
+use tokio::sync::watch;
+
+use crate::clock;
+use crate::service::NodeContext;
+use crate::store::StoreError;
+
+/// Rest between two pages, which leaves the disk to signing. 800,000 credentials take about two minutes.
+const PAGE_REST: Duration = Duration::from_millis(10);
+/// Rest once the index is complete. Counting 800,000 certificates takes some milliseconds.
+const IDLE_REST: Duration = Duration::from_secs(5);
+/// Rest after a failure of the store, which other parts report with more effect.
+const FAILURE_REST: Duration = Duration::from_secs(60);
+/// The periods for which ending certificates are counted.
+const PERIOD_DAYS: [u64; 3] = [14, 30, 90];
+const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
+
+/// Works until `stop` says so.
+pub(crate) async fn run(context: NodeContext, mut stop: watch::Receiver<bool>) {
+    loop {
+        let working = context.clone();
+        let rest = match crate::blocking::run(move || step(&working)).await {
+            Ok(Ok(false)) => PAGE_REST,
+            Ok(Ok(true)) | Err(_) => IDLE_REST,
+            Ok(Err(error)) => {
+                tracing::error!(error = &error as &dyn std::error::Error, "cannot index the holders");
+                FAILURE_REST
+            }
+        };
+        tokio::select! {
+            () = tokio::time::sleep(rest) => {}
+            _ = stop.wait_for(|stop| *stop) => return,
+        }
+    }
+}
+
+/// Returns true if the index is complete.
+fn step(context: &NodeContext) -> Result<bool, StoreError> {
+    context.state.with_index(|_, index| {
+        if index.is_complete() {
+            let now = clock::now();
+            for days in PERIOD_DAYS {
+                let count = index.certificates_ending(now, now.plus(days * DAY_MILLIS));
+                let gauge = context.metrics.holder_certificates_ending.with_label_values(&[&format!("{days}d")]);
+                gauge.set(i64::try_from(count).unwrap_or(i64::MAX));
+            }
+        }
+        index.is_complete()
+    })
+}
