@@ -257,6 +257,11 @@ impl OfficerKey {
         self.key.sign(&grant.message())
     }
 
+    /// Signs the digest of an attestation of an assessment report. The officer must have been shown it first.
+    pub fn sign_attestation(&self, digest: Sha256) -> Result<Blob, LocalKeyError> {
+        self.key.sign(&warifu_protocol::canonical::json_message("warifu-attestation-v1", &digest))
+    }
+
     /// Signs a genesis. The officer must have been shown it first.
     pub fn sign_genesis(&self, body: &GenesisBody) -> Result<GenesisSignature, LocalKeyError> {
         Ok(GenesisSignature { officer: self.officer.id.clone(), signature: self.key.sign(&body.message())? })

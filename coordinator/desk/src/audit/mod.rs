@@ -7,6 +7,7 @@ mod coverage;
 mod entries;
 mod error;
 mod remote;
+pub mod report;
 mod search;
 #[cfg(test)]
 mod tests;

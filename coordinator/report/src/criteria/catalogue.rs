@@ -67,7 +67,7 @@ const CUSTODY: [Entry; 9] = [
         requirement: ["鍵の生成場所と生成方法が分かる", "Where and how a key was made is known"],
         modelled_on: MINISTRY,
         judge: custody::origin,
-        check_with: &["warifu credential history", "deploy/runbooks/dealing-machine.md"],
+        check_with: &["warifu credential show", "deploy/runbooks/dealing-machine.md"],
     },
     Entry {
         id: "K2",
@@ -133,7 +133,7 @@ const REMOTE_SIGNING: [Entry; 5] = [
         requirement: ["登録されたカードは本人のものである", "The card is the holder's"],
         modelled_on: POLICY,
         judge: signing::cards,
-        check_with: &["warifu audit search --kind authenticator-bound", "warifu credential history"],
+        check_with: &["warifu audit search --kind authenticator-bound", "warifu credential show"],
     },
     Entry {
         id: "R2",
@@ -185,7 +185,7 @@ const BOTH: [Entry; 5] = [
         requirement: ["記録を証明書の有効期間の終了後 7 年間保存する", "Records outlive the certificate by 7 years"],
         modelled_on: POLICY,
         judge: common::retention,
-        check_with: &["warifu audit retention", "warifu audit check"],
+        check_with: &["warifu-node admin archive status", "warifu audit check"],
     },
     Entry {
         id: "A4",

@@ -1,0 +1,36 @@
+//! The errors of preparing and signing a report.
+
+use warifu_client::error::ErrorKind;
+use warifu_client::keys::LocalKeyError;
+use warifu_protocol::UnixMillis;
+use warifu_report::{ChainError, japan_time};
+
+use crate::audit::AuditError;
+
+/// A report cannot be prepared or signed.
+#[derive(Debug, thiserror::Error)]
+pub enum ReportError {
+    #[error("the period starts at {} JST, which is in the future", japan_time(*from))]
+    Future { from: UnixMillis },
+    #[error("the coordinator's roster is older than the local one; try again, or use another coordinator")]
+    RosterOutdated,
+    #[error(transparent)]
+    Audit(#[from] AuditError),
+    #[error(transparent)]
+    Chain(#[from] ChainError),
+    #[error(transparent)]
+    Key(#[from] LocalKeyError),
+}
+
+impl ReportError {
+    /// Classifies the error.
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Future { .. } => ErrorKind::Usage,
+            Self::RosterOutdated => ErrorKind::Unknown,
+            Self::Audit(error) => error.kind(),
+            Self::Chain(_) | Self::Key(_) => ErrorKind::Refused,
+        }
+    }
+}

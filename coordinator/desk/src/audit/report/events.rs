@@ -1,0 +1,164 @@
+//! Alarms, bindings, changes of the cluster and counts, from the logs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use warifu_protocol::audit_query::{Filter, Records};
+use warifu_protocol::{AuditEvent, ClusterRecord, Command, CredentialId, Order, OrderCommand, Sha256, UnixMillis};
+use warifu_report::facts::{Activity, Binding, EventCount, Incident, IncidentKind};
+use warifu_report::plot::Buckets;
+
+use super::error::ReportError;
+use super::reader::{Reader, holder_of, kept, of_kinds, shortened};
+use crate::audit::{AuditError, FoundEntry};
+
+/// An application's note is looked for from this long before the period, since it may precede the binding.
+const APPLICATION_LEAD_MILLIS: u64 = 90 * 24 * 60 * 60 * 1000;
+
+/// The cluster at each time.
+pub(super) struct RosterHistory<'a> {
+    orders: &'a [Order],
+    /// The cluster as it was founded, and after each order.
+    pub(super) records: Vec<ClusterRecord>,
+    /// The time at which each order was applied.
+    pub(super) times: Vec<Option<UnixMillis>>,
+}
+
+impl<'a> RosterHistory<'a> {
+    pub(super) async fn read(reader: &Reader<'a>) -> Result<Self, ReportError> {
+        let orders = reader.auditor.roster_orders();
+        let founded = ClusterRecord::founded(reader.auditor.genesis());
+        let mut rest = orders.iter();
+        let records: Vec<_> =
+            std::iter::successors(Some(founded), |record| record.revised(&rest.next()?.body).ok()).collect();
+        if records.last() != Some(reader.auditor.cluster()) {
+            return Err(ReportError::RosterOutdated);
+        }
+        let kinds = Vec::from_iter(orders.iter().map(|order| order.body.command.kind()).collect::<BTreeSet<_>>());
+        let found =
+            if kinds.is_empty() { Vec::new() } else { reader.look_up(&of_kinds(&kinds), Records::Omit, None).await? };
+        let applied = applied_once(&found);
+        // An earlier release logged no order ids, but the orders are in the sequence of their entries.
+        let time = |(place, order): (usize, &Order)| {
+            let by_id = applied.iter().find(|found| found.labels.order == Some(order.body.id));
+            by_id.or_else(|| applied.get(place).filter(|_| applied.len() == orders.len())).map(|found| found.entry.at)
+        };
+        Ok(Self { orders, records, times: orders.iter().enumerate().map(time).collect() })
+    }
+
+    pub(super) fn at(&self, time: UnixMillis) -> &ClusterRecord {
+        let applied = self.times.iter().zip(self.orders).map(|(at, order)| at.unwrap_or(order.body.not_after));
+        &self.records[applied.take_while(|at| *at <= time).count()]
+    }
+}
+
+/// Returns one entry for each applied command, in the order of the Raft log: the earliest that knows its order. Entries
+/// for recovered records are left out, because they have the time of the recovery.
+fn applied_once(entries: &[FoundEntry]) -> Vec<&FoundEntry> {
+    let mut applied = BTreeMap::<(u64, Sha256), &FoundEntry>::new();
+    for found in entries {
+        if let AuditEvent::EntryApplied { index, entry, refusal: None, .. } = found.entry.event {
+            let chosen = applied.entry((index, entry)).or_insert(found);
+            if chosen.labels.order.is_none() && found.labels.order.is_some() {
+                *chosen = found;
+            }
+        }
+    }
+    applied.into_values().collect()
+}
+
+pub(super) async fn incidents(reader: &Reader<'_>) -> Result<Vec<Incident>, AuditError> {
+    let kinds = [
+        "alarm",
+        "log-broken",
+        "snapshot-forged",
+        "share-damaged",
+        "backed-up",
+        "restored",
+        "archive-keys-destroyed",
+        "segments-removed",
+    ];
+    Ok(reader.in_period(&kinds).await?.iter().filter_map(incident).collect())
+}
+
+fn incident(found: &FoundEntry) -> Option<Incident> {
+    let (kind, detail) = match &found.entry.event {
+        AuditEvent::Alarm { text } => (IncidentKind::Alarm, text.clone()),
+        AuditEvent::LogBroken { log, fault, .. } => (IncidentKind::LogBroken, format!("{log}: {fault}")),
+        AuditEvent::SnapshotForged { from, index, .. } => {
+            (IncidentKind::SnapshotForged, format!("from node {from}, at log index {index}"))
+        }
+        AuditEvent::ShareDamaged { credential, epoch } => {
+            (IncidentKind::ShareDamaged, format!("credential {credential}, epoch {epoch}"))
+        }
+        AuditEvent::BackedUp { shares, digest } => {
+            (IncidentKind::BackedUp, format!("{shares} shares, SHA-256 {digest}"))
+        }
+        AuditEvent::Restored { shares, digest } => {
+            (IncidentKind::Restored, format!("{shares} shares, SHA-256 {digest}"))
+        }
+        AuditEvent::ArchiveKeysDestroyed { periods } => {
+            let periods: Vec<String> = periods.iter().map(ToString::to_string).collect();
+            (IncidentKind::Erased, format!("archive keys of {}", periods.join(", ")))
+        }
+        AuditEvent::SegmentsRemoved { before, .. } => (IncidentKind::Erased, format!("log entries before #{before}")),
+        _ => return None,
+    };
+    Some(Incident {
+        at: found.entry.at,
+        node: found.log.node,
+        position: found.position,
+        kind,
+        detail: shortened(&detail),
+    })
+}
+
+pub(super) async fn bindings(reader: &Reader<'_>) -> Result<Vec<Binding>, AuditError> {
+    let found = reader.in_period(&["authenticator-bound", "authenticator-pending"]).await?;
+    let applications = if found.is_empty() { BTreeMap::new() } else { applications(reader).await? };
+    let binding = |found: &FoundEntry| Binding {
+        at: found.entry.at,
+        holder: holder_of(&found.labels),
+        officers: found.labels.officers.clone(),
+        application: found.labels.credential.and_then(|credential| applications.get(&credential).copied()),
+    };
+    Ok(applied_once(&found).into_iter().map(binding).collect())
+}
+
+/// Returns the latest application that each credential's notes name.
+async fn applications(reader: &Reader<'_>) -> Result<BTreeMap<CredentialId, Sha256>, AuditError> {
+    let from = Some(reader.period.from.minus(APPLICATION_LEAD_MILLIS));
+    let notes = reader.look_up(&Filter { from, ..of_kinds(&["credential-annotated"]) }, Records::Include, None).await?;
+    let named = notes.iter().filter_map(kept).filter_map(|entry| match entry.command {
+        Command::Order(order) => match order.body.command {
+            OrderCommand::Annotate { credential, note } => Some((credential, Binding::application_in(&note)?)),
+            _ => None,
+        },
+        _ => None,
+    });
+    Ok(named.collect())
+}
+
+pub(super) async fn activity(reader: &Reader<'_>) -> Result<Activity, AuditError> {
+    let (from, to) = (reader.period.from, reader.period.to);
+    let buckets = Buckets::covering(from, to);
+    // The first bucket may begin before the period, so it is counted apart.
+    let second = buckets.start_of(1).min(to);
+    let mut logs = BTreeMap::<_, Vec<EventCount>>::new();
+    for (from, to) in [(from, second), (second, to)] {
+        if from >= to {
+            continue;
+        }
+        let counted = reader.auditor.counts(from, to, buckets.step_millis).await?;
+        reader.note_period(&counted.coverage);
+        for (log, counts) in counted.logs {
+            // A node's stores follow each other, so together they are one log.
+            logs.entry(log.node).or_default().extend(counts.into_iter().map(|count| EventCount {
+                at: count.at,
+                kind: count.kind,
+                refusal: count.refusal.as_deref().map(shortened),
+                count: count.count,
+            }));
+        }
+    }
+    Ok(Activity::of(buckets, reader.auditor.cluster().threshold, &Vec::from_iter(logs.into_values())))
+}

@@ -1,0 +1,122 @@
+//! The sites, keys and CRLs at the time of preparation. Copies of archives have none of them.
+
+use warifu_client::clock::now;
+use warifu_core::audit::open_cosigned;
+use warifu_protocol::audit_query::{AuditCall, AuditReply, SiteFacts};
+use warifu_protocol::health::{RefreshProgress, clock_offset_millis};
+use warifu_protocol::limits::CRLS_MAX;
+use warifu_protocol::wire::{Read, View};
+use warifu_protocol::{LogId, NodeId};
+use warifu_report::facts::{Crls, KeyCensus, Keys, RetentionYears, Site, SiteStatus};
+
+use super::reader::{Reader, shortened};
+use crate::audit::{AuditError, Auditor};
+use crate::progress::{Activity, Progress};
+
+/// Credentials in one answer: about half a megabyte with RSA keys.
+const CREDENTIALS_PAGE: u16 = 100;
+/// Attempts to get the same answer from f + 1 nodes, which differ while an entry is being applied.
+const AGREEMENT_ATTEMPTS: usize = 4;
+/// Problems of one archive that the report lists.
+const PROBLEMS_MAX: usize = 5;
+
+pub(super) async fn sites(reader: &Reader<'_>) -> Result<Vec<Site>, AuditError> {
+    let auditor = reader.auditor;
+    let mut sites: Vec<_> = auditor.cluster().node_ids().into_iter().map(|node| Site { node, status: None }).collect();
+    if !auditor.is_live() {
+        return Ok(sites);
+    }
+    let sent = now();
+    let answers = auditor.facts().await?;
+    let received = now();
+    for (node, reason) in &answers.unheard {
+        reader.note(Some(*node), reason);
+    }
+    for site in &mut sites {
+        let Some((_, facts)) = answers.heard.iter().find(|(node, _)| *node == site.node) else { continue };
+        let cosigned = cosigned(auditor, auditor.cluster().log_of(site.node), facts).await;
+        let (archive, rule) = (&facts.archive, facts.archive.retention.rule);
+        let problems = archive.failure.iter().chain(&archive.damage).take(PROBLEMS_MAX);
+        let accused = facts.witnessed.iter().filter(|witnessed| witnessed.broken.is_some());
+        site.status = Some(SiteStatus {
+            version: shortened(&facts.version),
+            clock_offset_millis: clock_offset_millis(facts.now, sent, received),
+            kek_in_token: facts.kek == "pkcs11",
+            alarm: facts.alarm.as_deref().map(shortened),
+            entries: archive.entries,
+            cosigned,
+            accuses: accused.map(|witnessed| witnessed.log.node).collect(),
+            archive_problems: problems.map(|problem| shortened(problem)).collect(),
+            archive_checked_at: archive.checked_at,
+            records_missing: archive.skipped,
+            entries_before_records: archive.records_since.unwrap_or(0),
+            retention: RetentionYears { logs: rule.log_years, cards: rule.card_years },
+        });
+    }
+    Ok(sites)
+}
+
+/// Has a log cosigned up to its present end, and returns that size if the cosignatures verify.
+async fn cosigned(auditor: &Auditor, log: LogId, facts: &SiteFacts) -> Option<u64> {
+    let size = facts.archive.entries;
+    let proofs = auditor.prove(log, &[size.checked_sub(1)?]).await.ok()?;
+    let opened = open_cosigned(&proofs.note, auditor.cluster()).ok()?;
+    (opened.log == log && opened.checkpoint.size >= size).then_some(size)
+}
+
+pub(super) async fn refresh(auditor: &Auditor) -> Option<RefreshProgress> {
+    auditor.api()?.status().await.ok()?.refresh
+}
+
+pub(super) async fn crls(auditor: &Auditor, progress: &dyn Progress) -> Result<Option<Crls>, AuditError> {
+    let mut crls = Vec::new();
+    let mut after = None;
+    while crls.len() <= CRLS_MAX as usize {
+        let Some(View::CrlsAfter(page)) = agreed(auditor, Read::CrlsAfter(after), progress).await? else { break };
+        let Some(last) = page.last() else { return Ok(Some(Crls::of(&crls, &auditor.cluster().policy, now()))) };
+        after = Some(last.place);
+        crls.extend(page);
+    }
+    Ok(None)
+}
+
+pub(super) async fn keys(
+    auditor: &Auditor,
+    step: &Activity<'_>,
+    progress: &dyn Progress,
+) -> Result<Option<Keys>, AuditError> {
+    let (mut census, mut after, mut count) = (KeyCensus::default(), None, 0);
+    loop {
+        step.update(&format!("reading keys: {count}"));
+        let read = Read::Credentials { after, limit: CREDENTIALS_PAGE };
+        let Some(View::Credentials(page)) = agreed(auditor, read, progress).await? else { return Ok(None) };
+        let Some(last) = page.last() else { return Ok(Some(census.finish())) };
+        (after, count) = (Some(last.credential), count + page.len());
+        page.iter().for_each(|view| census.add(view, now()));
+    }
+}
+
+/// Returns the view that f + 1 nodes sign. It asks only that many at first, because a national registry has gigabytes.
+async fn agreed(auditor: &Auditor, read: Read, progress: &dyn Progress) -> Result<Option<View>, AuditError> {
+    if !auditor.is_live() {
+        return Ok(None);
+    }
+    let (call, needed) = (AuditCall::State(read), usize::from(auditor.cluster().liars) + 1);
+    let few: Vec<NodeId> = auditor.cluster().node_ids().into_iter().take(needed).collect();
+    for attempt in 0..AGREEMENT_ATTEMPTS {
+        let heard = match auditor.call(&call, if attempt == 0 { &few[..] } else { &[] }).await {
+            Ok(answers) => answers.heard,
+            Err(AuditError::NobodyHeard(_)) => continue,
+            Err(error) => return Err(error),
+        };
+        for (_, reply) in &heard {
+            if let AuditReply::View(Some(view)) = reply
+                && heard.iter().filter(|(_, other)| other == reply).count() >= needed
+            {
+                return Ok(Some(view.clone()));
+            }
+        }
+    }
+    progress.warn(&format!("the registry cannot be read: fewer than {needed} nodes give the same answer"));
+    Ok(None)
+}
