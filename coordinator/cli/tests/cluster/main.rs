@@ -2,6 +2,7 @@
 
 mod acknowledged;
 mod agent;
+mod audit_search;
 mod censor;
 mod commands;
 mod coordinators;

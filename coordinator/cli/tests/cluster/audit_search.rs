@@ -1,0 +1,186 @@
+//! `warifu audit search` by an officer, by a holder, and in a copy of an archive.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use serde_json::Value;
+use warifu_api::AuditBody;
+use warifu_client::card::CardAlgorithm;
+use warifu_client::clock::now;
+use warifu_client::keys::{KeyKind, LocalKey, TerminalKey};
+use warifu_desk::Silent;
+use warifu_desk::audit::Auditor;
+use warifu_document::sample;
+use warifu_protocol::audit_query::{
+    Asker, AuditCall, AuditRefusal, AuditReply, CallBody, Filter, Grant, Record, Records, SignedCall, SignedGrant,
+};
+use warifu_protocol::canonical::sha256;
+use warifu_protocol::{AuditEvent, Blob, Challenge, ClusterRecord, DocumentKind, SubjectFields};
+use warifu_testkit::node;
+use warifu_threshold::rsa::{KeySize, SecretKey};
+use warifu_trial::cluster::{Holder, LocalCluster, NODE_COMMAND, NewHolder, document_id};
+
+use crate::commands::{Desk, Ended};
+use crate::{READY, Running};
+
+const CALL: Duration = Duration::from_secs(15);
+/// A name that a spreadsheet would evaluate.
+const NAME: &str = "=SUM(1) <b>";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn auditors_and_holders_find_signatures_and_learn_which_sites_were_not_heard() -> anyhow::Result<()> {
+    let mut run = crate::running().await?;
+    let (doctor, other) = (rsa_doctor(&run).await?, run.holder("suzuki", "Medical Doctor").await?);
+    for (holder, count) in [(&other, 1), (&doctor, 2)] {
+        let file = run.directory.path().join(format!("{}.json", holder.credential));
+        let mut session = holder.log_in(&run.cluster, &file, KeyKind::Ed25519, 5).await?;
+        for number in 0..count {
+            let xml = sample::prescription(document_id().as_str()).replacen(
+                "</PrescriptionDocument>",
+                &format!("{}</PrescriptionDocument>", " ".repeat(number + count)),
+                1,
+            );
+            let signed = session.sign(xml, DocumentKind::Prescription).await?;
+            std::fs::write(run.directory.path().join("signed.xml"), signed.xml)?;
+        }
+    }
+    let officers = &run.cluster.officers;
+    let [operator, security, passphrase] =
+        [&officers.files[0], &officers.files[2], &officers.passphrase_file].map(|path| path.display().to_string());
+    let search = |run: &Running, code: i32, key: &str, words: &str| {
+        let start = ["audit", "search", "--officer", key, "--passphrase-file", &passphrase];
+        Desk { run }.ends(code, &[&start[..], &words.split(' ').collect::<Vec<_>>()].concat())
+    };
+
+    let table = search(&run, 0, &security, "--holder sato --from yesterday --to today")?.out;
+    let parts =
+        [NAME, "dealing-ordered", "authenticator-bound", "approved by operator-1", "session-opened", "signature"];
+    ensure!(parts.iter().all(|part| table.contains(part)) && !table.contains("suzuki"), "{table}");
+    let csv = search(&run, 0, &security, "--facility 1310000001 --kind signature --csv")?.out;
+    ensure!(csv.lines().count() == 4 && csv.matches(&format!("'{NAME}")).count() == 2, "{csv}");
+    let cut = search(&run, 3, &security, "--kind signature --limit 2 --json")?;
+    ensure!(rows(&cut)?.len() == 2 && cut.json()?["complete"] == false && cut.err.contains("limit"), "{}", cut.err);
+    let refused = search(&run, 1, &operator, "--kind signature")?.err;
+    ensure!(refused.contains("needs the role auditor or security officer"), "{refused}");
+
+    let own = rows(&by_card(&run, &doctor, &[])?)?;
+    ensure!(own.len() == 2 && own.iter().all(|row| row["holder"] == "sato"), "{own:?}");
+    let refused = by_card(&run, &doctor, &["--credential", &other.credential.to_string()])?;
+    ensure!(refused.code == Some(1) && refused.err.contains("not bound"), "{}", refused.err);
+
+    evidence_and_counts_are_served(&run).await?;
+    a_call_is_answered_once(&mut run).await?;
+
+    let data = |number| run.cluster.node_directory(node(number)).join("data");
+    let mut archives = ["audit", "search", "--document", "signed.xml", "--json"].map(str::to_owned).to_vec();
+    for number in [1, 2] {
+        let mut close = Desk { run: &run }.command(&[NODE_COMMAND, "admin", "--socket"]);
+        let closed = Ended::of(close.arg(run.cluster.admin_socket(node(number))).args(["archive", "close"]))?;
+        ensure!(closed.code == Some(0), "{}", closed.err);
+        archives.extend(["--archive".to_owned(), data(number).join("archive").display().to_string()]);
+    }
+
+    run.cluster.stop_node(node(3));
+    let enough = search(&run, 0, &security, "--document signed.xml --json")?;
+    ensure!(rows(&enough)?.len() == 1 && enough.err.contains("node 3 was not heard"), "{}{}", enough.out, enough.err);
+    run.cluster.stop_node(node(2));
+    let too_few = search(&run, 3, &security, "--kind call-refused,queried")?;
+    ensure!(too_few.err.contains("signatures may be missing"), "{}", too_few.err);
+    ensure!(
+        ["officer security-1: search for holder sato", "answered this call before"]
+            .iter()
+            .all(|part| too_few.out.contains(part)),
+        "{}",
+        too_few.out
+    );
+
+    run.cluster.stop_node(node(1));
+    let copied = Desk { run: &run }.ends(0, &archives.iter().map(String::as_str).collect::<Vec<_>>())?;
+    let found = rows(&copied)?;
+    ensure!(found.len() == 1 && found[0]["name"] == NAME && found[0]["facility"] == LocalCluster::CLINIC, "{found:?}");
+    ensure!(copied.err.contains("its copy ends at") && !copied.err.contains("no cosigned"), "{}", copied.err);
+    run.cluster.stop();
+    Ok(())
+}
+
+async fn rsa_doctor(run: &Running) -> anyhow::Result<Holder> {
+    let holder = NewHolder { holder: "sato".parse()?, subject: SubjectFields::new("JP", None, NAME, "1")? };
+    let credential = run.cluster.import(&holder, SecretKey::generate(KeySize::Rsa2048, &mut rand::rngs::OsRng)).await?;
+    run.cluster.certify(credential, &["Medical Doctor"]).await?;
+    let (directory, terminal) = (run.directory.path().join("sato"), TerminalKey::load(&run.clinic)?);
+    let (facility, client, algorithm) =
+        (LocalCluster::CLINIC, LocalCluster::CLIENT_CLINIC, CardAlgorithm::EcdsaP384Sha384);
+    let holder = Holder::equip(&run.cluster, &directory, credential, facility, client, algorithm, terminal)?;
+    run.cluster.bind(credential, &mut holder.card()?, &holder.pin()?).await?;
+    Ok(holder)
+}
+
+fn rows(ended: &Ended) -> anyhow::Result<Vec<Value>> {
+    ended.json().context(ended.err.clone())?["rows"].as_array().cloned().context("no rows")
+}
+
+/// Searches for signatures at the holder's terminal, with its platform's certificate.
+fn by_card(run: &Running, holder: &Holder, more: &[&str]) -> anyhow::Result<Ended> {
+    let platform = &run.cluster.identity(holder.client).files;
+    let mut command = Desk { run }.command(&["audit", "search", "--kind", "signature", "--json"]);
+    command.env("WARIFU_CERT", &platform.certificate).env("WARIFU_KEY", &platform.key);
+    Ended::of(command.arg("--card").arg(&holder.card_file).arg("--pin-file").arg(&holder.pin_file).args(more))
+}
+
+async fn evidence_and_counts_are_served(run: &Running) -> anyhow::Result<()> {
+    let (genesis, client) = (run.cluster.genesis(), run.cluster.client(LocalCluster::CLIENT_OPERATIONS, CALL)?);
+    let auditor =
+        Auditor::of_officer(genesis, &ClusterRecord::founded(genesis), client, &run.cluster.officers.keys[2]).await?;
+    let logins = Filter { kinds: vec!["session-opened".to_owned(), "login".to_owned()], ..Filter::default() };
+    let found = auditor.entries(&logins, Records::Include, 2, &Silent).await?.entries;
+    let opening = found.iter().find(|found| matches!(found.record, Record::Kept(_))).context("no opening")?;
+    let proofs = auditor.prove(opening.log, &[opening.position]).await?;
+    let cosigned = warifu_core::audit::open_cosigned(&proofs.note, auditor.cluster())?.checkpoint;
+    let (size, root) = (cosigned.size, cosigned.root);
+    warifu_core::audit::verify_inclusion(&proofs.proofs[0], size, root, opening.position, opening.bytes.as_slice())?;
+    let crl = found.iter().find_map(|found| match &found.entry.event {
+        AuditEvent::Login(login) => login.crls.first().copied(),
+        _ => None,
+    });
+    let hash = crl.context("no login names a CRL")?;
+    ensure!(auditor.crl(hash).await?.is_some_and(|der| sha256(&der) == *hash.as_bytes()));
+    let counted = auditor.counts(now().minus(3_600_000), now(), 7_200_000).await?.signatures();
+    // A slow signer set makes the coordinator ask a second one.
+    ensure!(matches!(counted[..], [(_, 3..=5)]), "{counted:?}");
+    ensure!(auditor.facts().await?.heard.len() == 3);
+    Ok(())
+}
+
+/// Sends node 1 the same signed call again, before and after its restart.
+async fn a_call_is_answered_once(run: &mut Running) -> anyhow::Result<()> {
+    let (officer, key) = (&run.cluster.officers.keys[2], LocalKey::generate(KeyKind::Ed25519)?);
+    let (cluster, asker) = (run.cluster.genesis().cluster(), Asker::Officer(officer.officer().id.clone()));
+    let grant = Grant { cluster, asker, key: key.public(), not_before: now(), not_after: now().plus(600_000) };
+    let grant = SignedGrant { signature: officer.sign_grant(&grant)?, grant, certificates: Vec::new() };
+    let sign = |challenges| -> anyhow::Result<SignedCall> {
+        let body = CallBody { at: now(), nonce: Challenge::new([1; 32]), challenges, call: AuditCall::Facts }.encode();
+        Ok(SignedCall { signature: key.sign(&SignedCall::message(&grant.grant, &body))?, grant: grant.clone(), body })
+    };
+    let client = run.cluster.client(LocalCluster::CLIENT_OPERATIONS, CALL)?;
+    let ask = async |call: &SignedCall| -> anyhow::Result<Result<AuditReply, AuditRefusal>> {
+        let relayed = client.audit(&AuditBody { call: call.clone(), nodes: vec![node(1)] }).await?;
+        relayed.answers.first().and_then(|answer| answer.body.decode()).with_context(|| format!("{relayed:?}"))
+    };
+    let Err(AuditRefusal::ChallengeNeeded { challenge }) = ask(&sign(BTreeMap::new())?).await? else {
+        anyhow::bail!("no challenge");
+    };
+    let call = sign([(node(1), challenge)].into())?;
+    let unsigned = SignedCall { grant: SignedGrant { signature: Blob::default(), ..grant.clone() }, ..call.clone() };
+    ensure!(matches!(ask(&unsigned).await?, Err(AuditRefusal::Refused(_))));
+    ensure!(ask(&call).await?.is_ok());
+    ensure!(ask(&call).await? == Err(AuditRefusal::Replayed));
+    run.cluster.stop_node(node(1));
+    run.cluster.revive(READY).await?;
+    let replayed = ask(&call).await?;
+    ensure!(
+        matches!(replayed, Err(AuditRefusal::ChallengeNeeded { .. } | AuditRefusal::Expired { .. })),
+        "{replayed:?}"
+    );
+    Ok(())
+}
