@@ -391,6 +391,14 @@ groups:
           summary: "Node {{ $labels.node }} lags behind the Raft log, and does not count towards logins or new sessions."
           runbook: "deploy/runbooks/no-leader.md"
 
+      - alert: WarifuHolderCertificatesEnding
+        expr: max(warifu_node_holder_certificates_ending{within="14d"}) > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The certificates of {{ $value }} holders end within 14 days. They cannot sign after that."
+          runbook: "deploy/runbooks/holder-certificates-ending.md"
+
       - alert: WarifuBindingPending
         expr: max(warifu_node_bindings_pending) > 0
         labels: { severity: ticket }

@@ -21,6 +21,23 @@ tests:
               summary: "No holder can log in through coordinator c1:9400. Its /readyz gives the reason."
               runbook: "deploy/runbooks/README.md"
 
+  - name: certificates of holders that end within 14 days, and not those that end later
+    interval: 1m
+    input_series:
+      - series: 'warifu_node_holder_certificates_ending{site="1",within="14d"}'
+        values: "0x9 3x10"
+      - series: 'warifu_node_holder_certificates_ending{site="1",within="30d"}'
+        values: "7x20"
+    alert_rule_test:
+      - { eval_time: 9m, alertname: WarifuHolderCertificatesEnding }
+      - eval_time: 18m
+        alertname: WarifuHolderCertificatesEnding
+        exp_alerts:
+          - exp_labels: { severity: ticket }
+            exp_annotations:
+              summary: "The certificates of 3 holders end within 14 days. They cannot sign after that."
+              runbook: "deploy/runbooks/holder-certificates-ending.md"
+
   - name: two sites whose disks are full
     interval: 15s
     input_series:

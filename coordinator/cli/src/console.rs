@@ -165,10 +165,16 @@ static OUTPUT_ERROR: OnceLock<io::Error> = OnceLock::new();
 /// Formats a table in the style that all commands share.
 #[must_use]
 pub(crate) fn table<const N: usize>(header: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> String {
+    table_of(header.map(str::to_owned).into(), rows.into_iter().map(Vec::from))
+}
+
+/// As [`table`], with any number of columns.
+#[must_use]
+pub(crate) fn table_of(header: Vec<String>, rows: impl Iterator<Item = Vec<String>>) -> String {
     let mut table = Table::new();
     table.load_style(UTF8_FULL_CONDENSED).set_content_arrangement(ContentArrangement::Dynamic).set_header(header);
     for row in rows {
-        table.add_row(row.map(|cell| printable::line(&cell)));
+        table.add_row(row.iter().map(|cell| printable::line(cell)));
     }
     table.to_string()
 }

@@ -11,8 +11,10 @@ use warifu_client::error::ErrorKind;
 use warifu_client::files::FileError;
 use warifu_client::keys::{LocalKeyError, OfficerKeyError, PassphraseError};
 use warifu_client::terminal::TerminalError;
+use warifu_desk::batch::BatchError;
 use warifu_desk::credential::CredentialError;
 use warifu_desk::crl::{FetchError, UnreadableCrl};
+use warifu_desk::directory::DirectoryError;
 use warifu_desk::genesis::FoundingError;
 use warifu_desk::orders::OrderError;
 use warifu_pki::CertificateError;
@@ -33,6 +35,16 @@ pub(crate) enum CommandError {
     Order(#[from] OrderError),
     #[error(transparent)]
     Credential(#[from] CredentialError),
+    #[error(transparent)]
+    Directory(#[from] DirectoryError),
+    #[error(transparent)]
+    Batch(#[from] BatchError),
+    /// A batch was not run.
+    #[error("{invalid} line(s) are invalid")]
+    InvalidLines { invalid: usize, valid: usize },
+    /// A batch has run, and its report has the reasons.
+    #[error("{count} line(s) are not done: see the report, then run the same command again; it skips what is done")]
+    LinesNotDone { count: usize, kind: ErrorKind },
     #[error(transparent)]
     TrialCard(#[from] TrialCardError),
     #[error("the card's certificate is invalid")]
@@ -149,6 +161,9 @@ impl CommandError {
             Self::Audit(error) => error.kind(),
             Self::Connection(error) => error.kind(),
             Self::Credential(error) => error.kind(),
+            Self::Directory(error) => error.kind(),
+            Self::Batch(error) => error.kind(),
+            Self::LinesNotDone { kind, .. } => *kind,
             Self::Order(error) => error.kind(),
             Self::Terminal(error) => error.kind(),
             #[cfg(feature = "embedded")]

@@ -149,7 +149,7 @@ fn a_usage_error_exits_with_code_2() {
         (&format!("{genesis} --anchor web:1.2:f"), "not one of hpki-signing"),
         (&format!("{genesis} --anchor hpki-signing:x:f"), "not a policy OID"),
         ("officer new-key --id o --role king --out k", "possible values"),
-        ("credential show xyz", "hexadecimal digits"),
+        ("credential show x/y", "hexadecimal digits"),
         ("credential enrol --holder h --genesis g", "--common-name"),
         ("credential list", "`--api` or set WARIFU_API"),
         ("status --api https://h", "`--ca` or set WARIFU_CA"),

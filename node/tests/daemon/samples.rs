@@ -80,6 +80,7 @@ fn every_alert_is_on_a_metric_that_exists() -> anyhow::Result<()> {
     metrics.entries_applied.with_label_values(&["rsa-refresh-foreign-key", "applied"]).inc();
     metrics.log_broken.with_label_values(&["2", "cut"]).set(1);
     metrics.log_witnessed_seconds.with_label_values(&["2"]).set(1);
+    metrics.holder_certificates_ending.with_label_values(&["14d"]).set(1);
     let waits_for = vec![(warifu_testkit::node(5), "overdue")];
     metrics.set_rsa_refresh(warifu_core::ceremony::RsaRefreshProgress { due: 1, failures: 1, waits_for });
     let page = metrics.render()?;

@@ -8,6 +8,7 @@ use warifu_desk::Plan;
 use warifu_desk::inbox::{Inbox, InboxState, Item, Reference};
 use warifu_protocol::OfficerEntry;
 
+use super::order::NewCredential;
 use crate::console::Console;
 use crate::error::CommandError;
 
@@ -27,6 +28,8 @@ struct Row<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     waits_for_you: Option<bool>,
     status: String,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    credentials: Vec<NewCredential>,
     #[serde(flatten)]
     item: &'a Item,
 }
@@ -80,6 +83,7 @@ pub(crate) fn print_items(items: &[Item], officer: Option<&OfficerEntry>, consol
         batch_reference: Reference::of(item.batch),
         waits_for_you: officer.map(|officer| item.waits_for(officer)),
         status: item.status(),
+        credentials: item.order.as_ref().map(NewCredential::all_of).unwrap_or_default(),
         item,
     });
     let batch = items.first().map(|first| first.batch).filter(|batch| items.iter().all(|item| item.batch == *batch));

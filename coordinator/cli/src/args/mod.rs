@@ -1,17 +1,21 @@
 //! Groups of arguments that several commands share.
 
+mod batch;
 mod card;
 mod connection;
 mod inbox;
 mod key_files;
 mod order;
 mod passphrase;
+mod rows;
 mod stop;
 
+pub(crate) use batch::{BatchArgs, ListArgs};
 pub(crate) use card::{CardArgs, CardKind, prompt_pin};
 pub(crate) use connection::{ConnectionArgs, OfficerConnectionArgs};
 pub(crate) use inbox::{conclude, post_to_inbox, print_items};
 pub(crate) use key_files::{RsaKeyArgs, key_passphrase};
 pub(crate) use order::{OrderArgs, applied_text, approval_question, print_outcomes, print_review};
 pub(crate) use passphrase::PassphraseArgs;
+pub(crate) use rows::RowsArgs;
 pub(crate) use stop::StopArgs;

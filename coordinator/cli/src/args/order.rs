@@ -7,10 +7,11 @@ use warifu_api::{ApiClient, OrderAnswer};
 use warifu_client::cluster::{load_cluster, load_genesis};
 use warifu_client::error::chain;
 use warifu_client::files;
+use warifu_desk::directory::CredentialRef;
 use warifu_desk::inbox::Inbox;
 use warifu_desk::orders::{Attachment, HolderLookup, OrderFile, Review, approvals_text};
 use warifu_desk::{Desk, Outcome, Plan, Request};
-use warifu_protocol::{ClusterRecord, ObjectVersion, OrderCommand, OrderId, limits};
+use warifu_protocol::{ClusterRecord, CredentialId, Enrolment, Name, ObjectVersion, OrderCommand, OrderId, limits};
 
 use super::connection::ConnectionArgs;
 use super::inbox::post_to_inbox;
@@ -73,6 +74,29 @@ struct Written {
     order: OrderId,
     file: Option<PathBuf>,
     submitted: Option<OrderAnswer>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    credentials: Vec<NewCredential>,
+}
+
+/// A credential that an order creates.
+#[derive(Serialize)]
+pub(super) struct NewCredential {
+    holder: Name,
+    credential: CredentialId,
+}
+
+impl NewCredential {
+    pub(super) fn all_of(OrderFile(order): &OrderFile) -> Vec<Self> {
+        let enrolments: Vec<&Enrolment> = match &order.body.command {
+            OrderCommand::Enrol { enrolments } | OrderCommand::NewRsaKeys { enrolments, .. } => {
+                enrolments.iter().collect()
+            }
+            OrderCommand::DealKeys { keys } => keys.iter().map(|key| &key.enrolment).collect(),
+            OrderCommand::Import { import } => vec![&import.enrolment],
+            _ => Vec::new(),
+        };
+        enrolments.into_iter().map(|one| Self { holder: one.holder.clone(), credential: one.credential }).collect()
+    }
 }
 
 impl OrderArgs {
@@ -88,6 +112,11 @@ impl OrderArgs {
         })
     }
 
+    /// Returns the credential that an argument names.
+    pub(crate) async fn credential(&self, named: &CredentialRef) -> Result<CredentialId, CommandError> {
+        Ok(named.id(&self.connection.connection()).await?)
+    }
+
     /// The request for one order, with the object's version if the arguments give it.
     #[must_use]
     pub(crate) fn request(&self, command: OrderCommand) -> Request {
@@ -101,9 +130,23 @@ impl OrderArgs {
 
     /// Plans a request and shows its orders. [`Self::finish`] does the rest.
     pub(crate) async fn run(&self, desk: &Desk, request: Request, console: Console) -> Result<(), CommandError> {
+        self.run_with(desk, request, Vec::new(), console).await
+    }
+
+    /// As [`Self::run`], with further orders that the same officers approve. They cannot follow an attachment.
+    pub(crate) async fn run_with(
+        &self,
+        desk: &Desk,
+        request: Request,
+        further: Vec<OrderFile>,
+        console: Console,
+    ) -> Result<(), CommandError> {
         let inbox = if self.inbox { Some(Inbox::open(desk).await?) } else { None };
         let desk = inbox.as_ref().map_or(desk, Inbox::desk);
-        let plan = desk.plan(request, &console).await?;
+        let mut plan = desk.plan(request, &console).await?;
+        if !further.is_empty() {
+            plan = Plan::new([plan.orders(), &further].concat(), Attachment::None);
+        }
         self.show(desk, &plan, console).await?;
         Box::pin(self.finish(desk, plan, console)).await
     }
@@ -159,7 +202,7 @@ impl OrderArgs {
         if outcomes.as_ref().is_err_and(|error| error.exit() == Exit::Unknown) {
             keep(plan, console);
         }
-        print_outcomes(console, outcomes?);
+        print_outcomes(console, plan.orders(), outcomes?);
         Ok(())
     }
 
@@ -186,7 +229,12 @@ impl OrderArgs {
     }
 
     /// Writes each order to its file. Writes nothing if any of the files exists.
-    fn write(&self, cluster: &ClusterRecord, orders: &[OrderFile], console: Console) -> Result<(), CommandError> {
+    pub(super) fn write(
+        &self,
+        cluster: &ClusterRecord,
+        orders: &[OrderFile],
+        console: Console,
+    ) -> Result<(), CommandError> {
         let numbered = |place: usize, path: &Path| match orders.len() {
             1 => path.to_owned(),
             count => {
@@ -214,6 +262,7 @@ impl OrderArgs {
             order: order.0.body.id,
             file: Some(path),
             submitted: None,
+            credentials: NewCredential::all_of(order),
         });
         console.data_all(&written.collect::<Vec<_>>(), orders.iter().map(|order| format!("order {}", order.0.body.id)));
         Ok(())
@@ -232,11 +281,14 @@ pub(crate) fn print_review(Review { description, changes, warnings, holders, dig
     console.print(format!("SHA-256 of the order: {digest}"));
 }
 
-/// Prints the outcomes of a plan.
-pub(crate) fn print_outcomes(console: Console, outcomes: Vec<Outcome>) {
+/// Prints the outcomes of orders. Names that accompany an enrolment are left out of the JSON, whose form must not
+/// depend on the columns of a list.
+pub(crate) fn print_outcomes(console: Console, orders: &[OrderFile], outcomes: Vec<Outcome>) {
     let texts: Vec<String> = outcomes.iter().map(applied_text).collect();
-    let written =
-        outcomes.into_iter().map(|Outcome { order, answer }| Written { order, file: None, submitted: Some(answer) });
+    let written = orders.iter().zip(outcomes).filter_map(|(file, Outcome { order, answer })| {
+        let written = Written { order, file: None, submitted: Some(answer), credentials: NewCredential::all_of(file) };
+        (!matches!(file.0.body.command, OrderCommand::RecordNames { .. })).then_some(written)
+    });
     console.data_all(&written.collect::<Vec<_>>(), texts);
 }
 

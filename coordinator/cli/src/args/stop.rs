@@ -20,7 +20,7 @@ pub(crate) struct StopArgs {
     #[arg(long)]
     pub(crate) no_wait: bool,
 
-    /// Write the nodes' signed receipts to this file
+    /// Write the nodes' signed receipts to this file; for a batch, to this directory
     #[arg(long, value_name = "FILE")]
     pub(crate) receipts: Option<PathBuf>,
 }

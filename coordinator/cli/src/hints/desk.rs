@@ -1,8 +1,10 @@
 //! Remedies for the errors of `warifu-desk`.
 
 use warifu_desk::Remedy;
+use warifu_desk::batch::BatchError;
 use warifu_desk::credential::CredentialError;
 use warifu_desk::crl::FetchError;
+use warifu_desk::directory::DirectoryError;
 use warifu_desk::orders::{AttachmentKind, OrderError};
 use warifu_desk::rsa_keys::RsaKeyError;
 
@@ -16,6 +18,27 @@ impl Hint for CredentialError {
             Self::Lines { faults, .. } => faults.iter().find_map(|fault| fault.remedy)?.hint(),
             Self::Order(error) => error.hint(),
             Self::RsaKeys(error) => error.hint(),
+            _ => None,
+        }
+    }
+}
+
+impl Hint for DirectoryError {
+    fn hint(&self) -> Option<&'static str> {
+        match self {
+            Self::Connection(error) => error.hint(),
+            Self::Unknown { .. } => Some("run `warifu credential find TEXT` to search by name or number"),
+            _ => None,
+        }
+    }
+}
+
+impl Hint for BatchError {
+    fn hint(&self) -> Option<&'static str> {
+        match self {
+            Self::Connection(error) => error.hint(),
+            Self::Directory(error) => error.hint(),
+            Self::Order(error) => error.hint(),
             _ => None,
         }
     }

@@ -21,6 +21,11 @@ impl Hint for CommandError {
             Self::Card(error) | Self::Audit(warifu_desk::audit::AuditError::Card(error)) => error.hint(),
             Self::Connection(error) => error.hint(),
             Self::Credential(error) => error.hint(),
+            Self::Directory(error) => error.hint(),
+            Self::Batch(error) => error.hint(),
+            Self::InvalidLines { valid: 1.., .. } => {
+                Some("correct these lines, or pass `--skip-invalid` to process the others")
+            }
             Self::Fetch(error) => error.hint(),
             Self::Order(error) => error.hint(),
             Self::Passphrase(error) => error.hint(),

@@ -22,6 +22,7 @@ mod stopping;
 mod terminal;
 mod token;
 mod versions;
+mod week;
 
 #[path = "../support/softhsm.rs"]
 mod softhsm;

@@ -8,15 +8,18 @@ use warifu_api::CredentialView;
 use warifu_client::error::chain;
 use warifu_client::hardening::harden_for_keys;
 use warifu_client::keys::OfficerKeyFile;
+use warifu_desk::batch::{List, name_orders, namesakes};
 use warifu_desk::credential::{CredentialError, Selection, enrolments, find_enrolled, read_holder_list, select};
+use warifu_desk::directory::DirectoryError;
 use warifu_desk::holders::{COUNTRY, LineFault, ListedHolder};
-use warifu_desk::{Desk, Progress as _, Request};
+use warifu_desk::orders::{Attachment, LOOKUP_SECONDS, OrderFile};
+use warifu_desk::{Desk, Plan, Progress as _, Request};
 use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DEALING_KEYS_MAX};
 use warifu_protocol::{Enrolment, Name, SubjectFields};
 use warifu_threshold::Suite;
 use warifu_threshold::rsa::KeySize;
 
-use crate::args::{OrderArgs, approval_question, print_outcomes};
+use crate::args::{ConnectionArgs, OrderArgs, approval_question, print_outcomes};
 use crate::console::{Console, table};
 use crate::error::CommandError;
 
@@ -39,7 +42,7 @@ pub(crate) struct EnrolArgs {
     country: String,
     /// Enrol every holder in this list (CSV or Unicode text from a spreadsheet). The columns are `holder`,
     /// `common_name`, `serial_number`, and optionally `organization` and `country`. With a header row they may be in
-    /// any order
+    /// any order, and `kanji` and `kana` add the name in Japanese
     #[arg(long, value_name = "FILE", conflicts_with_all = ["holder", "common_name", "serial_number", "organization"])]
     csv: Option<PathBuf>,
     /// With --csv: skip duplicate lines and holders who already have a credential
@@ -92,6 +95,7 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
     if holders.is_empty() && left_out.is_empty() {
         return Err(CredentialError::NoHolders.into());
     }
+    let has_directory = warn_of_namesakes(args, &holders, console).await;
     let suite = args.suite.unwrap_or_else(|| {
         console
             .warn("the national e-prescription service does not accept Ed25519, the default: pass `--suite rsa-2048`");
@@ -123,17 +127,18 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
         }
     }
     let count = enrolments.len();
+    let names = names(args, &desk, &enrolments, has_directory, console).await?;
     let outcome = match (suite, dealer) {
         (Suite::Rsa(size), Some(dealer)) => {
             let next = format!("once the order is applied, officer {dealer} runs: warifu officer inbox deal --key KEY");
-            args.order.run(&desk, Request::NewRsaKeys { enrolments, size, dealer }, console).await?;
+            args.order.run_with(&desk, Request::NewRsaKeys { enrolments, size, dealer }, names, console).await?;
             if !args.order.inbox {
                 console.print(next);
             }
             Ok(())
         }
-        (Suite::Rsa(size), None) => enrol_rsa(&args.order, &desk, &enrolments, size, console).await,
-        (Suite::Ed25519, _) => args.order.run(&desk, Request::GenerateEd25519(enrolments), console).await,
+        (Suite::Rsa(size), None) => enrol_rsa(&args.order, &desk, &enrolments, size, names, console).await,
+        (Suite::Ed25519, _) => args.order.run_with(&desk, Request::GenerateEd25519(enrolments), names, console).await,
     };
     if outcome.is_err() && count > per_order && args.order.submits() {
         console.print("to enrol the remaining holders, run the same command with --skip-existing");
@@ -148,11 +153,13 @@ async fn enrol_rsa(
     desk: &Desk,
     enrolments: &[Enrolment],
     size: KeySize,
+    names: Vec<OrderFile>,
     console: Console,
 ) -> Result<(), CommandError> {
     let client = desk.connection.client()?;
     harden_for_keys(|warning| console.warn(warning));
-    let (mut officers, mut outcomes) = (Vec::new(), Vec::new());
+    let mut names = Plan::new(names, Attachment::None);
+    let (mut officers, mut orders, mut outcomes) = (Vec::new(), Vec::new(), Vec::new());
     for part in enrolments.chunks(DEALING_KEYS_MAX) {
         let mut plan = desk.plan(Request::GenerateRsa { enrolments: part.to_vec(), size }, &console).await?;
         order.show(desk, &plan, console).await?;
@@ -160,7 +167,9 @@ async fn enrol_rsa(
             for Enrolment { holder, subject, .. } in enrolments.iter().skip(part.len()) {
                 console.print(format!("a later order of the same kind enrols holder {holder}, {subject}"));
             }
-            console.confirm(&approval_question(enrolments.len().div_ceil(DEALING_KEYS_MAX)), order.yes)?;
+            order.show(desk, &names, console).await?;
+            let count = enrolments.len().div_ceil(DEALING_KEYS_MAX) + names.orders().len();
+            console.confirm(&approval_question(count), order.yes)?;
             officers =
                 order.approve_with.iter().map(|path| order.passphrase.open_key(path)).collect::<Result<_, _>>()?;
         }
@@ -168,10 +177,58 @@ async fn enrol_rsa(
             desk.approve(&mut plan, officer)?;
         }
         outcomes.extend(plan.submit(&client, order.stop.wait(), &console).await.map_err(|failure| failure.error)?);
+        orders.extend_from_slice(plan.orders());
+        // The names follow the first keys, so that they are recorded also if a later order fails.
+        if orders.len() == plan.orders().len() {
+            officers.iter().try_for_each(|officer| desk.approve(&mut names, officer))?;
+            if let Err(failure) = names.submit(&client, order.stop.wait(), &console).await {
+                console.warn(format!("{NAMES_LEFT}: {}", chain(&failure.error)));
+            }
+        }
     }
-    print_outcomes(console, outcomes);
+    print_outcomes(console, &orders, outcomes);
     Ok(())
 }
+
+/// Warns of holders who seem to be enrolled under another identifier. Returns false if the cluster cannot be searched.
+async fn warn_of_namesakes(args: &EnrolArgs, holders: &[ListedHolder], console: Console) -> bool {
+    let quick = ConnectionArgs { timeout: LOOKUP_SECONDS, ..args.order.connection.clone() };
+    let Ok(client) = quick.client() else {
+        return false;
+    };
+    let found = namesakes(&client, holders).await;
+    match &found {
+        Ok(warnings) => warnings.values().for_each(|warning| console.warn(warning)),
+        Err(error @ DirectoryError::Indexing) => console.warn(format!("duplicate names were not checked: {error}")),
+        Err(_) => {}
+    }
+    matches!(found, Ok(_) | Err(DirectoryError::Indexing))
+}
+
+/// Drafts the orders that record the list's names in kanji and kana. A problem with them does not stop an enrolment.
+async fn names(
+    args: &EnrolArgs,
+    desk: &Desk,
+    enrolments: &[Enrolment],
+    has_directory: bool,
+    console: Console,
+) -> Result<Vec<OrderFile>, CommandError> {
+    let (Some(path), mut orders) = (&args.csv, Vec::new()) else { return Ok(Vec::new()) };
+    let is_rsa = matches!(args.suite, Some(Suite::Rsa(_)));
+    match List::read(path, args.as_written).and_then(|list| name_orders(&list, enrolments, is_rsa)) {
+        Err(error) => console.warn(format!("{NAMES_LEFT}: {}", chain(&error))),
+        // Further order files would change the name of the enrolment's file.
+        Ok(commands) if !commands.is_empty() && !(has_directory && args.order.submits()) => console.warn(NAMES_LEFT),
+        Ok(commands) => {
+            for command in commands {
+                orders.extend_from_slice(desk.plan(Request::order(command), &console).await?.orders());
+            }
+        }
+    }
+    Ok(orders)
+}
+
+const NAMES_LEFT: &str = "the names in kanji and kana are not recorded (run `warifu credential names` afterwards)";
 
 fn one(args: &EnrolArgs) -> Result<Vec<ListedHolder>, CredentialError> {
     let (Some(holder), Some(name), Some(number)) = (&args.holder, &args.common_name, &args.serial_number) else {

@@ -1,6 +1,8 @@
 //! `warifu credential`: holders' keys, certificates and cards.
 
+mod batches;
 mod enrol;
+mod find;
 mod import;
 mod import_report;
 mod import_rsa;
@@ -10,17 +12,20 @@ mod view;
 use std::path::PathBuf;
 
 use warifu_api::limits::CREDENTIALS_PAGE_MAX;
-use warifu_client::files;
 use warifu_core::describe;
+use warifu_desk::batch::{BatchRequest, List, read_inputs};
 use warifu_desk::credential::{CardPosition, CredentialError, agree, bind_command, card_of};
+use warifu_desk::directory::{CredentialRef, pending_bindings};
 use warifu_desk::orders::OrderFile;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
-use warifu_protocol::{Blob, CertificateHash, CredentialId, NodeId, Note, OrderCommand};
+use warifu_protocol::{CertificateHash, CredentialId, NodeId, Note, OrderCommand};
 
+use self::batches::{InstallArgs, StopCredentialsArgs, install, read_authorities, revoke, suspend};
 use self::enrol::{EnrolArgs, enrol};
+use self::find::{FindArgs, find};
 use self::import::{ImportArgs, import};
 use self::renewal::{CsrArgs, RenameArgs, csr, rename};
-use crate::args::{CardArgs, CardKind, ConnectionArgs, OrderArgs};
+use crate::args::{BatchArgs, CardArgs, CardKind, ConnectionArgs, OrderArgs, RowsArgs};
 use crate::console::Console;
 use crate::error::CommandError;
 
@@ -64,9 +69,11 @@ pub(crate) enum CredentialCommand {
     #[command(after_help = "The cluster signs the CSR with the credential's key, which does not change. The current \
         certificate stays in use until `install` replaces it.\n\n\
         Examples:\n  \
-        warifu credential csr 6f1e... --out dr-1.csr\n  \
-        warifu credential csr 6f1e... 8c02... --out renewals")]
-    Csr(CsrArgs),
+        warifu credential csr dr-1 --out dr-1.csr\n  \
+        # Write requests/<holder>.csr for each holder in the column `holder`\n  \
+        warifu credential csr --list holders.csv --out requests\n  \
+        warifu credential csr --ends-before 60d --out renewals")]
+    Csr(Box<CsrArgs>),
     /// Change a holder's name, organization or other subject fields
     #[command(after_help = "Needs two operators. Fields that you omit keep their values. The key, cards and open \
         sessions are not affected. The old certificate stays in use until you install one with the new name, so run \
@@ -75,6 +82,23 @@ pub(crate) enum CredentialCommand {
         warifu credential rename 6f1e... --common-name 'Hanako Yakuzai' --genesis genesis.toml \\\n    \
         --order-out rename.json")]
     Rename(Box<RenameArgs>),
+    /// Record holders' names in kanji and kana, for searches and lists
+    #[command(after_help = "Needs one operator. `enrol` records these columns of a holder list itself; use this \
+        command for holders who are already enrolled.\n\n\
+        Example:\n  \
+        warifu credential names --list holders.csv --genesis genesis.toml --approve-with op-1.key")]
+    Names {
+        /// List with the column `holder`, and `kanji`, `kana` or both
+        #[arg(long, visible_alias = "csv", value_name = "FILE")]
+        list: PathBuf,
+        /// Accept identifiers that look damaged by a spreadsheet
+        #[arg(long)]
+        as_written: bool,
+        #[command(flatten)]
+        batch: BatchArgs,
+        #[command(flatten)]
+        order: Box<OrderArgs>,
+    },
     /// Add a note to a credential's history
     #[command(after_help = "Needs one operator. Notes cannot be deleted. The latest 16 are kept, and `credential \
         show` prints them.\n\n\
@@ -82,30 +106,22 @@ pub(crate) enum CredentialCommand {
         warifu credential note 6f1e... 'ticket 4711: on leave until May' --genesis genesis.toml \\\n    \
         --order-out note.json")]
     Note {
-        /// Credential ID
-        credential: CredentialId,
+        /// Credential ID or holder ID
+        credential: CredentialRef,
         /// Text of the note (one line)
         #[arg(value_name = "TEXT")]
         note: Note,
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// Install the certificate that the CA issued for a credential
-    #[command(after_help = "Example:\n  \
-        warifu credential install 6f1e... --certificate dr-1.pem --genesis genesis.toml \\\n    \
-        --order-out install.json")]
-    Install {
-        /// Credential ID
-        credential: CredentialId,
-        /// Certificate to install (PEM or DER)
-        #[arg(long, value_name = "FILE")]
-        certificate: PathBuf,
-        /// Intermediate CA certificate between the certificate and a pinned CA (repeatable)
-        #[arg(long = "intermediate", value_name = "FILE")]
-        intermediates: Vec<PathBuf>,
-        #[command(flatten)]
-        order: Box<OrderArgs>,
-    },
+    /// Install the certificates that the CA issued
+    #[command(after_help = "With --from, the names of the files do not matter, and they may include the certificates \
+        of intermediate CAs. Certificates that are already installed are skipped.\n\n\
+        Examples:\n  \
+        warifu credential install dr-1 --certificate dr-1.pem --genesis genesis.toml \\\n    \
+        --order-out install.json\n  \
+        warifu credential install --from certificates/ --genesis genesis.toml --approve-with op-1.key")]
+    Install(Box<InstallArgs>),
     /// Bind a card to a credential, so that the holder can log in with it
     #[command(after_help = "The card signs the binding, so the holder must enter its PIN. A first card needs two \
         operators. An additional card also needs the approval of a card that is already bound: write the order to a \
@@ -115,8 +131,8 @@ pub(crate) enum CredentialCommand {
         warifu credential bind 6f1e... --kind mnc --card mnc --genesis genesis.toml \\\n    \
         --order-out bind.json")]
     Bind {
-        /// Credential ID
-        credential: CredentialId,
+        /// Credential ID or holder ID
+        credential: CredentialRef,
         /// Type of the card
         #[arg(long, value_enum)]
         kind: CardKind,
@@ -129,6 +145,21 @@ pub(crate) enum CredentialCommand {
         with_notice: bool,
         #[command(flatten)]
         card: Box<CardArgs>,
+        #[command(flatten)]
+        order: Box<OrderArgs>,
+    },
+    /// Approve and submit the bindings that were collected as order files
+    #[command(after_help = "Each holder's card signs its binding with `credential bind --order-out`. An order that \
+        has expired since is written again, so the holder need not come back.\n\n\
+        Example:\n  \
+        warifu credential bind-collected bindings/ --genesis genesis.toml \\\n    \
+        --approve-with op-1.key op-2.key")]
+    BindCollected {
+        /// Order files, or directories of them
+        #[arg(value_name = "FILE|DIR", required = true)]
+        from: Vec<PathBuf>,
+        #[command(flatten)]
+        batch: BatchArgs,
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
@@ -148,8 +179,8 @@ pub(crate) enum CredentialCommand {
         warifu credential unbind 6f1e... --bound 9a3c... --genesis genesis.toml \\\n    \
         --order-out unbind.json")]
     Unbind {
-        /// Credential ID
-        credential: CredentialId,
+        /// Credential ID or holder ID
+        credential: CredentialRef,
         /// SHA-256 of the card's certificate, as printed by `warifu credential show`
         #[arg(long, value_name = "HASH")]
         bound: CertificateHash,
@@ -163,8 +194,8 @@ pub(crate) enum CredentialCommand {
         warifu credential suspend-card 6f1e... --bound 9a3c... --genesis genesis.toml \\\n    \
         --order-out lost.json")]
     SuspendCard {
-        /// Credential ID
-        credential: CredentialId,
+        /// Credential ID or holder ID
+        credential: CredentialRef,
         /// SHA-256 of the card's certificate, as printed by `warifu credential show`
         #[arg(long, value_name = "HASH")]
         bound: CertificateHash,
@@ -173,24 +204,31 @@ pub(crate) enum CredentialCommand {
     },
     /// Allow a suspended card to open sessions again
     ResumeCard {
-        /// Credential ID
-        credential: CredentialId,
+        /// Credential ID or holder ID
+        credential: CredentialRef,
         /// SHA-256 of the card's certificate, as printed by `warifu credential show`
         #[arg(long, value_name = "HASH")]
         bound: CertificateHash,
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// Suspend a credential and close its sessions
-    #[command(after_help = "Example:\n  \
-        warifu credential suspend 6f1e... --genesis genesis.toml --order-out suspend.json")]
-    Suspend(#[command(flatten)] CredentialOrderArgs),
+    /// Suspend credentials and close their sessions
+    #[command(after_help = "A list has the columns `holder` and optionally `reason`.\n\n\
+        Examples:\n  \
+        warifu credential suspend dr-1 --genesis genesis.toml --order-out suspend.json\n  \
+        warifu credential suspend dr-1 dr-2 --reason 'on leave' --genesis genesis.toml \\\n    \
+        --approve-with op-1.key")]
+    Suspend(Box<StopCredentialsArgs>),
     /// Resume a suspended credential
     Resume(#[command(flatten)] CredentialOrderArgs),
-    /// Revoke a credential permanently and close its sessions
-    #[command(after_help = "Example:\n  \
-        warifu credential revoke 6f1e... --genesis genesis.toml --order-out revoke.json")]
-    Revoke(#[command(flatten)] CredentialOrderArgs),
+    /// Revoke credentials permanently and close their sessions
+    #[command(after_help = "A list has the columns `holder` and optionally `reason`. All revocations are sent first, \
+        and then waited for together.\n\n\
+        Examples:\n  \
+        warifu credential revoke dr-1 --genesis genesis.toml --order-out revoke.json\n  \
+        warifu credential revoke --list retired.csv --genesis genesis.toml --dry-run\n  \
+        warifu credential revoke --list retired.csv --genesis genesis.toml --approve-with op-1.key")]
+    Revoke(Box<StopCredentialsArgs>),
     /// Refresh the key shares of the given credentials
     #[command(after_help = "Needs two security officers. A refresh gives the nodes new shares and makes the old ones \
         useless; keys and certificates do not change.\n\n\
@@ -200,9 +238,9 @@ pub(crate) enum CredentialCommand {
         Example:\n  \
         warifu credential refresh 6f1e... 8c02... --genesis genesis.toml --order-out refresh.json")]
     Refresh {
-        /// Credential IDs
+        /// Credential IDs or holder IDs
         #[arg(required = true, num_args = 1..=CEREMONY_CREDENTIALS_MAX)]
-        credentials: Vec<CredentialId>,
+        credentials: Vec<CredentialRef>,
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
@@ -224,6 +262,21 @@ pub(crate) enum CredentialCommand {
         Example:\n  \
         warifu credential destroy 6f1e... --genesis genesis.toml --order-out destroy.json")]
     Destroy(#[command(flatten)] CredentialOrderArgs),
+    /// Find holders by name, number or ID
+    #[command(after_help = "Width, case, spaces, katakana and hiragana, and common variants of kanji do not matter. \
+        --ends-before and --without-card omit revoked and destroyed credentials, unless --state names them.\n\n\
+        Examples:\n  \
+        warifu credential find 高橋\n  \
+        warifu credential find hanako takahashi --state active,suspended\n  \
+        warifu credential find --ends-before 2027-05-01 --csv > renewals.csv")]
+    Find(Box<FindArgs>),
+    /// List the cards whose binding has not taken effect yet
+    Pending {
+        #[command(flatten)]
+        rows: RowsArgs,
+        #[command(flatten)]
+        connection: ConnectionArgs,
+    },
     /// List credentials
     List {
         /// Start the list after this credential ID
@@ -237,8 +290,8 @@ pub(crate) enum CredentialCommand {
     },
     /// Show a credential's state, certificate, cards and history
     Show {
-        /// Credential ID
-        credential: CredentialId,
+        /// Credential ID or holder ID
+        credential: CredentialRef,
         #[command(flatten)]
         connection: ConnectionArgs,
     },
@@ -247,8 +300,8 @@ pub(crate) enum CredentialCommand {
 /// The arguments of an order that names one credential.
 #[derive(clap::Args, Debug)]
 pub(crate) struct CredentialOrderArgs {
-    /// Credential ID
-    credential: CredentialId,
+    /// Credential ID or holder ID
+    credential: CredentialRef,
     #[command(flatten)]
     order: Box<OrderArgs>,
 }
@@ -261,14 +314,22 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
         CredentialCommand::Csr(args) => csr(&args, console).await,
         CredentialCommand::Rename(args) => rename(&args, console).await,
         CredentialCommand::Note { credential, note, order } => {
+            let credential = order.credential(&credential).await?;
             order.order(OrderCommand::Annotate { credential, note }, console).await
         }
-        CredentialCommand::Install { credential, certificate, intermediates, order } => {
-            let certificate = Blob::from(files::read_holders_certificate(&certificate)?.der());
-            let intermediates = read_authorities(&intermediates)?;
-            order.order(OrderCommand::InstallCertificate { credential, certificate, intermediates }, console).await
+        CredentialCommand::Install(args) => install(&args, console).await,
+        CredentialCommand::BindCollected { from, batch, order } => {
+            batch.run(BatchRequest::Bindings { files: read_inputs(&from, &["json"])? }, &order, console).await
+        }
+        CredentialCommand::Names { list, as_written, batch, order } => {
+            batch.run(BatchRequest::Names(List::read(&list, as_written)?), &order, console).await
+        }
+        CredentialCommand::Find(args) => find(*args, console).await,
+        CredentialCommand::Pending { rows, connection } => {
+            rows.print(&pending_bindings(&connection.client()?).await?, console)
         }
         CredentialCommand::Bind { credential, kind, intermediates, with_notice, card, order } => {
+            let credential = order.credential(&credential).await?;
             let desk = order.desk()?;
             let intermediates = read_authorities(&intermediates)?;
             let mut opened = card.open()?;
@@ -302,27 +363,30 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
             Ok(())
         }
         CredentialCommand::Unbind { credential, bound, order } => {
+            let credential = order.credential(&credential).await?;
             order.order(OrderCommand::UnbindAuthenticator { credential, card: bound }, console).await
         }
         CredentialCommand::SuspendCard { credential, bound, order } => {
+            let credential = order.credential(&credential).await?;
             order.order(OrderCommand::SuspendBinding { credential, card: bound }, console).await
         }
         CredentialCommand::ResumeCard { credential, bound, order } => {
+            let credential = order.credential(&credential).await?;
             order.order(OrderCommand::ResumeBinding { credential, card: bound }, console).await
         }
-        CredentialCommand::Suspend(args) => {
-            order_for(&args, console, |credential| OrderCommand::Suspend { credential }).await
-        }
+        CredentialCommand::Suspend(args) => suspend(&args, console).await,
         CredentialCommand::Resume(args) => {
             order_for(&args, console, |credential| OrderCommand::Resume { credential }).await
         }
         CredentialCommand::Destroy(args) => {
             order_for(&args, console, |credential| OrderCommand::Destroy { credential }).await
         }
-        CredentialCommand::Revoke(args) => {
-            order_for(&args, console, |credential| OrderCommand::Revoke { credential }).await
-        }
-        CredentialCommand::Refresh { mut credentials, order } => {
+        CredentialCommand::Revoke(args) => revoke(&args, console).await,
+        CredentialCommand::Refresh { credentials: named, order } => {
+            let mut credentials = Vec::new();
+            for one in &named {
+                credentials.push(order.credential(one).await?);
+            }
             credentials.sort_unstable();
             credentials.dedup();
             order.order(OrderCommand::Refresh { credentials }, console).await
@@ -339,6 +403,7 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
             Ok(())
         }
         CredentialCommand::Show { credential, connection } => {
+            let credential = credential.id(&connection.connection()).await?;
             let client = connection.client()?;
             let details = view::Details {
                 credential: client.credential(credential).await?,
@@ -393,14 +458,5 @@ async fn order_for(
     console: Console,
     command: impl FnOnce(CredentialId) -> OrderCommand,
 ) -> Result<(), CommandError> {
-    args.order.order(command(args.credential), console).await
-}
-
-/// Reads CA certificates. A file may contain several.
-fn read_authorities(paths: &[PathBuf]) -> Result<Vec<Blob>, CredentialError> {
-    let mut found = Vec::new();
-    for path in paths {
-        found.extend(files::read_certificates(path)?.iter().map(|certificate| Blob::from(certificate.der())));
-    }
-    Ok(found)
+    args.order.order(command(args.order.credential(&args.credential).await?), console).await
 }

@@ -5,29 +5,38 @@ use std::path::{Path, PathBuf};
 use warifu_api::CsrAnswer;
 use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
-use warifu_protocol::{CredentialId, OrderCommand, SubjectFields};
+use warifu_desk::batch::Holders;
+use warifu_desk::directory::{CredentialRef, Search, parse_date};
+use warifu_protocol::{CredentialId, OrderCommand, SubjectFields, UnixMillis};
 
-use crate::args::ConnectionArgs;
-use crate::args::OrderArgs;
+use super::batches::write_csrs;
+use crate::args::{BatchArgs, ConnectionArgs, ListArgs, OrderArgs};
 use crate::console::Console;
 use crate::error::CommandError;
 
 #[derive(clap::Args, Debug)]
 pub(crate) struct CsrArgs {
-    /// One or more credential IDs
-    #[arg(required = true, value_name = "CREDENTIAL")]
-    credentials: Vec<CredentialId>,
+    /// One or more credential IDs or holder IDs
+    #[arg(value_name = "CREDENTIAL", required_unless_present_any = ["list", "ends_before"], conflicts_with_all = ["list", "ends_before"])]
+    credentials: Vec<CredentialRef>,
+    /// Request a CSR for every certificate that ends before this day in Japan (2027-04-01) or within this many days (60d)
+    #[arg(long, value_name = "DATE", value_parser = parse_date, conflicts_with = "list")]
+    ends_before: Option<UnixMillis>,
     /// Write the CSR (PEM) to this file, or one file per credential to this directory [default: print it]
     #[arg(long, value_name = "PATH")]
     out: Option<PathBuf>,
+    #[command(flatten)]
+    list: ListArgs,
+    #[command(flatten)]
+    batch: BatchArgs,
     #[command(flatten)]
     connection: ConnectionArgs,
 }
 
 #[derive(clap::Args, Debug)]
 pub(crate) struct RenameArgs {
-    /// Credential ID
-    credential: CredentialId,
+    /// Credential ID or holder ID
+    credential: CredentialRef,
     /// Holder's name in Latin letters (commonName of the certificate subject)
     #[arg(long)]
     common_name: Option<String>,
@@ -51,8 +60,13 @@ pub(crate) struct RenameArgs {
 pub(super) async fn csr(args: &CsrArgs, console: Console) -> Result<(), CommandError> {
     let client = args.connection.client()?;
     let is_one = args.credentials.len() == 1;
+    if let Some(holders) = args.holders()? {
+        let usage = || CommandError::Usage("pass the directory for the CSRs with --out".to_owned());
+        return write_csrs(&client, holders, args.out.as_deref().ok_or_else(usage)?, &args.batch, console).await;
+    }
     let (mut answers, mut failed) = (Vec::new(), None);
-    for credential in &args.credentials {
+    for named in &args.credentials {
+        let credential = &named.id(&args.connection.connection()).await?;
         let signed = async {
             // Checked first, so that no signature is wasted.
             let path = args.out.as_deref().map(|out| place(out, *credential, is_one)).transpose()?;
@@ -88,6 +102,21 @@ pub(super) async fn csr(args: &CsrArgs, console: Console) -> Result<(), CommandE
     failed.map_or(Ok(()), Err)
 }
 
+impl CsrArgs {
+    /// Returns the holders of a batch, whose files are named by holder. Files for credential IDs keep those as names.
+    fn holders(&self) -> Result<Option<Holders>, CommandError> {
+        if let Some(list) = self.list.read()? {
+            return Ok(Some(Holders::List(list)));
+        }
+        if self.ends_before.is_some() {
+            return Ok(Some(Holders::Found(Search { ends_before: self.ends_before, ..Search::default() })));
+        }
+        let has_holder = self.credentials.iter().any(|named| matches!(named, CredentialRef::Holder(_)));
+        let is_directory = self.out.as_deref().is_some_and(|out| self.credentials.len() > 1 || out.is_dir());
+        Ok((self.batch.is_given() || (has_holder && is_directory)).then(|| Holders::Named(self.credentials.clone())))
+    }
+}
+
 /// Returns the path for a CSR: `out` itself, or a file in that directory. Fails if the file exists.
 fn place(out: &Path, credential: CredentialId, is_one: bool) -> Result<PathBuf, CommandError> {
     let path = if is_one && !out.is_dir() {
@@ -102,7 +131,7 @@ fn place(out: &Path, credential: CredentialId, is_one: bool) -> Result<PathBuf, 
 /// Creates the order that changes a holder's subject.
 pub(super) async fn rename(args: &RenameArgs, console: Console) -> Result<(), CommandError> {
     let desk = args.order.desk()?;
-    let credential = args.credential;
+    let credential = args.order.credential(&args.credential).await?;
     let is_complete = (args.organization.is_some() || args.without_organization)
         && args.common_name.is_some()
         && args.serial_number.is_some()

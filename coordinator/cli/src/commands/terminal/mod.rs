@@ -13,8 +13,10 @@ use serde::Serialize;
 use warifu_client::files;
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_client::terminal::{SessionFile, TerminalError, close};
+use warifu_desk::batch::{BatchRequest, List};
+use warifu_desk::directory::terminals;
 use warifu_pki::Certificate;
-use warifu_protocol::{Name, OrderCommand, PublicKey, TerminalId};
+use warifu_protocol::{Name, Note, OrderCommand, PublicKey, TerminalId};
 
 use self::by_agent::sign_by_agent;
 use self::credential::{CredentialArgs, credential};
@@ -23,7 +25,7 @@ use self::serve::{ServeArgs, serve};
 pub(crate) use self::sessions::sessions_table;
 use self::sessions::{SessionsArgs, sessions};
 use self::sign::{SignArgs, sign};
-use crate::args::{ConnectionArgs, OrderArgs};
+use crate::args::{BatchArgs, ConnectionArgs, ListArgs, OrderArgs, RowsArgs};
 use crate::console::Console;
 use crate::error::CommandError;
 
@@ -39,22 +41,41 @@ pub(crate) enum TerminalCommand {
         #[arg(long)]
         p256: bool,
     },
-    /// Enrol a terminal at a facility (for officers)
-    #[command(after_help = "Example:\n  \
+    /// Enrol a terminal at a facility, or a list of terminals (for officers)
+    #[command(after_help = "A list has the columns `terminal`, `public_key`, `facility` and optionally `name`.\n\n\
+        Examples:\n  \
         warifu terminal enrol --terminal 5b20... --public-key ed25519:c4a1... --facility 1310000001 \\\n    \
-        --genesis genesis.toml --order-out terminal.json")]
+        --genesis genesis.toml --order-out terminal.json\n  \
+        warifu terminal enrol --list terminals.csv --genesis genesis.toml --approve-with op-1.key")]
     Enrol {
         /// Terminal ID, as printed by `warifu terminal new-key`
-        #[arg(long)]
-        terminal: TerminalId,
+        #[arg(long, required_unless_present = "list", conflicts_with = "list")]
+        terminal: Option<TerminalId>,
         /// Terminal's public key, as printed by `warifu terminal new-key`
-        #[arg(long)]
-        public_key: PublicKey,
+        #[arg(long, required_unless_present = "list", conflicts_with = "list")]
+        public_key: Option<PublicKey>,
         /// ID of the facility that the terminal belongs to
-        #[arg(long)]
-        facility: Name,
+        #[arg(long, required_unless_present = "list", conflicts_with = "list")]
+        facility: Option<Name>,
+        /// Name or place of the terminal, for lists
+        #[arg(long, value_name = "TEXT", conflicts_with = "list")]
+        name: Option<Note>,
+        #[command(flatten)]
+        list: ListArgs,
+        #[command(flatten)]
+        batch: BatchArgs,
         #[command(flatten)]
         order: Box<OrderArgs>,
+    },
+    /// List enrolled terminals (for officers)
+    List {
+        /// Show only the terminals of this facility
+        #[arg(long)]
+        facility: Option<Name>,
+        #[command(flatten)]
+        rows: RowsArgs,
+        #[command(flatten)]
+        connection: ConnectionArgs,
     },
     /// Retire an enrolled terminal (for officers)
     Retire {
@@ -133,8 +154,27 @@ pub(crate) async fn run(command: TerminalCommand, console: Console) -> Result<()
             });
             Ok(())
         }
-        TerminalCommand::Enrol { terminal, public_key, facility, order } => {
-            order.order(OrderCommand::EnrolTerminal { terminal, facility, key: public_key }, console).await
+        TerminalCommand::Enrol {
+            terminal: Some(terminal),
+            public_key: Some(key),
+            facility: Some(facility),
+            name: None,
+            batch,
+            order,
+            ..
+        } if !batch.is_given() => order.order(OrderCommand::EnrolTerminal { terminal, facility, key }, console).await,
+        TerminalCommand::Enrol { terminal, public_key, facility, name, list, batch, order } => {
+            let row = [
+                ("terminal", terminal.map(|id| id.to_string())),
+                ("public_key", public_key.map(|key| key.to_string())),
+                ("facility", facility.map(|id| id.to_string())),
+                ("name", name.map(String::from)),
+            ];
+            let list = list.read()?.unwrap_or_else(|| List::of_row(&row));
+            batch.run(BatchRequest::Terminals(list), &order, console).await
+        }
+        TerminalCommand::List { facility, rows, connection } => {
+            rows.print(&terminals(&connection.client()?, facility.as_ref()).await?, console)
         }
         TerminalCommand::Retire { terminal, order } => {
             order.order(OrderCommand::RetireTerminal { terminal }, console).await

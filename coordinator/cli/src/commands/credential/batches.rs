@@ -1,0 +1,135 @@
+//! The commands on credentials that take one or many: `install`, `suspend`, `revoke`, and CSRs for a batch.
+
+use std::path::{Path, PathBuf};
+
+use warifu_api::ApiClient;
+use warifu_client::error::chain;
+use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_desk::batch::{
+    BatchError, BatchRequest, CERTIFICATE_EXTENSIONS, Holders, Input, fetch_csrs, plan_csrs, read_inputs,
+};
+use warifu_desk::credential::CredentialError;
+use warifu_desk::directory::CredentialRef;
+use warifu_protocol::{Blob, Note, OrderCommand};
+
+use crate::args::{BatchArgs, ListArgs, OrderArgs};
+use crate::console::Console;
+use crate::error::CommandError;
+
+#[derive(clap::Args, Debug)]
+pub(crate) struct InstallArgs {
+    /// Credential ID or holder ID
+    #[arg(required_unless_present = "from", requires = "certificate", conflicts_with_all = ["from", "dry_run", "skip_invalid", "report"])]
+    credential: Option<CredentialRef>,
+    /// Certificate to install (PEM or DER)
+    #[arg(long, value_name = "FILE", requires = "credential")]
+    certificate: Option<PathBuf>,
+    /// Install all certificates in these files or directories, each for the credential that has its key
+    #[arg(long, value_name = "FILE|DIR", num_args = 1..)]
+    from: Vec<PathBuf>,
+    /// Intermediate CA certificate between the certificate and a pinned CA (repeatable)
+    #[arg(long = "intermediate", value_name = "FILE")]
+    intermediates: Vec<PathBuf>,
+    #[command(flatten)]
+    batch: BatchArgs,
+    #[command(flatten)]
+    order: OrderArgs,
+}
+
+/// The arguments of `suspend` and `revoke`.
+#[derive(clap::Args, Debug)]
+pub(crate) struct StopCredentialsArgs {
+    /// One or more credential IDs or holder IDs
+    #[arg(value_name = "CREDENTIAL", required_unless_present = "list", conflicts_with = "list")]
+    credentials: Vec<CredentialRef>,
+    /// Record this reason in each credential's history, unless the list has one in its column `reason`
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<Note>,
+    #[command(flatten)]
+    list: ListArgs,
+    #[command(flatten)]
+    batch: BatchArgs,
+    #[command(flatten)]
+    order: OrderArgs,
+}
+
+pub(super) async fn install(args: &InstallArgs, console: Console) -> Result<(), CommandError> {
+    let intermediates = read_authorities(&args.intermediates)?;
+    let (Some(credential), Some(certificate)) = (&args.credential, &args.certificate) else {
+        let files = read_inputs(&args.from, CERTIFICATE_EXTENSIONS)?;
+        return args.batch.run(BatchRequest::Certificates { files, intermediates }, &args.order, console).await;
+    };
+    let certificate = Blob::from(files::read_holders_certificate(certificate)?.der());
+    let credential = args.order.credential(credential).await?;
+    args.order.order(OrderCommand::InstallCertificate { credential, certificate, intermediates }, console).await
+}
+
+pub(super) async fn suspend(args: &StopCredentialsArgs, console: Console) -> Result<(), CommandError> {
+    match args.single() {
+        Some(one) => {
+            args.order.order(OrderCommand::Suspend { credential: args.order.credential(one).await? }, console).await
+        }
+        None => {
+            let request = BatchRequest::Suspend { holders: args.holders()?, reason: args.reason.clone() };
+            args.batch.run(request, &args.order, console).await
+        }
+    }
+}
+
+pub(super) async fn revoke(args: &StopCredentialsArgs, console: Console) -> Result<(), CommandError> {
+    match args.single() {
+        Some(one) => {
+            args.order.order(OrderCommand::Revoke { credential: args.order.credential(one).await? }, console).await
+        }
+        None => {
+            let request = BatchRequest::Revoke { holders: args.holders()?, reason: args.reason.clone() };
+            args.batch.run(request, &args.order, console).await
+        }
+    }
+}
+
+impl StopCredentialsArgs {
+    /// Returns the credential if one plain order does it. Such an order can be written without a coordinator.
+    fn single(&self) -> Option<&CredentialRef> {
+        self.credentials
+            .first()
+            .filter(|_| self.credentials.len() == 1 && self.reason.is_none() && !self.batch.is_given())
+    }
+
+    fn holders(&self) -> Result<Holders, BatchError> {
+        Ok(self.list.read()?.map_or_else(|| Holders::Named(self.credentials.clone()), Holders::List))
+    }
+}
+
+/// Writes the CSR of each holder into a directory.
+pub(super) async fn write_csrs(
+    client: &ApiClient,
+    holders: Holders,
+    directory: &Path,
+    batch: &BatchArgs,
+    console: Console,
+) -> Result<(), CommandError> {
+    batch.check_report_file()?;
+    let existing = match directory.is_dir().then(|| read_inputs(&[directory.to_owned()], &["csr"])) {
+        None | Some(Err(BatchError::Empty { .. })) => Vec::new(),
+        Some(existing) => existing?,
+    };
+    let lines = plan_csrs(client, holders, &existing).await?;
+    if batch.ends_with_plan(&lines) {
+        return batch.conclude_plan(lines, console);
+    }
+    files::make_directory(directory)?;
+    let save = |csr: Input| {
+        files::write_new(&directory.join(csr.name), &csr.bytes, MODE_PUBLIC).map_err(|error| chain(&error))
+    };
+    batch.conclude(&fetch_csrs(client, lines, &save, &console).await, console)
+}
+
+/// Reads CA certificates. A file may contain several.
+pub(super) fn read_authorities(paths: &[PathBuf]) -> Result<Vec<Blob>, CredentialError> {
+    let mut found = Vec::new();
+    for path in paths {
+        found.extend(files::read_certificates(path)?.iter().map(|certificate| Blob::from(certificate.der())));
+    }
+    Ok(found)
+}

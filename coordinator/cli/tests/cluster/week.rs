@@ -1,0 +1,168 @@
+//! A week at the CA's desk: new doctors, their cards, terminals and revocations, each as one batch.
+//!
+//! With `WARIFU_FULL_WEEK=1` there are twenty doctors and fifteen revocations, which are waited for.
+
+use std::fs;
+use std::time::Instant;
+
+use anyhow::{Context as _, ensure};
+use serde_json::Value;
+use warifu_client::card::CardAlgorithm;
+use warifu_client::clock::now;
+use warifu_client::files::read_der;
+use warifu_client::keys::{KeyKind, TerminalKey};
+use warifu_protocol::limits::NONCE_LIFE_MILLIS;
+use warifu_trial::cluster::{Holder, LocalCluster};
+use warifu_trial::pki::signing_validity;
+
+use crate::commands::{Desk, Ended, words};
+
+/// Runs a command that the officers at these places approve: 0 and 1 are operators, 2 and 3 security officers.
+fn approved(desk: &Desk<'_>, places: &[usize], command: &str) -> anyhow::Result<Ended> {
+    let officers = &desk.run.cluster.officers;
+    let mut command = desk.command(&words(command));
+    command.args(["--json", "--yes", "--passphrase-file"]).arg(&officers.passphrase_file).arg("--approve-with");
+    Ended::of(command.args(places.iter().map(|place| &officers.files[*place])))
+}
+
+/// Checks the exit code of a batch and the status of each line.
+fn must_report(ended: &Ended, code: i32, statuses: &[&str]) -> anyhow::Result<Value> {
+    let report = ended.json().with_context(|| ended.err.clone())?;
+    let found =
+        Vec::from_iter(report["lines"].as_array().into_iter().flatten().filter_map(|line| line["status"].as_str()));
+    ensure!(ended.code == Some(code) && found == statuses, "exit code {:?}: {report:#}{}", ended.code, ended.err);
+    Ok(report)
+}
+
+fn found(desk: &Desk<'_>, arguments: &str) -> anyhow::Result<Vec<String>> {
+    let page = desk.json(&words(&format!("credential find {arguments}")))?;
+    let holders = page["holders"].as_array().context("holders")?.iter();
+    Ok(holders.filter_map(|row| row["holder"].as_str().map(str::to_owned)).collect())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_week_of_doctors_cards_terminals_and_revocations_takes_one_command_for_each_batch() -> anyhow::Result<()> {
+    let is_full = std::env::var_os("WARIFU_FULL_WEEK").is_some();
+    let (doctors, revoked) = if is_full { (20, 15) } else { (3, 2) };
+    let run = crate::running().await?;
+    let desk = Desk { run: &run };
+    enrol_and_certify(&desk, doctors)?;
+    find_doctors(&desk, doctors)?;
+    bind_and_log_in(&desk).await?;
+    revoke(&desk, revoked, is_full)?;
+    run.cluster.stop();
+    Ok(())
+}
+
+/// Three commands take the doctors from a list to installed certificates.
+fn enrol_and_certify(desk: &Desk<'_>, doctors: usize) -> anyhow::Result<()> {
+    let row = |number: usize| match number {
+        1 => "dr-01,髙橋　花子,ﾀｶﾊｼ ﾊﾅｺ,Hanako Takahashi,600001\r\n".to_owned(),
+        _ => format!("dr-{number:02},=医療<b>,イリョウ,Taro Iryo,{}\r\n", 600_000 + number),
+    };
+    let list = format!(
+        "新規一覧\r\n利用者ID,氏名,フリガナ,ローマ字,医籍番号\r\n{}",
+        String::from_iter((1..=doctors).map(row))
+    );
+    fs::write(desk.path("new.csv"), encoding_rs::SHIFT_JIS.encode(&list).0)?;
+
+    let enrolled = approved(desk, &[2, 3], "credential enrol --suite rsa-2048 --csv new.csv")?;
+    let credentials = enrolled.json().with_context(|| enrolled.err.clone())?["credentials"].clone();
+    ensure!(
+        enrolled.code == Some(0) && credentials[doctors - 1]["credential"].is_string(),
+        "{}{}",
+        enrolled.out,
+        enrolled.err
+    );
+    let requests = words("credential csr --list new.csv --out requests --json");
+    must_report(&desk.ends(0, &requests)?, 0, &vec!["done"; doctors])?;
+    fs::create_dir(desk.path("issued"))?;
+    for number in 1..=doctors {
+        let csr = read_der(&desk.path(&format!("requests/dr-{number:02}.csr")), "CSR", "CERTIFICATE REQUEST", 1 << 14)?;
+        let issued =
+            desk.run.cluster.hpki.issue_signing_certificate(&csr, &["Medical Doctor"], signing_validity(now()))?;
+        fs::write(desk.path(&format!("issued/{}.CER", 100 - number)), issued)?;
+    }
+    must_report(&approved(desk, &[0], "credential install --from issued")?, 0, &vec!["done"; doctors])?;
+
+    must_report(&desk.ends(0, &requests)?, 0, &vec!["already-done"; doctors])?;
+    fs::write(desk.path("issued/cut.pem"), "-----BEGIN CERTIFICATE-----\nMIIB")?;
+    let again = desk.ends(1, &words("credential install --from issued --json"))?;
+    must_report(&again, 1, &[vec!["already-done"; doctors], vec!["invalid"]].concat())?;
+
+    let twin =
+        ["credential", "enrol", "--holder", "other", "--common-name", "TAKAHASHI Hanako", "--serial-number", "600001"];
+    let warned = desk.ends(0, &[&twin[..], &["--dry-run"]].concat())?.err;
+    ensure!(warned.contains("the same name and serial number as holder dr-01"), "{warned}");
+    Ok(())
+}
+
+fn find_doctors(desk: &Desk<'_>, doctors: usize) -> anyhow::Result<()> {
+    for text in ["高橋花子", "たかはし", "takahashi ＨＡＮＡ", "600001"] {
+        ensure!(found(desk, text)? == ["dr-01"], "{text}");
+    }
+    ensure!(found(desk, "--state certified --suite rsa --without-card --ends-before 3650d")?.len() == doctors);
+    ensure!(found(desk, "--ends-before 30d")?.is_empty());
+    let csv = desk.ends(0, &words("credential find --csv"))?.out;
+    ensure!(csv.starts_with("\u{feff}holder,kanji,") && csv.contains("\r\ndr-02,'=医療<b>,イリョウ,"), "{csv}");
+
+    let platform = &desk.run.cluster.identity(LocalCluster::CLIENT_CLINIC).files;
+    let mut command = desk.command(&words("credential find"));
+    let refused = Ended::of(command.env("WARIFU_CERT", &platform.certificate).env("WARIFU_KEY", &platform.key))?;
+    ensure!(refused.code == Some(1) && refused.err.contains("wrong-role"), "{}", refused.err);
+    Ok(())
+}
+
+async fn bind_and_log_in(desk: &Desk<'_>) -> anyhow::Result<()> {
+    let terminal = TerminalKey::generate(KeyKind::Ed25519)?;
+    let (clinic, id, key) = (LocalCluster::CLINIC, terminal.terminal, terminal.public());
+    fs::write(
+        desk.path("terminals.csv"),
+        format!("端末名;端末ID;公開鍵;医療機関コード\n第1診察室;{id};{key};{clinic}\nx;1;2;3\n"),
+    )?;
+    must_report(&approved(desk, &[0], "terminal enrol --list terminals.csv --skip-invalid")?, 1, &["done", "invalid"])?;
+
+    let shown = desk.json(&words("credential show dr-01"))?;
+    let credential = shown["credential"]["credential"].as_str().context("an identifier")?.parse()?;
+    let (cluster, directory, algorithm) = (&desk.run.cluster, desk.path("dr-01"), CardAlgorithm::EcdsaP384Sha384);
+    let doctor =
+        Holder::equip(cluster, &directory, credential, clinic, LocalCluster::CLIENT_CLINIC, algorithm, terminal)?;
+    fs::create_dir(desk.path("cards"))?;
+    desk.json(&words(
+        "credential bind dr-01 --kind mnc --card dr-01/card.json --pin-file dr-01/pin --order-out cards/1.json",
+    ))?;
+    // The second operator's run finds the first one's approval in the inbox.
+    must_report(&approved(desk, &[0], "credential bind-collected cards")?, 0, &["in-inbox"])?;
+    must_report(&approved(desk, &[1], "credential bind-collected cards")?, 0, &["done"])?;
+
+    doctor.log_in(cluster, &directory.join("session.json"), KeyKind::Ed25519, 5).await?;
+    let sessions = desk.ends(0, &words("session list --csv"))?.out;
+    ensure!(sessions.contains("dr-01,髙橋 花子,") && sessions.contains("第1診察室"), "{sessions}");
+    must_report(&approved(desk, &[0], &format!("facility end {clinic}"))?, 0, &["done"])?;
+    ensure!(desk.json(&words("session list"))? == serde_json::json!([]));
+    ensure!(desk.ends(0, &words("terminal list --csv"))?.out.contains("第1診察室,facility ended"));
+    Ok(())
+}
+
+fn revoke(desk: &Desk<'_>, revoked: usize, waits: bool) -> anyhow::Result<()> {
+    let rows = String::from_iter((1..=revoked).map(|number| format!("DR-{number:02},退職\n")));
+    fs::write(desk.path("wrong.csv"), format!("holder,reason\nnobody,x\n{rows}dr-01,another\n"))?;
+    let expected = [vec!["invalid"], vec!["planned"; revoked], vec!["invalid"]].concat();
+    must_report(&approved(desk, &[0], "credential revoke --list wrong.csv")?, 1, &expected)?;
+    fs::write(desk.path("left.csv"), format!("holder,reason\n{rows}"))?;
+    must_report(&approved(desk, &[0], "credential revoke --list left.csv --dry-run")?, 0, &vec!["planned"; revoked])?;
+    desk.ends(1, &words("credential revoke --list left.csv --report left.csv"))?;
+    ensure!(found(desk, "--state revoked")?.is_empty(), "nothing was revoked so far");
+
+    let (wait, started) = (if waits { "" } else { " --no-wait" }, Instant::now());
+    let command = format!("credential revoke --list left.csv --receipts receipts --report report.csv{wait}");
+    must_report(&approved(desk, &[0], &command)?, 0, &vec!["done"; revoked])?;
+    let waited = started.elapsed().as_millis() / u128::from(NONCE_LIFE_MILLIS);
+    ensure!(!waits || waited == 1, "the revocations took {waited} times the life of a nonce");
+    ensure!(
+        found(desk, "--state revoked")?.len() == revoked && fs::read_dir(desk.path("receipts"))?.count() == revoked
+    );
+    ensure!(desk.ends(0, &words("credential show dr-02"))?.out.contains("revocation ordered: 退職"));
+    must_report(&approved(desk, &[0], &command)?, 0, &vec!["already-done"; revoked])?;
+    Ok(())
+}
