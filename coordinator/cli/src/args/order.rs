@@ -194,6 +194,9 @@ impl OrderArgs {
             drop(keys);
             return self.submit(&desk.connection.client()?, &plan, console).await;
         }
+        if self.stop.receipts.is_some() {
+            console.warn("there are no receipts yet: get them later with `warifu officer submit --inbox REFERENCE --receipts FILE`");
+        }
         post_to_inbox(inbox, &plan, &keys, console).await
     }
 

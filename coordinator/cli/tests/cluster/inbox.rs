@@ -158,6 +158,8 @@ fn outdate_decline_and_destroy(desk: &Desk<'_>, credential: &str) -> anyhow::Res
     let destruction = desk.posts("security-1", &format!("credential destroy {credential}"))?;
     let destroyed = desk.approves("security-2", &destruction)?;
     ensure!(is_in(&destroyed["orders"][0], "done"), "{destroyed}");
+    desk.json(&words(&format!("officer submit --inbox {destruction} --no-wait --receipts receipts.json")))?;
+    ensure!(desk.path("receipts.json").exists());
 
     let late = desk.by(SUCCESSOR, 1, &format!("officer inbox approve {reference} --yes --key"))?;
     ensure!(late.err.contains("its object has changed"), "{}", late.err);

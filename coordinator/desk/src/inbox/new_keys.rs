@@ -41,7 +41,14 @@ impl Inbox {
 
     async fn deal_all(&self, item: &Item, officer: &OfficerKey, progress: &dyn Progress) -> Result<Item, OrderError> {
         let not_ordered = || false_entry("it asks this officer for keys that the officers have not ordered");
-        let order = item.order.as_ref().filter(|order| self.is_complete(order)).ok_or_else(not_ordered)?;
+        let order = item.order.as_ref().ok_or_else(not_ordered)?;
+        if !self.is_complete(order) {
+            let reason = format!(
+                "order {} lacks approvals under the current roster and policy: decline it, and order the keys again",
+                Reference::of(item.digest)
+            );
+            return Err(OrderError::Unfit { reason });
+        }
         let OrderCommand::NewRsaKeys { enrolments, bits, dealer } = &order.0.body.command else {
             return Err(not_ordered());
         };

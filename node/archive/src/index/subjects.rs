@@ -47,8 +47,12 @@ impl Subjects {
     /// Returns the holders that an order enrols.
     pub(super) fn enrolments(&self) -> Vec<&Enrolment> {
         match self.order_command() {
-            Some(OrderCommand::Enrol { enrolments }) => enrolments.iter().collect(),
-            Some(OrderCommand::DealKeys { keys }) => keys.iter().map(|key| &key.enrolment).collect(),
+            Some(OrderCommand::Enrol { enrolments } | OrderCommand::NewRsaKeys { enrolments, .. }) => {
+                enrolments.iter().collect()
+            }
+            Some(OrderCommand::DealKeys { keys } | OrderCommand::DealNewKeys { keys, .. }) => {
+                keys.iter().map(|key| &key.enrolment).collect()
+            }
             Some(OrderCommand::Import { import }) => vec![&import.enrolment],
             _ => Vec::new(),
         }
