@@ -18,6 +18,8 @@ use crate::progress::{Activity, Progress, Silent};
 /// The time for the cluster to make some progress with the orders: longer than an election.
 const PROGRESS_DEADLINE: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(100);
+/// Orders that are polled while the nodes are behind. Every node tries out each complete order that it is asked for.
+const POLLED_MIN: usize = 4;
 /// Bytes of one command's orders in their signed form, which is larger than their form in the log.
 const COMMAND_BYTES: usize = LOG_ENTRY_BYTES_MAX / 2;
 
@@ -179,8 +181,9 @@ impl Inbox {
         let mut pending: Vec<Sha256> = expected.iter().map(|(digest, _)| *digest).collect();
         let (mut latest, mut until) = (BTreeMap::new(), Instant::now() + PROGRESS_DEADLINE);
         // The nodes work in sequence, so only the oldest pending orders are polled.
+        let mut polled = POLLED_MIN;
         while !pending.is_empty() {
-            let oldest = &pending[..pending.len().min(INBOX_COMMAND_ORDERS_MAX)];
+            let oldest = &pending[..pending.len().min(polled)];
             let items = match self.find(oldest).await {
                 Err(error) if error.kind() == ErrorKind::Unknown && Instant::now() < until => Vec::new(),
                 found => found?,
@@ -192,15 +195,18 @@ impl Inbox {
                 .map(|item| item.digest)
                 .collect();
             latest.extend(items.into_iter().map(|item| (item.digest, item)));
+            let is_behind = settled.len() < oldest.len();
+            polled = if is_behind { POLLED_MIN } else { (2 * polled).min(INBOX_COMMAND_ORDERS_MAX) };
             if !settled.is_empty() {
                 pending.retain(|digest| !settled.contains(digest));
                 activity.update(&format!("{} of {} orders", expected.len() - pending.len(), expected.len()));
                 until = Instant::now() + PROGRESS_DEADLINE;
-            } else if Instant::now() < until {
-                tokio::time::sleep(PAUSE).await;
-            } else {
+            } else if Instant::now() >= until {
                 latest.extend(self.find(&pending).await?.into_iter().map(|item| (item.digest, item)));
                 break;
+            }
+            if is_behind {
+                tokio::time::sleep(PAUSE).await;
             }
         }
         let arrived = |(digest, _): &(Sha256, Arrival)| latest.get(digest).filter(|item| has_arrived(item)).cloned();
