@@ -151,7 +151,8 @@ pub(super) fn kept_command(log: &dyn AuditLog, position: u64) -> Option<Command>
 }
 
 /// The beginnings of the kinds of commands that concern a holder or a facility.
-const KINDS_WITH_SUBJECTS: [&str; 9] = [
+const KINDS_WITH_SUBJECTS: [&str; 10] = [
+    "new-keys-",
     "session-",
     "credential-",
     "authenticator-",
