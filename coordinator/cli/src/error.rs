@@ -32,6 +32,8 @@ pub(crate) enum CommandError {
     #[error(transparent)]
     Audit(#[from] warifu_desk::audit::AuditError),
     #[error(transparent)]
+    Prove(#[from] warifu_desk::audit::evidence::ProveError),
+    #[error(transparent)]
     Order(#[from] OrderError),
     #[error(transparent)]
     Credential(#[from] CredentialError),
@@ -159,6 +161,7 @@ impl CommandError {
             Self::Api(error) => ErrorKind::of_api(error),
             Self::AgentClient(error) => error.kind(),
             Self::Audit(error) => error.kind(),
+            Self::Prove(error) => error.kind(),
             Self::Connection(error) => error.kind(),
             Self::Credential(error) => error.kind(),
             Self::Directory(error) => error.kind(),

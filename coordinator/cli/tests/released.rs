@@ -62,6 +62,9 @@ fn must_open(commit: &str, released: &Released<'_>) {
     let coordinator = program(released.coordinator);
     script("warifu-coordinator", format!("exec {} {COORDINATOR_COMMAND} \"$@\"", coordinator.display()));
     let mut open = Command::new(format!("{}/tests/released/open-{commit}.sh", env!("CARGO_MANIFEST_DIR")));
+    if released.sites.is_empty() && !released.coordinator && !released.client {
+        open.env("AUDIT", "1");
+    }
     let output = open.env("BIN", directory.path()).env("WARIFU", program(released.client)).output().unwrap();
     let said = String::from_utf8_lossy(&output.stdout);
     assert!(

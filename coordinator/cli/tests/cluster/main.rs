@@ -8,6 +8,7 @@ mod commands;
 mod coordinators;
 mod crls;
 mod desk_reads;
+mod evidence;
 mod hammer;
 mod holders;
 mod import;

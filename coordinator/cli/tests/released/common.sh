@@ -5,6 +5,7 @@
 #   BIN=$PWD/target/debug ./open-COMMIT.sh
 #
 # BIN is a directory with warifu-node and warifu-coordinator. WARIFU is the client's command, BIN/warifu by default.
+# With AUDIT=1, the scripts also use commands of version 3, which every program must then have.
 # Keys, passphrases and PINs in the archives are for trials. Exit code 0: everything is there and works.
 set -uo pipefail
 bin="${BIN:?directory of the programs}"
@@ -95,9 +96,18 @@ verifies_receipts() {
     for name in "$@"; do run "receipts $name" "$warifu" receipts verify "q/receipts/$name.json" --genesis q/genesis.toml; done
 }
 
+# proves_in_part FILE: the evidence for a document of the release names its sites, and says what the release did not keep.
+proves_in_part() {
+    as ca-desk audit prove "$1" --out old.evidence --genesis q/genesis.toml --officer q/officers/security-1.key \
+        --passphrase-file q/officers/passphrase >output 2>&1
+    [ $? = 3 ] && grep -q 'logged a partial signature' output && grep -q 'is missing' output && return
+    fail "the evidence for $1: $(cat output)"
+}
+
 # finish SITE SHARES: the audit log of that site still has so many signature shares.
 finish() {
     local shares
+    [ -z "${AUDIT:-}" ] || proves_in_part q/signed/prescription.xml
     shares="$("$bin/warifu-node" admin --socket "q/node-$1/data/admin.sock" audit --from 0 --limit 1000 | grep -ciE 'document-?share')"
     [ "$shares" -ge "$2" ] || fail "only $shares signature shares in the audit log of site $1"
     [ "$failures" = 0 ] && echo "opened, listed, signed, verified; $shares signature shares in the audit log of site $1"

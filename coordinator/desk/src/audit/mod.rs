@@ -6,6 +6,7 @@ mod copies;
 mod coverage;
 mod entries;
 mod error;
+pub mod evidence;
 mod remote;
 pub mod report;
 mod search;

@@ -1,9 +1,11 @@
 //! `warifu audit`: the auditor's commands.
 
 mod check;
+mod prove;
 mod retention;
 mod search;
 mod source;
+mod verify;
 
 use crate::console::Console;
 use crate::error::{CommandError, Exit};
@@ -13,6 +15,12 @@ pub(crate) enum AuditCommand {
     /// Search the sites' audit logs by holder, time, facility, document and kind of event
     #[command(after_help = search::AFTER_HELP)]
     Search(Box<search::SearchArgs>),
+    /// Collect the evidence that a holder's card authorized a signed document
+    #[command(after_help = prove::AFTER_HELP)]
+    Prove(Box<prove::ProveArgs>),
+    /// Verify evidence or a report, offline
+    #[command(after_help = verify::AFTER_HELP)]
+    Verify(verify::VerifyArgs),
     /// Check a node's audit archive or a copy of it, offline
     #[command(after_help = check::AFTER_HELP)]
     Check(check::CheckArgs),
@@ -27,6 +35,8 @@ pub(crate) enum AuditCommand {
 pub(crate) async fn run(command: AuditCommand, console: Console) -> Result<Exit, CommandError> {
     match command {
         AuditCommand::Search(args) => search::run(&args, console).await,
+        AuditCommand::Prove(args) => prove::run(&args, console).await,
+        AuditCommand::Verify(args) => verify::run(&args, console),
         AuditCommand::Check(args) => check::run(&args, console),
         AuditCommand::Retention(args) => retention::set(&args, console).await,
         AuditCommand::Erase(args) => retention::erase(&args, console).await,

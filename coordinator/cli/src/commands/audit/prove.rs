@@ -1,0 +1,50 @@
+//! `warifu audit prove`: collecting the evidence for a signed document.
+
+use std::path::PathBuf;
+
+use warifu_client::files::{self, MODE_SECRET};
+use warifu_desk::audit::evidence::{prove, verify};
+use warifu_document::DOCUMENT_FILE_BYTES_MAX;
+
+use super::source::AuditSource;
+use super::verify::show;
+use crate::console::Console;
+use crate::error::{CommandError, Exit};
+
+pub(super) const AFTER_HELP: &str = "The command writes the evidence and then verifies it, as `warifu audit verify` \
+    does. The document does not leave this machine. The evidence contains the certificate of the holder's card, so \
+    give it only to people who may see that.\n\n\
+    Exit codes:\n  \
+    0  The evidence proves the signature\n  \
+    1  The document is invalid, or this cluster did not sign it\n  \
+    2  Usage error\n  \
+    3  The evidence is incomplete, or too few nodes can be reached\n\n\
+    Examples:\n  \
+    warifu audit prove signed.xml --out signed.evidence --officer auditor.key\n  \
+    warifu audit prove signed.xml --out signed.evidence --archive copy/archive --keys copy/archive-keys";
+
+#[derive(clap::Args, Debug)]
+pub(crate) struct ProveArgs {
+    /// Signed prescription or dispensing record
+    #[arg(value_name = "SIGNED.xml")]
+    document: PathBuf,
+    /// Evidence file to create
+    #[arg(long, value_name = "FILE")]
+    out: PathBuf,
+    #[command(flatten)]
+    source: AuditSource,
+}
+
+pub(super) async fn run(args: &ProveArgs, console: Console) -> Result<Exit, CommandError> {
+    let document = files::read(&args.document, "document", DOCUMENT_FILE_BYTES_MAX)?;
+    if args.out.exists() {
+        return Err(files::exists(&args.out).into());
+    }
+    files::check_place(&args.out)?;
+    let auditor = args.source.open(console).await?;
+    let evidence = prove(&auditor, &document, &console).await?.to_bytes();
+    files::write_new(&args.out, &evidence, MODE_SECRET)?;
+    let exit = show(&verify(&evidence, &document, auditor.genesis()), console);
+    console.print(format!("The evidence is in {}", args.out.display()));
+    Ok(exit)
+}

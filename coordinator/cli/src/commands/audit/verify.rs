@@ -1,0 +1,62 @@
+//! `warifu audit verify`: verifying evidence or a report offline.
+
+use std::path::PathBuf;
+
+use warifu_client::cluster::load_genesis;
+use warifu_client::files;
+use warifu_desk::audit::evidence::{self, EVIDENCE_BYTES_MAX, Verdict, Verification};
+use warifu_document::DOCUMENT_FILE_BYTES_MAX;
+
+use crate::console::Console;
+use crate::error::{CommandError, Exit};
+
+pub(super) const AFTER_HELP: &str = "The command needs no cluster and trusts only the genesis. It prints each check \
+    with its reason, and then the verdict.\n\n\
+    Exit codes:\n  \
+    0  Proved\n  \
+    1  Refuted, or a file cannot be read\n  \
+    2  Usage error\n  \
+    3  Incomplete: nothing is wrong, but something is missing\n\n\
+    Examples:\n  \
+    warifu audit verify signed.evidence --document signed.xml --genesis genesis.toml\n  \
+    warifu audit verify report.html --genesis genesis.toml";
+
+#[derive(clap::Args, Debug)]
+pub(crate) struct VerifyArgs {
+    /// Evidence from `warifu audit prove`, or a report from `warifu audit report`
+    #[arg(value_name = "FILE")]
+    file: PathBuf,
+    /// Signed document that the evidence is about
+    #[arg(long, value_name = "SIGNED.xml")]
+    document: Option<PathBuf>,
+    /// Signed genesis file of the cluster
+    #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
+    genesis: PathBuf,
+}
+
+pub(super) fn run(args: &VerifyArgs, console: Console) -> Result<Exit, CommandError> {
+    let genesis = load_genesis(&args.genesis)?;
+    let file = files::read(&args.file, "evidence or report", EVIDENCE_BYTES_MAX)?;
+    let usage = |reason: &str| Err(CommandError::Usage(reason.to_owned()));
+    let verification = match (&args.document, warifu_report::is_report(&file)) {
+        (None, true) => warifu_report::verify(&file, &genesis),
+        (Some(_), true) => return usage("the file is a report, which is verified without --document"),
+        (None, false) => {
+            return usage("the file is not a report; to verify evidence, pass its signed document with --document");
+        }
+        (Some(document), false) => {
+            evidence::verify(&file, &files::read(document, "document", DOCUMENT_FILE_BYTES_MAX)?, &genesis)
+        }
+    };
+    Ok(show(&verification, console))
+}
+
+/// Prints the checks and the verdict, and returns the verdict's exit code.
+pub(super) fn show(verification: &Verification, console: Console) -> Exit {
+    console.data(verification, || verification.lines().join("\n"));
+    match verification.verdict {
+        Verdict::Proved => Exit::Done,
+        Verdict::Incomplete => Exit::Unknown,
+        Verdict::Refuted => Exit::Refused,
+    }
+}

@@ -1,0 +1,143 @@
+//! Evidence for a signature outlasts its session, its key and some of the sites that made it.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context as _, ensure};
+use warifu_client::card::CardAlgorithm;
+use warifu_client::keys::{KeyKind, TerminalKey};
+use warifu_document::sample;
+use warifu_node::admin::{self, AdminReply, AdminRequest};
+use warifu_node::raft::{AppliedPayload, entries_on_disk};
+use warifu_protocol::{AuditEvent, DocumentKind, LogEntry, NodeId, OrderCommand, SubjectFields};
+use warifu_testkit::{eventually, node};
+use warifu_threshold::rsa::{KeySize, SecretKey};
+use warifu_trial::cluster::{Holder, LocalCluster, NODE_COMMAND, NewHolder};
+
+use crate::commands::{Desk, Ended, words};
+use crate::{READY, Running};
+
+/// Entries between two snapshots: so few that the Raft log soon loses the login.
+const SNAPSHOT_ENTRIES: i64 = 8;
+
+/// Starts five nodes, of which three sign, that keep a short Raft log.
+async fn forgetful_cluster() -> anyhow::Result<Running> {
+    let (directory, options) = Running::options(5, 3)?;
+    let cluster = LocalCluster::found(&options)?;
+    for id in (1..=5).map(node) {
+        let path = cluster.node_directory(id).join("config.toml");
+        let mut config: toml::Table = toml::from_str(&fs::read_to_string(&path)?)?;
+        config["raft"]["snapshot_entries"] = SNAPSHOT_ENTRIES.into();
+        fs::write(path, toml::to_string(&config)?)?;
+    }
+    Running::start(cluster, directory).await
+}
+
+async fn doctor_with_rsa_key(run: &Running) -> anyhow::Result<Holder> {
+    let subject = SubjectFields::new("JP", None, "TRIAL Ishi", "TRIAL-0001")?;
+    let key = SecretKey::generate(KeySize::Rsa2048, &mut rand::rngs::OsRng);
+    let credential = run.cluster.import(&NewHolder { holder: "doctor".parse()?, subject }, key).await?;
+    run.cluster.certify(credential, &["Medical Doctor"]).await?;
+    let (directory, terminal) = (run.directory.path().join("doctor"), TerminalKey::load(&run.clinic)?);
+    let (facility, client, card) = (LocalCluster::CLINIC, LocalCluster::CLIENT_CLINIC, CardAlgorithm::RsaSha256);
+    let doctor = Holder::equip(&run.cluster, &directory, credential, facility, client, card, terminal)?;
+    run.cluster.bind(credential, &mut doctor.card()?, &doctor.pin()?).await?;
+    Ok(doctor)
+}
+
+async fn has_logged(cluster: &LocalCluster, id: NodeId, wanted: fn(&AuditEvent) -> bool) -> anyhow::Result<bool> {
+    let reply = admin::ask(&cluster.admin_socket(id), &AdminRequest::Audit { from: 0, limit: 1000 }).await?;
+    Ok(matches!(reply, AdminReply::Audit(entries) if entries.iter().any(|(_, entry)| wanted(&entry.event))))
+}
+
+/// Returns the kinds of the commands that a stopped node's Raft log still has.
+fn kinds_in_raft_log(directory: &Path) -> anyhow::Result<Vec<&'static str>> {
+    let entries = tokio::task::block_in_place(|| entries_on_disk(&directory.join("data/raft/raft.redb")))?;
+    let kind = |payload| match payload {
+        AppliedPayload::Command(bytes) => Some(LogEntry::decode(&bytes).ok()?.command.kind()),
+        AppliedPayload::Blank | AppliedPayload::Membership(_) => None,
+    };
+    Ok(entries.into_iter().filter_map(|entry| kind(entry.payload)).collect())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_signature_is_proved_after_purge_restart_unbinding_destruction_rotation_and_lost_disks() -> anyhow::Result<()>
+{
+    let mut run = forgetful_cluster().await?;
+    let all: Vec<NodeId> = (1..=5).map(node).collect();
+    let doctor = doctor_with_rsa_key(&run).await?;
+    let file = |name: &str| run.directory.path().join(name);
+    let mut session = doctor.log_in(&run.cluster, &file("session.json"), KeyKind::Ed25519, 5).await?;
+    for name in ["signed.xml", "other.xml"] {
+        fs::write(file(name), session.sign(sample::prescription(name), DocumentKind::Prescription).await?.xml)?;
+    }
+    let (key, passphrase) = (&run.cluster.officers.files[2], &run.cluster.officers.passphrase_file);
+    let officer = format!("--officer {} --passphrase-file {}", key.display(), passphrase.display());
+    let fresh =
+        Desk { run: &run }.ends(0, &words(&format!("audit prove signed.xml --out fresh.evidence {officer}")))?;
+    let sites = fresh.out.lines().find(|line| line.contains("logged a partial signature")).context("sites")?;
+    let named = sites.split("logged").next().unwrap_or_default().chars().filter_map(|digit| digit.to_digit(10));
+    let signers: Vec<NodeId> = named.map(|number| node(number as u8)).collect();
+    ensure!(signers.len() >= 3, "{sites}");
+
+    // Destroying a key also makes every node rotate its KEK and destroy the old one.
+    let (credential, card) = (doctor.credential, run.cluster.client(LocalCluster::CLIENT_CA, READY)?);
+    let card = card.credential(credential).await?.authenticators[0].card;
+    run.cluster.order(OrderCommand::UnbindAuthenticator { credential, card }, None).await?;
+    run.cluster.order(OrderCommand::Destroy { credential }, None).await?;
+    for number in 0..2 * SNAPSHOT_ENTRIES {
+        run.cluster.order(OrderCommand::EnrolFacility { facility: format!("clinic-{number}").parse()? }, None).await?;
+    }
+    for id in &all {
+        let is_rotated = |event: &AuditEvent| matches!(event, AuditEvent::KekDestroyed { .. });
+        eventually(async || has_logged(&run.cluster, *id, is_rotated).await?.then_some(()).context("no rotation"))
+            .await?;
+    }
+
+    // Two signers lose their disks. Of the first, a copy of the archive and its keys is left.
+    let (lost, data) = (&signers[..2], run.cluster.node_directory(signers[0]).join("data"));
+    let socket = run.cluster.admin_socket(lost[0]).display().to_string();
+    Desk { run: &run }.ends(0, &[NODE_COMMAND, "admin", "--socket", &socket, "archive", "close"])?;
+    let mut copy = Command::new("cp");
+    copy.arg("-r").args([data.join("archive"), data.join("archive-keys")]).arg(run.directory.path());
+    ensure!(copy.status()?.success());
+    run.cluster.kill_all_nodes();
+    for id in &all {
+        let kinds = kinds_in_raft_log(&run.cluster.node_directory(*id))?;
+        ensure!(!kinds.contains(&"session-opened"), "node {id} has not purged its log: {kinds:?}");
+        if lost.contains(id) {
+            fs::remove_dir_all(run.cluster.node_directory(*id))?;
+        } else {
+            run.cluster.start_node(*id)?;
+        }
+    }
+    for id in all.iter().filter(|id| !lost.contains(id)) {
+        let is_confirmed = async || run.cluster.node_status(*id).await.filter(|status| status.confirmed);
+        eventually(async || is_confirmed().await.context("not confirmed")).await?;
+    }
+    let prove = format!("audit prove signed.xml --out live.evidence {officer}");
+    // The coordinator reconnects in its own time, and writes no file before that.
+    eventually(async || Desk { run: &run }.ends(0, &words(&prove))).await?;
+
+    run.cluster.kill_all_nodes();
+    run.cluster.kill_coordinator(0);
+    let desk = Desk { run: &run };
+    let ends = |code, line: &str| desk.ends(code, &words(line));
+    ends(0, "audit prove signed.xml --out copy.evidence --archive archive --keys archive-keys")?;
+    for name in ["fresh", "live", "copy"] {
+        let Ended { out, .. } = ends(0, &format!("audit verify {name}.evidence --document signed.xml"))?;
+        let story = ["TRIAL Ishi", "My Number Card", LocalCluster::CLINIC, "operator-1 and operator-2", "RSA"];
+        ensure!(out.lines().count() == 10 && story.iter().all(|part| out.contains(part)), "{name}: {out}");
+    }
+    let sealed = ends(3, "audit prove signed.xml --out sealed.evidence --archive archive --json")?;
+    ensure!(sealed.json()?["verdict"] == "incomplete" && sealed.err.contains("key"), "{}{}", sealed.out, sealed.err);
+    let other = ends(1, "audit verify live.evidence --document other.xml")?;
+    ensure!(other.out.contains("for another document"), "{}", other.out);
+    ends(2, "audit verify live.evidence")?;
+    ensure!(ends(1, "audit prove other.xml --out live.evidence --archive archive")?.err.contains("exists"));
+    fs::write(desk.path("unsigned.xml"), sample::new_prescription())?;
+    let unsigned = ends(1, "audit prove unsigned.xml --out none.evidence --archive archive")?;
+    ensure!(unsigned.err.contains("not signed") && !desk.path("none.evidence").exists(), "{}", unsigned.err);
+    Ok(())
+}

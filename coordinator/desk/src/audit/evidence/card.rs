@@ -1,0 +1,169 @@
+//! The checks of the card: its signature, its revocation status and its binding.
+
+use warifu_pki::{Certificate, Crl, verify_card_signature};
+use warifu_protocol::canonical::sha256;
+use warifu_protocol::{
+    AuthenticatorKind, Binding, Blob, BoundCardApproval, CertificateHash, Order, OrderCommand, SessionOpening,
+    UnixMillis,
+};
+
+use super::checks::{Case, NOT_KEPT, Opened};
+use super::flaw::{Finding, Flaw, list, refuted, require, short, time};
+use super::logs::{Chain, name_of};
+
+/// An order that binds a card.
+pub(super) struct BindingOrder<'a> {
+    pub(super) binding: &'a Binding,
+    certificate: &'a Blob,
+    card_signature: &'a Blob,
+    bound_card: Option<&'a BoundCardApproval>,
+    has_notice: bool,
+}
+
+/// The card that opened the session, with a valid certificate.
+struct Card<'a> {
+    opened: Opened<'a>,
+    certificate: Certificate,
+    kind: AuthenticatorKind,
+    chain: Chain,
+}
+
+impl<'a> BindingOrder<'a> {
+    pub(super) const fn of(order: &'a Order) -> Option<Self> {
+        match &order.body.command {
+            OrderCommand::BindAuthenticator { binding, certificate, card_signature, bound_card, .. } => {
+                Some(Self { binding, certificate, card_signature, bound_card: bound_card.as_ref(), has_notice: false })
+            }
+            OrderCommand::BindWithNotice { binding, certificate, card_signature, .. } => {
+                Some(Self { binding, certificate, card_signature, bound_card: None, has_notice: true })
+            }
+            _ => None,
+        }
+    }
+}
+
+impl<'a> Case<'a> {
+    pub(super) fn card(&self) -> Finding {
+        let Card { opened: Opened { opening, .. }, certificate, kind, chain } =
+            self.valid_card(&format!("the card's signature cannot be shown: {NOT_KEPT}"))?;
+        verify_card_signature(certificate.key(), &opening.statement.message(), opening.card_signature.as_slice())
+            .map_err(refuted("the card did not sign the session's statement"))?;
+        let kind = match kind {
+            AuthenticatorKind::MyNumberCard => "My Number Card",
+            AuthenticatorKind::HpkiCard => "HPKI card",
+        };
+        let (card, issuer) = (short(certificate.hash()), name_of(chain.issuer()));
+        Ok(format!("{kind} {card}, issued by {issuer}, signed the statement that names this session key"))
+    }
+
+    pub(super) fn revocation(&self) -> Finding {
+        let Card { opened, certificate, chain, .. } = self.valid_card("the card cannot be looked up in a CRL")?;
+        let login = self.logged_login().ok_or_else(|| {
+            Flaw::Missing("the entry that names the login's CRLs is missing; versions 1 and 2 did not write it".into())
+        })?;
+        let mut crls = Vec::new();
+        for der in self.crls {
+            let crl = Crl::parse(der.as_slice()).map_err(refuted("a CRL is malformed"))?;
+            require(login.crls.contains(&crl.hash()), "a CRL is not one that the login was checked against")?;
+            crls.push(crl);
+        }
+        let absent: Vec<_> = login.crls.iter().filter(|hash| crls.iter().all(|crl| crl.hash() != **hash)).collect();
+        if !absent.is_empty() {
+            return Err(Flaw::Missing(format!("CRL {} is missing: {NOT_KEPT}", list(absent.into_iter().map(short)))));
+        }
+        let crl = self.fresh_crl(&crls, &certificate, chain.issuer(), opened.at, "the card")?;
+        if let Some(intermediate) = &chain.intermediate {
+            self.fresh_crl(&crls, intermediate, &chain.anchor, opened.at, "the card's CA")?;
+        }
+        Ok(format!("the card was not on its issuer's CRL number {} of {}", crl.number(), time(crl.this_update())))
+    }
+
+    pub(super) fn binding(&self) -> Finding {
+        let opened = self.opened("the card is unknown").map(|it| (hash_of(it.opening), it.index, it.at));
+        let (card, login_index, login_at) =
+            opened.or_else(|flaw| self.logged_login().map(|login| (login.card, login.index, login.at)).ok_or(flaw))?;
+        let (at, order, bound) = self.binding_of(card, login_index).ok_or_else(|| {
+            Flaw::Missing(format!("the order that bound card {} is missing: {NOT_KEPT}", short(card)))
+        })?;
+        let officers = self.revisions.approvers(order, "the order that bound the card")?;
+        let message = bound.binding.message();
+        require(bound.binding.cluster == order.body.cluster, "the binding is for another cluster")?;
+        let signer = signer_of(bound.certificate, &message, bound.card_signature)?;
+        require(signer == card, "the binding has the certificate of another card")?;
+        let how = match bound.bound_card {
+            Some(approval) => {
+                let approver = signer_of(&approval.certificate, &message, &approval.signature)?;
+                format!(", with the approval of card {}", short(approver))
+            }
+            None if bound.has_notice => {
+                self.revisions.under_any(|cluster| {
+                    let is_over = at.plus(cluster.policy.binding_delay_millis) <= login_at;
+                    require(is_over, "the card logged in before the notice period of its binding was over")
+                })?;
+                ", after a notice period".to_owned()
+            }
+            None => String::new(),
+        };
+        Ok(format!("{officers} bound the card to this credential on {}{how}", time(at)))
+    }
+
+    /// Returns the last order before a Raft index that bound a card to the credential.
+    fn binding_of(&self, card: CertificateHash, before: u64) -> Option<(UnixMillis, &'a Order, BindingOrder<'a>)> {
+        let bindings = self.orders().filter_map(|(index, at, order)| {
+            let bound = BindingOrder::of(order)?;
+            (index < before && (bound.binding.credential, bound.binding.card) == (self.credential, card))
+                .then_some((index, (at, order, bound)))
+        });
+        bindings.max_by_key(|(index, _)| *index).map(|(_, found)| found)
+    }
+
+    fn valid_card(&self, consequence: &str) -> Result<Card<'a>, Flaw> {
+        let opened = self.opened(consequence)?;
+        let SessionOpening { card_certificate, intermediates, .. } = opened.opening;
+        let certificate =
+            Certificate::parse(card_certificate.as_slice()).map_err(refuted("the card's certificate is malformed"))?;
+        let of_kind = |kind: AuthenticatorKind| {
+            self.revisions.chain(&certificate, intermediates, kind.anchor_kind(), opened.at).map(|chain| (kind, chain))
+        };
+        let (kind, chain) = match self.binding_of(certificate.hash(), opened.index) {
+            Some((_, _, bound)) => of_kind(bound.binding.kind),
+            None => of_kind(AuthenticatorKind::HpkiCard).or_else(|_| of_kind(AuthenticatorKind::MyNumberCard)),
+        }?;
+        Ok(Card { opened, certificate, kind, chain })
+    }
+
+    /// Applies a node's rule: no CRL that covers the certificate lists it, and one of them is fresh. Returns that one.
+    fn fresh_crl<'c>(
+        &self,
+        crls: &'c [Crl],
+        certificate: &Certificate,
+        issuer: &Certificate,
+        at: UnixMillis,
+        what: &str,
+    ) -> Result<&'c Crl, Flaw> {
+        let covering: Vec<&Crl> = crls.iter().filter(|crl| crl.covers(certificate).is_ok()).collect();
+        for crl in &covering {
+            crl.verify(issuer).map_err(refuted(format!("the CRL for {what} is not its issuer's")))?;
+            require(crl.is_revoked(certificate.serial()).is_none(), &format!("{what} was revoked before the login"))?;
+        }
+        self.revisions.under_any(|cluster| {
+            let (age, skew) = (cluster.policy.crl_age_millis_max, cluster.policy.clock_skew_millis_max);
+            let fresh = covering.iter().copied().find(|crl| crl.freshness(at, age, skew).is_ok());
+            fresh.ok_or_else(|| Flaw::False(format!("no CRL for {what} was fresh at the login")))
+        })
+    }
+}
+
+/// Returns the hash by which bindings name the card of an opening.
+pub(super) fn hash_of(opening: &SessionOpening) -> CertificateHash {
+    CertificateHash::new(sha256(opening.card_certificate.as_slice()))
+}
+
+/// Verifies a card's signature of a binding, and returns the card's hash.
+fn signer_of(certificate: &Blob, message: &[u8], signature: &Blob) -> Result<CertificateHash, Flaw> {
+    let certificate =
+        Certificate::parse(certificate.as_slice()).map_err(refuted("a certificate in the binding is malformed"))?;
+    verify_card_signature(certificate.key(), message, signature.as_slice())
+        .map_err(refuted(format!("card {} did not sign the binding", short(certificate.hash()))))?;
+    Ok(certificate.hash())
+}

@@ -1,0 +1,20 @@
+//! Evidence for one signed document: which card authorized it, who bound that card, and which sites took part.
+//!
+//! [`prove`] collects the evidence from a cluster or from copies of archives. [`verify`] checks it against the genesis
+//! alone. `evidence.md` beside this crate's manifest specifies the file and the checks.
+
+mod card;
+mod checks;
+mod document;
+mod file;
+mod flaw;
+mod logs;
+mod prove;
+#[cfg(test)]
+mod tests;
+mod verify;
+
+pub use file::{EVIDENCE_BYTES_MAX, Evidence, LogExcerpt, ProvedEntry};
+pub use prove::{ProveError, prove};
+pub use verify::verify;
+pub use warifu_report::{Check, Verdict, Verification};

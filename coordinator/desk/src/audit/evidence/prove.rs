@@ -1,0 +1,326 @@
+//! Collection of the evidence for a signed document.
+//!
+//! Most records are in every log. For each one, the version that more than f nodes hold is preferred, so that one
+//! Byzantine node cannot spoil the evidence with a record of its own.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use warifu_client::error::ErrorKind;
+use warifu_core::printable::error_chain;
+use warifu_protocol::audit_query::{Filter, Gap, KIND_SIGNATURE, Record, Records};
+use warifu_protocol::{
+    AuditEvent, Blob, CertificateHash, Command, CredentialId, LogEntry, LogId, Login, OrderCommand, SessionId,
+    TerminalId,
+};
+
+use super::card::{BindingOrder, hash_of};
+use super::document::SignedDocument;
+use super::file::{Evidence, FORMAT, LogExcerpt, ProvedEntry};
+use super::flaw::Flaw;
+use super::logs::VerifiedLog;
+use crate::Progress;
+use crate::audit::{AuditError, Auditor, FoundEntry};
+
+/// The most entries of one log that a search returns. A document has one, and a credential a few orders of each kind.
+const ENTRIES_MAX: usize = 1_000;
+/// The largest distance between a signing time and a node's entry that is searched: far more than any clock skew.
+const SIGNING_WINDOW_MILLIS: u64 = 60 * 60 * 1000;
+/// The index follows the log in the background, so the search for a new signature is repeated this often.
+const INDEX_POLLS: u32 = 20;
+const INDEX_POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The reason why there is no evidence for a document.
+#[derive(Debug, thiserror::Error)]
+pub enum ProveError {
+    /// The document is unsigned, changed or unreadable.
+    #[error("the document has no valid signature to prove: {reason}")]
+    Document { reason: String },
+    /// No log has a partial signature of the document.
+    #[error("no audit log has this signature, so this cluster did not make it or its entries were removed")]
+    NotSigned,
+    /// The logs that were searched have no partial signature, but others may.
+    #[error(
+        "the audit logs that could be searched do not have this signature; try again when more nodes respond, or \
+         search copies of the archives of other sites"
+    )]
+    NotFound,
+    /// The signature is logged, but not under a cosigned checkpoint.
+    #[error(
+        "the signature is logged, but no cosigned checkpoint covers it; try again when more nodes are running, or \
+         use a newer copy of the archive"
+    )]
+    Unwitnessed,
+    /// The logs cannot be searched.
+    #[error(transparent)]
+    Audit(#[from] AuditError),
+}
+
+/// The same entry or record in several logs. The evidence needs one of them.
+type Copies = Vec<FoundEntry>;
+
+/// The part of a login that leads to other records.
+struct Session {
+    index: u64,
+    card: CertificateHash,
+    terminal: TerminalId,
+}
+
+struct Collector<'a> {
+    auditor: &'a Auditor,
+    progress: &'a dyn Progress,
+}
+
+impl ProveError {
+    /// Classifies the error.
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Document { .. } | Self::NotSigned => ErrorKind::Refused,
+            Self::NotFound | Self::Unwitnessed => ErrorKind::Unknown,
+            Self::Audit(error) => error.kind(),
+        }
+    }
+}
+
+/// Collects the evidence for a signed document. A live node that has no checkpoint of its entries yet obtains one.
+///
+/// Records that no log has are left out with a warning, and [`super::verify`] then finds the evidence incomplete.
+///
+/// # Errors
+/// When not even one partial signature of the document can be proved.
+pub async fn prove(auditor: &Auditor, document: &[u8], progress: &dyn Progress) -> Result<Evidence, ProveError> {
+    let document = SignedDocument::read(document).map_err(|reason| ProveError::Document { reason })?;
+    let evidence = Collector { auditor, progress }.collect(&document).await;
+    progress.activity(None);
+    evidence
+}
+
+impl Collector<'_> {
+    async fn collect(&self, document: &SignedDocument) -> Result<Evidence, ProveError> {
+        let shares = self.shares(document).await?;
+        let Some(AuditEvent::DocumentShare { request, credential, .. }) = shares.first().map(|it| &it.entry.event)
+        else {
+            return Err(ProveError::NotFound);
+        };
+        let (session, credential) = (request.request.session, *credential);
+        let (opening, logged) = (self.opening(session).await?, self.login(session).await?);
+        let login = logged.first().and_then(login_in);
+        let session = opening.first().and_then(Session::of_opening).or_else(|| login.map(Session::of_login));
+        let crls = match login.filter(|_| !opening.is_empty()) {
+            Some(login) => self.crls(login).await?,
+            None => Vec::new(),
+        };
+        let mut records = vec![opening, logged, self.installation(credential, document).await?];
+        if let Some(session) = session {
+            records.extend([self.binding(credential, &session).await?, self.terminal(session.terminal).await?]);
+        }
+        Ok(Evidence {
+            format: FORMAT.to_owned(),
+            cluster: self.auditor.cluster().cluster,
+            cluster_orders: self.auditor.roster_orders().to_vec(),
+            logs: self.excerpts(&shares, &records).await?,
+            crls,
+        })
+    }
+
+    /// Returns each log's first partial signature of the document.
+    async fn shares(&self, document: &SignedDocument) -> Result<Copies, ProveError> {
+        let filter = Filter {
+            from: Some(document.signed_at.minus(SIGNING_WINDOW_MILLIS)),
+            to: Some(document.signed_at.plus(SIGNING_WINDOW_MILLIS)),
+            digest: Some(document.digest),
+            ..of_kinds(&[KIND_SIGNATURE])
+        };
+        let mut polls = 0;
+        loop {
+            let mut found = self.auditor.entries(&filter, Records::Omit, ENTRIES_MAX, self.progress).await?;
+            found.entries.retain(|found| document.is_signed_by(&found.entry.event));
+            let shares = self.most_attested(found.entries, |found| match &found.entry.event {
+                AuditEvent::DocumentShare { request, credential, .. } => Some((request.signature.clone(), *credential)),
+                _ => None,
+            });
+            let mut gaps = found.coverage.heard.iter().flat_map(|heard| &heard.gaps);
+            let is_behind = gaps.any(|gap| matches!(gap, Gap::Behind { .. }));
+            if is_behind && shares.len() < usize::from(self.auditor.cluster().threshold.0) && polls < INDEX_POLLS {
+                polls += 1;
+                tokio::time::sleep(INDEX_POLL_INTERVAL).await;
+                continue;
+            }
+            if !shares.is_empty() {
+                return Ok(shares);
+            }
+            found.coverage.warnings().iter().for_each(|warning| self.progress.warn(warning));
+            let is_certain = found.coverage.sees_every_signature && self.auditor.is_live();
+            return Err(if is_certain { ProveError::NotSigned } else { ProveError::NotFound });
+        }
+    }
+
+    async fn opening(&self, session: SessionId) -> Result<Copies, AuditError> {
+        let filter = Filter { session: Some(session), ..of_kinds(&["session-opened"]) };
+        self.record(
+            "the opening of the session",
+            filter,
+            |_, command| matches!(command, Command::SessionOpened(opening) if opening.statement.session() == session),
+        )
+        .await
+    }
+
+    async fn login(&self, session: SessionId) -> Result<Copies, AuditError> {
+        let filter = Filter { session: Some(session), ..of_kinds(&["login"]) };
+        let found = self.auditor.entries(&filter, Records::Omit, ENTRIES_MAX, self.progress).await?;
+        Ok(self.most_attested(found.entries, |found| {
+            postcard::to_stdvec(login_in(found).filter(|login| login.session == session)?).ok()
+        }))
+    }
+
+    async fn installation(&self, credential: CredentialId, document: &SignedDocument) -> Result<Copies, AuditError> {
+        let filter = Filter { credential: Some(credential), ..of_kinds(&["certificate-installed"]) };
+        self.record("the installation of the certificate", filter, |_, command| {
+            matches!(order_in(command), Some(OrderCommand::InstallCertificate { certificate, .. })
+                if certificate.as_slice() == document.certificate.der())
+        })
+        .await
+    }
+
+    async fn binding(&self, credential: CredentialId, session: &Session) -> Result<Copies, AuditError> {
+        let kinds = of_kinds(&["authenticator-bound", "authenticator-pending"]);
+        self.record("the binding of the card", Filter { credential: Some(credential), ..kinds }, |index, command| {
+            let Command::Order(order) = command else { return false };
+            index < session.index && BindingOrder::of(order).is_some_and(|bound| bound.binding.card == session.card)
+        })
+        .await
+    }
+
+    async fn terminal(&self, wanted: TerminalId) -> Result<Copies, AuditError> {
+        let filter = Filter { terminal: Some(wanted), ..of_kinds(&["terminal-enrolled"]) };
+        self.record("the enrolment of the terminal", filter, |_, command| {
+            matches!(order_in(command), Some(OrderCommand::EnrolTerminal { terminal, .. }) if *terminal == wanted)
+        })
+        .await
+    }
+
+    async fn crls(&self, login: &Login) -> Result<Vec<Blob>, AuditError> {
+        let mut crls = Vec::new();
+        for hash in BTreeSet::from_iter(&login.crls) {
+            crls.extend(self.auditor.crl(*hash).await?.map(Blob));
+        }
+        Ok(crls)
+    }
+
+    /// Returns the latest accepted command that `is_wanted`, which is given the command's Raft index.
+    async fn record(
+        &self,
+        what: &str,
+        filter: Filter,
+        is_wanted: impl Fn(u64, &Command) -> bool,
+    ) -> Result<Copies, AuditError> {
+        let found = self.auditor.entries(&filter, Records::Include, ENTRIES_MAX, self.progress).await?.entries;
+        let reasons: BTreeSet<String> = found
+            .iter()
+            .filter_map(
+                |found| if let Record::Missing { reason } = &found.record { Some(reason.clone()) } else { None },
+            )
+            .collect();
+        let copies = self.most_attested(found, |found| {
+            let (index, hash) = found.entry.event.record()?;
+            is_wanted(index, &command_in(found)?).then_some((index, hash))
+        });
+        if copies.is_empty() {
+            reasons.iter().for_each(|reason| self.progress.warn(&format!("cannot include {what}: {reason}")));
+        }
+        Ok(copies)
+    }
+
+    /// Groups entries by a key, one for each log. Returns the group with the greatest key among those that more than f
+    /// logs have, or else the largest group.
+    fn most_attested<K: Ord>(&self, found: Vec<FoundEntry>, key: impl Fn(&FoundEntry) -> Option<K>) -> Copies {
+        let mut groups: BTreeMap<K, BTreeMap<LogId, FoundEntry>> = BTreeMap::new();
+        for found in found {
+            if let Some(key) = key(&found) {
+                groups.entry(key).or_default().entry(found.log).or_insert(found);
+            }
+        }
+        let enough = usize::from(self.auditor.cluster().liars) + 1;
+        groups.into_values().max_by_key(|group| group.len().min(enough)).unwrap_or_default().into_values().collect()
+    }
+
+    /// Proves the partial signature of every log that can, and each record in the first log that can.
+    async fn excerpts(&self, shares: &Copies, records: &[Copies]) -> Result<Vec<LogExcerpt>, ProveError> {
+        let mut logs: Vec<LogId> = shares.iter().map(|share| share.log).collect();
+        let signers = logs.len();
+        logs.extend(
+            &BTreeSet::from_iter(records.iter().flatten().map(|it| it.log)) - &BTreeSet::from_iter(logs.clone()),
+        );
+        let mut unproved: Vec<&Copies> = records.iter().collect();
+        let mut excerpts = Vec::new();
+        for (number, log) in logs.into_iter().enumerate() {
+            if number == signers && excerpts.is_empty() {
+                break;
+            }
+            let wanted = shares.iter().chain(unproved.iter().copied().flatten());
+            let entries: Vec<&FoundEntry> = wanted.filter(|found| found.log == log).collect();
+            if entries.is_empty() {
+                continue;
+            }
+            self.progress.activity(Some(&format!("proving entries of {log}")));
+            match self.excerpt(log, &entries).await {
+                Ok(excerpt) => {
+                    excerpts.push(excerpt);
+                    unproved.retain(|copies| copies.iter().all(|copy| copy.log != log));
+                }
+                Err(reason) => self.progress.warn(&format!("the log of {log} is left out: {reason}")),
+            }
+        }
+        if excerpts.is_empty() { Err(ProveError::Unwitnessed) } else { Ok(excerpts) }
+    }
+
+    async fn excerpt(&self, log: LogId, entries: &[&FoundEntry]) -> Result<LogExcerpt, String> {
+        let positions: Vec<u64> = entries.iter().map(|found| found.position).collect();
+        let proofs = self.auditor.prove(log, &positions).await.map_err(|error| error_chain(&error))?;
+        let proved = entries.iter().zip(proofs.proofs).map(|(found, proof)| ProvedEntry {
+            position: found.position,
+            entry: found.bytes.clone(),
+            proof,
+            record: if let Record::Kept(record) = &found.record { Some(record.clone()) } else { None },
+        });
+        let excerpt = LogExcerpt { checkpoint: proofs.note, entries: proved.collect() };
+        match VerifiedLog::of(&excerpt, self.auditor.cluster()) {
+            Ok(verified) if verified.checkpoint.log == log && verified.events.len() == entries.len() => Ok(excerpt),
+            Ok(_) => Err("its node returned other proofs than were requested".to_owned()),
+            Err(Flaw::False(reason) | Flaw::Missing(reason)) => Err(reason),
+        }
+    }
+}
+
+impl Session {
+    fn of_opening(found: &FoundEntry) -> Option<Self> {
+        let Command::SessionOpened(opening) = command_in(found)? else { return None };
+        Some(Self {
+            index: found.entry.event.record()?.0,
+            card: hash_of(&opening),
+            terminal: opening.statement.terminal,
+        })
+    }
+
+    const fn of_login(login: &Login) -> Self {
+        Self { index: login.index, card: login.card, terminal: login.terminal }
+    }
+}
+
+fn of_kinds(kinds: &[&str]) -> Filter {
+    Filter { kinds: kinds.iter().map(|kind| (*kind).to_owned()).collect(), ..Filter::default() }
+}
+
+fn command_in(found: &FoundEntry) -> Option<Command> {
+    let Record::Kept(record) = &found.record else { return None };
+    LogEntry::decode(record.as_slice()).ok().map(|record| record.command)
+}
+
+const fn order_in(command: &Command) -> Option<&OrderCommand> {
+    if let Command::Order(order) = command { Some(&order.body.command) } else { None }
+}
+
+const fn login_in(found: &FoundEntry) -> Option<&Login> {
+    if let AuditEvent::Login(login) = &found.entry.event { Some(login) } else { None }
+}
