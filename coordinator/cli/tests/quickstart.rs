@@ -165,6 +165,13 @@ fn every_promise_of_quickstart_comes_true_for_a_document_of_ones_own_with_the_de
             .unwrap();
         assert!(verified.status.success(), "{document}: {}", String::from_utf8_lossy(&verified.stdout));
     }
+    let [evidence, genesis] = ["prescription.evidence", "genesis.toml"].map(|name| place.join("signed").join(name));
+    let mut prove = Command::new(env!("CARGO_BIN_EXE_warifu"));
+    let proved =
+        prove.args(["audit", "verify", "--document", out, "--genesis"]).args([genesis, evidence]).output().unwrap();
+    let story = String::from_utf8_lossy(&proved.stdout);
+    assert!(proved.status.success() && story.lines().count() == 10 && story.contains("TRIAL Ishi"), "{proved:?}");
+    assert!(fs::read_to_string(place.join("signed/report.html")).unwrap().contains("<svg"));
     assert_eq!(report["prescription"].as_str(), signed.to_str());
     let prescription = fs::read_to_string(&signed).unwrap();
     let dispensing = fs::read_to_string(report["dispensing"].as_str().unwrap()).unwrap();
@@ -255,10 +262,15 @@ fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_
         " --session ",
         " verify ",
         " terminal logout ",
+        " audit search ",
+        " audit prove ",
+        " audit verify ",
+        " audit report ",
     ] {
-        assert_eq!(named(word), if word == " --session " { 2 } else { 1 }, "{word}: {said:#?}");
+        let is_in_two = [" --session ", " --holder ", " verify "].contains(&word);
+        assert_eq!(named(word), if is_in_two { 2 } else { 1 }, "{word}: {said:#?}");
     }
-    assert_eq!(commands.len(), 9, "{said:#?}");
+    assert_eq!(commands.len(), 13, "{said:#?}");
     try_the_guides_lines(&place.join("agent"), &said);
     the_jdk_agrees(&place);
     interrupt(parent.child());

@@ -21,7 +21,8 @@ use crate::console::Console;
 
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Starts a cluster of real processes, signs a prescription and a dispensing record, then kills \
-    and restarts nodes under load to show that signing continues.\n\n\
+    and restarts nodes under load to show that signing continues. It ends with the evidence for the prescription and \
+    a report for an assessor.\n\n\
     Examples:\n  \
     warifu quickstart\n  \
     warifu quickstart --nodes 3 --document prescription.xml --out signed.xml\n  \

@@ -6,6 +6,9 @@ use warifu_agent::{AgentError, ErrorBody};
 use warifu_api::ApiError;
 use warifu_client::error::ErrorKind;
 use warifu_client::files::FileError;
+use warifu_desk::audit::AuditError;
+use warifu_desk::audit::evidence::ProveError;
+use warifu_desk::audit::report::ReportError;
 use warifu_document::DocumentError;
 use warifu_protocol::{DocumentKind, NodeId};
 use warifu_trial::cluster::LocalClusterError;
@@ -51,6 +54,15 @@ pub(crate) enum QuickstartError {
     /// A signed document that does not verify.
     #[error("the signed {kind} does not verify: {problem}")]
     Invalid { kind: DocumentKind, problem: String },
+    #[error(transparent)]
+    Audit(#[from] AuditError),
+    #[error(transparent)]
+    Prove(#[from] ProveError),
+    /// The evidence for the prescription is incomplete or refuted.
+    #[error("the evidence does not prove the prescription: {reason}")]
+    Unproved { reason: String },
+    #[error(transparent)]
+    Report(#[from] ReportError),
     /// No leader to kill.
     #[error("no node reports a leader")]
     NoLeader,

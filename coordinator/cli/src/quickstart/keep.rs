@@ -36,6 +36,14 @@ pub(super) fn text(trial: &Trial, agent: &TrialAgent, program: &Path) -> String 
     let agent_url = format!("http://{}", agent.serving.address);
     let (token, config, data) = (word(&agent.token), word(&agent.config_file), word(&agent.data));
     let signed_by_agent = inside(&format!("{SIGNED_DIRECTORY}/by-agent.xml"));
+    let genesis = word(&cluster.genesis_file());
+    let as_auditor = format!(
+        "--genesis {genesis} --officer {} --passphrase-file {} {}",
+        inside("officers/auditor.key"),
+        word(&cluster.officers.passphrase_file),
+        connection(&client(LocalCluster::CLIENT_CA)),
+    );
+    let [evidence, report] = ["mine.evidence", "today.html"].map(|name| inside(&format!("{SIGNED_DIRECTORY}/{name}")));
     format!(
         "The cluster stays up until Ctrl-C.\n\
          coordinator   {url}\n\
@@ -52,6 +60,11 @@ pub(super) fn text(trial: &Trial, agent: &TrialAgent, program: &Path) -> String 
          {program} terminal sign {} --session {session} --kind prescription --out {signed} {at_clinic}\n  \
          {program} verify {signed} --trust {}\n  \
          {program} terminal logout --session {session} {at_clinic}\n\
+         As an auditor, list the doctor's signatures, prove the one above, and write a report:\n  \
+         {program} audit search --holder trial-doctor --kind signature {as_auditor}\n  \
+         {program} audit prove {signed} --out {evidence} {as_auditor}\n  \
+         {program} audit verify {evidence} --document {signed} --genesis {genesis}\n  \
+         {program} audit report --from yesterday --to now --out {report} {as_auditor}\n\
          The pharmacist is credential {} at facility {}; everything lies in {}",
         clinic.0,
         clinic.1,

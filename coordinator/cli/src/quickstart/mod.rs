@@ -1,8 +1,9 @@
-//! `warifu quickstart`: a trial cluster of real processes on one machine, two signed documents and an outage under
-//! load.
+//! `warifu quickstart`: a trial cluster of real processes on one machine, two signed documents, an outage under
+//! load, and an audit.
 
 mod agent;
 mod args;
+mod audit;
 mod error;
 mod keep;
 mod outage;

@@ -41,6 +41,14 @@ pub(crate) struct QuickstartReport {
     pub(crate) dispensing: Option<PathBuf>,
     /// The CA that both chain to.
     pub(crate) trust: Option<PathBuf>,
+    /// The evidence for the prescription.
+    pub(crate) evidence: Option<PathBuf>,
+    /// The genesis that verifies the evidence.
+    pub(crate) genesis: Option<PathBuf>,
+    /// The lines that verifying the evidence gives.
+    pub(crate) story: Vec<String>,
+    /// The assessor's report.
+    pub(crate) report: Option<PathBuf>,
     /// The directory of the keys, stores and logs, if they were kept.
     pub(crate) directory: Option<PathBuf>,
 }
@@ -89,20 +97,31 @@ impl Recorder {
 
 fn text(report: &QuickstartReport) -> String {
     let mut text = table(["step", "time", "result"], report.steps.iter().flat_map(rows));
+    if !report.story.is_empty() {
+        text.push_str(&format!("\n\nThe evidence for the prescription:\n{}\n", report.story.join("\n")));
+    }
     let mut line = |label: &str, value: String| {
         text.push('\n');
         text.push_str(&format!("{label:<14}{value}"));
     };
     line("total time", format!("{:.1} s", report.seconds));
-    for (label, path) in
-        [("prescription", &report.prescription), ("dispensing", &report.dispensing), ("trusted CA", &report.trust)]
-    {
+    for (label, path) in [
+        ("prescription", &report.prescription),
+        ("dispensing", &report.dispensing),
+        ("trusted CA", &report.trust),
+        ("evidence", &report.evidence),
+        ("report", &report.report),
+    ] {
         if let Some(path) = path {
             line(label, path.display().to_string());
         }
     }
     if let (Some(dispensing), Some(trust)) = (&report.dispensing, &report.trust) {
         line("verify with", format!("warifu verify {} --trust {}", word(dispensing), word(trust)));
+    }
+    if let (Some(evidence), Some(document), Some(genesis)) = (&report.evidence, &report.prescription, &report.genesis) {
+        let [evidence, document, genesis] = [evidence, document, genesis].map(|path| word(path));
+        line("", format!("warifu audit verify {evidence} --document {document} --genesis {genesis}"));
     }
     if let Some(directory) = &report.directory {
         line("files", directory.display().to_string());

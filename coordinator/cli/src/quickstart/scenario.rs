@@ -1,4 +1,4 @@
-//! The quickstart's steps, from an empty directory to a signed dispensing record.
+//! The quickstart's steps, from an empty directory to the evidence for a signed prescription.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -14,6 +14,7 @@ use warifu_threshold::rsa::{KeySize, SecretKey};
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterError, LocalClusterOptions, NewHolder, OpenSession};
 use warifu_trial::cluster::{LoadSummary, RATE, SECONDS_MAX, document_id, rounded};
 
+use super::audit;
 use super::error::QuickstartError;
 use super::outage::{self, Recovery};
 use super::report::Recorder;
@@ -32,7 +33,7 @@ pub(super) struct Trial {
     pub(super) cluster: LocalCluster,
     pub(super) doctor: Holder,
     pub(super) pharmacist: Holder,
-    /// The failure of the outage step. All earlier steps succeeded.
+    /// The failure of the outage or the audit. All earlier steps succeeded.
     pub(super) failure: Option<QuickstartError>,
 }
 
@@ -53,7 +54,7 @@ pub(super) async fn run_scenario(plan: Plan, recorder: &mut Recorder) -> Result<
     let (n, t) = (plan.options.nodes, plan.options.threshold);
     let options = plan.options.clone();
     let found = async move {
-        tokio::task::spawn_blocking(move || LocalCluster::found(&options).map_err(QuickstartError::from))
+        tokio::task::spawn_blocking(move || LocalCluster::found_with_auditor(&options).map_err(QuickstartError::from))
             .await
             .expect("founding does not panic")
     };
@@ -126,7 +127,8 @@ pub(super) async fn run_scenario(plan: Plan, recorder: &mut Recorder) -> Result<
         )
         .await?
         .0;
-    recorder.report.prescription = Some(path);
+    recorder.report.prescription = Some(path.clone());
+    let prescription_file = path;
     let xml = sample::new_dispensing(&prescription).map_err(QuickstartError::Dispensing)?;
     let path = signed_directory.join("dispensing.xml");
     let file = SignedFile::Registered(&path);
@@ -144,7 +146,10 @@ pub(super) async fn run_scenario(plan: Plan, recorder: &mut Recorder) -> Result<
             format!("killed {}", list(&outage.killed))
         })
         .await;
-    let outcome = survived.and_then(|outage| note_outage(recorder, outage.summary, outage.back));
+    let outcome = match survived.and_then(|outage| note_outage(recorder, outage.summary, outage.back)) {
+        Ok(()) => audit::run(&cluster, &prescription_file, &signed_directory, recorder).await,
+        failed => failed,
+    };
     Ok(Trial { cluster, doctor, pharmacist, failure: outcome.err() })
 }
 
@@ -306,7 +311,7 @@ fn list(nodes: &[NodeId]) -> String {
     names.join(", ")
 }
 
-/// Directory of the signed documents and the CA to check them with; it stays when the rest is removed.
+/// Directory of the signed documents, the audit's files and what checks them; it stays when the rest is removed.
 pub(super) const SIGNED_DIRECTORY: &str = "signed";
 /// Elections and confirmations on a busy machine take some seconds.
 const READY_DEADLINE: Duration = Duration::from_secs(30);

@@ -14,7 +14,7 @@ use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_desk::genesis::{Draft, liars_default, new_coordinator};
 use warifu_node::config::{BackgroundSection, ListenSection, LogSection, NodeConfig, NodeSection};
 use warifu_node::keys::NodeKeys;
-use warifu_protocol::{CoordinatorEntry, Genesis, Name, NodeEntry, NodeId, Policy, SpkiHash, Threshold};
+use warifu_protocol::{CoordinatorEntry, Genesis, Name, NodeEntry, NodeId, OfficerRole, Policy, SpkiHash, Threshold};
 
 use super::EXIT_WITH_STDIN;
 use super::clients::ClientIdentity;
@@ -105,6 +105,19 @@ impl LocalCluster {
 
     /// As [`Self::found`], with several coordinators, which the same clients may use.
     pub fn found_with_coordinators(options: &LocalClusterOptions, coordinators: u8) -> Result<Self, LocalClusterError> {
+        Self::found_with(options, coordinators, &[])
+    }
+
+    /// As [`Self::found`], with a fifth officer, who is an auditor.
+    pub fn found_with_auditor(options: &LocalClusterOptions) -> Result<Self, LocalClusterError> {
+        Self::found_with(options, 1, &[("auditor", OfficerRole::Auditor)])
+    }
+
+    fn found_with(
+        options: &LocalClusterOptions,
+        coordinators: u8,
+        more_officers: &[(&str, OfficerRole)],
+    ) -> Result<Self, LocalClusterError> {
         let directory = empty_directory(&options.directory)?;
         let ids: Vec<NodeId> = (1..=options.nodes).filter_map(NodeId::new).collect();
         let addresses = free_addresses(2 * ids.len() + 2 * usize::from(coordinators))?;
@@ -116,7 +129,7 @@ impl LocalCluster {
             files::make_directory(&path)?;
             Ok(path)
         };
-        let officers = Officers::create(&made("officers")?)?;
+        let officers = Officers::create(&made("officers")?, more_officers)?;
         let (hpki, jpki) = (TrialHpki::new(now())?, TrialJpki::new(now())?);
         hpki.save(&directory.join("trial-hpki"))?;
         jpki.save(&directory.join("trial-jpki"))?;

@@ -21,14 +21,14 @@ pub struct Officers {
 }
 
 impl Officers {
-    /// Creates keys in `directory`, under one random passphrase.
-    pub(super) fn create(directory: &Path) -> Result<Self, LocalClusterError> {
+    /// Creates the keys of these four and of `more` officers in `directory`, under one random passphrase.
+    pub(super) fn create(directory: &Path, more: &[(&str, OfficerRole)]) -> Result<Self, LocalClusterError> {
         let text = Zeroizing::new(hex::encode(rand::random::<[u8; PASSPHRASE_BYTES]>()));
         let passphrase_file = directory.join("passphrase");
         files::write_new(&passphrase_file, text.as_bytes(), MODE_SECRET)?;
         let passphrase = Passphrase::new(text.to_string())?;
         let (mut keys, mut paths) = (Vec::new(), Vec::new());
-        for (id, role) in OFFICERS {
+        for &(id, role) in OFFICERS.iter().chain(more) {
             let path = directory.join(format!("{id}.key"));
             let id: Name = id.parse().expect("the officers' names are names");
             keys.push(OfficerKeyFile::create(&path, id, role, &passphrase)?);
