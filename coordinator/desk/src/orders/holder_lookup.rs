@@ -216,7 +216,8 @@ fn push_claims(source: &str, claims: Vec<Claim>, lines: &mut Vec<String>) -> Vec
 
 /// Queries the coordinator for every named object. Also returns the reason if some are missing.
 async fn ask(client: &ApiClient, named: &[Named]) -> (Vec<Claim>, Option<String>) {
-    let answers = stream::iter(named).map(|one| look_up(client, *one));
+    // A closure over references inside the stream would keep callers' futures from being `Send`.
+    let answers = stream::iter(named.iter().map(|one| look_up(client, *one)).collect::<Vec<_>>());
     let until = tokio::time::sleep(LOOKUPS_DEADLINE);
     let answers: Vec<_> = answers.buffered(LOOKUPS_AT_ONCE).take_until(until).collect().await;
     let late =
