@@ -13,6 +13,7 @@ use crate::commands::anchors::{self, AnchorsCommand};
 use crate::commands::audit::{self, AuditCommand};
 use crate::commands::card::{self, CardCommand};
 use crate::commands::completions::{self, CompletionsArgs};
+use crate::commands::console::{self, ConsoleArgs};
 use crate::commands::credential::{self, CredentialCommand};
 use crate::commands::crl::{self, CrlCommand};
 use crate::commands::facility::{self, FacilityCommand};
@@ -52,6 +53,8 @@ enum Command {
     /// Run a trial cluster on this machine, sign documents and simulate an outage
     #[cfg(feature = "embedded")]
     Quickstart(Box<crate::quickstart::QuickstartArgs>),
+    /// Work as an officer in a browser: search, approve and run batches
+    Console(Box<ConsoleArgs>),
     /// Create, sign and check the genesis file that founds a cluster
     Genesis(Group<GenesisCommand>),
     /// Manage officer keys, and approve and submit orders
@@ -187,6 +190,7 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
                 let succeeded = crate::quickstart::run(*args).await?;
                 return Ok(if succeeded { Exit::Done } else { Exit::Refused });
             }
+            Command::Console(args) => console::run(*args, Console::new(false)).await?,
             Command::Genesis(group) => genesis::run(group.command, Console::new(group.json))?,
             Command::Officer(group) => officer::run(group.command, Console::new(group.json)).await?,
             Command::Credential(group) => credential::run(group.command, Console::new(group.json)).await?,

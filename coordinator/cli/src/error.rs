@@ -11,6 +11,7 @@ use warifu_client::error::ErrorKind;
 use warifu_client::files::FileError;
 use warifu_client::keys::{LocalKeyError, OfficerKeyError, PassphraseError};
 use warifu_client::terminal::TerminalError;
+use warifu_console::ConsoleError;
 use warifu_desk::batch::BatchError;
 use warifu_desk::credential::CredentialError;
 use warifu_desk::crl::{FetchError, UnreadableCrl};
@@ -55,6 +56,8 @@ pub(crate) enum CommandError {
     Terminal(#[from] TerminalError),
     #[error(transparent)]
     Agent(#[from] AgentError),
+    #[error(transparent)]
+    Console(#[from] ConsoleError),
     #[error(transparent)]
     AgentClient(#[from] AgentClientError),
     #[error(transparent)]
@@ -163,6 +166,7 @@ impl CommandError {
             Self::Audit(error) => error.kind(),
             Self::Prove(error) => error.kind(),
             Self::Connection(error) => error.kind(),
+            Self::Console(error) => error.kind(),
             Self::Credential(error) => error.kind(),
             Self::Directory(error) => error.kind(),
             Self::Batch(error) => error.kind(),

@@ -7,6 +7,7 @@ mod commands;
 mod console;
 mod error;
 mod hints;
+mod invitations;
 #[cfg(feature = "embedded")]
 mod quickstart;
 

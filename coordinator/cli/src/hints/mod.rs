@@ -4,6 +4,7 @@ mod client;
 mod desk;
 
 use warifu_agent::AgentClientError;
+use warifu_console::ConsoleError;
 
 use crate::error::CommandError;
 
@@ -19,7 +20,7 @@ impl Hint for CommandError {
                 Some(client::ACCEPT_UNVERIFIED)
             }
             Self::Card(error) | Self::Audit(warifu_desk::audit::AuditError::Card(error)) => error.hint(),
-            Self::Connection(error) => error.hint(),
+            Self::Connection(error) | Self::Console(ConsoleError::Connection(error)) => error.hint(),
             Self::Credential(error) => error.hint(),
             Self::Directory(error) => error.hint(),
             Self::Batch(error) => error.hint(),

@@ -13,11 +13,13 @@ use warifu_protocol::{NodeId, Policy};
 use warifu_trial::cluster::LocalClusterOptions;
 
 use super::agent::start_agent;
+use super::consoles::start_consoles;
 use super::error::QuickstartError;
 use super::keep;
 use super::report::Recorder;
 use super::scenario::{Plan, SIGNED_DIRECTORY, Trial, read_prescription, run_scenario};
 use crate::console::Console;
+use crate::invitations::invite_on_enter;
 
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Starts a cluster of real processes, signs a prescription and a dispensing record, then kills \
@@ -45,7 +47,7 @@ pub(crate) struct QuickstartArgs {
     /// are kept]
     #[arg(long, value_name = "DIR")]
     pub(crate) dir: Option<PathBuf>,
-    /// Keep the cluster running afterwards, and print commands to try
+    /// Keep the cluster running afterwards, start the officers' consoles, and print commands to try
     #[arg(long)]
     pub(crate) keep: bool,
     /// Print the report as JSON
@@ -118,8 +120,12 @@ async fn keep_running(trial: &mut Trial, program: &Path, console: Console) -> Re
     let unsigned = trial.cluster.directory().join(keep::UNSIGNED_FILE);
     files::write_new(&unsigned, sample::new_prescription().as_bytes(), MODE_PUBLIC)?;
     let agent = start_agent(trial).await?;
+    let consoles = start_consoles(&trial.cluster).await?;
     console.print_lines(keep::text(trial, &agent, program));
-    std::future::pending().await
+    let passphrase = trial.cluster.officers.passphrase_file.display();
+    console.print(format!("Work as an officer in a browser; the trial officers' passphrase is in {passphrase}"));
+    invite_on_enter(&consoles, console).await;
+    Ok(())
 }
 
 fn threshold(nodes: u8, wanted: Option<u8>) -> Result<u8, QuickstartError> {

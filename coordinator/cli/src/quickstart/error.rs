@@ -48,6 +48,9 @@ pub(crate) enum QuickstartError {
     /// The agent does not start.
     #[error(transparent)]
     Agent(#[from] AgentError),
+    /// A console does not start.
+    #[error(transparent)]
+    Console(#[from] warifu_console::ConsoleError),
     /// A login at the agent failed.
     #[error(transparent)]
     ErrorBody(#[from] Box<ErrorBody>),

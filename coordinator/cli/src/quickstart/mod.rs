@@ -4,6 +4,7 @@
 mod agent;
 mod args;
 mod audit;
+mod consoles;
 mod error;
 mod keep;
 mod outage;

@@ -69,6 +69,7 @@ fn dependencies_point_downward_only() {
         "warifu-agent",
         "warifu-report",
         "warifu-desk",
+        "warifu-console",
         "warifu-trial",
         "warifu",
         // After the product, so that none of it links keys that everybody knows.
@@ -170,7 +171,7 @@ fn cores_have_no_io() {
 #[test]
 fn the_libraries_have_no_command_line_and_no_terminal() {
     let metadata = metadata();
-    for library in ["warifu-client", "warifu-desk", "warifu-agent"] {
+    for library in ["warifu-client", "warifu-desk", "warifu-agent", "warifu-console"] {
         let found = closure(&metadata, library);
         for banned in ["clap", "indicatif", "rpassword", "comfy-table"] {
             assert!(!found.contains(banned), "{library} depends on {banned}");
@@ -191,7 +192,7 @@ fn the_client_and_the_desk_name_no_option() {
 
 #[test]
 fn no_module_of_the_coordinator_crates_imports_one_above_it() {
-    for directory in [".", "core", "api", "document", "client", "report", "desk", "agent", "trial", "cli"] {
+    for directory in [".", "core", "api", "document", "client", "report", "desk", "agent", "console", "trial", "cli"] {
         let mut imports = BTreeMap::<String, BTreeSet<String>>::new();
         for (path, code) in product_code(directory) {
             let top = path.iter().next().and_then(|top| Path::new(top).file_stem()).expect("a file has a name");

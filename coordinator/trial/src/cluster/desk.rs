@@ -58,8 +58,9 @@ impl LocalCluster {
         }
     }
 
-    /// Plans, approves and submits one order. It does not wait for a stop, and returns an incomplete one.
-    async fn carry_out(&self, request: Request, timeout: Duration) -> Result<OrderAnswer, LocalClusterError> {
+    /// Returns the CA's desk, with the roster of the genesis.
+    #[must_use]
+    pub fn desk(&self, timeout: Duration) -> Desk {
         let (genesis, files) = (self.genesis(), &self.identity(Self::CLIENT_CA).files);
         let connection = Connection {
             url: Some(self.url()),
@@ -69,12 +70,17 @@ impl LocalCluster {
             proxy: None,
             timeout,
         };
-        let desk = Desk {
+        Desk {
             genesis: genesis.clone(),
             cluster: ClusterRecord::founded(genesis),
             connection,
             order_life_millis: ORDER_LIFE_MILLIS,
-        };
+        }
+    }
+
+    /// Plans, approves and submits one order. It does not wait for a stop, and returns an incomplete one.
+    async fn carry_out(&self, request: Request, timeout: Duration) -> Result<OrderAnswer, LocalClusterError> {
+        let (genesis, desk) = (self.genesis(), self.desk(timeout));
         let mut plan = desk.plan(request, &Silent).await?;
         for rule in genesis.body().policy.rules_for(plan.orders()[0].0.body.command.class()) {
             for officer in self.officers.of_role(rule.role, usize::from(rule.count)) {

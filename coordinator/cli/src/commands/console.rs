@@ -1,0 +1,73 @@
+//! `warifu console`: the desk in a browser.
+
+use std::path::PathBuf;
+
+use warifu_client::cluster::{load_cluster, load_genesis};
+use warifu_client::hardening::harden_for_keys;
+use warifu_client::interrupt::interrupted;
+use warifu_console::{ConsoleConfig, start};
+use warifu_desk::Desk;
+use warifu_protocol::limits;
+
+use crate::args::ConnectionArgs;
+use crate::console::Console;
+use crate::error::CommandError;
+use crate::invitations::invite_on_enter;
+
+#[derive(clap::Args, Debug)]
+#[command(after_help = "Run it on your own machine. It prints an address on 127.0.0.1 that works once; press Enter \
+    for a new one. The pages ask for your passphrase whenever your key signs.\n\n\
+    Example:\n  \
+    warifu console --officer op-1.key --genesis genesis.toml --api https://coordinator:8443 \\\n    \
+    --ca ca.pem --cert ca-desk.pem --key ca-desk.key")]
+pub(crate) struct ConsoleArgs {
+    /// Officer's key file
+    #[arg(long, value_name = "FILE")]
+    officer: PathBuf,
+
+    /// Signed genesis file of the cluster
+    #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
+    genesis: PathBuf,
+
+    /// Roster file from `warifu roster export`; later changes are fetched and verified
+    #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
+    roster: Option<PathBuf>,
+
+    /// Port on 127.0.0.1 [default: any free port]
+    #[arg(long, value_name = "PORT")]
+    port: Option<u16>,
+
+    /// Hours until a new order expires
+    #[arg(long, value_name = "HOURS", default_value_t = VALID_HOURS, value_parser = clap::value_parser!(u64).range(1..=limits::ORDER_MILLIS_MAX / HOUR_MILLIS))]
+    valid_hours: u64,
+
+    #[command(flatten)]
+    connection: ConnectionArgs,
+}
+
+/// Serves the console until the process is interrupted.
+pub(crate) async fn run(args: ConsoleArgs, console: Console) -> Result<(), CommandError> {
+    let genesis = load_genesis(&args.genesis)?;
+    let cluster = load_cluster(&genesis, args.roster.as_deref())?;
+    let (connection, order_life_millis) = (args.connection.connection(), args.valid_hours * HOUR_MILLIS);
+    let desk = Desk { genesis, cluster, connection, order_life_millis };
+    // The console may be asked to generate and deal holders' keys.
+    harden_for_keys(|warning| console.warn(warning));
+    let consoles = [start(ConsoleConfig { port: args.port.unwrap_or(0), desk, officer_key: args.officer }).await?];
+    tokio::select! {
+        () = invite_on_enter(&consoles, console) => {}
+        () = interrupted() => {}
+    }
+    if consoles[0].is_busy() {
+        console.warn("waiting for the work in progress; press Ctrl-C again to abandon it");
+        tokio::select! {
+            () = consoles[0].finish() => {}
+            () = interrupted() => {}
+        }
+    }
+    Ok(())
+}
+
+const HOUR_MILLIS: u64 = 60 * 60 * 1000;
+/// Three days, so that an order waits in the inbox over a weekend.
+const VALID_HOURS: u64 = 72;

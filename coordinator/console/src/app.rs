@@ -1,0 +1,117 @@
+//! The state that handlers share.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use axum::response::{IntoResponse as _, Redirect, Response};
+use parking_lot::Mutex;
+use warifu_api::ApiClient;
+use warifu_client::keys::OfficerKeyFile;
+use warifu_desk::Desk;
+use warifu_desk::audit::Auditor;
+use warifu_desk::inbox::{Inbox, Item, Scope};
+use warifu_protocol::OfficerEntry;
+use warifu_report::Text;
+
+use crate::access::Access;
+use crate::config::{ConsoleConfig, ConsoleError};
+use crate::failure::{Failure, Reply};
+use crate::jobs::{Done, Job, Jobs};
+use crate::offers::{Offer, Offers};
+use crate::page::Tab;
+
+/// One officer's console. It holds her key only in its encrypted form.
+pub(crate) struct App {
+    pub(crate) officer: OfficerEntry,
+    pub(crate) key_file: OfficerKeyFile,
+    pub(crate) client: ApiClient,
+    pub(crate) access: Access,
+    pub(crate) offers: Offers,
+    pub(crate) jobs: Jobs,
+    /// The desk with the latest roster that was verified.
+    desk: Mutex<Desk>,
+    /// The officer's grant to read the audit logs, once she has signed one.
+    grant: Mutex<Option<Arc<Auditor>>>,
+    waiting: AtomicUsize,
+}
+
+impl App {
+    pub(crate) fn open(config: ConsoleConfig, access: Access) -> Result<Self, ConsoleError> {
+        let key_file = OfficerKeyFile::read(&config.officer_key)?;
+        Ok(Self {
+            officer: key_file.officer.clone(),
+            key_file,
+            client: config.desk.connection.client()?,
+            access,
+            offers: Offers::default(),
+            jobs: Jobs::default(),
+            desk: Mutex::new(config.desk),
+            grant: Mutex::default(),
+            waiting: AtomicUsize::new(0),
+        })
+    }
+
+    /// Returns the desk without asking a coordinator.
+    pub(crate) fn known_desk(&self) -> Desk {
+        self.desk.lock().clone()
+    }
+
+    /// Returns the inbox, with the current roster.
+    pub(crate) async fn inbox(&self) -> Result<Inbox, Failure> {
+        let inbox = Inbox::open(&self.known_desk()).await?;
+        let mut known = self.desk.lock();
+        if inbox.desk().cluster.revision() > known.cluster.revision() {
+            *known = inbox.desk().clone();
+        }
+        Ok(inbox)
+    }
+
+    /// Returns the desk with the current roster.
+    pub(crate) async fn desk(&self) -> Result<Desk, Failure> {
+        Ok(self.inbox().await?.desk().clone())
+    }
+
+    /// Returns the number of batches that waited for this officer when the inbox was last read.
+    pub(crate) fn waiting(&self) -> usize {
+        self.waiting.load(Ordering::Relaxed)
+    }
+
+    /// Counts the batches that wait for this officer among all open items.
+    pub(crate) fn count_waiting(&self, items: &[Item]) -> usize {
+        let batches: BTreeSet<_> =
+            items.iter().filter(|item| item.waits_for(&self.officer)).map(|item| item.batch).collect();
+        self.waiting.store(batches.len(), Ordering::Relaxed);
+        batches.len()
+    }
+
+    /// Reads the inbox and counts again.
+    pub(crate) async fn recount_waiting(&self) -> Result<usize, Failure> {
+        Ok(self.count_waiting(&self.inbox().await?.list(Scope::Open).await?))
+    }
+
+    /// Returns the auditor while its grant lasts.
+    pub(crate) fn auditor(&self) -> Option<Arc<Auditor>> {
+        let now = warifu_client::clock::now();
+        self.grant.lock().clone().filter(|auditor| auditor.expires().is_none_or(|end| now < end))
+    }
+
+    pub(crate) fn set_auditor(&self, auditor: Option<Auditor>) {
+        *self.grant.lock() = auditor.map(Arc::new);
+    }
+
+    /// Keeps an offer, and sends the browser to its page.
+    pub(crate) fn offer(&self, offer: Offer) -> Response {
+        Redirect::to(&self.offers.add(offer).path()).into_response()
+    }
+
+    /// Starts a job that needs no key, and sends the browser to its page.
+    pub(crate) fn start<F: Future<Output = Result<Done, Failure>>>(
+        &self,
+        tab: Tab,
+        title: Text,
+        work: impl FnOnce(Job) -> F + Send + 'static,
+    ) -> Reply {
+        Ok(Redirect::to(&self.jobs.start(tab, title, work)?.path()).into_response())
+    }
+}

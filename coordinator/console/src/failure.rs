@@ -1,0 +1,58 @@
+//! The failure of a request or a job.
+
+use axum::Extension;
+use axum::response::{IntoResponse, Response};
+use http::StatusCode;
+use warifu_client::error::chain;
+use warifu_report::Text;
+
+/// The result of a handler.
+pub(crate) type Reply = Result<Response, Failure>;
+
+/// A failure in the officer's words. Any error converts to it.
+#[derive(Clone, Debug)]
+pub(crate) struct Failure {
+    pub(crate) status: StatusCode,
+    pub(crate) text: Text,
+    /// The underlying error. The libraries and the cluster word their errors in English.
+    pub(crate) cause: Option<String>,
+}
+
+impl Failure {
+    /// The officer's input is wrong.
+    pub(crate) const fn input(text: Text) -> Self {
+        Self { status: StatusCode::BAD_REQUEST, text, cause: None }
+    }
+
+    pub(crate) fn not_found() -> Self {
+        let text = Text::new("このページは存在しません。", "This page does not exist.");
+        Self { status: StatusCode::NOT_FOUND, text, cause: None }
+    }
+
+    /// An offer or a job has expired, or belongs to an earlier run of the console.
+    pub(crate) fn gone() -> Self {
+        let text = Text::new(
+            "このページは期限切れです。現在の状態を確認してから、もう一度操作してください。",
+            "This page has expired. Check the current state, then start again.",
+        );
+        Self { status: StatusCode::GONE, text, cause: None }
+    }
+
+    pub(crate) fn because(self, cause: &dyn std::error::Error) -> Self {
+        Self { cause: Some(chain(cause)), ..self }
+    }
+}
+
+impl<E: std::error::Error> From<E> for Failure {
+    fn from(error: E) -> Self {
+        let text = Text::new("処理を完了できませんでした。", "The request could not be completed.");
+        Self { status: StatusCode::UNPROCESSABLE_ENTITY, text, cause: None }.because(&error)
+    }
+}
+
+/// The router renders the page, because it knows the language.
+impl IntoResponse for Failure {
+    fn into_response(self) -> Response {
+        (self.status, Extension(self)).into_response()
+    }
+}

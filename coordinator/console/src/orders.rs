@@ -1,0 +1,250 @@
+//! Orders as an officer reads them, and the way from a plan to her approval.
+
+use std::collections::BTreeMap;
+
+use maud::{Markup, html};
+use warifu_client::connection::Connection;
+use warifu_client::keys::OfficerKey;
+use warifu_desk::directory::{self, HolderRow, Lookup};
+use warifu_desk::inbox::{Inbox, Item, Submission};
+use warifu_desk::orders::{HolderLookup, OrderError, OrderFile, Review};
+use warifu_desk::{Desk, Plan, Request, Silent, StopWait};
+use warifu_protocol::{ApprovalRule, CredentialId, InboxState, Name, OrderCommand};
+use warifu_report::Text;
+
+use crate::app::App;
+use crate::failure::{Failure, Reply};
+use crate::jobs::{Done, Job};
+use crate::offers::Offer;
+use crate::page::{Page, Tab};
+use crate::widgets::{Tone, badge, banner, lines, plain, table};
+use crate::words;
+
+/// One order in words. All but `holder` and `review.holders` is derived on this machine from the bytes to be signed.
+pub(crate) struct ShownOrder {
+    pub(crate) kind: &'static str,
+    pub(crate) review: Review,
+    pub(crate) rules: Vec<ApprovalRule>,
+    /// Sites that must consent.
+    pub(crate) sites: u8,
+    /// The credential that it is about, with its holder according to the coordinator.
+    pub(crate) holder: Option<(CredentialId, Option<HolderRow>)>,
+}
+
+impl Offer {
+    /// Shows the orders that the key will sign.
+    pub(crate) async fn orders(mut self, desk: &Desk, orders: &[OrderFile]) -> Result<Self, Failure> {
+        let is_final = |order: &OrderFile| {
+            matches!(order.0.body.command, OrderCommand::Revoke { .. } | OrderCommand::Destroy { .. })
+        };
+        self.is_dangerous |= orders.iter().any(is_final);
+        let shown = ShownOrder::of(desk, orders).await?;
+        Ok(self.details(move |page| view(page, &shown, true)))
+    }
+
+    /// Shows orders that the key will not approve.
+    pub(crate) async fn orders_to_read(self, desk: &Desk, orders: &[OrderFile]) -> Result<Self, Failure> {
+        let shown = ShownOrder::of(desk, orders).await?;
+        Ok(if shown.is_empty() { self } else { self.details(move |page| view(page, &shown, false)) })
+    }
+}
+
+impl ShownOrder {
+    async fn of(desk: &Desk, orders: &[OrderFile]) -> Result<Vec<Self>, Failure> {
+        let credentials: Vec<CredentialId> =
+            orders.iter().filter_map(|order| order.0.body.command.credential()).collect();
+        let holders = holders_of(desk, &credentials).await;
+        let online = HolderLookup::new(&desk.connection, &[])?;
+        let offline = HolderLookup::new(&Connection { url: None, ..desk.connection.clone() }, &[])?;
+        let mut shown = Vec::with_capacity(orders.len());
+        for order in orders {
+            let command = &order.0.body.command;
+            let holder = command.credential().map(|credential| (credential, holders.get(&credential).cloned()));
+            // One request has named the holders of all these orders.
+            let review = match holder {
+                Some(_) => Review { holders: Vec::new(), ..desk.review(order, &offline).await },
+                None => desk.review(order, &online).await,
+            };
+            let sites = if command.class().needs_consent() { desk.cluster.threshold.0 } else { 0 };
+            let rules = desk.cluster.policy.rules_for(command.class());
+            shown.push(Self { kind: command.kind(), review, rules, sites, holder });
+        }
+        Ok(shown)
+    }
+}
+
+/// Looks holders up. Those that cannot be found are left out, and their pages say so.
+pub(crate) async fn holders_of(desk: &Desk, credentials: &[CredentialId]) -> BTreeMap<CredentialId, HolderRow> {
+    let keys: Vec<Lookup> = credentials.iter().copied().map(Lookup::Credential).collect();
+    let found = match desk.connection.client() {
+        Ok(client) if !keys.is_empty() => directory::look_up(&client, &keys).await.unwrap_or_default(),
+        _ => Vec::new(),
+    };
+    found.into_iter().flatten().map(|row| (row.credential, row)).collect()
+}
+
+/// Renders every order in full, after a summary by kind, so that none can hide in a long batch.
+pub(crate) fn view(page: &Page, orders: &[ShownOrder], is_to_sign: bool) -> Markup {
+    let mut kinds = BTreeMap::<(&str, String), usize>::new();
+    for order in orders {
+        *kinds.entry((order.kind, words::needs(page.language, &order.rules, order.sites))).or_default() += 1;
+    }
+    let summary = kinds.iter().map(|((kind, needs), count)| {
+        vec![html! { strong { (page.say(&words::kind(kind))) } }, html! { (count) }, html! { (needs) }]
+    });
+    html! {
+        h2 { @if is_to_sign { (page.t("あなたの鍵が署名する内容", "What your key will sign")) } @else { (page.t("指示の内容", "The orders")) } }
+        (table(&page.t(["指示", "件数", "必要な承認"], ["Order", "Count", "Needs"]), summary))
+        @if is_to_sign {
+            @for caution in kinds.keys().filter_map(|(kind, _)| words::caution(kind)) { (banner(Tone::Warning, &page.say(&caution))) }
+            @if orders.len() > ORDERS_ON_A_SCREEN { p { a href="#approve" { (page.t("承認欄へ移動", "Go to the approval")) } } }
+        }
+        div.card.signed {
+            @for order in orders { (one_order(page, order)) }
+        }
+    }
+}
+
+fn one_order(page: &Page, ShownOrder { kind, review, holder, .. }: &ShownOrder) -> Markup {
+    html! {
+        section {
+            h3 {
+                (page.say(&words::kind(kind)))
+                @match holder {
+                    Some((credential, Some(row))) => {
+                        ": " a href={ "/holders/" (credential) } { (plain(row.name())) } " "
+                        span.quiet {
+                            (row.holder) " · " (row.subject.serial_number()) " · "
+                            (page.t("氏名はコーディネーターの回答で、署名対象ではありません", "named by the coordinator, not by the order"))
+                        }
+                    }
+                    Some((_, None)) => {
+                        " " (badge(Tone::Bad, page.t("加入者を確認できません。認証局の台帳で確認してください", "Holder not identified: check the CA's register")))
+                    }
+                    None => {}
+                }
+            }
+            @if !review.changes.is_empty() {
+                (banner(Tone::Info, &html! { strong { (page.t("変更点", "Changes")) } (lines(&review.changes)) }))
+            }
+            @if !review.warnings.is_empty() { (banner(Tone::Warning, &lines(&review.warnings))) }
+            div.text { (lines(review.description.iter().chain(&review.holders))) }
+            p.quiet { "SHA-256 " code.digest { (review.digest) } }
+        }
+    }
+}
+
+/// Offers one order for approval.
+pub(crate) async fn offer_order(app: &App, tab: Tab, command: OrderCommand) -> Reply {
+    let title = words::kind(command.kind());
+    let plan = app.desk().await?.plan(Request::order(command), &Silent).await?;
+    offer_plan(app, tab, title, plan).await
+}
+
+/// Offers a plan for approval.
+pub(crate) async fn offer_plan(app: &App, tab: Tab, title: Text, plan: Plan) -> Reply {
+    Ok(app.offer(with_plan(Offer::new(tab, title), app.inbox().await?, plan).await?))
+}
+
+/// Adds a plan to an offer. The plan is submitted if this officer's approval completes it, and otherwise waits in the
+/// inbox.
+pub(crate) async fn with_plan(offer: Offer, inbox: Inbox, mut plan: Plan) -> Result<Offer, Failure> {
+    Ok(offer.orders(inbox.desk(), plan.orders()).await?.run(move |key, job| async move {
+        match inbox.desk().approve(&mut plan, &key) {
+            // She may still ask those whose role it is.
+            Ok(()) | Err(OrderError::OfficerRole { .. }) => {}
+            Err(error) => return Err(error.into()),
+        }
+        if !plan.orders().iter().all(|order| inbox.is_complete(order)) {
+            let submission = inbox.sign_post(plan.orders(), &key)?;
+            return send(&inbox, (submission, plan.orders()), key, &job).await;
+        }
+        drop(key);
+        plan.submit(&inbox.desk().connection.client()?, StopWait::UntilDone, &job).await?;
+        Ok(applied(&plan))
+    }))
+}
+
+/// Returns true if one of the orders names this officer as the dealer of its keys.
+pub(crate) fn is_dealer(officer: &Name, orders: &[OrderFile]) -> bool {
+    let mut commands = orders.iter().map(|order| &order.0.body.command);
+    commands.any(|command| matches!(command, OrderCommand::NewRsaKeys { dealer, .. } if dealer == officer))
+}
+
+/// Sends signed changes to the inbox. The key is dropped first, unless its officer may have to deal keys next.
+pub(crate) async fn send(
+    inbox: &Inbox,
+    (submission, orders): (Submission, &[OrderFile]),
+    key: OfficerKey,
+    job: &Job,
+) -> Result<Done, Failure> {
+    let key = is_dealer(&key.officer().id, orders).then_some(key);
+    let items = inbox.send(submission, StopWait::UntilDone, job).await?;
+    match key.filter(|key| items.iter().any(|item| item.may_deal(key.officer()))) {
+        Some(key) => deal(inbox, &items, key, job).await,
+        None => Ok(outcome(&items)),
+    }
+}
+
+/// Generates and deals the keys that wait for this officer.
+pub(crate) async fn deal(inbox: &Inbox, items: &[Item], key: OfficerKey, job: &Job) -> Result<Done, Failure> {
+    Ok(outcome(&inbox.deal(items, &key, job).await?).details(|page| {
+        let text = page.t(
+            "鍵生成の途中の値がメモリに残っていることがあります。このコンソールを終了して、起動し直してください。",
+            "Key generation can leave intermediate values in memory. Stop this console now, and start it again.",
+        );
+        banner(Tone::Warning, &html! { (text) })
+    }))
+}
+
+/// Reports what has become of items of the inbox.
+pub(crate) fn outcome(items: &[Item]) -> Done {
+    let Some(worst) = items.iter().min_by_key(|item| state(&item.state).0) else { return Done::new(applied_text()) };
+    let text = match &worst.state {
+        InboxState::Done { .. } => applied_text(),
+        InboxState::Waiting => Text::new(
+            "署名しました。この指示は承認箱で、残りの承認を待っています。",
+            "You have signed. The order waits in the inbox for the remaining approvals.",
+        ),
+        InboxState::Dealing { dealer, .. } => Text::new(
+            format!("承認がそろいました。次に {dealer} が承認箱から鍵を生成して配布します。"),
+            format!("The order is approved. Next, {dealer} generates and deals the keys from the inbox."),
+        ),
+        other => state(other).1,
+    };
+    let link = Text::new("承認箱で見る", "Show in the inbox");
+    Done::new(text).tone(state(&worst.state).0).next(format!("/inbox/{}", worst.batch), link)
+}
+
+/// Names the state of an item of the inbox.
+pub(crate) fn state(state: &InboxState) -> (Tone, Text) {
+    let (tone, japanese, english) = match state {
+        InboxState::Waiting => (Tone::Info, "承認待ち", "Waiting"),
+        InboxState::Submitting => (Tone::Info, "適用中", "Being applied"),
+        InboxState::NeedsFiles => (Tone::Info, "ファイル待ち", "Needs its files"),
+        InboxState::Dealing { .. } => (Tone::Info, "鍵の配布待ち", "Keys to deal"),
+        InboxState::Blocked { .. } => (Tone::Bad, "ノードが拒否", "Refused by the nodes"),
+        InboxState::Outdated { .. } => (Tone::Warning, "対象が変更済み", "Outdated"),
+        InboxState::Done { .. } => (Tone::Good, "完了", "Done"),
+        InboxState::Declined { .. } => (Tone::Neutral, "却下", "Declined"),
+        InboxState::Expired => (Tone::Neutral, "期限切れ", "Expired"),
+    };
+    (tone, Text::new(japanese, english))
+}
+
+fn applied(plan: &Plan) -> Done {
+    let done = Done::new(applied_text());
+    match plan.orders().first().and_then(|order| order.0.body.command.credential()) {
+        Some(credential) => {
+            done.next(format!("/holders/{credential}"), Text::new("加入者のページへ", "Show the holder"))
+        }
+        None => done,
+    }
+}
+
+fn applied_text() -> Text {
+    Text::new("完了しました。クラスターに適用されています。", "Done. The cluster has applied it.")
+}
+
+/// With more orders, the page gets a link to its form.
+const ORDERS_ON_A_SCREEN: usize = 2;

@@ -1,0 +1,242 @@
+//! The audit logs: the grant that opens them, the search, and the signatures that other pages show.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::State;
+use axum::routing::{get, post};
+use maud::{Markup, html};
+use warifu_desk::Silent;
+use warifu_desk::audit::{Auditor, EventRow, SearchResult};
+use warifu_protocol::audit_query::Filter;
+use warifu_protocol::{CredentialId, OfficerRole};
+use warifu_report::Text;
+use warifu_report::plot::{self, Buckets, Series, TimePlot};
+
+use super::jobs::download;
+use crate::app::App;
+use crate::failure::{Failure, Reply};
+use crate::fields::Fields;
+use crate::jobs::{Done, Download};
+use crate::offers::Offer;
+use crate::page::{Page, Tab};
+use crate::submission::Submission;
+use crate::widgets::{Paging, Tone, badge, banner, empty, input, lines, plain, select, subtabs, table, time};
+use crate::words;
+
+pub(super) fn routes() -> Router<Arc<App>> {
+    Router::new().route("/audit", get(search)).route("/audit/unlock", post(unlock))
+}
+
+/// Returns the auditor of an officer who may read entries, or else the markup that says what is missing.
+pub(super) fn reader(app: &App, page: &Page) -> Result<Arc<Auditor>, Markup> {
+    if !matches!(page.officer.role, OfficerRole::Auditor | OfficerRole::SecurityOfficer) {
+        return Err(empty(page.t(
+            "監査ログを読めるのは、監査者とセキュリティ責任者だけです。",
+            "Only auditors and security officers may read the audit logs.",
+        )));
+    }
+    app.auditor().ok_or_else(|| locked(page))
+}
+
+fn locked(page: &Page) -> Markup {
+    html! {
+        form.empty method="post" action="/audit/unlock" {
+            (page.token())
+            p { (page.t("各拠点の監査ログは、担当者の署名がある照会にだけ応答します。", "The sites' audit logs answer only queries that an officer has authorized.")) }
+            button.secondary name="back" value=(page.link("lang", "")) { (page.t("1 時間の照会を許可する", "Unlock for one hour")) }
+        }
+    }
+}
+
+async fn unlock(State(app): State<Arc<App>>, page: Page, form: Submission) -> Reply {
+    let (own, desk) = (Arc::clone(&app), app.known_desk());
+    let back = Some(form.text("back")).filter(|back| is_local(back)).unwrap_or(&page.path).to_owned();
+    let offer = Offer::new(Tab::Audit, Text::new("監査ログの照会の許可", "Unlock the audit logs")).details(|page| {
+        html! {
+            h2 { (page.t("あなたの鍵が署名する内容", "What your key will sign")) }
+            p.card {
+                (page.t(
+                    "このコンソールが 1 時間、あなたの名前で監査ログを読むことを許可します。何かを変更することはできません。各拠点は照会を記録します。",
+                    "A grant that lets this console read the audit logs in your name for one hour. It cannot change \
+                     anything. Each site records the queries.",
+                ))
+            }
+        }
+    });
+    Ok(app.offer(offer.button(Text::new("許可する", "Unlock")).run(move |key, _| async move {
+        own.set_auditor(Some(Auditor::of_officer(&desk.genesis, &desk.cluster, own.client.clone(), &key).await?));
+        Ok(Done::forward(back))
+    })))
+}
+
+fn is_local(link: &str) -> bool {
+    link.starts_with('/')
+        && !link.starts_with("//")
+        && link.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\')
+}
+
+/// Renders the signatures of the last hour, day or month, as the query chooses.
+pub(super) async fn plot(app: &App, page: &Page) -> Markup {
+    let Some(auditor) = app.auditor() else { return locked(page) };
+    let chosen = SPANS.iter().find(|span| span.0 == page.query.text("span")).unwrap_or(&SPANS[1]);
+    let buckets = Buckets::covering(page.now.minus(chosen.1), page.now);
+    let counted = match auditor.counts(buckets.start, buckets.end(), buckets.step_millis).await {
+        Ok(counted) => counted,
+        Err(error) => return page.failure(&error.into()),
+    };
+    let mut values = vec![0; buckets.count];
+    for (at, count) in counted.signatures() {
+        if let Some(value) = buckets.index_of(at).and_then(|index| values.get_mut(index)) {
+            *value = count;
+        }
+    }
+    let step = buckets.step_text();
+    let label = page.t(format!("署名（{}ごと）の合計", step.ja), format!("Signatures, in steps of {}", step.en));
+    let series = [Series { label: &label, tone: plot::Tone::Good, values: &values }];
+    html! {
+        (subtabs(SPANS.iter().map(|span| (page.link("span", span.0), page.t(span.2, span.3).to_owned(), span == chosen))))
+        div.plot tabindex="0" { (TimePlot { title: &label, buckets, series: &series }) }
+        div.quiet { (lines(counted.coverage.warnings())) }
+    }
+}
+
+/// Renders a holder's latest signatures of the last week.
+pub(super) async fn signatures_of(app: &App, page: &Page, credential: CredentialId) -> Markup {
+    let auditor = match reader(app, page) {
+        Ok(auditor) => auditor,
+        Err(missing) => return missing,
+    };
+    let (from, kinds) = (Some(page.now.minus(7 * DAY_MILLIS)), vec!["signature".to_owned()]);
+    let filter = Filter { from, kinds, credential: Some(credential), ..Filter::default() };
+    match auditor.search(&filter, EVENTS_MAX, &Silent).await {
+        Err(error) => page.failure(&error.into()),
+        Ok(found) => html! {
+            (gaps(page, &found))
+            @if found.rows.is_empty() { (empty(page.t("この 7 日間に署名はありません。", "There were none in the last 7 days."))) }
+            @else { (events(page, found.rows.iter().rev().take(RECENT_SIGNATURES))) }
+            p { a href={ "/audit?kind=signature&credential=" (credential) } { (page.t("すべての署名を検索", "Search all signatures")) } }
+        },
+    }
+}
+
+async fn search(State(app): State<Arc<App>>, page: Page) -> Reply {
+    let auditor = match reader(&app, &page) {
+        Ok(auditor) => auditor,
+        Err(missing) => return Ok(show(&page, &missing)),
+    };
+    let is_export = page.query.text("format") == "csv";
+    let found = async {
+        let filter = filter(&page.query)?;
+        // Every site records a query, so opening the page makes none.
+        if filter == Filter::default() && page.query.text("go").is_empty() {
+            return Ok(None);
+        }
+        Ok(Some(auditor.search(&filter, if is_export { EXPORTED_MAX } else { EVENTS_MAX }, &Silent).await?))
+    };
+    Ok(match found.await {
+        Ok(Some(found)) if is_export && found.cut_at.is_none() => {
+            download(Download { name: "audit.csv".to_owned(), bytes: found.to_csv().into() })
+        }
+        found => show(&page, &view(&page, &found)),
+    })
+}
+
+fn filter(query: &Fields) -> Result<Filter, Failure> {
+    Ok(Filter {
+        from: query.day("from")?,
+        to: query.day("to")?.map(|start| start.plus(DAY_MILLIS)),
+        kinds: query.optional::<String>("kind")?.into_iter().collect(),
+        holder: query.optional("holder")?,
+        credential: query.optional("credential")?,
+        facility: query.optional("facility")?,
+        document_id: query.optional("document")?,
+        ..Filter::default()
+    })
+}
+
+/// Shows a page of the audit tab.
+pub(super) fn show(page: &Page, content: &Markup) -> axum::response::Response {
+    let parts =
+        [("/audit", "検索", "Search"), ("/audit/evidence", "証拠", "Evidence"), ("/audit/report", "報告書", "Report")];
+    let tabs = parts
+        .map(|(path, japanese, english)| (path.to_owned(), page.t(japanese, english).to_owned(), path == page.path));
+    page.show(Tab::Audit, page.t("監査", "Audit"), &html! { (subtabs(tabs)) (content) })
+}
+
+pub(super) fn view(page: &Page, found: &Result<Option<SearchResult>, Failure>) -> Markup {
+    let query = &page.query;
+    let kinds = words::KINDS.iter().map(|(kind, japanese, english)| ((*kind).to_owned(), page.t(*japanese, *english)));
+    html! {
+        form.card.actions role="search" action="/audit" {
+            (input(page.t("加入者の ID", "Holder's identifier"), "text", "holder", query))
+            (input(page.t("施設", "Facility"), "text", "facility", query))
+            (input(page.t("文書 ID", "Document id"), "text", "document", query))
+            @if !query.text("credential").is_empty() { (input(page.t("クレデンシャル", "Credential"), "text", "credential", query)) }
+            (select(page.t("種類", "Kind"), "kind", query, [(String::new(), page.t("すべて", "Any"))].into_iter().chain(kinds)))
+            (input(page.t("開始日", "First day"), "date", "from", query))
+            (input(page.t("終了日", "Last day"), "date", "to", query))
+            button name="go" value="1" { (page.t("検索", "Search")) }
+        }
+        @match found {
+            Err(failure) => { (page.failure(failure)) }
+            Ok(None) => { (empty(page.t("条件を入力して検索してください。", "Choose what to search for."))) }
+            Ok(Some(found)) => {
+                @let (total, logs, paging) = (found.rows.len(), found.coverage.heard.len(), Paging::of(query, found.rows.len()));
+                (gaps(page, found))
+                div.actions.apart {
+                    p #total role="status" { (page.t(format!("{total} 件（{logs} 拠点のログで検証済み）"), format!("{total} found, with proofs from {logs} logs"))) }
+                    @if total > 0 { a href=(page.link("format", "csv")) { (page.t("CSV で保存", "Save as CSV")) } }
+                }
+                @if total == 0 { (empty(page.t("該当する記録はありません。", "No event matches."))) }
+                @else { (events(page, paging.rows(&found.rows))) (paging.links(page.language, &page.path, query)) }
+            }
+        }
+    }
+}
+
+fn gaps(page: &Page, found: &SearchResult) -> Markup {
+    let warnings = found.warnings();
+    html! {
+        @if !warnings.is_empty() {
+            (banner(Tone::Warning, &html! { strong { (page.t("結果は完全でない可能性があります", "The result may be incomplete")) } (lines(&warnings)) }))
+        }
+    }
+}
+
+fn events<'a>(page: &Page, rows: impl Iterator<Item = &'a EventRow>) -> Markup {
+    let rows = rows.map(|row| {
+        let labels = &row.labels;
+        vec![
+            time(row.at),
+            html! { (page.say(&words::kind(&row.kind))) @if let Some(code) = &row.refusal { " " (badge(Tone::Bad, code)) } },
+            html! {
+                @if let (Some(credential), Some(holder)) = (labels.credential, &labels.holder) { a href={ "/holders/" (credential) } { (holder) } }
+                @if let Some(name) = &labels.name { div.quiet { (plain(name)) } }
+            },
+            html! { @if let Some(facility) = &labels.facility { (facility) } },
+            html! { (plain(&row.detail)) @if let Some(id) = &row.document_id { div.quiet { (plain(&id.to_string())) } } },
+            html! { span.whole { (row.sites()) } },
+        ]
+    });
+    table(
+        &page.t(
+            ["日時", "種類", "加入者", "施設", "内容", "記録した拠点"],
+            ["Time", "Kind", "Holder", "Facility", "Details", "Sites"],
+        ),
+        rows,
+    )
+}
+
+pub(super) const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
+/// The periods of the plot: name in the query, length, and name in each language.
+const SPANS: [(&str, u64, &str, &str); 3] = [
+    ("hour", DAY_MILLIS / 24, "1 時間", "Hour"),
+    ("day", DAY_MILLIS, "24 時間", "Day"),
+    ("month", 30 * DAY_MILLIS, "30 日", "30 days"),
+];
+/// Events of one search. A warning names the time from which further ones are missing.
+const EVENTS_MAX: usize = 1_000;
+/// Events of one file. With more, the page is shown with its warning instead.
+const EXPORTED_MAX: usize = 100_000;
+const RECENT_SIGNATURES: usize = 10;

@@ -1,0 +1,92 @@
+//! The lines of a batch: what would happen to each, and what has happened.
+
+use maud::{Markup, html};
+use warifu_desk::batch::{Line, Status};
+use warifu_desk::directory;
+use warifu_report::Text;
+
+use crate::jobs::Done;
+use crate::page::Page;
+use crate::widgets::{Paging, Tone, badge, lines, plain, table};
+
+/// Returns the result that shows these lines and offers them as a file.
+pub(super) fn report(all: Vec<Line>, tone: Tone, text: Text) -> Done {
+    let done = Done::new(text).tone(tone).download("report.csv", directory::csv(&all));
+    done.details(move |page| view(page, &all))
+}
+
+/// Returns the result of a batch that has run.
+pub(super) fn finished(all: Vec<Line>) -> Done {
+    let tone = all.iter().map(|line| status(line.status).0).min().unwrap_or(Tone::Good).min(Tone::Good);
+    let text = match tone {
+        Tone::Bad | Tone::Warning => Text::new(
+            "完了しなかった行があります。原因を取り除いて同じファイルをもう一度送ると、残りだけを処理します。",
+            "Some lines did not complete. Remove the cause and send the same files again: only the rest is repeated.",
+        ),
+        Tone::Info => Text::new(
+            "署名しました。承認箱で残りの承認を待っています。",
+            "You have signed. The orders wait in the inbox for the remaining approvals.",
+        ),
+        Tone::Good | Tone::Neutral => Text::new("すべての行が完了しました。", "Every line is done."),
+    };
+    report(all, tone, text)
+}
+
+/// Returns the result of a dry run after which there is nothing to approve, or `None` if the batch can go on.
+pub(super) fn obstacle(all: &[Line]) -> Option<Done> {
+    let count = |wanted| all.iter().filter(|line| line.status == wanted).count();
+    let (tone, text) = match (count(Status::Invalid), count(Status::Planned)) {
+        (0, 1..) => return None,
+        (0, 0) => (Tone::Good, Text::new("処理が必要な行はありません。", "There is nothing to do.")),
+        (wrong, _) => {
+            let text = Text::new(
+                format!("{wrong} 行に誤りがあります。何も実行していません。修正して、もう一度送ってください。"),
+                format!("Nothing was done, because of the invalid lines ({wrong}). Correct them and try again."),
+            );
+            (Tone::Bad, text)
+        }
+    };
+    Some(report(all.to_vec(), tone, text))
+}
+
+/// Renders the totals, and the lines with those that need attention first.
+pub(super) fn view(page: &Page, all: &[Line]) -> Markup {
+    let mut sorted: Vec<&Line> = all.iter().collect();
+    sorted.sort_by_key(|line| (status(line.status).0, line.status));
+    let paging = Paging::of(&page.query, sorted.len());
+    let state = |of| {
+        let (tone, japanese, english) = status(of);
+        badge(tone, page.t(japanese, english))
+    };
+    let rows = paging.rows(&sorted).map(|line| {
+        vec![
+            html! { @if let Some(number) = line.line { (number) } @else { (plain(&line.source)) } },
+            plain(&line.id),
+            plain(&line.name),
+            state(line.status),
+            lines([&line.action, &line.detail].into_iter().filter(|text| !text.is_empty())),
+        ]
+    });
+    html! {
+        p #totals .actions.spaced {
+            @for same in sorted.chunk_by(|one, other| one.status == other.status) { span { (state(same[0].status)) " " (same.len()) } }
+        }
+        @if !all.is_empty() {
+            (table(&page.t(["行・ファイル", "ID", "名前", "状態", "内容"], ["Line or file", "Identifier", "Name", "State", "Details"]), rows))
+            (paging.links(page.language, &page.path, &page.query))
+        }
+    }
+}
+
+const fn status(status: Status) -> (Tone, &'static str, &'static str) {
+    match status {
+        Status::Planned => (Tone::Info, "実行予定", "Planned"),
+        Status::AlreadyDone => (Tone::Neutral, "処理済み", "Already done"),
+        Status::Invalid => (Tone::Bad, "誤り", "Invalid"),
+        Status::Done => (Tone::Good, "完了", "Done"),
+        Status::InInbox => (Tone::Info, "承認待ち", "In the inbox"),
+        Status::Failed => (Tone::Bad, "失敗", "Failed"),
+        Status::Unknown => (Tone::Warning, "結果不明", "Unknown"),
+        Status::NotSent => (Tone::Warning, "未送信", "Not sent"),
+    }
+}

@@ -1,0 +1,333 @@
+//! Batches: choose files, see what would happen to each line, approve, and watch it.
+
+use std::io::{Cursor, Write as _};
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{Path, State};
+use axum::routing::get;
+use maud::{Markup, html};
+use parking_lot::Mutex;
+use warifu_client::files::json_bytes;
+use warifu_desk::batch::{self, BatchRequest, EnrolmentPlan, Holders, Input, List, Status};
+use warifu_desk::directory::Search;
+use warifu_desk::orders::Attachment;
+use warifu_desk::{Plan, Request, StopWait};
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{Name, Note, OfficerEntry, OfficerRole};
+use warifu_report::Text;
+use warifu_threshold::rsa::KeySize;
+use zip::ZipWriter;
+use zip::write::SimpleFileOptions;
+
+use super::{batch_lines, jobs};
+use crate::app::App;
+use crate::failure::{Failure, Reply};
+use crate::jobs::{Done, Job};
+use crate::offers::Offer;
+use crate::orders::with_plan;
+use crate::page::{Page, Tab};
+use crate::submission::{Submission, no_file};
+use crate::widgets::{Tone, lines, select};
+
+pub(super) fn routes() -> Router<Arc<App>> {
+    Router::new().route("/batches", get(choose)).route("/batches/{kind}", get(ask).post(upload))
+}
+
+/// One kind of batch, as its form presents it. Texts are in Japanese and English.
+pub(super) struct Kind {
+    key: &'static str,
+    title: [&'static str; 2],
+    help: [&'static str; 2],
+    /// The header row of its list; `None` if it takes many files.
+    columns: Option<&'static str>,
+}
+
+pub(super) const KINDS: [Kind; 9] = [
+    Kind {
+        key: "enrol",
+        title: ["加入者の登録", "Enrol holders"],
+        help: ["名簿の全員を登録し、署名用の鍵を作ります。", "Enrol everybody on a list, each with a new signing key."],
+        columns: Some("holder, common_name, serial_number, (kanji, kana)"),
+    },
+    Kind {
+        key: "requests",
+        title: ["発行要求の書き出し", "Export certificate requests"],
+        help: [
+            "認証局へ渡す CSR を ZIP にまとめます。名簿を選ばなければ、証明書待ちの全員が対象です。",
+            "Save CSRs for the CA in a ZIP file. Without a list, everybody who has no certificate yet is included.",
+        ],
+        columns: Some("holder"),
+    },
+    Kind {
+        key: "certificates",
+        title: ["証明書の登録", "Install certificates"],
+        help: [
+            "認証局が発行した証明書を、鍵から加入者を特定して登録します。",
+            "Install what the CA has issued. Each certificate finds its holder by its key.",
+        ],
+        columns: None,
+    },
+    Kind {
+        key: "bindings",
+        title: ["カードのひも付け", "Bind cards"],
+        help: [
+            "窓口でカードが署名したひも付けのファイルを承認します。",
+            "Approve the binding files that holders' cards have signed.",
+        ],
+        columns: None,
+    },
+    Kind {
+        key: "suspend",
+        title: ["一括で一時停止", "Suspend holders"],
+        help: [
+            "名簿の全員の署名を、再開するまで止めます。",
+            "Stop everybody on a list from signing until they are resumed.",
+        ],
+        columns: Some("holder, (reason)"),
+    },
+    Kind {
+        key: "revoke",
+        title: ["一括で失効", "Revoke holders"],
+        help: ["名簿の全員の署名を、永久に止めます。", "Stop everybody on a list from signing, permanently."],
+        columns: Some("holder, (reason)"),
+    },
+    Kind {
+        key: "facilities",
+        title: ["施設の登録", "Enrol facilities"],
+        help: ["医療機関や薬局を登録します。", "Enrol clinics and pharmacies."],
+        columns: Some("facility, (name)"),
+    },
+    Kind {
+        key: "terminals",
+        title: ["端末の登録", "Enrol terminals"],
+        help: ["加入者がログインする端末を登録します。", "Enrol the machines at which holders log in."],
+        columns: Some("terminal, public_key, facility, (name)"),
+    },
+    Kind {
+        key: "names",
+        title: ["漢字・かな氏名の登録", "Record names"],
+        help: [
+            "登録済みの加入者を、漢字やかなで検索できるようにします。",
+            "Make enrolled holders searchable in kanji and kana.",
+        ],
+        columns: Some("holder, kanji, kana"),
+    },
+];
+
+impl Kind {
+    fn of(key: &str) -> Result<&'static Self, Failure> {
+        KINDS.iter().find(|kind| kind.key == key).ok_or_else(Failure::not_found)
+    }
+
+    fn title(&self) -> Text {
+        Text::new(self.title[0], self.title[1])
+    }
+}
+
+async fn choose(State(app): State<Arc<App>>, page: Page) -> Reply {
+    let content = html! {
+        div.columns {
+            @for kind in &KINDS {
+                section.card {
+                    h2 { a href={ "/batches/" (kind.key) } { (page.say(&kind.title())) } }
+                    p.quiet { (page.t(kind.help[0], kind.help[1])) }
+                }
+            }
+        }
+        (jobs::recent(&page, &app.jobs.all()))
+    };
+    Ok(page.show(Tab::Batches, page.t("一括処理", "Batches"), &content))
+}
+
+async fn ask(State(app): State<Arc<App>>, page: Page, Path(key): Path<String>) -> Reply {
+    let kind = Kind::of(&key)?;
+    let content = form(&page, kind, &app.known_desk().cluster.officers);
+    Ok(page.show(Tab::Batches, kind.title().get(page.language), &content))
+}
+
+pub(super) fn form(page: &Page, kind: &Kind, officers: &[OfficerEntry]) -> Markup {
+    let suites = [("rsa-2048", "RSA-2048"), ("rsa-3072", "RSA-3072"), ("rsa-4096", "RSA-4096")];
+    let suites = suites.into_iter().chain([(
+        ED25519,
+        page.t("Ed25519（電子処方箋管理サービスでは使えません）", "Ed25519 (the national service rejects it)"),
+    )]);
+    let others =
+        officers.iter().filter(|officer| officer.role != OfficerRole::Auditor && officer.id != page.officer.id);
+    let dealers =
+        [&page.officer].into_iter().chain(others).map(|officer| (officer.id.to_string(), officer.id.as_str()));
+    html! {
+        p { (page.t(kind.help[0], kind.help[1])) }
+        form.card.narrow method="post" action={ "/batches/" (kind.key) } enctype="multipart/form-data" {
+            (page.token())
+            label.field {
+                @if kind.columns.is_some() { (page.t("名簿（CSV）", "List (CSV)")) } @else { (page.t("ファイル（複数選択できます）", "Files (choose as many as you have)")) }
+                input type="file" name="files" multiple[kind.columns.is_none()] required[kind.key != "requests"] autofocus;
+            }
+            @if let Some(columns) = kind.columns {
+                p.quiet {
+                    (page.t("Excel で保存したままの CSV を使えます。列（括弧内は任意）: ", "Use the CSV as your spreadsheet saves it. Columns, with optional ones in brackets: "))
+                    code { (columns) }
+                }
+            }
+            @if kind.key == "enrol" {
+                (select(page.t("鍵の種類", "Suite"), "suite", &page.query, suites.map(|(value, name)| (value.to_owned(), name))))
+                (select(page.t("承認後に RSA 鍵を生成して配布する担当者", "Officer who generates and deals the RSA keys after approval"), "dealer", &page.query, dealers))
+            }
+            @if ["suspend", "revoke"].contains(&kind.key) {
+                label.field { (page.t("理由（名簿に理由がない行に使います）", "Reason, for lines that give none")) input name="reason" autocomplete="off"; }
+            }
+            @if kind.columns.is_some() {
+                p { label { input type="checkbox" name="as-written"; " " (page.t("表計算ソフトが変えたように見える値も、そのまま受け付ける", "Accept values that a spreadsheet seems to have damaged")) } }
+            }
+            button { @if kind.key == "requests" { (page.t("書き出す", "Export")) } @else { (page.t("内容を確認", "Review")) } }
+        }
+    }
+}
+
+async fn upload(State(app): State<Arc<App>>, Path(key): Path<String>, form: Submission) -> Reply {
+    let (kind, own) = (Kind::of(&key)?, Arc::clone(&app));
+    let list = || {
+        Ok::<_, Failure>(List { input: inputs(&form)?.swap_remove(0), as_written: !form.text("as-written").is_empty() })
+    };
+    let request = match kind.key {
+        "enrol" => {
+            let (list, size, dealer) = (list()?, key_size(form.text("suite"))?, form.required("dealer")?);
+            return app.start(Tab::Batches, kind.title(), move |job| enrol(own, list, size, dealer, job));
+        }
+        "requests" => {
+            let uncertified = Search { states: vec![CredentialState::Generated], ..Search::default() };
+            let holders = if form.files.is_empty() { Holders::Found(uncertified) } else { Holders::List(list()?) };
+            return app.start(Tab::Batches, kind.title(), move |job| export_requests(own, holders, job));
+        }
+        "certificates" => BatchRequest::Certificates { files: inputs(&form)?, intermediates: Vec::new() },
+        "bindings" => BatchRequest::Bindings { files: inputs(&form)? },
+        "suspend" => BatchRequest::Suspend { holders: Holders::List(list()?), reason: note(&form, "reason")? },
+        "revoke" => BatchRequest::Revoke { holders: Holders::List(list()?), reason: note(&form, "reason")? },
+        "facilities" => BatchRequest::Facilities(list()?),
+        "terminals" => BatchRequest::Terminals(list()?),
+        "names" => BatchRequest::Names(list()?),
+        _ => return Err(Failure::not_found()),
+    };
+    prepare(&app, Tab::Batches, kind.title(), request)
+}
+
+/// Starts the dry run of a batch, which leads to its review.
+pub(super) fn prepare(app: &Arc<App>, tab: Tab, title: Text, request: BatchRequest) -> Reply {
+    let own = Arc::clone(app);
+    app.start(tab, title, move |job| async move {
+        let inbox = own.inbox().await?;
+        let desk = inbox.desk().clone();
+        let mut batch = desk.plan_batch(request, &job).await?;
+        if let Some(result) = batch_lines::obstacle(&batch.lines) {
+            return Ok(result);
+        }
+        let mut classes = batch.plan.orders().iter().map(|order| order.0.body.command.class());
+        if !classes.any(|class| desk.cluster.role_approves(own.officer.role, class)) {
+            let text = Text::new(
+                "あなたの役割では承認できません。何も実行していません。権限のある担当者に依頼してください。",
+                "Your role cannot approve this, so nothing was done. Ask an officer whose role can.",
+            );
+            return Ok(batch_lines::report(batch.lines, Tone::Warning, text));
+        }
+        let offer =
+            preview(&job, batch.lines.clone(), batch.reading.clone()).orders(&desk, batch.plan.orders()).await?;
+        let offer = offer.run(move |key, job| async move {
+            batch.approve(&desk, &key)?;
+            batch.post_incomplete(&inbox, &key, &job).await;
+            drop(key);
+            let report = batch.run(&desk, StopWait::UntilDone, &job).await?;
+            let done = batch_lines::finished(report.lines);
+            if report.receipts.is_empty() {
+                return Ok(done);
+            }
+            let receipts = report.receipts.iter().zip(1..);
+            let files = receipts.map(|(file, number)| Input {
+                name: format!("receipts-{number}.json"),
+                bytes: json_bytes(file).to_vec(),
+            });
+            Ok(done.download("receipts.zip", zip(files)?))
+        });
+        Ok(Done::forward(own.offers.add(offer).path()))
+    })
+}
+
+async fn enrol(app: Arc<App>, list: List, size: Option<KeySize>, dealer: Name, job: Job) -> Result<Done, Failure> {
+    let inbox = app.inbox().await?;
+    let EnrolmentPlan { lines, enrolments, names, reading } =
+        batch::plan_enrolment(&app.client, &list, size.is_some()).await?;
+    if let Some(result) = batch_lines::obstacle(&lines) {
+        return Ok(result);
+    }
+    let keys = (!enrolments.is_empty()).then(|| match size {
+        Some(size) => Request::NewRsaKeys { enrolments, size, dealer },
+        None => Request::GenerateEd25519(enrolments),
+    });
+    let mut orders = Vec::new();
+    for request in keys.into_iter().chain(names.into_iter().map(Request::order)) {
+        orders.extend_from_slice(inbox.desk().plan(request, &job).await?.orders());
+    }
+    let offer = with_plan(preview(&job, lines, Some(reading)), inbox, Plan::new(orders, Attachment::None)).await?;
+    Ok(Done::forward(app.offers.add(offer).path()))
+}
+
+fn preview(job: &Job, all: Vec<batch::Line>, reading: Option<String>) -> Offer {
+    Offer::new(job.tab, job.title.clone()).details(move |page| {
+        html! {
+            p { (page.t("まだ何も実行していません。承認すると、次のとおり処理します。", "Nothing has been done yet. This is what happens when it is approved.")) }
+            (batch_lines::view(page, &all))
+            div.quiet { (lines(&reading)) }
+        }
+    })
+}
+
+async fn export_requests(app: Arc<App>, holders: Holders, job: Job) -> Result<Done, Failure> {
+    let planned = batch::plan_csrs(&app.client, holders, &[]).await?;
+    if let Some(result) = batch_lines::obstacle(&planned) {
+        return Ok(result);
+    }
+    let files = Mutex::new(Vec::new());
+    let save = |file: Input| {
+        files.lock().push(file);
+        Ok(())
+    };
+    let report = batch::fetch_csrs(&app.client, planned, &save, &job).await;
+    let is_empty = report.count(Status::Done) == 0;
+    let mut done = batch_lines::finished(report.lines);
+    if !is_empty {
+        done = done.download("requests.zip", zip(files.into_inner())?);
+    }
+    Ok(done)
+}
+
+fn zip(files: impl IntoIterator<Item = Input>) -> Result<Vec<u8>, Failure> {
+    let mut archive = ZipWriter::new(Cursor::new(Vec::new()));
+    for Input { name, bytes } in files {
+        archive.start_file(name, SimpleFileOptions::default())?;
+        archive.write_all(&bytes)?;
+    }
+    Ok(archive.finish()?.into_inner())
+}
+
+/// Returns the form's files, of which there is at least one.
+pub(super) fn inputs(form: &Submission) -> Result<Vec<Input>, Failure> {
+    let files = form.files.iter().map(|file| Input { name: file.name.clone(), bytes: file.bytes.clone() });
+    if form.files.is_empty() { Err(no_file()) } else { Ok(files.collect()) }
+}
+
+/// Reads a free text that may be left empty.
+pub(super) fn note(form: &Submission, field: &str) -> Result<Option<Note>, Failure> {
+    Ok(Some(form.text(field)).filter(|text| !text.is_empty()).map(str::parse).transpose()?)
+}
+
+fn key_size(suite: &str) -> Result<Option<KeySize>, Failure> {
+    match suite {
+        "rsa-2048" => Ok(Some(KeySize::Rsa2048)),
+        "rsa-3072" => Ok(Some(KeySize::Rsa3072)),
+        "rsa-4096" => Ok(Some(KeySize::Rsa4096)),
+        ED25519 => Ok(None),
+        _ => Err(Failure::input(Text::new("鍵の種類を選択してください。", "Choose a suite."))),
+    }
+}
+
+const ED25519: &str = "ed25519";

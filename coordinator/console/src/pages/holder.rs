@@ -1,0 +1,200 @@
+//! One holder's page.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{Path, State};
+use axum::routing::get;
+use maud::{Markup, html};
+use warifu_api::{CredentialEvent, CredentialView, Open};
+use warifu_desk::directory::{CredentialRef, HolderRow};
+use warifu_pki::Certificate;
+use warifu_protocol::{AuthenticatorKind, CredentialChange, OfficerRole, OpenSession, Origin};
+
+use super::{audit, holder_actions};
+use crate::app::App;
+use crate::failure::{Failure, Reply};
+use crate::page::{Page, Tab};
+use crate::widgets::{Paging, Tone, badge, banner, day, empty, facts, joined, plain, short, table, time};
+use crate::words;
+
+pub(super) fn routes() -> Router<Arc<App>> {
+    Router::new().route("/holders/{holder}", get(holder))
+}
+
+/// What a holder's page shows.
+pub(super) struct Holder {
+    pub(super) row: HolderRow,
+    pub(super) credential: CredentialView,
+    pub(super) history: Vec<CredentialEvent>,
+    pub(super) sessions: Vec<OpenSession>,
+    pub(super) signatures: Markup,
+}
+
+async fn holder(State(app): State<Arc<App>>, page: Page, Path(holder): Path<String>) -> Reply {
+    let reference: CredentialRef = holder.parse().map_err(|_| Failure::not_found())?;
+    let row = reference.row(&app.client).await?;
+    let (client, id) = (&app.client, row.credential);
+    let (credential, history, sessions, signatures) = tokio::join!(
+        client.credential(id),
+        client.history(id),
+        client.open_sessions(id),
+        audit::signatures_of(&app, &page, id)
+    );
+    let holder = Holder { row, credential: credential?, history: history?, sessions: sessions?, signatures };
+    Ok(page.show(Tab::Holders, holder.row.name(), &view(&page, &holder)))
+}
+
+pub(super) fn view(page: &Page, Holder { row, credential, history, sessions, signatures }: &Holder) -> Markup {
+    html! {
+        @if let Some(at) = credential.destroy_at {
+            (banner(Tone::Warning, &html! { (page.t("ポリシーにより鍵を自動で破棄する日時: ", "The policy destroys this key at ")) (time(at)) }))
+        }
+        div.columns {
+            section.card { h2 { (page.t("基本情報", "Credential")) } (summary(page, row, credential)) }
+            @if page.officer.role != OfficerRole::Auditor {
+                section.card { h2 { (page.t("操作", "Actions")) } (holder_actions::view(page, row)) }
+            }
+        }
+        h2 #cards { (page.t("カード", "Cards")) }
+        (cards(page, credential))
+        h2 { (page.t("セッション", "Open sessions")) }
+        (open_sessions(page, sessions))
+        h2 { (page.t("最近の署名", "Recent signatures")) }
+        (signatures)
+        h2 { (page.t("履歴", "History")) }
+        (events(page, history))
+    }
+}
+
+fn summary(page: &Page, row: &HolderRow, view: &CredentialView) -> Markup {
+    let certificate = match view.certificate.as_ref().map(|der| Certificate::parse(der.as_slice())) {
+        None => html! { (page.t("未登録", "None")) },
+        Some(Err(error)) => badge(Tone::Bad, &error.to_string()),
+        Some(Ok(certificate)) => html! {
+            (day(certificate.not_before())) " – " (day(certificate.not_after()))
+            div.quiet { (plain(&certificate.hc_roles().unwrap_or_default().join(", "))) }
+            div.quiet { (plain(&certificate.issuer().to_string())) }
+        },
+    };
+    let origin = match &view.origin {
+        Open::Known(Origin::Generated) => page.t("ノードが共同で生成", "generated jointly by the nodes").to_owned(),
+        Open::Known(Origin::Imported { officers, .. }) => {
+            format!("{} ({})", page.t("インポート", "imported"), joined(officers))
+        }
+        Open::Known(Origin::Dealt { officers, .. }) => {
+            format!("{} ({})", page.t("担当者の端末で生成して配布", "dealt by the desk"), joined(officers))
+        }
+        unknown => unknown.to_string(),
+    };
+    let name = html! { (row.subject.common_name()) @if let Some(kana) = &row.kana { div.quiet { (plain(kana)) } } };
+    facts([
+        (page.t("状態", "State"), words::state_badge(page.language, row.state)),
+        (page.t("氏名", "Name"), name),
+        (page.t("ID", "Identifier"), html! { (row.holder) }),
+        (page.t("登録番号", "Number"), html! { (row.subject.serial_number()) }),
+        (page.t("証明書", "Certificate"), certificate),
+        (
+            page.t("鍵", "Key"),
+            html! { (plain(row.suite.as_deref().unwrap_or_default())) div.quiet { (plain(&origin)) } },
+        ),
+        (page.t("シェアを持つノード", "Shares on nodes"), html! { (joined(&view.holders)) }),
+        (page.t("クレデンシャル", "Credential"), html! { code { (row.credential) } }),
+    ])
+}
+
+fn cards(page: &Page, view: &CredentialView) -> Markup {
+    if view.authenticators.is_empty() && view.pending.is_empty() {
+        return empty(page.t("ひも付けられたカードはありません。", "No card is bound."));
+    }
+    let kind = |kind: &Open<AuthenticatorKind>| match kind {
+        Open::Known(kind) => html! { (words::card(page.language, *kind)) },
+        unknown => plain(&format!("{unknown:?}")),
+    };
+    let button = |action, card, label| holder_actions::card_button(page, view.credential, action, card, label);
+    let bound = view.authenticators.iter().map(|card| {
+        let (state, actions) = match card.suspended {
+            false => (
+                badge(Tone::Good, page.t("有効", "In use")),
+                button("suspend-card", card.card, page.t("紛失として停止", "Report lost")),
+            ),
+            true => (
+                badge(Tone::Warning, page.t("一時停止", "Suspended")),
+                html! {
+                    (button("resume-card", card.card, page.t("見つかったので再開", "Found: resume")))
+                    (button("unbind", card.card, page.t("ひも付けを解除", "Unbind")))
+                },
+            ),
+        };
+        vec![kind(&card.kind), short(&card.card), state, html! { div.actions { (actions) } }]
+    });
+    let pending = view.pending.iter().map(|card| {
+        let state = html! { (badge(Tone::Info, page.t("発効待ち", "Pending"))) " " (time(card.effective_at)) };
+        vec![
+            kind(&card.kind),
+            short(&card.card),
+            state,
+            button("suspend-card", card.card, page.t("取り消す", "Cancel")),
+        ]
+    });
+    table(&page.t(["種類", "証明書", "状態", "操作"], ["Kind", "Certificate", "State", "Action"]), bound.chain(pending))
+}
+
+fn open_sessions(page: &Page, sessions: &[OpenSession]) -> Markup {
+    if sessions.is_empty() {
+        return empty(page.t("ログインしていません。", "The holder is not logged in."));
+    }
+    let rows = sessions.iter().map(|OpenSession { session, statement, .. }| {
+        vec![
+            html! { (statement.facility) },
+            short(&statement.terminal),
+            time(statement.not_before),
+            time(statement.not_after),
+            holder_actions::close_button(page, *session),
+        ]
+    });
+    table(&page.t(["施設", "端末", "開始", "期限", "操作"], ["Facility", "Terminal", "From", "Until", "Action"]), rows)
+}
+
+fn events(page: &Page, history: &[CredentialEvent]) -> Markup {
+    let latest_first: Vec<&CredentialEvent> = history.iter().rev().collect();
+    let paging = Paging::of(&page.query, history.len());
+    let rows = paging.rows(&latest_first).map(|event| {
+        let what = match &event.change {
+            Open::Known(known) => change(page, known),
+            unknown => plain(&format!("{unknown:?}")),
+        };
+        vec![time(event.at), what, html! { (joined(&event.officers)) }]
+    });
+    html! {
+        (table(&page.t(["日時", "内容", "承認者"], ["Time", "Event", "Approved by"]), rows))
+        (paging.links(page.language, &page.path, &page.query))
+    }
+}
+
+fn change(page: &Page, change: &CredentialChange) -> Markup {
+    use CredentialChange as Change;
+
+    let nodes = |holders| html! { span.quiet { (page.t("ノード ", "nodes ")) (joined(holders)) } };
+    let (japanese, english, detail) = match change {
+        Change::Enrolled => ("登録", "Enrolled", html! {}),
+        Change::KeyMade { holders, .. } => ("鍵を生成", "Key generated", nodes(holders)),
+        Change::KeyImported { holders, .. } => ("鍵をインポート", "Key imported", nodes(holders)),
+        Change::KeyDealt { holders, .. } => ("鍵を配布", "Key dealt", nodes(holders)),
+        Change::Refreshed { holders, .. } => ("シェアを更新", "Shares refreshed", nodes(holders)),
+        Change::Holders { holders } => ("シェアの保管先を変更", "Shares moved", nodes(holders)),
+        Change::Certified { certificate } => ("証明書を登録", "Certificate installed", short(certificate)),
+        Change::CertificateListed { certificate } => {
+            ("証明書が CRL に掲載", "Certificate listed in a CRL", short(certificate))
+        }
+        Change::Bound { card, .. } => ("カードをひも付け", "Card bound", short(card)),
+        Change::Unbound { card } => ("カードのひも付けを解除", "Card unbound", short(card)),
+        Change::CardPending { card, .. } => ("カードのひも付けを予告", "Card bound with notice", short(card)),
+        Change::CardSuspended { card } => ("カードを一時停止", "Card suspended", short(card)),
+        Change::CardResumed { card } => ("カードを再開", "Card resumed", short(card)),
+        Change::State { state } => ("状態を変更", "New state", words::state_badge(page.language, *state)),
+        Change::Renamed { from, to } => ("氏名を変更", "Renamed", plain(&format!("{from} → {to}"))),
+        Change::Annotated { note } => ("メモ:", "Note:", plain(note.as_str())),
+    };
+    html! { (page.t(japanese, english)) " " (detail) }
+}

@@ -1,0 +1,148 @@
+//! The actions on a holder's page. Each leads to a review; none changes anything by itself.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{Path, State};
+use axum::routing::post;
+use maud::{Markup, html};
+use warifu_desk::batch::{BatchRequest, Holders};
+use warifu_desk::directory::{CredentialRef, HolderRow};
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{CertificateHash, CredentialId, OfficerRole, OrderCommand, SessionId};
+
+use super::batches::{inputs, note, prepare};
+use super::jobs::download;
+use super::runbooks;
+use crate::app::App;
+use crate::failure::{Failure, Reply};
+use crate::jobs::Download;
+use crate::orders::offer_order;
+use crate::page::{Page, Tab};
+use crate::submission::Submission;
+use crate::words;
+
+pub(super) fn routes() -> Router<Arc<App>> {
+    Router::new().route("/holders/{holder}/{action}", post(act)).route("/sessions/close", post(close_session))
+}
+
+async fn act(
+    State(app): State<Arc<App>>,
+    Path((credential, action)): Path<(String, String)>,
+    form: Submission,
+) -> Reply {
+    let credential: CredentialId = credential.parse().map_err(|_| Failure::not_found())?;
+    let holders = Holders::Named(vec![CredentialRef::Credential(credential)]);
+    let batch = |kind, request| prepare(&app, Tab::Holders, words::kind(kind), request);
+    let command = match action.as_str() {
+        "suspend" => {
+            return batch("credential-suspended", BatchRequest::Suspend { holders, reason: note(&form, "reason")? });
+        }
+        "revoke" => {
+            return batch("credential-revoked", BatchRequest::Revoke { holders, reason: note(&form, "reason")? });
+        }
+        "certificate" => {
+            return batch(
+                "certificate-installed",
+                BatchRequest::Certificates { files: inputs(&form)?, intermediates: Vec::new() },
+            );
+        }
+        "csr" => {
+            let holder = app.client.credential(credential).await?.holder;
+            let bytes = app.client.csr(credential).await?.pem.into();
+            return Ok(download(Download { name: format!("{holder}.csr"), bytes }));
+        }
+        "resume" => OrderCommand::Resume { credential },
+        "note" => OrderCommand::Annotate { credential, note: form.text("note").parse()? },
+        "suspend-card" => OrderCommand::SuspendBinding { credential, card: form.required("card")? },
+        "resume-card" => OrderCommand::ResumeBinding { credential, card: form.required("card")? },
+        "unbind" => OrderCommand::UnbindAuthenticator { credential, card: form.required("card")? },
+        _ => return Err(Failure::not_found()),
+    };
+    offer_order(&app, Tab::Holders, command).await
+}
+
+async fn close_session(State(app): State<Arc<App>>, form: Submission) -> Reply {
+    offer_order(&app, Tab::Lists, OrderCommand::CloseSession { session: form.required("session")? }).await
+}
+
+/// Renders the actions that the holder's state allows.
+pub(super) fn view(page: &Page, row: &HolderRow) -> Markup {
+    let is_alive =
+        !matches!(row.state, CredentialState::Generating | CredentialState::Revoked | CredentialState::Destroyed);
+    let to = |action: &str| format!("/holders/{}/{action}", row.credential);
+    let with_text = |action: &str, field: &str, label: &str, is_required: bool| {
+        html! {
+            form.actions method="post" action=(to(action)) {
+                (page.token())
+                label.field.wide { (label) input name=(field) required[is_required] autocomplete="off"; }
+                button.secondary.danger[action == "revoke"] { (page.t("内容を確認", "Review")) }
+            }
+        }
+    };
+    let reason = page.t("理由（履歴に残ります）", "Reason (kept in the history)");
+    html! {
+        @if is_alive && !row.cards.is_empty() {
+            details {
+                summary { (page.t("カードを紛失した", "Lost card")) }
+                p { (page.t("カードを停止すると、そのセッションも終了します。ほかのカードは引き続き使えます。", "Suspending a card ends its sessions. The holder's other cards keep working.")) }
+                div.actions.spaced {
+                    @for card in &row.cards {
+                        @let digits = card.to_string().chars().take(12).collect::<String>();
+                        (card_button(page, row.credential, "suspend-card", *card, &page.t(format!("{digits} を停止"), format!("Suspend {digits}"))))
+                    }
+                }
+                (runbooks::link(page, "binding-pending"))
+            }
+        }
+        @if is_alive && row.suspended_by_order {
+            details {
+                summary { (page.t("再開する", "Resume")) }
+                form method="post" action=(to("resume")) { (page.token()) button.secondary { (page.t("内容を確認", "Review")) } }
+            }
+        } @else if is_alive && row.state != CredentialState::Generated {
+            details { summary { (page.t("一時停止する", "Suspend")) } (with_text("suspend", "reason", reason, false)) }
+        }
+        @if is_alive {
+            details {
+                summary {
+                    @if row.certificate.is_some() { (page.t("証明書を更新する", "Renew the certificate")) }
+                    @else { (page.t("証明書を登録する", "Install a certificate")) }
+                }
+                form.actions.spaced method="post" action=(to("csr")) {
+                    (page.token()) button.secondary { (page.t("1. 発行要求（CSR）を保存", "1. Save the request (CSR)")) }
+                }
+                form.actions method="post" action=(to("certificate")) enctype="multipart/form-data" {
+                    (page.token())
+                    label.field.wide { (page.t("2. 認証局が発行した証明書", "2. The certificate that the CA issued")) input type="file" name="files" required; }
+                    button.secondary { (page.t("内容を確認", "Review")) }
+                }
+            }
+            details { summary { (page.t("失効させる", "Revoke")) } (with_text("revoke", "reason", reason, false)) }
+        }
+        details { summary { (page.t("メモを追加する", "Add a note")) } (with_text("note", "note", page.t("メモ", "Note"), true)) }
+    }
+}
+
+pub(super) fn card_button(
+    page: &Page,
+    credential: CredentialId,
+    action: &str,
+    card: CertificateHash,
+    label: &str,
+) -> Markup {
+    row_button(page, &format!("/holders/{credential}/{action}"), ("card", &card.to_string()), label)
+}
+
+pub(super) fn close_button(page: &Page, session: SessionId) -> Markup {
+    row_button(page, "/sessions/close", ("session", &session.to_string()), page.t("終了させる", "Close"))
+}
+
+/// Renders a form of one button and one hidden field. An auditor gets none.
+pub(super) fn row_button(page: &Page, action: &str, (name, value): (&str, &str), label: &str) -> Markup {
+    html! {
+        @if page.officer.role != OfficerRole::Auditor {
+            form method="post" action=(action) { (page.token()) button.secondary name=(name) value=(value) { (label) } }
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! The search for holders.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::State;
+use axum::routing::get;
+use maud::{Markup, html};
+use warifu_desk::directory::{self, HolderPage, HolderRow, Search};
+use warifu_protocol::Blob;
+use warifu_protocol::wire::CredentialState;
+use warifu_report::Text;
+
+use super::jobs::download;
+use crate::app::App;
+use crate::failure::{Failure, Reply};
+use crate::fields::Fields;
+use crate::jobs::Download;
+use crate::page::{Page, Tab};
+use crate::widgets::{Tone, badge, day, empty, input, plain, select, table};
+use crate::words;
+
+pub(super) fn routes() -> Router<Arc<App>> {
+    Router::new().route("/holders", get(find)).route("/holders.csv", get(export))
+}
+
+async fn find(State(app): State<Arc<App>>, page: Page) -> Reply {
+    let found = async {
+        let after = hex::decode(page.query.text("after"))?;
+        let after = (!after.is_empty()).then_some(Blob(after));
+        Ok(directory::find(&app.client, &search(&page.query)?, after, ROWS_PER_PAGE).await?)
+    };
+    let content = view(&page, &found.await);
+    Ok(page.show(Tab::Holders, page.t("加入者", "Holders"), &content))
+}
+
+async fn export(State(app): State<Arc<App>>, query: Fields) -> Reply {
+    let found = directory::find_all(&app.client, &search(&query)?, EXPORTED_MAX).await?;
+    if found.next.is_some() {
+        return Err(Failure::input(Text::new(
+            format!("一度に保存できるのは {EXPORTED_MAX} 件までです。条件を絞ってください。"),
+            format!("One file takes at most {EXPORTED_MAX} holders. Narrow the search."),
+        )));
+    }
+    Ok(download(Download { name: "holders.csv".to_owned(), bytes: directory::csv(&found.holders).into() }))
+}
+
+fn search(query: &Fields) -> Result<Search, Failure> {
+    Ok(Search {
+        text: query.text("q").to_owned(),
+        states: STATES.into_iter().filter(|state| state.to_string() == query.text("state")).collect(),
+        suite: query.optional("suite")?,
+        ends_before: query.day("ends")?,
+        without_card: !query.text("without-card").is_empty(),
+    })
+}
+
+pub(super) fn view(page: &Page, found: &Result<HolderPage, Failure>) -> Markup {
+    let (query, any) = (&page.query, (String::new(), page.t("すべて", "Any")));
+    let states = STATES.map(|state| (state.to_string(), words::state(page.language, state)));
+    let suites = [("rsa".to_owned(), "RSA"), ("ed25519".to_owned(), "Ed25519")];
+    html! {
+        form.card.actions role="search" action="/holders" {
+            label.field.wide {
+                (page.t("氏名（漢字・かな・ローマ字）、ID、登録番号", "Name in any script, identifier or registration number"))
+                input type="search" name="q" value=(query.text("q")) autofocus[query.text("after").is_empty()];
+            }
+            (select(page.t("状態", "State"), "state", query, [any.clone()].into_iter().chain(states)))
+            (select(page.t("鍵の種類", "Suite"), "suite", query, [any].into_iter().chain(suites)))
+            (input(page.t("証明書の期限がこれより前", "Certificate ends before"), "date", "ends", query))
+            label.check {
+                input type="checkbox" name="without-card" checked[!query.text("without-card").is_empty()];
+                " " (page.t("カードなし", "Without a card"))
+            }
+            button { (page.t("検索", "Search")) }
+        }
+        @match found {
+            Err(failure) => { (page.failure(failure)) }
+            Ok(found) if found.holders.is_empty() => {
+                (empty(page.t("該当する加入者はいません。", "No holder matches.")))
+                p { a href="/batches" { (page.t("加入者を登録する", "Enrol holders")) } }
+            }
+            Ok(found) => { (results(page, found)) }
+        }
+    }
+}
+
+fn results(page: &Page, HolderPage { holders, total, next }: &HolderPage) -> Markup {
+    let headings = page.t(
+        ["氏名", "ID", "登録番号", "状態", "鍵の種類", "証明書の期限", "カード"],
+        ["Name", "Identifier", "Number", "State", "Suite", "Certificate ends", "Cards"],
+    );
+    let row = |row: &HolderRow| {
+        let ends_soon = row.certificate_ends.is_some_and(|end| end < page.now.plus(RENEWAL_NOTICE_MILLIS))
+            && !matches!(row.state, CredentialState::Revoked | CredentialState::Destroyed);
+        vec![
+            html! {
+                a href={ "/holders/" (row.credential) } { (plain(row.name())) }
+                @if row.kanji.is_some() { div.quiet { (row.subject.common_name()) } }
+            },
+            html! { (row.holder) },
+            html! { (row.subject.serial_number()) },
+            words::state_badge(page.language, row.state),
+            plain(row.suite.as_deref().unwrap_or_default()),
+            html! {
+                @if let Some(end) = row.certificate_ends { (day(end)) }
+                @if ends_soon { " " (badge(Tone::Warning, page.t("要更新", "Renew"))) }
+            },
+            html! { (row.cards.len()) },
+        ]
+    };
+    html! {
+        div.actions.apart {
+            p #total role="status" { (page.t(format!("{total} 件"), format!("{total} found"))) }
+            a href=(page.query.link("/holders.csv", "after", "")) download { (page.t("CSV で保存", "Save as CSV")) }
+        }
+        (table(&headings, holders.iter().map(row)))
+        nav.paging aria-label=(page.t("ページ", "Pages")) {
+            @if !page.query.text("after").is_empty() { a.button.secondary href=(page.link("after", "")) { (page.t("最初へ", "First")) } }
+            @if let Some(next) = next {
+                a.button.secondary rel="next" href=(page.link("after", &hex::encode(next.as_slice()))) { (page.t("次へ", "Next")) }
+            }
+        }
+    }
+}
+
+const STATES: [CredentialState; 7] = [
+    CredentialState::Active,
+    CredentialState::Generated,
+    CredentialState::Certified,
+    CredentialState::Suspended,
+    CredentialState::Revoked,
+    CredentialState::Destroyed,
+    CredentialState::Generating,
+];
+const ROWS_PER_PAGE: u16 = 50;
+/// The rows of one sheet in Excel.
+const EXPORTED_MAX: usize = 1_048_575;
+/// A certificate that ends within 30 days is marked.
+const RENEWAL_NOTICE_MILLIS: u64 = 30 * 24 * 60 * 60 * 1000;

@@ -1,0 +1,326 @@
+//! The inbox: its three lists, and the page of one batch. An order on its own is a batch of one.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{Path, State};
+use axum::routing::{get, post};
+use maud::{Markup, html};
+use warifu_desk::directory::HolderRow;
+use warifu_desk::inbox::{Inbox, Item, Scope, is_whole_batch};
+use warifu_desk::orders::OrderFile;
+use warifu_protocol::{CredentialId, InboxState, Note, OfficerEntry, OfficerRole, OrderCommand, Reference, Sha256};
+use warifu_report::Text;
+
+use super::review;
+use crate::app::App;
+use crate::failure::{Failure, Reply};
+use crate::offers::Offer;
+use crate::orders::{self, deal, holders_of, is_dealer, outcome, send};
+use crate::page::{Page, Tab};
+use crate::submission::Submission;
+use crate::widgets::{Paging, Tone, badge, banner, empty, facts, joined, lines, plain, subtabs, table, time};
+use crate::words;
+
+pub(super) fn routes() -> Router<Arc<App>> {
+    Router::new()
+        .route("/inbox", get(list))
+        .route("/inbox/{batch}", get(one))
+        .route("/inbox/{batch}/decline", post(decline))
+}
+
+/// One of the three lists.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Tray {
+    Mine,
+    Pending,
+    Done,
+}
+
+impl Tray {
+    const ALL: [(Self, &str, &str, &str); 3] = [
+        (Self::Mine, "mine", "自分の承認待ち", "Needs my approval"),
+        (Self::Pending, "pending", "他の人の対応待ち", "Pending"),
+        (Self::Done, "done", "処理済み", "Done"),
+    ];
+
+    fn of(batch: &[Item], officer: &OfficerEntry) -> Self {
+        match batch {
+            _ if batch.iter().any(|item| item.waits_for(officer)) => Self::Mine,
+            _ if batch.iter().any(|item| item.state.is_open()) => Self::Pending,
+            _ => Self::Done,
+        }
+    }
+
+    fn chosen(page: &Page) -> Self {
+        Self::ALL.iter().find(|row| row.1 == page.query.text("tray")).map_or(Self::Mine, |row| row.0)
+    }
+}
+
+/// Groups items into batches, the latest first. No batch is empty.
+pub(super) fn batches(items: Vec<Item>) -> Vec<Vec<Item>> {
+    let mut batches = BTreeMap::<Sha256, Vec<Item>>::new();
+    for item in items {
+        batches.entry(item.batch).or_default().push(item);
+    }
+    let mut batches: Vec<Vec<Item>> = batches.into_values().collect();
+    batches.sort_by_key(|batch| Reverse(batch[0].posted_at));
+    batches
+}
+
+async fn list(State(app): State<Arc<App>>, page: Page) -> Reply {
+    let inbox = app.inbox().await?;
+    let items = inbox.list(Scope::All).await?;
+    let page = Page { waiting: app.count_waiting(&items), ..page };
+    let batches = batches(items);
+    let credentials: Vec<CredentialId> =
+        visible(&page, &batches).1.iter().filter_map(|batch| batch[0].credential).collect();
+    let holders = holders_of(inbox.desk(), &credentials).await;
+    Ok(page.show(Tab::Inbox, page.t("承認箱", "Inbox"), &list_view(&page, &batches, &holders)))
+}
+
+/// Returns the batches on the chosen page of the chosen list.
+fn visible<'a>(page: &Page, batches: &'a [Vec<Item>]) -> (Paging, Vec<&'a [Item]>) {
+    let tray = Tray::chosen(page);
+    let all: Vec<&[Item]> =
+        batches.iter().map(Vec::as_slice).filter(|batch| Tray::of(batch, &page.officer) == tray).collect();
+    let paging = Paging::of(&page.query, all.len());
+    let rows = paging.rows(&all).copied().collect();
+    (paging, rows)
+}
+
+pub(super) fn list_view(page: &Page, batches: &[Vec<Item>], holders: &BTreeMap<CredentialId, HolderRow>) -> Markup {
+    let (chosen, (paging, visible)) = (Tray::chosen(page), visible(page, batches));
+    let tabs = Tray::ALL.map(|(tray, key, japanese, english)| {
+        let count = batches.iter().filter(|batch| Tray::of(batch, &page.officer) == tray).count();
+        (format!("/inbox?tray={key}"), format!("{} ({count})", page.t(japanese, english)), tray == chosen)
+    });
+    let rows = visible.iter().map(|batch| {
+        let (first, lead) = (&batch[0], leading(batch));
+        let subject = match (first.credential.and_then(|credential| holders.get(&credential)), people(batch)) {
+            (_, count @ 2..) => html! { (page.t(format!("加入者 {count} 名"), format!("{count} holders"))) },
+            (Some(row), _) => html! { (plain(row.name())) " · " (row.holder) },
+            (None, _) => plain(&first.title),
+        };
+        vec![
+            html! { a href={ "/inbox/" (first.batch) } { (page.say(&title(batch))) } div.quiet { (subject) } },
+            html! { (joined(&first.posted_by)) div.quiet { (time(first.posted_at)) } },
+            html! { (joined(&lead.approved_by)) },
+            html! { (state_badge(page, lead)) div.quiet { (awaited(page, lead)) } },
+            html! { @if lead.state.is_open() { (time(lead.not_after)) } },
+        ]
+    });
+    let nothing = match chosen {
+        Tray::Mine => page.t("あなたの承認を待っている指示はありません。", "No order waits for you."),
+        Tray::Pending => page.t("他の人の対応を待っている指示はありません。", "No order waits for anybody else."),
+        Tray::Done => page.t("最近処理された指示はありません。", "No order has left the inbox recently."),
+    };
+    html! {
+        (subtabs(tabs))
+        @if visible.is_empty() { (empty(nothing)) } @else {
+            (table(&page.t(["指示", "起案者", "承認済み", "状態", "期限"], ["Order", "Posted by", "Approved by", "State", "Expires"]), rows))
+            (paging.links(page.language, &page.path, &page.query))
+        }
+    }
+}
+
+async fn one(State(app): State<Arc<App>>, page: Page, Path(batch): Path<String>) -> Reply {
+    let (inbox, items) = read(&app, &batch).await?;
+    let offer = app.offers.add(offer(inbox, items, &app.officer).await?);
+    Ok(review::show(&app, &page, &offer).await)
+}
+
+/// Reads a batch, which has at least one item.
+async fn read(app: &App, batch: &str) -> Result<(Inbox, Vec<Item>), Failure> {
+    let (batch, inbox): (Sha256, _) = (batch.parse().map_err(|_| Failure::not_found())?, app.inbox().await?);
+    let items = inbox.select(&Reference::of(batch)).await?;
+    if items.is_empty() { Err(Failure::gone()) } else { Ok((inbox, items)) }
+}
+
+/// Offers the officer what she can do for a batch: approve it, deal its keys, or only read it.
+async fn offer(inbox: Inbox, items: Vec<Item>, officer: &OfficerEntry) -> Result<Offer, Failure> {
+    let those = |fits: fn(&Item, &OfficerEntry) -> bool| {
+        items.iter().filter(|item| fits(item, officer)).cloned().collect::<Vec<_>>()
+    };
+    let (to_approve, to_deal) = (those(Item::may_approve), those(Item::may_deal));
+    let (batch, offer) = (items[0].batch, Offer::new(Tab::Inbox, title(&items)));
+    let may_decline = officer.role != OfficerRole::Auditor && items.iter().any(is_declinable);
+    let all = orders_of(&items);
+    let offer = offer.details(move |page| batch_view(page, &items));
+    let offer = if may_decline { offer.after(move |page| decline_form(page, batch)) } else { offer };
+    if !to_approve.is_empty() {
+        let orders = orders_of(&to_approve);
+        let offer = offer.orders(inbox.desk(), &orders).await?;
+        // The dealer's approval may be the last, and then she deals at once.
+        let offer = if is_dealer(&officer.id, &orders) { offer.details(dealing_notice) } else { offer };
+        return Ok(offer.run(move |key, job| async move {
+            let submission = inbox.sign_approval(&to_approve, &key)?;
+            send(&inbox, (submission, &orders), key, &job).await
+        }));
+    }
+    if to_deal.is_empty() {
+        return offer.orders_to_read(inbox.desk(), &all).await;
+    }
+    let offer = offer.orders_to_read(inbox.desk(), &orders_of(&to_deal)).await?.details(dealing_notice);
+    Ok(offer
+        .button(Text::new("鍵を生成して配布する", "Generate and deal the keys"))
+        .run(move |key, job| async move { deal(&inbox, &to_deal, key, &job).await }))
+}
+
+async fn decline(State(app): State<Arc<App>>, Path(batch): Path<String>, form: Submission) -> Reply {
+    let reason: Note = form.text("reason").parse()?;
+    let (inbox, mut items) = read(&app, &batch).await?;
+    items.retain(is_declinable);
+    if items.is_empty() {
+        return Err(Failure::gone());
+    }
+    let shown = reason.clone();
+    let offer = Offer::new(Tab::Inbox, Text::new("指示の却下", "Decline")).details(move |page| {
+        banner(Tone::Warning, &html! { (page.t("次の指示を却下します。理由: ", "You decline the orders below. Reason: ")) strong { (plain(shown.as_str())) } })
+    });
+    let offer = offer.orders_to_read(inbox.desk(), &orders_of(&items)).await?.button(Text::new("却下する", "Decline"));
+    Ok(app.offer(offer.run(move |key, _| async move { Ok(outcome(&inbox.decline(&items, &key, &reason).await?)) })))
+}
+
+/// Renders who has done what for a batch, and what it waits for.
+pub(super) fn batch_view(page: &Page, items: &[Item]) -> Markup {
+    let lead = leading(items);
+    let mut states = BTreeMap::<_, (usize, &Item)>::new();
+    for item in items {
+        states.entry(item.state.word()).or_insert((0, item)).0 += 1;
+    }
+    let state = html! {
+        @for (count, item) in states.values() {
+            div { (state_badge(page, item)) @if items.len() > 1 { " × " (count) } " " (explanation(page, item)) }
+        }
+    };
+    let unsigned = badge(Tone::Bad, page.t("署名を確認できません", "No valid signature"));
+    let poster = html! { @if let Some(name) = &lead.posted_by { (name) } @else { (unsigned) } " " span.quiet { (time(lead.posted_at)) } };
+    let mut rows = vec![
+        (page.t("状態", "State"), state),
+        (page.t("起案者", "Posted by"), poster),
+        (
+            page.t("承認済み", "Approved by"),
+            html! { @if lead.approved_by.is_empty() { "–" } (joined(&lead.approved_by)) },
+        ),
+        (page.t("期限", "Expires"), time(lead.not_after)),
+        (page.t("参照番号", "Reference"), html! { code #reference { (Reference::of(lead.batch)) } }),
+    ];
+    if lead.consents_missing > 0 || !lead.consented_by.is_empty() {
+        let consents = html! {
+            @if lead.consented_by.is_empty() { "–" } @else { (page.t("ノード ", "Nodes ")) (joined(&lead.consented_by)) }
+            @if lead.consents_missing > 0 {
+                div.quiet { (page.t("各拠点の管理者が実行します: ", "A site's administrator consents with: ")) code { "warifu-node admin inbox consent" } }
+            }
+        };
+        rows.insert(3, (page.t("同意した拠点", "Sites that consent"), consents));
+    }
+    html! {
+        div.card { (facts(rows)) }
+        @if !is_whole_batch(items) {
+            (banner(Tone::Warning, &html! {
+                (page.t(
+                    "これらの指示は、起案された一式と一致しません。参照番号に頼らず、一件ずつ確認してください。",
+                    "These orders are not exactly the batch that was posted. Do not rely on the reference: check each order.",
+                ))
+            }))
+        }
+        @for objection in &lead.objections {
+            @let node = objection.node;
+            (banner(Tone::Warning, &html! { (page.t(format!("ノード {node} の異議: "), format!("Node {node} objects: "))) (plain(objection.reason.as_str())) }))
+        }
+    }
+}
+
+fn explanation(page: &Page, item: &Item) -> Markup {
+    match &item.state {
+        InboxState::Waiting | InboxState::Dealing { .. } => html! { (awaited(page, item)) },
+        InboxState::NeedsFiles => html! {
+            (page.t("ファイルを持っている人が実行します: ", "Whoever has the files runs: ")) code { "warifu officer submit --inbox " (Reference::of(item.batch)) }
+        },
+        InboxState::Blocked { reason } => lines([reason]),
+        InboxState::Outdated { .. } => html! {
+            (page.t(
+                "起案の後に対象が変更されたため、適用できません。却下して、起案し直してください。",
+                "Its object has changed since it was written, so it cannot be applied. Decline it, and write a new order.",
+            ))
+        },
+        InboxState::Done { at } => time(*at),
+        InboxState::Declined { by, reason } => html! { (by) ": " (plain(reason.as_str())) },
+        InboxState::Submitting | InboxState::Expired => html! {},
+    }
+}
+
+/// Names those whom an item waits for.
+fn awaited(page: &Page, item: &Item) -> String {
+    match &item.state {
+        InboxState::Waiting => {
+            let needs = words::needs(page.language, &item.missing, item.consents_missing);
+            page.t(format!("あと{needs}"), format!("needs {needs}"))
+        }
+        InboxState::Dealing { dealer, left, .. } => {
+            page.t(format!("{dealer} が残り {} 本を配布", left.len()), format!("{} left, by {dealer}", left.len()))
+        }
+        _ => String::new(),
+    }
+}
+
+fn dealing_notice(page: &Page) -> Markup {
+    let text = page.t(
+        "承認がそろうと、この端末で鍵を生成し、あなたの鍵でその識別子に署名して、シェアを各ノードへ配布します。完全な鍵はメモリ上にだけ存在し、配布後に消去します。",
+        "Once the order is approved, this machine generates the keys, signs their identifiers with your key, and deals their shares to the nodes. \
+         A complete key exists only in memory, and is zeroized afterwards.",
+    );
+    banner(Tone::Info, &html! { (text) " " (super::runbooks::link(page, "dealing-machine")) })
+}
+
+fn decline_form(page: &Page, batch: Sha256) -> Markup {
+    html! {
+        details {
+            summary { (page.t("この指示を却下する", "Decline this order")) }
+            form.actions method="post" action={ "/inbox/" (batch) "/decline" } {
+                (page.token())
+                label.field.wide { (page.t("理由", "Reason")) input name="reason" required autocomplete="off"; }
+                button.secondary.danger { (page.t("内容を確認", "Review")) }
+            }
+        }
+    }
+}
+
+fn state_badge(page: &Page, item: &Item) -> Markup {
+    let (tone, text) = orders::state(&item.state);
+    badge(tone, text.get(page.language))
+}
+
+/// Returns the item whose state needs the most attention. The batch must not be empty.
+fn leading(batch: &[Item]) -> &Item {
+    batch.iter().min_by_key(|item| orders::state(&item.state).0).expect("a batch has an item")
+}
+
+/// Names every kind of order in a batch.
+fn title(batch: &[Item]) -> Text {
+    let mut seen = BTreeSet::new();
+    let kinds: Vec<Text> =
+        batch.iter().filter(|item| seen.insert(&item.kind)).map(|item| words::kind(&item.kind)).collect();
+    let all = |name: fn(&Text) -> &str| kinds.iter().map(name).collect::<Vec<_>>().join(" + ");
+    Text::new(all(|text| &text.ja), all(|text| &text.en))
+}
+
+/// Counts the holders that a batch enrols or changes.
+fn people(batch: &[Item]) -> usize {
+    let enrolled = batch.iter().filter_map(|item| item.order.as_ref()).map(|order| match &order.0.body.command {
+        OrderCommand::NewRsaKeys { enrolments, .. } | OrderCommand::Enrol { enrolments } => enrolments.len(),
+        _ => 0,
+    });
+    enrolled.sum::<usize>() + batch.iter().filter_map(|item| item.credential).collect::<BTreeSet<_>>().len()
+}
+
+fn is_declinable(item: &Item) -> bool {
+    item.state.is_open()
+}
+
+fn orders_of(items: &[Item]) -> Vec<OrderFile> {
+    items.iter().filter_map(|item| item.order.clone()).collect()
+}

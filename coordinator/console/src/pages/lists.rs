@@ -1,0 +1,184 @@
+//! The lists of open sessions, facilities, terminals and pending bindings.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{Path, State};
+use axum::response::Response;
+use axum::routing::get;
+use maud::{Markup, html};
+use warifu_core::directory::fold;
+use warifu_desk::batch::BatchRequest;
+use warifu_desk::directory::{self, FacilityRow, PendingRow, Person, SessionRow, Tabular, TerminalRow};
+use warifu_protocol::OrderCommand;
+
+use super::batches::prepare;
+use super::holder_actions::{card_button, close_button, row_button};
+use super::jobs::download;
+use crate::app::App;
+use crate::failure::{Failure, Reply};
+use crate::jobs::Download;
+use crate::orders::offer_order;
+use crate::page::{Page, Tab};
+use crate::submission::Submission;
+use crate::widgets::{Paging, Tone, badge, day, empty, input, plain, short, subtabs, table, time};
+use crate::words;
+
+pub(super) fn routes() -> Router<Arc<App>> {
+    Router::new().route("/lists/{list}", get(list).post(end))
+}
+
+/// A row of one of the lists.
+pub(super) trait Listed: Tabular + Clone {
+    fn headings(page: &Page) -> Vec<&'static str>;
+
+    fn row(&self, page: &Page) -> Vec<Markup>;
+}
+
+async fn list(State(app): State<Arc<App>>, page: Page, Path(list): Path<String>) -> Reply {
+    let client = &app.client;
+    Ok(match list.as_str() {
+        "sessions" => respond(&page, &list, directory::sessions(client, None).await?),
+        "facilities" => respond(&page, &list, directory::facilities(client).await?),
+        "terminals" => respond(&page, &list, directory::terminals(client, None).await?),
+        "pending" => respond(&page, &list, directory::pending_bindings(client).await?),
+        _ => return Err(Failure::not_found()),
+    })
+}
+
+async fn end(State(app): State<Arc<App>>, Path(list): Path<String>, form: Submission) -> Reply {
+    match list.as_str() {
+        "facilities" => {
+            prepare(&app, Tab::Lists, words::kind("facility-ended"), BatchRequest::EndFacility(form.required("id")?))
+        }
+        "terminals" => {
+            offer_order(&app, Tab::Lists, OrderCommand::RetireTerminal { terminal: form.required("id")? }).await
+        }
+        _ => Err(Failure::not_found()),
+    }
+}
+
+fn respond<T: Listed>(page: &Page, list: &str, mut rows: Vec<T>) -> Response {
+    let wanted = fold(page.query.text("q"));
+    if !wanted.is_empty() {
+        rows.retain(|row| row.cells().iter().any(|cell| fold(cell).contains(&wanted)));
+    }
+    if page.query.text("format") == "csv" {
+        return download(Download { name: format!("{list}.csv"), bytes: directory::csv(&rows).into() });
+    }
+    page.show(Tab::Lists, page.t("一覧", "Lists"), &view(page, list, &rows))
+}
+
+pub(super) fn view<T: Listed>(page: &Page, list: &str, rows: &[T]) -> Markup {
+    let tabs = LISTS
+        .map(|(key, japanese, english)| (format!("/lists/{key}"), page.t(japanese, english).to_owned(), key == list));
+    let (paging, total) = (Paging::of(&page.query, rows.len()), rows.len());
+    html! {
+        (subtabs(tabs))
+        form.actions.spaced.narrow role="search" {
+            (input(page.t("名前や ID で絞り込む", "Filter by name or identifier"), "search", "q", &page.query))
+            button.secondary { (page.t("絞り込む", "Filter")) }
+        }
+        @if rows.is_empty() { (empty(page.t("該当するものはありません。", "There are none."))) } @else {
+            div.actions.apart {
+                p role="status" { (page.t(format!("{total} 件"), format!("{total} found"))) }
+                a href=(page.link("format", "csv")) download { (page.t("CSV で保存", "Save as CSV")) }
+            }
+            (table(&T::headings(page), paging.rows(rows).map(|row| row.row(page))))
+            (paging.links(page.language, &page.path, &page.query))
+        }
+    }
+}
+
+impl Listed for SessionRow {
+    fn headings(page: &Page) -> Vec<&'static str> {
+        page.t(
+            ["加入者", "施設", "端末", "開始", "期限", "操作"],
+            ["Holder", "Facility", "Terminal", "From", "Until", "Action"],
+        )
+        .into()
+    }
+
+    fn row(&self, page: &Page) -> Vec<Markup> {
+        vec![
+            person(&self.person),
+            named(self.facility_name.as_deref(), html! { (self.facility) }),
+            named(self.terminal_name.as_deref(), short(&self.terminal)),
+            time(self.not_before),
+            time(self.not_after),
+            close_button(page, self.session),
+        ]
+    }
+}
+
+impl Listed for FacilityRow {
+    fn headings(page: &Page) -> Vec<&'static str> {
+        page.t(["施設", "状態", "操作"], ["Facility", "State", "Action"]).into()
+    }
+
+    fn row(&self, page: &Page) -> Vec<Markup> {
+        let (state, action) = match self.ended_at {
+            Some(at) => (html! { (badge(Tone::Neutral, page.t("廃止", "Ended"))) " " (day(at)) }, html! {}),
+            None => (
+                in_use(page),
+                row_button(page, "/lists/facilities", ("id", self.facility.as_str()), page.t("廃止する", "End")),
+            ),
+        };
+        vec![named(self.name.as_deref(), html! { (self.facility) }), state, action]
+    }
+}
+
+impl Listed for TerminalRow {
+    fn headings(page: &Page) -> Vec<&'static str> {
+        page.t(["端末", "施設", "状態", "操作"], ["Terminal", "Facility", "State", "Action"]).into()
+    }
+
+    fn row(&self, page: &Page) -> Vec<Markup> {
+        let retire =
+            || row_button(page, "/lists/terminals", ("id", &self.terminal.to_string()), page.t("廃止する", "Retire"));
+        let (state, action) = match (self.retired, self.facility_ended) {
+            (true, _) => (badge(Tone::Neutral, page.t("廃止", "Retired")), html! {}),
+            (false, true) => (badge(Tone::Neutral, page.t("施設が廃止済み", "Facility ended")), retire()),
+            (false, false) => (in_use(page), retire()),
+        };
+        let facility = named(self.facility_name.as_deref(), html! { (self.facility) });
+        vec![named(self.name.as_deref(), short(&self.terminal)), facility, state, action]
+    }
+}
+
+impl Listed for PendingRow {
+    fn headings(page: &Page) -> Vec<&'static str> {
+        page.t(["加入者", "カード", "発効日時", "操作"], ["Holder", "Card", "Takes effect", "Action"]).into()
+    }
+
+    fn row(&self, page: &Page) -> Vec<Markup> {
+        vec![
+            person(&self.person),
+            named(Some(words::card(page.language, self.kind)), short(&self.card)),
+            time(self.effective_at),
+            card_button(page, self.person.credential, "suspend-card", self.card, page.t("取り消す", "Cancel")),
+        ]
+    }
+}
+
+fn person(Person { credential, holder, common_name, kanji }: &Person) -> Markup {
+    html! { a href={ "/holders/" (credential) } { (plain(kanji.as_ref().unwrap_or(common_name))) } div.quiet { (holder) } }
+}
+
+fn named(name: Option<&str>, id: Markup) -> Markup {
+    match name {
+        Some(name) => html! { (plain(name)) div.quiet { (id) } },
+        None => id,
+    }
+}
+
+fn in_use(page: &Page) -> Markup {
+    badge(Tone::Good, page.t("有効", "In use"))
+}
+
+const LISTS: [(&str, &str, &str); 4] = [
+    ("sessions", "セッション", "Open sessions"),
+    ("facilities", "施設", "Facilities"),
+    ("terminals", "端末", "Terminals"),
+    ("pending", "発効待ちのカード", "Pending cards"),
+];

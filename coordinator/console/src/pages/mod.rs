@@ -1,0 +1,23 @@
+//! The pages. A handler reads plain data from the desk, and a view turns that data into markup.
+
+mod audit;
+mod batch_lines;
+mod batches;
+mod evidence;
+mod holder;
+mod holder_actions;
+mod holders;
+mod inbox;
+mod jobs;
+mod lists;
+mod officers;
+mod overview;
+mod problems;
+mod report;
+mod review;
+mod router;
+mod runbooks;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use router::router;

@@ -1,0 +1,209 @@
+//! The cluster at a glance.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::State;
+use axum::routing::get;
+use maud::{Markup, html};
+use warifu_api::{StatusAnswer, SuiteReport};
+use warifu_protocol::health::{KeyAlgorithm, RefreshProgress};
+use warifu_protocol::{ClusterRecord, UnixMillis};
+use warifu_report::Text;
+
+use super::problems::{CrlAge, Problem, node_state, problems};
+use super::{audit, runbooks};
+use crate::app::App;
+use crate::failure::{Failure, Reply};
+use crate::page::{Page, Tab};
+use crate::widgets::{Tone, badge, banner, empty, lines, plain, short, table, time};
+
+pub(super) fn routes() -> Router<Arc<App>> {
+    Router::new().route("/", get(overview))
+}
+
+/// What the overview shows.
+pub(super) struct Overview {
+    pub(super) cluster: ClusterRecord,
+    pub(super) status: StatusAnswer,
+    /// These reads need f + 1 nodes, so they can fail when the status is most wanted.
+    pub(super) crls: Result<Vec<CrlAge>, Failure>,
+    pub(super) waiting: Option<usize>,
+    pub(super) signatures: Markup,
+}
+
+async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
+    let (status, crls, waiting, signatures) =
+        tokio::join!(app.client.status(), app.client.crls(), app.recount_waiting(), audit::plot(&app, &page));
+    let (cluster, page) = (app.known_desk().cluster, Page { waiting: app.waiting(), ..page });
+    let content = match status {
+        Ok(status) => {
+            let crls = crls.map(|answer| CrlAge::of(&cluster, &answer.crls, page.now)).map_err(Failure::from);
+            view(&page, &Overview { cluster, status, crls, waiting: waiting.ok(), signatures })
+        }
+        Err(error) => {
+            let text =
+                Text::new("コーディネーターから状態を取得できません。", "No coordinator reports the cluster's status.");
+            html! { (page.failure(&Failure::input(text).because(&error))) p { (runbooks::link(&page, "coordinator-down")) } }
+        }
+    };
+    Ok(page.show(Tab::Overview, page.t("概況", "Overview"), &content))
+}
+
+pub(super) fn view(page: &Page, Overview { cluster, status, crls, waiting, signatures }: &Overview) -> Markup {
+    let problems = problems(cluster, status, crls.as_deref().unwrap_or_default(), page.now);
+    let (urgent, advice): (Vec<_>, Vec<_>) = problems.iter().partition(|problem| problem.tone <= Tone::Warning);
+    let (ready, nodes, needed) = (status.signers_ready, status.nodes.len(), status.threshold);
+    let (tone, signing) = match status.reasons.is_empty() {
+        true => (Tone::Good, page.t("署名できます", "Working")),
+        false => (Tone::Bad, page.t("停止中", "Stopped")),
+    };
+    let sites = page.t(
+        format!("{nodes} 拠点中 {ready} が稼働、必要数 {needed}"),
+        format!("{ready} of {nodes} sites ready, {needed} needed"),
+    );
+    html! {
+        div.tiles {
+            (tile(page.t("署名", "Signing"), tone, signing, &html! { (sites) }))
+            @for suite in status.suites.iter().flatten() { (suite_tile(page, suite)) }
+            (tile(
+                page.t("あなたの承認待ち", "Waiting for you"),
+                if waiting.is_some_and(|count| count > 0) { Tone::Info } else { Tone::Neutral },
+                &waiting.map_or_else(|| "?".to_owned(), |count| count.to_string()),
+                &html! { a href="/inbox" { (page.t("承認箱を開く", "Open the inbox")) } },
+            ))
+        }
+        @for one in urgent { (problem(page, one)) }
+        section.card { h2 { (page.t("署名数の推移", "Signatures over time")) } (signatures) }
+        h2 { (page.t("拠点", "Sites")) }
+        (nodes_table(page, cluster, status))
+        h2 { (page.t("失効リスト（CRL）", "Revocation lists (CRLs)")) }
+        @match crls {
+            Ok(crls) => { (crls_table(page, crls)) }
+            Err(failure) => { (page.failure(failure)) }
+        }
+        h2 { (page.t("シェアの更新", "Share refreshes")) }
+        div.card { (refresh(page, status)) }
+        @for one in advice { (problem(page, one)) }
+        p.quiet {
+            (page.t("クラスター ", "Cluster ")) (short(&cluster.cluster)) " · " (status.coordinator) " · " (time(page.now))
+            " · " a href=(page.link("lang", "")) { (page.t("再読み込み", "Reload")) }
+        }
+    }
+}
+
+fn tile(heading: &str, tone: Tone, figure: &str, remark: &Markup) -> Markup {
+    html! { section.card { h2 { (plain(heading)) } p class={ "figure " (tone.class()) } { (figure) } p.quiet { (remark) } } }
+}
+
+fn suite_tile(page: &Page, report: &SuiteReport) -> Markup {
+    let known = [KeyAlgorithm::Rsa, KeyAlgorithm::Ed25519].into_iter().find(|known| known.label() == report.suite);
+    let name = known.map_or_else(|| report.suite.clone(), |known| known.to_string());
+    let keys = report.keys.map_or_else(|| "?".to_owned(), |keys| keys.to_string());
+    let heading = page.t(format!("{name} 鍵（{keys} 本）"), format!("{name} keys ({keys})"));
+    let (unable, reserve) = (report.keys_unable, report.reserve);
+    if unable > 0 || !report.reasons.is_empty() {
+        return tile(
+            &heading,
+            Tone::Bad,
+            &unable.to_string(),
+            &html! { (page.t("本の鍵が署名できません", "keys cannot sign")) },
+        );
+    }
+    let figure = page.t(format!("あと {reserve} 拠点"), format!("{reserve} more"));
+    let remark =
+        page.t("まで停止しても署名できます", if reserve == 1 { "site may be lost" } else { "sites may be lost" });
+    tile(&heading, if reserve == 0 { Tone::Warning } else { Tone::Neutral }, &figure, &html! { (remark) })
+}
+
+fn problem(page: &Page, Problem { tone, text, details, runbook }: &Problem) -> Markup {
+    let more = details.len().saturating_sub(DETAILS_MAX);
+    let content = html! {
+        strong { (page.say(text)) } " · " (runbooks::link(page, runbook))
+        (lines(details.iter().take(DETAILS_MAX)))
+        @if more > 0 { (page.t(format!("ほか {more} 件"), format!("and {more} more"))) }
+    };
+    banner(*tone, &content)
+}
+
+fn nodes_table(page: &Page, cluster: &ClusterRecord, status: &StatusAnswer) -> Markup {
+    let rows = status.nodes.iter().map(|report| {
+        let (state, runbook) = node_state(report);
+        let is_leader = report.status.as_ref().is_some_and(|status| status.leader == Some(report.node));
+        vec![
+            html! { strong { (page.t("ノード ", "Node ")) (report.node) } @if is_leader { " " span.quiet { (page.t("リーダー", "leader")) } } },
+            badge(if runbook.is_some() { Tone::Bad } else { Tone::Good }, state.get(page.language)),
+            html! { @if let Some(node) = cluster.node(report.node) { (plain(&node.address)) } },
+            html! { @if let Some(micros) = report.latency_micros { (format!("{:.1} ms", micros as f64 / 1000.0)) } },
+            html! { @if let Some(status) = &report.status { (plain(&status.version)) } },
+        ]
+    });
+    table(
+        &page.t(
+            ["ノード", "状態", "アドレス", "応答時間", "バージョン"],
+            ["Node", "State", "Address", "Latency", "Version"],
+        ),
+        rows,
+    )
+}
+
+fn crls_table(page: &Page, crls: &[CrlAge]) -> Markup {
+    if crls.is_empty() {
+        return empty(page.t(
+            "CRL がまだありません。登録するまで署名できません。",
+            "There are no CRLs yet. Nobody can sign without them.",
+        ));
+    }
+    let rows = crls.iter().take(CRLS_SHOWN_MAX).map(|age| {
+        let left = span(page, age.fresh_until, page.now);
+        let state = match age.tone(page.now) {
+            Tone::Bad => page.t("期限切れ".to_owned(), "Stale".to_owned()),
+            _ => page.t(format!("残り {left}"), format!("{left} left")),
+        };
+        vec![
+            plain(&age.issuer),
+            html! { (age.lists) },
+            html! { (span(page, page.now, age.issued)) },
+            badge(age.tone(page.now), &state),
+        ]
+    });
+    let more = crls.len().saturating_sub(CRLS_SHOWN_MAX);
+    html! {
+        (table(&page.t(["発行者", "リスト数", "経過時間", "有効期間"], ["Issuer", "Lists", "Age", "Freshness"]), rows))
+        @if more > 0 {
+            p.quiet { (page.t(format!("ほかに、期限がこれより先の認証局が {more} あります。"), format!("The CRLs of {more} more CAs last longer."))) }
+        }
+    }
+}
+
+fn span(page: &Page, later: UnixMillis, earlier: UnixMillis) -> String {
+    match later.0.saturating_sub(earlier.0) / 60_000 {
+        minutes @ ..120 => format!("{minutes} {}", page.t("分", "min")),
+        minutes => format!("{} {}", minutes / 60, page.t("時間", "h")),
+    }
+}
+
+fn refresh(page: &Page, status: &StatusAnswer) -> Markup {
+    let keys = status.suites.iter().flatten().filter_map(|suite| suite.keys).fold(0, u64::saturating_add);
+    match status.refresh {
+        None => {
+            html! { (page.t("更新の状況を報告しているノードが足りません。", "Too few nodes report on refreshes.")) }
+        }
+        Some(RefreshProgress { due: 0, .. }) => {
+            html! { (page.t("更新が必要な鍵はありません。", "No key is due for a refresh.")) }
+        }
+        Some(RefreshProgress { due, rsa_due, .. }) => {
+            let keys = keys.max(due);
+            let text = page.t(
+                format!("{keys} 本中、残り {due} 本（うち RSA {rsa_due} 本）。更新中も署名できます。"),
+                format!("{due} of {keys} keys are still due ({rsa_due} RSA). Signing continues meanwhile."),
+            );
+            html! { progress value=(keys - due) max=(keys) aria-label=(text) {} p { (text) " " (runbooks::link(page, "refresh-due")) } }
+        }
+    }
+}
+
+/// Messages shown for one problem; the rest are counted.
+const DETAILS_MAX: usize = 4;
+/// CAs shown, by urgency; the rest are counted.
+const CRLS_SHOWN_MAX: usize = 8;

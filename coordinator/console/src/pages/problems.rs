@@ -1,0 +1,144 @@
+//! What is wrong with the cluster, and the runbook for each problem.
+
+use std::collections::BTreeSet;
+
+use warifu_api::{NodeReport, StatusAnswer};
+use warifu_core::officer_reserve;
+use warifu_protocol::health::LAG_MILLIS_MAX;
+use warifu_protocol::wire::CrlView;
+use warifu_protocol::{ClusterRecord, UnixMillis};
+use warifu_report::Text;
+
+use super::runbooks::TRIAGE;
+use crate::widgets::{Tone, joined};
+
+/// One thing that needs attention.
+pub(super) struct Problem {
+    pub(super) tone: Tone,
+    pub(super) text: Text,
+    /// The cluster's own words.
+    pub(super) details: Vec<String>,
+    pub(super) runbook: &'static str,
+}
+
+/// The CRLs of one CA.
+pub(super) struct CrlAge {
+    pub(super) issuer: String,
+    pub(super) lists: usize,
+    /// The issue time of the list that goes stale first, and that time.
+    pub(super) issued: UnixMillis,
+    pub(super) fresh_until: UnixMillis,
+}
+
+impl CrlAge {
+    /// Groups the CRLs by CA, the one that goes stale first at the top.
+    pub(super) fn of(cluster: &ClusterRecord, crls: &[CrlView], now: UnixMillis) -> Vec<Self> {
+        let mut crls: Vec<&CrlView> = crls.iter().collect();
+        crls.sort_by_key(|crl| &crl.issuer);
+        let age = |lists: &[&CrlView]| {
+            let ends = cluster.policy.crls_fresh_until(lists.iter().map(|crl| (crl.this_update, crl.next_update)), now);
+            let fresh_until = ends.iter().copied().min()?;
+            let first = lists
+                .iter()
+                .find(|crl| cluster.policy.crl_fresh_until(crl.this_update, crl.next_update) == fresh_until)?;
+            Some(Self { issuer: first.issuer.clone(), lists: ends.len(), issued: first.this_update, fresh_until })
+        };
+        let mut ages: Vec<Self> = crls.chunk_by(|one, other| one.issuer == other.issuer).filter_map(age).collect();
+        ages.sort_by_key(|age| age.fresh_until);
+        ages
+    }
+
+    pub(super) fn tone(&self, now: UnixMillis) -> Tone {
+        match self.fresh_until {
+            end if end < now => Tone::Bad,
+            end if end < now.plus(CRL_NOTICE_MILLIS) => Tone::Warning,
+            _ => Tone::Good,
+        }
+    }
+}
+
+/// Returns a node's state, and its runbook if it has a problem.
+pub(super) fn node_state(report: &NodeReport) -> (Text, Option<&'static str>) {
+    let (japanese, english, runbook) = match &report.status {
+        None => ("応答なし", "Unreachable", Some("node-unconfirmed")),
+        Some(_) if report.excluded => ("除外中", "Excluded", Some("culprit-named")),
+        Some(_) if report.clock_wrong == Some(true) => ("時刻ずれ", "Wrong clock", Some("clock-behind")),
+        Some(_) if report.lag_millis.is_some_and(|lag| lag >= LAG_MILLIS_MAX) => {
+            ("ログ遅延", "Lagging", Some("no-leader"))
+        }
+        Some(status) if !status.confirmed => ("未確認", "Not confirmed", Some("node-unconfirmed")),
+        Some(_) if !report.usable => ("署名停止中", "Not signing", Some(TRIAGE)),
+        Some(_) => ("正常", "Ready", None),
+    };
+    (Text::new(japanese, english), runbook)
+}
+
+/// Lists the problems, the worst first.
+pub(super) fn problems(
+    cluster: &ClusterRecord,
+    status: &StatusAnswer,
+    crls: &[CrlAge],
+    now: UnixMillis,
+) -> Vec<Problem> {
+    let mut found = Vec::new();
+    let mut add = |tone, japanese: &str, english: &str, details: Vec<String>, runbook| {
+        if !details.is_empty() {
+            found.push(Problem { tone, text: Text::new(japanese, english), details, runbook });
+        }
+    };
+    let listed = |texts: &Option<Vec<String>>| texts.clone().unwrap_or_default();
+    add(Tone::Bad, "署名できません", "Signing is not possible", status.reasons.clone(), TRIAGE);
+    let logins = listed(&status.login_reasons).into_iter().filter(|reason| !status.reasons.contains(reason));
+    add(Tone::Bad, "ログインできません", "Logins are not possible", logins.collect(), TRIAGE);
+    add(
+        Tone::Bad,
+        "一部の加入者が拒否されています",
+        "Some holders are refused",
+        listed(&status.refused_to_some),
+        TRIAGE,
+    );
+    let issuers = |tone| crls.iter().filter(|age| age.tone(now) == tone).map(|age| age.issuer.clone()).collect();
+    add(Tone::Bad, "CRL が古くなっています", "CRLs are stale", issuers(Tone::Bad), "crl-stale");
+    add(Tone::Warning, "CRL がまもなく古くなります", "CRLs will be stale soon", issuers(Tone::Warning), "crl-stale");
+    let suites = status.suites.iter().flatten().filter(|suite| suite.keys != Some(0) && suite.reserve == 0);
+    let suites = suites.map(ToString::to_string).collect();
+    add(
+        Tone::Warning,
+        "これ以上ノードを失えない鍵があります",
+        "Some keys have no node to spare",
+        suites,
+        "keys-cannot-sign",
+    );
+    let mut remarks = BTreeSet::new();
+    for report in &status.nodes {
+        let reasons = report.status.iter().flat_map(|status| &status.reasons).chain(&report.unreachable).cloned();
+        let (node, (state, runbook)) = (report.node, node_state(report));
+        match runbook {
+            Some(runbook) => {
+                let details =
+                    [format!("node {node}: {}", state.en.to_lowercase())].into_iter().chain(reasons).collect();
+                let (japanese, english) =
+                    (format!("ノード {node}: {}", state.ja), format!("Node {node} needs attention"));
+                add(Tone::Warning, &japanese, &english, details, runbook);
+            }
+            None => remarks.extend(reasons),
+        }
+    }
+    let blocking = status.refresh.iter().filter(|refresh| !refresh.waits_for.is_empty());
+    let blocking = blocking.map(|refresh| format!("it waits for node {}", joined(&refresh.waits_for))).collect();
+    add(
+        Tone::Warning,
+        "RSA 鍵のシェア更新が止まっています",
+        "The refresh of RSA keys is stalled",
+        blocking,
+        "rsa-refresh-stalled",
+    );
+    let warnings = listed(&status.warnings).into_iter().chain(remarks).collect();
+    add(Tone::Warning, "クラスターからの警告", "The cluster has warnings", warnings, TRIAGE);
+    let reserve = officer_reserve::warnings(&cluster.policy, &cluster.officers);
+    add(Tone::Info, "予備の担当者がいない役割があります", "A role has no officer to spare", reserve, "officer-key");
+    found
+}
+
+/// CRLs are fetched every six hours, so with this much left at least one fetch has failed.
+const CRL_NOTICE_MILLIS: u64 = 12 * 60 * 60 * 1000;

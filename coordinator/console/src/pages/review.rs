@@ -1,0 +1,105 @@
+//! The page of an offer, on which the officer reads and signs. It is the only one that takes a passphrase.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{Path, State};
+use axum::response::{IntoResponse as _, Redirect, Response};
+use axum::routing::get;
+use maud::{Markup, html};
+use warifu_client::keys::{OfficerKey, OfficerKeyFile, Passphrase};
+use warifu_report::Text;
+
+use crate::app::App;
+use crate::failure::{Failure, Reply};
+use crate::offers::{Offer, Stage};
+use crate::page::Page;
+use crate::submission::Submission;
+
+pub(super) fn routes() -> Router<Arc<App>> {
+    Router::new().route("/review/{id}", get(review).post(approve))
+}
+
+async fn review(State(app): State<Arc<App>>, page: Page, Path(id): Path<String>) -> Reply {
+    let offer = app.offers.find(&id)?;
+    Ok(show(&app, &page, &offer).await)
+}
+
+/// Shows an offer, or the job that it has become.
+pub(super) async fn show(app: &App, page: &Page, offer: &Offer) -> Response {
+    let stage = offer.stage.lock().await;
+    if let Some(job) = &stage.job {
+        return Redirect::to(job).into_response();
+    }
+    let content = html! {
+        @for view in &offer.views { (view(page)) }
+        @if stage.work.is_some() { (form(page, offer, &stage, app.key_file.is_on_token())) }
+        @if let Some(view) = &offer.after { (view(page)) }
+    };
+    page.show(offer.tab, offer.title.get(page.language), &content)
+}
+
+fn form(page: &Page, offer: &Offer, stage: &Stage, is_on_token: bool) -> Markup {
+    let officer = &page.officer.id;
+    let label = match is_on_token {
+        true => page.t(format!("{officer} のトークンの PIN"), format!("PIN of the token of {officer}")),
+        false => page.t(format!("{officer} の鍵のパスフレーズ"), format!("Passphrase of the key of {officer}")),
+    };
+    html! {
+        form #approve .card.approve method="post" action=(offer.path()) autocomplete="off" {
+            @if let Some(failure) = &stage.failure { (page.failure(failure)) }
+            (page.token())
+            input type="hidden" name="attempt" value=(stage.attempts);
+            label.field {
+                (label)
+                input type="password" name="passphrase" autocomplete="off" required autofocus[stage.failure.is_some()];
+            }
+            p.quiet { (page.t("この操作にだけ使い、保存しません。", "It is used for this action only, and is not kept.")) }
+            div.actions {
+                button.danger[offer.is_dangerous] { (page.say(&offer.button)) }
+                a.button.secondary href=(offer.tab.path()) { (page.t("キャンセル", "Cancel")) }
+            }
+        }
+    }
+}
+
+async fn approve(State(app): State<Arc<App>>, Path(id): Path<String>, form: Submission) -> Reply {
+    let offer = app.offers.find(&id)?;
+    // A double click drops the first request, whose attempt must still come to its end.
+    tokio::spawn(async move {
+        let mut stage = offer.stage.lock().await;
+        if stage.work.is_some() && form.text("attempt") == stage.attempts.to_string() {
+            stage.attempts += 1;
+            stage.failure = attempt(&app, &offer, &mut stage, form).await.err();
+        }
+        Ok(Redirect::to(&stage.job.clone().unwrap_or_else(|| offer.path())).into_response())
+    })
+    .await?
+}
+
+/// Tries the passphrase once, and starts the offer's work if it opens the key.
+async fn attempt(app: &Arc<App>, offer: &Offer, stage: &mut Stage, form: Submission) -> Result<(), Failure> {
+    let file = app.key_file.clone();
+    let key = tokio::task::spawn_blocking(move || open_key(&file, &form)).await??;
+    let (work, own) = (stage.work.take().ok_or_else(Failure::gone)?, Arc::clone(app));
+    let job = app.jobs.start(offer.tab, offer.title.clone(), move |job| async move {
+        let outcome = work(key, job).await;
+        // The result stands even if the inbox cannot be read.
+        let _ = own.recount_waiting().await;
+        outcome
+    });
+    stage.job = Some(job?.path());
+    Ok(())
+}
+
+fn open_key(file: &OfficerKeyFile, form: &Submission) -> Result<OfficerKey, Failure> {
+    let failed = |error: &dyn std::error::Error| {
+        let text = Text::new(
+            "鍵を開けませんでした。何も署名していません。",
+            "The key could not be opened. Nothing was signed.",
+        );
+        Failure::input(text).because(error)
+    };
+    let passphrase = Passphrase::new(form.raw("passphrase").to_owned()).map_err(|error| failed(&error))?;
+    file.open(&passphrase).map_err(|error| failed(&error))
+}

@@ -1,0 +1,337 @@
+//! Every view, empty and with 1,000 rows, in both languages, with names that try to be more than text.
+//!
+//! If `WARIFU_CONSOLE_PAGES` names a directory, the pages are written there for `.ci/browser` to photograph.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use axum::body::to_bytes;
+use maud::{Markup, html};
+use warifu_api::{AuthenticatorView, CredentialEvent, CredentialView, NodeReport, StatusAnswer, SuiteReport};
+use warifu_desk::batch::{Line, Status};
+use warifu_desk::directory::{FacilityRow, HolderPage, HolderRow, PendingRow, Person, SessionRow, TerminalRow};
+use warifu_desk::inbox::Item;
+use warifu_protocol::health::RefreshProgress;
+use warifu_protocol::wire::{CredentialState, CrlView, NodeStatus};
+use warifu_protocol::{
+    ApprovalRule, AuthenticatorKind, Blob, Checkpoint, ClusterRecord, CredentialChange, Epoch, InboxState, NodeId,
+    ObjectVersion, OfficerRole, Origin, SubjectFields, UnixMillis,
+};
+use warifu_report::Language;
+use warifu_testkit::{NOW, Officers, name};
+
+use super::holder::Holder;
+use super::overview::Overview;
+use super::problems::{CrlAge, problems};
+use super::{batch_lines, holder, holders, inbox, lists, overview, runbooks};
+use crate::fields::Fields;
+use crate::page::{Page, Tab};
+
+/// Markup, a formula, a terminal's escape code and a change of direction.
+const HOSTILE: &str = "<img src=x>\"=1+1\u{1b}[2K\u{202e}";
+const HOUR: u64 = 3_600_000;
+
+fn label(number: usize) -> String {
+    if number == 2 {
+        HOSTILE.to_owned()
+    } else {
+        format!("{} {number}", ["髙橋 花子", "医療 太郎", "佐々木 さくら"][number % 3])
+    }
+}
+
+fn id<const N: usize, T: From<[u8; N]>>(number: usize) -> T {
+    let hash = warifu_protocol::canonical::sha256(&number.to_be_bytes());
+    T::from(std::array::from_fn(|place| hash[place]))
+}
+
+fn row(number: usize) -> HolderRow {
+    use CredentialState::{Active, Certified, Revoked, Suspended};
+
+    HolderRow {
+        credential: id(number),
+        holder: name(&format!("dr-{number}")),
+        subject: SubjectFields::new("JP", None, "Hanako <Takahashi>", (100_000 + number).to_string())
+            .expect("a subject"),
+        kanji: Some(label(number)),
+        kana: Some(label(number)),
+        state: [Certified, Suspended, Active, Active, Revoked][number % 5],
+        suspended_by_order: false,
+        version: ObjectVersion(1),
+        suite: Some("rsa-2048".to_owned()),
+        key: None,
+        certificate: Some(id(number)),
+        certificate_ends: Some(NOW.plus(number as u64 * 300 * HOUR)),
+        cards: vec![id(0)],
+        suspended_cards: Vec::new(),
+        pending_cards: Vec::new(),
+    }
+}
+
+fn person(number: usize) -> Person {
+    let HolderRow { credential, holder, kanji, .. } = row(number);
+    Person { credential, holder, common_name: "Hanako Takahashi".to_owned(), kanji }
+}
+
+/// A cluster in which everything is wrong if there are `rows`.
+fn overview_of(cluster: &ClusterRecord, rows: usize) -> Overview {
+    let is_troubled = rows > 0;
+    let texts = |text: &str| (0..rows.min(6)).map(|number| format!("{text} {}", label(number))).collect::<Vec<_>>();
+    let report = |node: NodeId| {
+        let has = |trouble: u8| is_troubled && NodeId::new(trouble) == Some(node);
+        let status = NodeStatus {
+            node,
+            cluster: cluster.cluster,
+            boot: id(0),
+            confirmed: true,
+            reasons: Vec::new(),
+            leader: NodeId::new(1),
+            term: 1,
+            applied: 1,
+            last_log: 1,
+            now: NOW,
+            audit: Checkpoint { size: 0, root: id(0) },
+            shares_given: 0,
+            version: "0.3.0".to_owned(),
+        };
+        NodeReport {
+            node,
+            status: (!has(4)).then_some(status),
+            unreachable: has(4).then(|| "connection timed out".to_owned()),
+            usable: !has(4),
+            excluded: false,
+            commitments: 0,
+            latency_micros: Some(1_800),
+            clock_wrong: Some(has(5)),
+            lag_millis: None,
+        }
+    };
+    let (keys, reserve) = (Some(rows as u64), if is_troubled { 0 } else { 2 });
+    let status = StatusAnswer {
+        cluster: cluster.cluster,
+        coordinator: name("coordinator-1"),
+        version: "0.3.0".to_owned(),
+        threshold: 3,
+        signers_ready: 3 + reserve,
+        reasons: Vec::new(),
+        login_reasons: None,
+        refused_to_some: Some(texts("there is no CRL of")),
+        rsa_keys: None,
+        tree_signatures: None,
+        suites: Some(vec![SuiteReport { suite: "rsa".to_owned(), keys, keys_unable: 0, reserve, reasons: Vec::new() }]),
+        warnings: None,
+        refresh: Some(RefreshProgress {
+            due: rows as u64 / 3,
+            rsa_due: rows as u64 / 3,
+            waits_for: NodeId::new(4).filter(|_| is_troubled).into_iter().collect(),
+        }),
+        nodes: cluster.node_ids().into_iter().map(report).collect(),
+    };
+    let crl = |number: usize| {
+        let this_update = UnixMillis(NOW.0 - 73 * HOUR + number.min(14) as u64 * 5 * HOUR);
+        CrlView {
+            issuer: format!("CN={}", label(number)),
+            number: "1".to_owned(),
+            this_update,
+            next_update: NOW.plus(99 * HOUR),
+            revoked: 0,
+        }
+    };
+    let crls = Ok(CrlAge::of(cluster, &(0..rows).map(crl).collect::<Vec<_>>(), NOW));
+    Overview { cluster: cluster.clone(), status, crls, waiting: Some(rows), signatures: html! {} }
+}
+
+fn holder_of(rows: usize) -> Holder {
+    let row = row(if rows == 0 { 0 } else { 2 });
+    let card = |number| AuthenticatorView {
+        card: id(number),
+        kind: AuthenticatorKind::MyNumberCard.into(),
+        suspended: number == 1,
+    };
+    let credential = CredentialView {
+        credential: row.credential,
+        holder: row.holder.clone(),
+        subject: row.subject.clone(),
+        state: row.state.into(),
+        version: row.version,
+        epoch: Epoch(1),
+        ceremony: id(0),
+        public_key_package: None,
+        certificate: None,
+        authenticators: (0..rows.min(2)).map(card).collect(),
+        pending: Vec::new(),
+        holders: (1..=5).filter_map(NodeId::new).collect(),
+        origin: Origin::Generated.into(),
+        destroy_at: None,
+    };
+    let event = |number: usize| {
+        let note =
+            CredentialChange::Annotated { note: "<img src=x> 産休のため五月まで".parse().expect("a note") };
+        let change = if number == 0 { CredentialChange::Enrolled } else { note };
+        CredentialEvent {
+            index: 1,
+            at: NOW.plus(number as u64 * HOUR),
+            change: change.into(),
+            order: None,
+            officers: vec![name("operator-1")],
+        }
+    };
+    Holder {
+        row,
+        credential,
+        history: (0..rows.max(1)).map(event).collect(),
+        sessions: Vec::new(),
+        signatures: html! {},
+    }
+}
+
+fn item(number: usize) -> Item {
+    Item {
+        digest: id(number),
+        id: id(number),
+        batch: id(number),
+        kind: "credential-resumed".to_owned(),
+        credential: Some(id(number)),
+        title: String::new(),
+        posted_by: Some(name("operator-2")),
+        posted_at: NOW.minus(number as u64 * 60_000),
+        not_after: NOW.plus(72 * HOUR),
+        approved_by: vec![name("operator-2")],
+        consented_by: Vec::new(),
+        missing: vec![ApprovalRule { role: OfficerRole::Operator, count: 1 }],
+        consents_missing: 0,
+        objections: Vec::new(),
+        state: InboxState::Waiting,
+        order: None,
+    }
+}
+
+fn line(number: usize) -> Line {
+    let status = if [2, 900].contains(&number) { Status::Invalid } else { Status::Planned };
+    let detail =
+        if status == Status::Invalid { format!("no holder is called {}", label(number)) } else { String::new() };
+    let (id, action) = (format!("dr-{number}"), "revoke".to_owned());
+    Line {
+        source: String::new(),
+        line: Some(number + 2),
+        id,
+        name: label(number),
+        credential: None,
+        action,
+        status,
+        detail,
+        orders: Vec::new(),
+    }
+}
+
+fn views(page: &Page, cluster: &ClusterRecord, rows: usize) -> Vec<(&'static str, Tab, Markup)> {
+    fn all<T>(rows: usize, make: impl Fn(usize) -> T) -> Vec<T> {
+        (0..rows).map(make).collect()
+    }
+
+    let facility = |number: usize| name(&(1_310_000_000 + number).to_string());
+    let found = HolderPage { holders: all(rows.min(50), row), total: rows as u64, next: Some(Blob(vec![1])) };
+    let names: BTreeMap<_, _> = found.holders.iter().map(|row| (row.credential, row.clone())).collect();
+    let sessions = all(rows, |number| SessionRow {
+        session: id(number),
+        person: person(number),
+        facility: facility(number),
+        facility_name: Some("さくら内科クリニック".to_owned()),
+        terminal: id(number),
+        terminal_name: None,
+        not_before: NOW,
+        not_after: NOW.plus(10 * HOUR),
+    });
+    let facilities = all(rows, |number| FacilityRow {
+        facility: facility(number),
+        name: Some(label(number)),
+        version: ObjectVersion(1),
+        ended_at: (number == 1).then_some(NOW),
+    });
+    let terminals = all(rows, |number| TerminalRow {
+        terminal: id(number),
+        name: Some(label(number)),
+        facility: facility(number),
+        facility_name: None,
+        key: page.officer.key.clone(),
+        retired: number == 1,
+        facility_ended: false,
+    });
+    let pending = all(rows, |number| PendingRow {
+        person: person(number),
+        card: id(number),
+        kind: AuthenticatorKind::MyNumberCard,
+        effective_at: NOW,
+        order: id(number),
+    });
+    vec![
+        ("overview", Tab::Overview, overview::view(page, &overview_of(cluster, rows))),
+        ("holders", Tab::Holders, holders::view(page, &Ok(found))),
+        ("holder", Tab::Holders, holder::view(page, &holder_of(rows))),
+        ("inbox", Tab::Inbox, inbox::list_view(page, &inbox::batches(all(rows, item)), &names)),
+        ("batch", Tab::Batches, batch_lines::view(page, &all(rows, line))),
+        ("sessions", Tab::Lists, lists::view(page, "sessions", &sessions)),
+        ("facilities", Tab::Lists, lists::view(page, "facilities", &facilities)),
+        ("terminals", Tab::Lists, lists::view(page, "terminals", &terminals)),
+        ("pending", Tab::Lists, lists::view(page, "pending", &pending)),
+    ]
+}
+
+fn cluster() -> ClusterRecord {
+    ClusterRecord::founded(&Officers::default().found(|_| {}))
+}
+
+fn page(language: Language, query: &str) -> Page {
+    let (officer, query) = (cluster().officers[0].clone(), Fields::parse(query.as_bytes()));
+    Page { language, officer, form_token: String::new(), path: "/".to_owned(), query, waiting: 0, now: NOW }
+}
+
+#[tokio::test]
+async fn names_stay_text_and_a_page_stays_short_however_many_rows_there_are() {
+    let (cluster, directory) = (cluster(), std::env::var_os("WARIFU_CONSOLE_PAGES").map(PathBuf::from));
+    for (language, rows) in [Language::Japanese, Language::English].into_iter().flat_map(|it| [(it, 0), (it, 1_000)]) {
+        let page = Page { waiting: rows, ..page(language, "") };
+        for (view, tab, content) in views(&page, &cluster, rows) {
+            let body = to_bytes(page.show(tab, view, &content).into_body(), usize::MAX).await.expect("a body");
+            let text = String::from_utf8_lossy(&body);
+            assert!(!text.contains("<img") && !text.contains(['\u{1b}', '\u{202e}']), "{view}: {text}");
+            assert_eq!(text.contains("&lt;img src=x&gt;&quot;=1+1\\u{1b}[2K\\u{202e}"), rows > 0, "{view}: {text}");
+            assert!(text.matches("<tr>").count() <= 60, "{view}");
+            if let Some(directory) = &directory {
+                std::fs::write(directory.join(format!("{view}-{rows}.{}.html", language.code())), &body)
+                    .expect("writes");
+            }
+        }
+    }
+}
+
+#[test]
+fn invalid_lines_come_first_and_every_line_is_on_some_page() {
+    let lines: Vec<Line> = (0..1_000).map(line).collect();
+    let shown = |query: &str| batch_lines::view(&page(Language::English, query), &lines).into_string();
+    assert!(shown("").find("dr-900") < shown("").find("dr-0<") && shown("").contains("dr-900"));
+    for query in ["page=20", "page=21", "page=18446744073709551615"] {
+        assert!(shown(query).contains("951–1000 of 1000") && shown(query).contains("dr-999"), "{query}");
+    }
+    assert!(shown("page=0").contains("1–50 of") && shown("page=x").contains("1–50 of"));
+}
+
+#[test]
+fn each_problem_has_a_runbook_that_is_built_in() {
+    let runbooks_of = |rows| {
+        let Overview { cluster, status, crls, .. } = overview_of(&cluster(), rows);
+        problems(&cluster, &status, &crls.expect("CRLs"), NOW).iter().map(|problem| problem.runbook).collect::<Vec<_>>()
+    };
+    assert_eq!(runbooks_of(0), ["officer-key"]);
+    let expected = [
+        "README",
+        "crl-stale",
+        "crl-stale",
+        "keys-cannot-sign",
+        "node-unconfirmed",
+        "clock-behind",
+        "rsa-refresh-stalled",
+        "officer-key",
+    ];
+    assert_eq!(runbooks_of(1_000), expected);
+    assert!(expected.into_iter().all(|name| runbooks::text(name).is_some()));
+}

@@ -1,0 +1,95 @@
+//! What the officer's key signs, and what becomes of her passphrase.
+
+use http::StatusCode;
+use warifu_protocol::{CredentialId, InboxCommand, InboxEntry, InboxState, ObjectVersion, OrderCommand};
+
+use super::fixture::{Answer, Fixture, PASSPHRASE};
+
+const fn resume(number: u8) -> OrderCommand {
+    OrderCommand::Resume { credential: CredentialId::new([number; 16]) }
+}
+
+/// Puts one order into the inbox, and opens its page.
+async fn open(fixture: &Fixture, number: u8) -> (InboxEntry, Answer) {
+    let entry = fixture.entry(number, resume(number), None);
+    fixture.script.lock().entries = vec![entry.clone()];
+    let page = fixture.get(&format!("/inbox/{}", entry.batch)).await;
+    (entry, page)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_key_signs_exactly_what_the_page_showed_whatever_the_coordinator_says_later() {
+    let fixture = Fixture::entered().await;
+    let (read, page) = open(&fixture, 1).await;
+    assert_eq!(page.between("<code class=\"digest\">", "<"), [read.digest.to_string()]);
+    assert!(page.body.contains("RESUME credential 0101") && page.body.contains("Holder not identified"));
+    assert!(!page.body.contains("Add note"), "the coordinator's label of the order is not used");
+
+    // The batch now has another order in its place, and a second tab shows that one.
+    let swapped = fixture.entry(2, resume(2), Some(read.batch));
+    fixture.script.lock().entries = vec![swapped.clone()];
+    let second = fixture.get(&format!("/inbox/{}", read.batch)).await;
+    assert!(second.body.contains("RESUME credential 0202") && second.body.contains("not exactly the batch"));
+    let digest = swapped.digest.to_string();
+    let fields = [("attempt", "0"), ("passphrase", PASSPHRASE), ("digest", &digest)];
+    fixture.follow(fixture.post(&page.review(), &fields).await).await;
+
+    let received = fixture.script.lock().received.clone();
+    let [InboxCommand::Endorse(endorsements)] = received.as_slice() else { panic!("{received:?}") };
+    let [endorsement] = endorsements.as_slice() else { panic!("{endorsements:?}") };
+    assert_eq!((endorsement.order, endorsement.approvals.len()), (read.digest, 1));
+    let message = read.order.expect("an order").body.message();
+    fixture.app.officer.key.verify(&message, endorsement.approvals[0].signature.as_slice()).expect("her signature");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_order_that_is_forged_or_outdated_gets_no_form_for_the_passphrase() {
+    let fixture = Fixture::entered().await;
+    let honest = fixture.entry(1, resume(1), None);
+    let other = fixture.entry(2, resume(2), None).order;
+    let mut unsigned = InboxEntry { posted_by: None, ..honest.clone() };
+    unsigned.order.iter_mut().for_each(|order| order.approvals.clear());
+    let outdated = InboxState::Outdated { written: ObjectVersion(1), current: ObjectVersion(2) };
+    let blocked = InboxState::Blocked { reason: "<i>\u{202e}".to_owned() };
+    let table = [
+        (InboxEntry { order: other, ..honest.clone() }, "does not match its hash"),
+        (unsigned, "No valid signature"),
+        (InboxEntry { state: outdated, ..honest.clone() }, "Its object has changed"),
+        (InboxEntry { state: blocked, ..honest.clone() }, "&lt;i&gt;\\u{202e}"),
+    ];
+    for (entry, expected) in table {
+        fixture.script.lock().entries = vec![entry];
+        let page = fixture.get(&format!("/inbox/{}", honest.batch)).await.body;
+        assert!(page.contains(expected) && !page.contains("type=\"password\""), "{expected}: {page}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_passphrase_is_tried_once_opens_the_key_once_and_never_comes_back() {
+    let fixture = Fixture::entered().await;
+    let path = open(&fixture, 1).await.1.review();
+    let wrong = fixture.post(&path, &[("attempt", "0"), ("passphrase", "wrong horse")]).await;
+    assert_eq!(wrong.header("connection"), "close", "only then can the read buffer be zeroized");
+    let again = fixture.follow(wrong).await;
+    assert!(again.body.contains("Nothing was signed") && !again.body.contains("horse"), "{}", again.body);
+    // The same form again, as after a double click.
+    fixture.post(&path, &[("attempt", "0"), ("passphrase", PASSPHRASE)]).await;
+    assert!(fixture.app.jobs.all().is_empty());
+
+    let attempt = again.field("attempt");
+    let fields = [("attempt", attempt.as_str()), ("passphrase", PASSPHRASE)];
+    let (first, second) = tokio::join!(fixture.post(&path, &fields), fixture.post(&path, &fields));
+    assert_eq!(first.header("location"), second.header("location"));
+    let done = fixture.follow(first).await;
+    assert!(done.body.contains("The cluster has applied it") && !done.body.contains("horse"), "{}", done.body);
+    assert_eq!(
+        fixture.post(&path, &[("attempt", "2"), ("passphrase", PASSPHRASE)]).await.status,
+        StatusCode::SEE_OTHER
+    );
+
+    // The next approval does not profit from the last.
+    let path = open(&fixture, 2).await.1.review();
+    let without = fixture.follow(fixture.post(&path, &[("attempt", "0")]).await).await;
+    assert!(without.body.contains("Nothing was signed"), "{}", without.body);
+    assert_eq!((fixture.script.lock().received.len(), fixture.app.jobs.all().len()), (1, 1));
+}

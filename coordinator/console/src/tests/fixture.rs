@@ -1,0 +1,211 @@
+//! A console, a browser for it, and a coordinator that says what a test tells it to.
+
+use std::net::{SocketAddr, TcpListener};
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::{Body, to_bytes};
+use axum::extract::State;
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use axum_server::tls_rustls::RustlsConfig;
+use http::header::{COOKIE, HOST, LOCATION, ORIGIN, SET_COOKIE};
+use http::{HeaderMap, Request, StatusCode};
+use parking_lot::Mutex;
+use rustls::pki_types::PrivateKeyDer;
+use tower::ServiceExt as _;
+use warifu_api::{InboxChanged, Proxy, RosterAnswer, paths};
+use warifu_client::clock::now;
+use warifu_client::connection::Connection;
+use warifu_client::files::{self, MODE_SECRET};
+use warifu_client::keys::{OfficerKeyFile, Passphrase};
+use warifu_desk::Desk;
+use warifu_protocol::{
+    ClusterRecord, InboxCommand, InboxEntry, InboxPage, InboxState, OfficerRole, OfficerSignature, OrderCommand,
+    Posting, Sha256,
+};
+use warifu_testkit::{Officers, name, order_body, unapproved};
+
+use crate::access::Access;
+use crate::app::App;
+use crate::config::ConsoleConfig;
+use crate::fields::encode;
+use crate::pages::router;
+
+/// It has characters that a form encodes.
+pub(super) const PASSPHRASE: &str = "correct horse+100%";
+pub(super) const HERE: &str = "127.0.0.1:7777";
+pub(super) const OWN_ORIGIN: &str = "http://127.0.0.1:7777";
+
+/// The inbox that the coordinator shows, and the changes that it has received.
+#[derive(Default)]
+pub(super) struct Script {
+    pub(super) entries: Vec<InboxEntry>,
+    pub(super) received: Vec<InboxCommand>,
+}
+
+/// The console of the operator `desk-1`.
+pub(super) struct Fixture {
+    pub(super) app: Arc<App>,
+    pub(super) script: Arc<Mutex<Script>>,
+    pub(super) cookie: String,
+    pub(super) token: String,
+    router: Router,
+    _directory: tempfile::TempDir,
+}
+
+pub(super) struct Answer {
+    pub(super) status: StatusCode,
+    pub(super) headers: HeaderMap,
+    pub(super) body: String,
+}
+
+impl Fixture {
+    /// Starts everything, and opens the one-time address.
+    pub(super) async fn entered() -> Self {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let (officer_key, passphrase) = (directory.path().join("officer.key"), Passphrase::new(PASSPHRASE.to_owned()));
+        let key =
+            OfficerKeyFile::create(&officer_key, name("desk-1"), OfficerRole::Operator, &passphrase.expect("valid"));
+        let genesis = Officers::default().found(|_| {});
+        let mut cluster = ClusterRecord::founded(&genesis);
+        cluster.officers.push(key.expect("a key").officer().clone());
+        let script = Arc::default();
+        let connection = start_coordinator(directory.path(), Arc::clone(&script));
+        let desk = Desk { genesis, cluster, connection, order_life_millis: 3_600_000 };
+        let access = Access::new(HERE.parse().expect("an address"));
+        let app = Arc::new(App::open(ConsoleConfig { port: 0, desk, officer_key }, access).expect("opens"));
+        let router = router(Arc::clone(&app));
+        let mut fixture =
+            Self { app, script, cookie: String::new(), token: String::new(), router, _directory: directory };
+        fixture.enter().await;
+        fixture
+    }
+
+    /// Opens a new one-time address, and returns its path.
+    pub(super) async fn enter(&mut self) -> String {
+        let path = self.app.access.invite().replace(OWN_ORIGIN, "");
+        let answer = self.send("GET", &path, &[(HOST.as_str(), HERE)], "").await;
+        self.cookie = answer.header(SET_COOKIE.as_str()).split(';').next().expect("a cookie").to_owned();
+        self.token = self.get("/batches").await.field("token");
+        path
+    }
+
+    pub(super) async fn send(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &str) -> Answer {
+        let request = Request::builder().method(method).uri(path);
+        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
+        let request = request.body(Body::from(body.to_owned())).expect("a request");
+        let (parts, body) = self.router.clone().oneshot(request).await.expect("infallible").into_parts();
+        let body = String::from_utf8_lossy(&to_bytes(body, usize::MAX).await.expect("a body")).into_owned();
+        Answer { status: parts.status, headers: parts.headers, body }
+    }
+
+    /// The headers of a request from one of the console's pages.
+    pub(super) fn headers(&self) -> Vec<(&str, &str)> {
+        let own = [(HOST.as_str(), HERE), (ORIGIN.as_str(), OWN_ORIGIN), (COOKIE.as_str(), self.cookie.as_str())];
+        own.into_iter().chain([("sec-fetch-site", "same-origin"), ("accept-language", "en")]).collect()
+    }
+
+    pub(super) async fn get(&self, path: &str) -> Answer {
+        self.send("GET", path, &self.headers(), "").await
+    }
+
+    pub(super) async fn post(&self, path: &str, fields: &[(&str, &str)]) -> Answer {
+        let fields: String = fields.iter().map(|(name, value)| format!("&{name}={}", encode(value))).collect();
+        self.send("POST", path, &self.headers(), &format!("token={}{fields}", self.token)).await
+    }
+
+    /// Follows a redirect, and waits for the job that it may lead to.
+    pub(super) async fn follow(&self, answer: Answer) -> Answer {
+        assert_eq!(answer.status, StatusCode::SEE_OTHER, "{}", answer.body);
+        for job in self.app.jobs.all() {
+            job.ended().await;
+        }
+        self.get(answer.header(LOCATION.as_str())).await
+    }
+
+    /// Returns an order that `operator-1` has posted and approved.
+    pub(super) fn entry(&self, number: u8, command: OrderCommand, batch: Option<Sha256>) -> InboxEntry {
+        let (officers, not_after) = (Officers::default(), now().plus(3_600_000));
+        let mut order = unapproved(order_body(self.app.known_desk().cluster.cluster, number, not_after, command));
+        order.approvals.push(officers.approval(&order.body, "operator-1"));
+        let digest = order.body.digest();
+        let batch = batch.unwrap_or(digest);
+        let signature = officers.0[0].2.sign(&Posting::message(digest, batch));
+        InboxEntry {
+            digest,
+            id: order.body.id,
+            kind: "credential-annotated".to_owned(),
+            credential: None,
+            not_after,
+            batch,
+            posted_by: Some(OfficerSignature { officer: name("operator-1"), signature }),
+            posted_at: now(),
+            changed_at: now(),
+            order: Some(order),
+            approved_by: Vec::new(),
+            objections: Vec::new(),
+            state: InboxState::Waiting,
+        }
+    }
+}
+
+impl Answer {
+    pub(super) fn header(&self, name: &str) -> &str {
+        self.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+    }
+
+    /// Returns the value of a hidden field.
+    pub(super) fn field(&self, name: &str) -> String {
+        self.between(&format!("name=\"{name}\" value=\""), "\"").swap_remove(0)
+    }
+
+    /// Returns the address to which the passphrase is posted.
+    pub(super) fn review(&self) -> String {
+        format!("/review/{}", self.between("action=\"/review/", "\"").swap_remove(0))
+    }
+
+    pub(super) fn between(&self, start: &str, end: &str) -> Vec<String> {
+        self.body.split(start).skip(1).filter_map(|rest| Some(rest.split_once(end)?.0.to_owned())).collect()
+    }
+}
+
+/// Serves the roster and the inbox over TLS. It takes every change, and then shows all entries as done.
+fn start_coordinator(directory: &std::path::Path, script: Arc<Mutex<Script>>) -> Connection {
+    type Shared = State<Arc<Mutex<Script>>>;
+
+    let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a certificate");
+    let (certificate, key) = (directory.join("tls.pem"), directory.join("tls.key"));
+    files::write_new(&certificate, identity.cert.pem().as_bytes(), MODE_SECRET).expect("writes");
+    files::write_new(&key, identity.signing_key.serialize_pem().as_bytes(), MODE_SECRET).expect("writes");
+    let tls = rustls::ServerConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
+        .with_safe_default_protocol_versions()
+        .expect("versions")
+        .with_no_client_auth()
+        .with_single_cert(
+            vec![identity.cert.der().clone()],
+            PrivateKeyDer::Pkcs8(identity.signing_key.serialize_der().into()),
+        )
+        .expect("a TLS configuration");
+    let read = async |State(script): Shared| {
+        Json(InboxPage { revision: 1, entries: script.lock().entries.clone(), next: None })
+    };
+    let change = async |State(script): Shared, Json(command): Json<InboxCommand>| {
+        let mut script = script.lock();
+        script.entries.iter_mut().for_each(|entry| entry.state = InboxState::Done { at: now() });
+        script.received.push(command);
+        Json(InboxChanged { index: None })
+    };
+    let routes = Router::new()
+        .route(paths::ROSTER, get(async || Json(RosterAnswer { orders: Vec::new() })))
+        .route(paths::INBOX_LOOKUP, post(read))
+        .route(paths::INBOX, post(change))
+        .with_state(script);
+    let listener = TcpListener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).expect("a free port");
+    listener.set_nonblocking(true).expect("a socket option");
+    let url = Some(format!("https://{}", listener.local_addr().expect("an address")));
+    let server = axum_server::from_tcp_rustls(listener, RustlsConfig::from_config(Arc::new(tls))).expect("a server");
+    tokio::spawn(server.serve(routes.into_make_service()));
+    let (ca, proxy) = (Some(certificate.clone()), "none".parse::<Proxy>().ok());
+    Connection { url, ca, certificate: Some(certificate), key: Some(key), proxy, timeout: Duration::from_secs(60) }
+}

@@ -1,0 +1,5 @@
+//! The console through its router, with a real key file and a coordinator that the tests script.
+
+mod approval;
+mod fixture;
+mod guards;
