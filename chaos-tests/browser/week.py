@@ -1,0 +1,286 @@
+"""A week at the CA's desk, in the officers' consoles. `.ci/browser` runs it.
+
+Usage: week.py WARIFU OUT
+"""
+
+import contextlib
+import functools
+import http.server
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+import zipfile
+from collections.abc import Iterator
+from pathlib import Path
+
+from album import Album
+from chromium import Chromium, until
+
+DOCTORS, REVOKED = 20, 15
+STYLE = Path(__file__).resolve().parents[2] / "coordinator/console/src/style.css"
+
+
+class Week:
+    """A trial cluster with its consoles, and a browser."""
+
+    def __init__(self, warifu: str, work: Path, out: Path, stack: contextlib.ExitStack) -> None:
+        self.warifu, self.work, self.out, self.stack = warifu, work, out, stack
+        self.cluster = work / "cluster"
+        self.consoles: dict[str, str] = {}
+        self.browser = stack.enter_context(contextlib.closing(Chromium(work)))
+        self.album = Album(self.browser, out)
+        printed = self.start("quickstart", "--keep", "--dir", str(self.cluster))
+        self.passphrase = (self.cluster / "officers/passphrase").read_text()
+        api = re.findall(r"coordinator +(https://\S+)", printed)[0]
+        clients = self.cluster / "clients"
+        self.connection = ["--api", api, "--ca", re.findall(r" --ca (\S+)", printed)[0], "--proxy", "none"]
+        self.connection += ["--cert", f"{clients}/ca-desk.pem", "--key", f"{clients}/ca-desk.key"]
+        self.start_console(self.cluster / "officers/security-2.key")
+
+    def start(self, *arguments: str) -> str:
+        """Starts a command that serves consoles, opens their one-time addresses, and returns what it printed."""
+        process = subprocess.Popen([self.warifu, *arguments], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
+        self.stack.callback(process.wait)
+        self.stack.callback(process.send_signal, signal.SIGINT)
+        assert process.stdout is not None
+        printed = ""
+        for line in process.stdout:
+            printed += line
+            if line.startswith("An address works once"):
+                break
+        addresses = re.findall(r"console of (\S+): ((http://[\d.:]+)\S+)", printed)
+        assert addresses, printed
+        for officer, address, origin in addresses:
+            self.browser.open(address)
+            self.browser.expect("Overview", officer)
+            self.consoles[officer] = origin
+        return printed
+
+    def start_console(self, key: Path) -> None:
+        self.start("console", "--officer", str(key), "--genesis", str(self.cluster / "genesis.toml"), *self.connection)
+
+    def run(self, *arguments: object) -> str:
+        command = [self.warifu, *map(str, arguments)]
+        return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+
+    def sit(self, officer: str, *path: str) -> None:
+        """Goes to an officer's console, and follows links."""
+        self.browser.open(self.consoles[officer])
+        for label in path:
+            self.browser.go(label)
+
+    def sign(self, button: str = "Approve") -> None:
+        self.browser.fill("Passphrase", self.passphrase)
+        self.browser.go(button)
+
+    def upload(self, name: str, lines: list[str]) -> None:
+        """Chooses a list as Japanese Excel saves it."""
+        (self.work / name).write_bytes("".join(line + "\r\n" for line in lines).encode("cp932"))
+        self.browser.fill("List (CSV)", str(self.work / name))
+
+    def look_around(self) -> None:
+        self.sit("security-1")
+        self.album.add("overview-locked")
+        for label in ["Inbox", "Batches", "Lists", "Officers", "Audit"]:
+            self.browser.go(label)
+            self.album.add(label.lower())
+        self.sit("security-1", "Runbook")
+        self.album.add("runbook")
+
+    def enrol_doctors(self) -> None:
+        browser, header = self.browser, "holder,common_name,serial_number,kanji"
+        names = [("Hanako Takahashi", "髙橋 花子"), ("Taro Iryo", "医療 太郎"), ("Sakura Sasaki", "佐々木 さくら")]
+        rows = [f"dr-{n:02},{names[n % 3][0]},{510000 + n},{names[n % 3][1]}" for n in range(1000)]
+        self.sit("security-1", "Batches", "Enrol holders")
+        self.album.add("enrol-form")
+        self.upload("wrong.csv", [header, *rows[:998], rows[0], "dr-x,<b>山田</b>,1,"])
+        browser.go("Review")
+        browser.expect("Nothing was done")
+        self.album.add("enrol-invalid")
+
+        self.sit("security-1", "Batches", "Enrol holders")
+        self.upload("doctors.csv", [header, *rows[:DOCTORS]])
+        browser.go("Review")
+        self.album.add("enrol-review")
+        digests = browser.ask("return [...document.querySelectorAll('.digest')].map(it => it.innerText)")
+        browser.fill("Passphrase", "not the passphrase")
+        browser.go("Approve")
+        browser.expect("Nothing was signed")
+        self.sign()
+        browser.expect("wait", "in the inbox")
+
+        self.sit("security-2", "Inbox")
+        browser.expect("Needs my approval (1)", f"{DOCTORS} holders")
+        self.album.add("inbox-mine")
+        browser.go("Enrol with new RSA keys")
+        browser.expect(*digests)
+        self.sign()
+        browser.expect("security-1 generates and deals")
+
+        self.sit("security-1", "Inbox", "Enrol with new RSA keys")
+        self.sign("Generate and deal")
+        browser.expect("The cluster has applied it")
+
+        self.sit("operator-1", "Batches", "Export certificate requests", "Export")
+        browser.expect("Every line is done")
+        zipfile.ZipFile(browser.save("Save requests.zip", "requests.zip")).extractall(self.work / "requests")
+        requests = sorted((self.work / "requests").iterdir())
+        assert len(requests) == DOCTORS, requests
+        for csr in requests:
+            issuing = ["--dir", self.cluster / "trial-hpki", "--role", "Medical Doctor"]
+            self.run("trial-ca", "certify", *issuing, "--csr", csr, "--out", csr.with_suffix(".pem"))
+        self.sit("operator-1", "Batches", "Install certificates")
+        browser.fill("Files", "\n".join(str(csr.with_suffix(".pem")) for csr in requests))
+        browser.go("Review")
+        self.sign()
+        browser.expect("Every line is done", f"Done {DOCTORS}")
+        self.album.add("certificates-done")
+
+        self.sit("operator-1", "Holders")
+        browser.fill("Name in any script", "高橋　花")
+        browser.go("Search")
+        browser.expect("7 found", "髙橋 花子", "No card")
+        self.album.add("search")
+
+    def revoke_doctors(self) -> None:
+        browser = self.browser
+        self.sit("operator-1", "Batches", "Revoke holders")
+        self.upload("leavers.csv", ["holder,reason", *(f"dr-{n:02},退職" for n in range(REVOKED))])
+        browser.go("Review")
+        browser.expect("cannot be undone")
+        self.album.add("revoke-review")
+        browser.fill("Passphrase", self.passphrase)
+        browser.leave("Approve")
+        self.album.add("revoke-running")
+        browser.settle()
+        browser.expect("Every line is done", f"Done {REVOKED}")
+        browser.open(self.consoles["operator-2"] + "/holders?state=revoked")
+        browser.expect(f"{REVOKED} found")
+
+    def replace_officer(self) -> None:
+        browser, key = self.browser, self.work / "operator-3.key"
+        secret = ["--passphrase-file", self.cluster / "officers/passphrase"]
+        entry = self.run("officer", "new-key", "--id", "operator-3", "--role", "operator", "--out", key, *secret)
+        self.sit("security-1", "Officers")
+        browser.fill("Officer who leaves", "operator-2")
+        browser.fill("New officer's identifier", "operator-3")
+        browser.fill("Public key", re.findall(r'key = "(\S+)"', entry)[0])
+        browser.go("Review")
+        self.sign()
+        self.sit("security-2", "Inbox", "Change roster")
+        self.album.add("inbox-order")
+        self.sign()
+        reference = self.reference()
+        for node in (1, 2, 3):
+            socket = next((self.cluster / f"node-{node}").rglob("*.sock"))
+            self.run("__node", "admin", "--socket", socket, "inbox", "consent", reference, "--yes")
+
+        def is_replaced() -> bool:
+            browser.open(self.consoles["operator-2"] + "/officers")
+            return "does not list your key" in browser.text()
+
+        until("the new roster", is_replaced)
+        self.start_console(key)
+
+    def reference(self) -> str:
+        self.browser.go("Show in the inbox")
+        return str(self.browser.ask("return document.querySelector('#reference').innerText"))
+
+    def lose_a_card(self) -> None:
+        """The new operator takes part, and declines the first request."""
+        browser = self.browser
+        self.sit("operator-1", "Holders", "TRIAL Yakuzaishi", "Report lost")
+        self.sign()
+        browser.go("Show the holder")
+        browser.go("Found: resume")
+        self.sign()
+        self.sit("operator-3", "Inbox", "Resume card")
+        browser.press("Decline this order")
+        browser.fill("Reason", "<b>本人に未確認</b>")
+        browser.go("Review")
+        self.sign("Decline")
+        self.sit("operator-1", "Holders", "TRIAL Yakuzaishi", "Found: resume")
+        self.sign()
+        self.sit("operator-3", "Inbox", "Resume card")
+        self.sign()
+        browser.expect("The cluster has applied it")
+        self.sit("operator-1", "Inbox", "Done", "Resume card")
+        self.sit("operator-1", "Inbox", "Done")
+        browser.expect("Declined")
+        self.album.add("inbox-done")
+
+    def audit(self) -> None:
+        browser = self.browser
+        self.sit("security-2", "Unlock for one hour")
+        self.album.add("unlock")
+        self.sign("Unlock")
+        browser.go("Hour")
+        assert browser.ask("return document.querySelectorAll('.plot rect title').length"), "the plot has no bar"
+        self.album.add("overview")
+        self.sit("security-2", "Holders", "TRIAL Ishi")
+        browser.expect("prescription")
+        self.album.add("holder")
+        self.sit("security-2", "Audit")
+        browser.fill("Kind", "Revoke")
+        browser.go("Search")
+        browser.expect(f"{REVOKED} found")
+        self.album.add("audit-search")
+        browser.go("Evidence")
+        self.album.add("evidence-form")
+        browser.fill("Signed document", str(self.cluster / "signed/prescription.xml"))
+        browser.go("Collect")
+        assert browser.ask("return document.querySelector('#result')?.innerText") == "Proved", browser.text()
+        self.album.add("evidence")
+        self.sit("security-2", "Audit", "Report")
+        self.album.add("report-form")
+        browser.go("Prepare the report")
+        assert browser.save("Save report.html", "report.html").stat().st_size
+        self.album.add("report")
+
+    def visit_another_page(self) -> None:
+        """A page on another port is the same site to the browser, so its form carries the console's cookie."""
+        browser, console, site = self.browser, self.consoles["operator-1"], self.work / "site"
+        self.sit("operator-1")
+        token = browser.ask("return document.querySelector('[name=token]').value")
+        site.mkdir()
+        form = f'<form method=post action="{console}/leave"><button name=token value={token}>Send</button></form>'
+        (site / "index.html").write_text(form)
+        handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=str(site))
+        with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
+            threading.Thread(target=server.serve_forever, daemon=True).start()
+            browser.open(f"http://127.0.0.1:{server.server_port}/")
+            browser.go("Send")
+            server.shutdown()
+        browser.expect("The console is locked")
+        self.sit("operator-1", "Sign out")
+        self.album.add("locked")
+
+
+@contextlib.contextmanager
+def step(name: str) -> Iterator[None]:
+    start = time.monotonic()
+    yield
+    print(f"{name}: {time.monotonic() - start:.0f} s", flush=True)
+
+
+def main(warifu: str, out: Path) -> None:
+    with tempfile.TemporaryDirectory() as work, contextlib.ExitStack() as stack:
+        with step("start"):
+            week = Week(warifu, Path(work), out, stack)
+        days = [week.enrol_doctors, week.revoke_doctors, week.replace_officer, week.lose_a_card, week.audit]
+        try:
+            for day in [week.look_around, *days, week.visit_another_page]:
+                with step(day.__name__.replace("_", " ")):
+                    day()
+            week.album.add_views(out / "views", STYLE)
+        finally:
+            print(f"{len(week.album.names)} pages on {week.album.write_sheets()} sheets in {out}")
+        assert not week.album.flaws, "\n".join(week.album.flaws)
+
+
+if __name__ == "__main__":
+    main(sys.argv[1], Path(sys.argv[2]).resolve())
