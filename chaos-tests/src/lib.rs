@@ -1,5 +1,6 @@
 //! Test tools for a Warifu cluster: a deterministic simulator, fault injection, invariant checks and benchmarks.
 
+pub mod audit_scale;
 pub mod command;
 mod commands;
 pub mod crl_lists;

@@ -1,0 +1,218 @@
+//! Fills a node's log to each size, and measures the node.
+
+use std::ops::Range;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use clap::Parser;
+use tokio::task::block_in_place;
+use tokio::time::{Instant, sleep};
+use warifu_client::clock::now;
+use warifu_desk::Silent;
+use warifu_desk::audit::{Auditor, Coverage, SearchResult};
+use warifu_protocol::audit_query::{Filter, Gap, KIND_SIGNATURE, Records};
+use warifu_protocol::{ClusterRecord, LogId, NodeId, OfficerRole, UnixMillis};
+use warifu_testkit::DAY;
+use warifu_trial::cluster::LocalCluster;
+
+use super::history::{ENTRIES_PER_HOLDER, HOLDERS_PER_FACILITY, History, SIGNATURES_PER_HOLDER};
+use super::report::{DiskBytes, Measured, Report};
+use crate::command::{ClusterOptions, Progress};
+use crate::commands::Commands;
+use crate::fixture::Fixture;
+use crate::measure::{Memory, median};
+use crate::site;
+
+const PROGRESS: Progress = Progress("audit-scale");
+const NODE: NodeId = NodeId::new(1).expect("a node id");
+/// Time for any one step. The longest is to index the large log.
+const DEADLINE: Duration = Duration::from_secs(1_800);
+const CALL_DEADLINE: Duration = Duration::from_secs(30);
+const READY_POLL: Duration = Duration::from_millis(10);
+const INDEX_POLL: Duration = Duration::from_millis(500);
+/// More than any search here finds.
+const ROWS_MAX: usize = 10_000;
+/// Searches after each start.
+const SEARCHES: u32 = 20;
+
+/// Measure a node's start, its memory and a search for one holder's day, with a short audit log and with a long one.
+///
+/// At the end the node loses its disk, and its old archive is searched again. The exit code is 1 if a ratio misses its goal.
+#[derive(Debug, Clone, Parser)]
+#[command(name = "audit-scale", version)]
+#[command(
+    after_help = "Examples:\n  audit-scale --dir /var/tmp\n  audit-scale --holders 20 --small 4000 --large 12000"
+)]
+pub struct Options {
+    /// Entries of the short log, rounded up to whole days.
+    #[arg(long, default_value_t = 200_000, value_parser = clap::value_parser!(u64).range(1..))]
+    pub small: u64,
+    /// Entries of the long log. Each takes about 700 bytes of disk.
+    #[arg(long, default_value_t = 2_000_000)]
+    pub large: u64,
+    /// Holders, each with 100 entries a day.
+    #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(20..=10_000))]
+    pub holders: u32,
+    /// Starts of the node that are measured at each size.
+    #[arg(long, default_value_t = 7, value_parser = clap::value_parser!(u32).range(1..=100))]
+    pub starts: u32,
+    /// Program, directory and output.
+    #[command(flatten)]
+    pub cluster: ClusterOptions,
+}
+
+pub async fn run(options: &Options) -> anyhow::Result<Report> {
+    let days_of = |entries: u64| entries.div_ceil(u64::from(options.holders) * ENTRIES_PER_HOLDER);
+    let (few, many) = (days_of(options.small), days_of(options.large));
+    ensure!(few < many && many <= 3_000, "--large must be at least a day more than --small, and at most 3,000 days");
+    let directory = options.cluster.common.working_directory(PROGRESS)?;
+    let program = options.cluster.program()?;
+    let mut cluster = Fixture::found(&directory.path().join("cluster"), &program, 1).await?;
+    cluster.start()?;
+    cluster.wait_ready(DEADLINE).await?;
+    let start = now().minus((many + 1) * DAY);
+    let history = History { cluster: cluster.genesis().cluster(), holders: options.holders, start };
+    let small = measure(&mut cluster, &history, 0..few, options.starts).await?;
+    let large = measure(&mut cluster, &history, few..many, options.starts).await?;
+    let restored_seconds = lose_and_restore(&mut cluster, &program, &history, many - 1).await?;
+    Ok(Report { small, large, restored_seconds })
+}
+
+/// Adds days to the node's log, and measures the node.
+async fn measure(
+    cluster: &mut LocalCluster,
+    history: &History,
+    days: Range<u64>,
+    starts: u32,
+) -> anyhow::Result<Measured> {
+    let (data, per_day) = (cluster.node_directory(NODE).join("data"), u64::from(history.holders) * ENTRIES_PER_HOLDER);
+    let entries = days.end * per_day;
+    PROGRESS.tell(&format!("writing the log up to {entries} entries"))?;
+    block_in_place(|| cluster.stop_node(NODE));
+    history.write(&data, NODE, days.clone()).await?;
+
+    PROGRESS.tell("indexing it")?;
+    let since = Instant::now();
+    start(cluster).await?;
+    find_a_day(cluster, history, days.end - 1).await?;
+    let indexed_per_second = ((days.end - days.start) * per_day) as f64 / since.elapsed().as_secs_f64();
+
+    PROGRESS.tell("starting the node and searching")?;
+    let (mut ready, mut peaks, mut searches) = (Vec::new(), Vec::new(), Vec::new());
+    for round in 0..starts {
+        cluster.kill_node(NODE);
+        ready.push(start(cluster).await?);
+        let auditor = open_auditor(cluster).await?;
+        for number in round * SEARCHES..(round + 1) * SEARCHES {
+            let holder = History::holder(number % history.holders);
+            let filter = Filter { holder: Some(holder), ..signatures_in(history.day(u64::from(number) % days.end)) };
+            let since = Instant::now();
+            let found = auditor.entries(&filter, Records::Omit, ROWS_MAX, &Silent).await?;
+            searches.push(since.elapsed().as_secs_f64() * 1e3);
+            let (count, warnings) = (found.entries.len(), found.coverage.warnings());
+            ensure!(count == SIGNATURES_PER_HOLDER as usize, "{filter}: {count} entries; {warnings:?}");
+        }
+        peaks.push(Memory::of(cluster.node_process(NODE).context("the node is not running")?)?.peak_bytes as f64);
+    }
+    let bytes = DiskBytes {
+        segments: bytes_in(&data.join("archive"), "segment")?,
+        records: bytes_in(&data.join("archive"), "records")?,
+        index: bytes_in(&data.join("index"), "sqlite")?,
+        local_store: data.join("local.redb").metadata()?.len(),
+    };
+    Ok(Measured {
+        entries,
+        ready_seconds: median(&ready),
+        peak_bytes: median(&peaks),
+        search_millis: median(&searches),
+        indexed_per_second,
+        bytes,
+        logins: entries / ENTRIES_PER_HOLDER,
+    })
+}
+
+/// Replaces the node's disk, and returns the seconds from the return of its old archive until a search is complete.
+async fn lose_and_restore(
+    cluster: &mut LocalCluster,
+    program: &Path,
+    history: &History,
+    day: u64,
+) -> anyhow::Result<f64> {
+    PROGRESS.tell("replacing the node's disk")?;
+    let (lost, commands) = (site::lose_disk(cluster, NODE)?, Commands::of(cluster, program));
+    site::replace_store(cluster, &commands, NODE).await?;
+    cluster.wait_ready(DEADLINE).await?;
+    let without = search_a_day(&open_auditor(cluster).await?, history, day).await?;
+    let is_named = without.coverage.unheard.iter().any(|unheard| unheard.log == LogId { node: NODE, store: 0 });
+    ensure!(without.rows.is_empty() && is_named, "the lost log is not named: {:?}", without.warnings());
+
+    PROGRESS.tell("searching its old archive")?;
+    let (archive, since) = (cluster.node_directory(NODE).join("data/archive"), Instant::now());
+    std::fs::create_dir_all(&archive)?;
+    for store in std::fs::read_dir(lost.join("archive"))? {
+        let store = store?;
+        std::fs::rename(store.path(), archive.join(store.file_name()))?;
+    }
+    find_a_day(cluster, history, day).await?;
+    Ok(since.elapsed().as_secs_f64())
+}
+
+/// Searches for a facility's day, which takes several pages, until no log reports a gap.
+async fn find_a_day(cluster: &LocalCluster, history: &History, day: u64) -> anyhow::Result<()> {
+    let (auditor, since) = (open_auditor(cluster).await?, Instant::now());
+    loop {
+        let found = search_a_day(&auditor, history, day).await?;
+        let Coverage { heard, unheard, .. } = &found.coverage;
+        if unheard.is_empty() && !heard.iter().flat_map(|log| &log.gaps).any(Gap::hides_signatures) {
+            let (rows, expected) = (found.rows.len(), (HOLDERS_PER_FACILITY * SIGNATURES_PER_HOLDER) as usize);
+            ensure!(rows == expected, "a facility's day has {rows} signatures, not {expected}");
+            return Ok(());
+        }
+        ensure!(since.elapsed() < DEADLINE, "the search stays incomplete: {:?}", found.warnings());
+        sleep(INDEX_POLL).await;
+    }
+}
+
+async fn search_a_day(auditor: &Auditor, history: &History, day: u64) -> anyhow::Result<SearchResult> {
+    let filter = Filter { facility: Some(History::facility(0)), ..signatures_in(history.day(day)) };
+    Ok(auditor.search(&filter, ROWS_MAX, &Silent).await?)
+}
+
+fn signatures_in(times: Range<UnixMillis>) -> Filter {
+    Filter { from: Some(times.start), to: Some(times.end), kinds: vec![KIND_SIGNATURE.to_owned()], ..Filter::default() }
+}
+
+/// Starts the node, and returns the seconds until it may sign.
+async fn start(cluster: &mut LocalCluster) -> anyhow::Result<f64> {
+    let since = Instant::now();
+    cluster.start_node(NODE)?;
+    while !cluster.node_status(NODE).await.is_some_and(|status| status.confirmed) {
+        ensure!(since.elapsed() < DEADLINE, "the node is not confirmed after {DEADLINE:?}");
+        cluster.check_processes()?;
+        sleep(READY_POLL).await;
+    }
+    let seconds = since.elapsed().as_secs_f64();
+    cluster.wait_ready(DEADLINE).await?;
+    Ok(seconds)
+}
+
+async fn open_auditor(cluster: &LocalCluster) -> anyhow::Result<Auditor> {
+    let (genesis, client) = (cluster.genesis(), cluster.client(LocalCluster::CLIENT_OPERATIONS, CALL_DEADLINE)?);
+    let officer = cluster.officers.of_role(OfficerRole::SecurityOfficer, 1).next().context("no security officer")?;
+    Ok(Auditor::of_officer(genesis, &ClusterRecord::founded(genesis), client, officer).await?)
+}
+
+/// Adds up the files with this extension in a directory and below it.
+fn bytes_in(directory: &Path, extension: &str) -> anyhow::Result<u64> {
+    let mut bytes = 0;
+    for entry in std::fs::read_dir(directory)? {
+        let path = entry?.path();
+        if path.is_dir() {
+            bytes += bytes_in(&path, extension)?;
+        } else if path.extension().is_some_and(|found| found == extension) {
+            bytes += path.metadata()?.len();
+        }
+    }
+    Ok(bytes)
+}
