@@ -26,7 +26,7 @@ use crate::{READY, Running};
 
 const CALL: Duration = Duration::from_secs(15);
 /// A name that a spreadsheet would evaluate.
-const NAME: &str = "=SUM(1) <b>";
+pub(crate) const NAME: &str = "=SUM(1) <b>";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn auditors_and_holders_find_signatures_and_learn_which_sites_were_not_heard() -> anyhow::Result<()> {
@@ -104,7 +104,7 @@ async fn auditors_and_holders_find_signatures_and_learn_which_sites_were_not_hea
     Ok(())
 }
 
-async fn rsa_doctor(run: &Running) -> anyhow::Result<Holder> {
+pub(crate) async fn rsa_doctor(run: &Running) -> anyhow::Result<Holder> {
     let holder = NewHolder { holder: "sato".parse()?, subject: SubjectFields::new("JP", None, NAME, "1")? };
     let credential = run.cluster.import(&holder, SecretKey::generate(KeySize::Rsa2048, &mut rand::rngs::OsRng)).await?;
     run.cluster.certify(credential, &["Medical Doctor"]).await?;

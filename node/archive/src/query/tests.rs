@@ -1,50 +1,41 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use proptest::prelude::*;
-use tlog_tiles::tlog::{self, Hash, HashReader};
-use warifu_core::audit::{append, verify_inclusion};
+use warifu_core::audit::verify_inclusion;
 use warifu_core::registry::MemoryStore;
 use warifu_protocol::audit_query::{AuditReply, Cursor, Filter, Gap, LogId, Page, Record, Records, Row};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::CRL_SET_PIECE_BYTES;
 use warifu_protocol::{
-    AuditEntry, AuditEvent, Blob, CertificateHash, ClusterId, Command, CredentialId, CrlSet, DocumentDigest,
-    DocumentKind, Enrolment, Epoch, LogEntry, Login, NonceId, OrderCommand, OrderId, Refusal, Request, SessionId,
-    Sha256, SignedRequest, SubjectFields, TerminalId, UnixMillis,
+    AuditEvent, Blob, CertificateHash, ClusterId, Command, CredentialId, CrlSet, DocumentDigest, DocumentKind,
+    Enrolment, Epoch, LogEntry, Login, NonceId, OrderCommand, OrderId, Refusal, Request, SessionId, Sha256,
+    SignedRequest, SubjectFields, TerminalId, UnixMillis,
 };
 use warifu_testkit::{HOUR, NOW, World, name, node, order_body, unapproved};
 
 use super::{IndexedLog, count, prove, search};
+use crate::tests::fixture::MemoryLog;
 use crate::{ArchiveError, AuditLog, Kept, LoggedEntry};
 
-/// A log in memory, of which a range can be made unreadable.
+/// A log that grows while it is indexed, and can lose entries.
 #[derive(Default)]
-struct MemoryLog(Mutex<Contents>);
+struct ChangingLog(Mutex<Contents>);
 
 #[derive(Default)]
 struct Contents {
-    entries: Vec<Vec<u8>>,
-    hashes: Vec<Sha256>,
-    records: BTreeMap<u64, Vec<u8>>,
+    log: MemoryLog,
     first: u64,
     lost: Range<u64>,
 }
 
-impl HashReader for Contents {
-    fn read_hashes(&self, indexes: &[u64]) -> Result<Vec<Hash>, tlog::Error> {
-        Ok(indexes.iter().map(|index| Hash(*self.hashes[*index as usize].as_bytes())).collect())
-    }
-}
-
-impl AuditLog for MemoryLog {
+impl AuditLog for ChangingLog {
     fn positions(&self) -> Result<Range<u64>, ArchiveError> {
         let contents = self.0.lock();
-        Ok(contents.first..contents.entries.len() as u64)
+        Ok(contents.first..contents.log.size())
     }
 
     fn read(&self, from: u64, limit: usize) -> Result<Vec<LoggedEntry>, ArchiveError> {
@@ -52,23 +43,22 @@ impl AuditLog for MemoryLog {
         if contents.lost.contains(&from) || from < contents.first {
             return Err(ArchiveError::Missing { path: "archive".into(), position: from });
         }
-        let positions = (from..contents.entries.len() as u64).take_while(|position| !contents.lost.contains(position));
-        let read = |position| LoggedEntry { position, bytes: contents.entries[position as usize].clone() };
-        Ok(positions.take(limit).map(read).collect())
+        let entries = contents.log.read(from, limit)?;
+        Ok(entries.into_iter().take_while(|entry| !contents.lost.contains(&entry.position)).collect())
     }
 
     fn hashes(&self, indexes: &[u64]) -> Result<Vec<Sha256>, ArchiveError> {
-        Ok(indexes.iter().map(|index| self.0.lock().hashes[*index as usize]).collect())
+        self.0.lock().log.hashes(indexes)
     }
 
     fn kept(&self, position: u64) -> Result<Kept, ArchiveError> {
-        Ok(self.0.lock().records.get(&position).cloned().map_or(Kept::Absent, Kept::Record))
+        self.0.lock().log.kept(position)
     }
 }
 
 /// A log with its index.
 struct Site {
-    log: Arc<MemoryLog>,
+    log: Arc<ChangingLog>,
     indexed: IndexedLog,
     directory: tempfile::TempDir,
     state: MemoryStore,
@@ -76,29 +66,22 @@ struct Site {
 
 impl Site {
     fn new() -> Self {
-        let (log, directory) = (Arc::new(MemoryLog::default()), tempfile::tempdir().unwrap());
+        let (log, directory) = (Arc::new(ChangingLog::default()), tempfile::tempdir().unwrap());
         Self { indexed: Self::open(&log, &directory), log, directory, state: MemoryStore::default() }
     }
 
-    fn open(log: &Arc<MemoryLog>, directory: &tempfile::TempDir) -> IndexedLog {
+    fn open(log: &Arc<ChangingLog>, directory: &tempfile::TempDir) -> IndexedLog {
         IndexedLog::live(LogId { node: node(1), store: 0 }, Arc::clone(log) as _, directory.path().join("log.sqlite"))
     }
 
     fn add(&self, at: UnixMillis, event: AuditEvent) -> u64 {
-        let (mut contents, bytes) = (self.log.0.lock(), AuditEntry::new(at, event).encode());
-        let position = contents.entries.len() as u64;
-        let hashes = append(position, &bytes, &*contents).unwrap();
-        contents.hashes.extend(hashes.into_iter().map(|(_, hash)| hash));
-        contents.entries.push(bytes);
-        position
+        let log = &mut self.log.0.lock().log;
+        log.push(at, event);
+        log.size() - 1
     }
 
     fn apply(&self, command: Command) -> u64 {
-        let (kind, record) = (command.kind().to_owned(), LogEntry::new(NOW, command).encode().unwrap());
-        let event = AuditEvent::EntryApplied { index: 1, entry: Sha256::new(sha256(&record)), kind, refusal: None };
-        let position = self.add(NOW, event);
-        self.log.0.lock().records.insert(position, record);
-        position
+        self.log.0.lock().log.apply(1, &LogEntry::new(NOW, command).encode().unwrap())
     }
 
     fn order(&self, command: OrderCommand) -> u64 {

@@ -15,18 +15,18 @@ use crate::segment::numbered;
 use crate::{Archive, ArchiveError, AuditLog, Kept, LoggedEntry, StoreArchive, StoreInfo, is_to_be_kept};
 
 #[derive(Clone, Default)]
-pub(super) struct MemoryLog {
+pub(crate) struct MemoryLog {
     pub(super) entries: Vec<Vec<u8>>,
     hashes: Vec<Sha256>,
     pub(super) records: BTreeMap<u64, Vec<u8>>,
 }
 
 impl MemoryLog {
-    pub(super) fn size(&self) -> u64 {
+    pub(crate) fn size(&self) -> u64 {
         self.entries.len() as u64
     }
 
-    pub(super) fn push(&mut self, at: UnixMillis, event: AuditEvent) {
+    pub(crate) fn push(&mut self, at: UnixMillis, event: AuditEvent) {
         let bytes = AuditEntry::new(at, event).encode();
         let hashes = audit::append(self.size(), &bytes, &*self).unwrap();
         self.hashes.extend(hashes.into_iter().map(|(_, hash)| hash));
@@ -34,7 +34,7 @@ impl MemoryLog {
     }
 
     /// Logs an applied entry, and returns its position.
-    pub(super) fn apply(&mut self, index: u64, bytes: &[u8]) -> u64 {
+    pub(crate) fn apply(&mut self, index: u64, bytes: &[u8]) -> u64 {
         let (entry, position) = (LogEntry::decode(bytes).unwrap(), self.size());
         if is_to_be_kept(&entry.command, RetentionRule::default()) {
             self.records.insert(position, bytes.to_vec());

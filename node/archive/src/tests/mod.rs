@@ -1,6 +1,6 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod check;
-mod fixture;
+pub(crate) mod fixture;
 mod reading;
 mod retention;
