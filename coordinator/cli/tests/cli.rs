@@ -359,6 +359,22 @@ fn a_list_of_holders_is_shown_before_anybody_approves_and_split_where_it_is_long
 }
 
 #[test]
+fn retention_orders_say_what_they_erase_and_wrong_arguments_write_none() {
+    let desk = Desk::founded();
+    let order = |words: &str| format!("audit {words} --genesis genesis.toml --order-out order.json");
+    desk.refuses(&order("retention --log-years 5 --card-years 7"), 2, "longer than the audit log");
+    desk.refuses(&order("erase --cards-through 2016-13"), 2, "a year and a month");
+    desk.refuses(&order("erase --cards-through 2016-03 --log-through 2016-03"), 2, "cannot be used with");
+    desk.refuses(&order("erase"), 2, "--log-through");
+    desk.refuses("audit check hpki --genesis genesis.toml", 1, "hpki is not an audit archive");
+    assert_says(&desk.must(&order("retention --log-years 10 --card-years 0")), &["DO NOT KEEP", "consent"]);
+    fs::remove_file(desk.path("order.json")).unwrap();
+    desk.must(&order("erase --log-through 2016-03"));
+    desk.refuses(&approval("order.json", "op-1"), 1, "security");
+    assert_says(&desk.must(&approval("order.json", "so-1")), &["ERASE THE AUDIT LOG through 2016-03", "be undone"]);
+}
+
+#[test]
 fn json_output_is_json_and_nothing_else() {
     let desk = Desk::founded();
     for words in [

@@ -57,3 +57,52 @@ impl Erasure {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+    use std::path::Path;
+
+    use warifu_archive::{Archive, AuditLog as _, StoreInfo};
+    use warifu_protocol::{AuditEntry, ClusterId, Period, UnixMillis};
+    use warifu_testkit::{DAY, NOW, node};
+
+    use super::*;
+    use crate::local::AuditWrite;
+    use crate::store::{Database, DatabaseOptions};
+
+    /// Creates a store whose archive has a segment of four entries for each of these times.
+    fn store(directory: &Path, (cluster, number): (u8, u32), times: &[UnixMillis]) -> LocalStore {
+        let database = Database::open(&directory.join(format!("{number}.redb")), DatabaseOptions::default()).unwrap();
+        let local = LocalStore::open_locked(database, node(1), ClusterId::new([cluster; 32])).unwrap();
+        let info = StoreInfo { cluster: local.cluster(), node: node(1), store: local.meta().store, number };
+        local.attach_archive(Archive::new(&directory.join("archive"), None).store(info));
+        for at in times {
+            let write = AuditWrite::plain(AuditEntry::new(*at, AuditEvent::Stopped));
+            local.record_while(vec![write; 4], || ()).0.unwrap();
+            local.close_segments(u64::MAX, 4, &Retention::default()).unwrap();
+        }
+        local
+    }
+
+    #[test]
+    fn an_order_deletes_the_old_segments_of_this_and_earlier_stores_but_not_of_another_cluster() {
+        let (directory, old) = (tempfile::tempdir().unwrap(), NOW.minus(11 * 365 * DAY));
+        let earlier = store(directory.path(), (1, 0), &[old, NOW]).meta().store;
+        let local = store(directory.path(), (1, 1), &[old, old, NOW, old]);
+        store(directory.path(), (2, 2), &[old]);
+        assert_eq!(Erasure::plan(&local, &Retention::default()).unwrap().events(), []);
+
+        let retention = Retention { log_erased_through: Some(Period::older_than(10, NOW)), ..Retention::default() };
+        let (erasure, proof) = (Erasure::plan(&local, &retention).unwrap(), local.inclusion_proof(16, 8).unwrap());
+        let removed = |store, before| AuditEvent::SegmentsRemoved { store, before };
+        assert_eq!(erasure.events(), [removed(earlier, 4), removed(local.meta().store, 8)]);
+        local.attached().unwrap().write_retention(&retention).unwrap();
+        erasure.carry_out(&local, &retention).unwrap();
+        let stores = local.attached().unwrap().archive().stores().unwrap();
+        assert_eq!(Vec::from_iter(stores.iter().map(|store| store.positions().unwrap())), [4..8, 8..16, 0..4]);
+        assert_eq!((local.entries(0, 1).unwrap()[0].0, local.inclusion_proof(16, 8).unwrap()), (8, proof));
+        assert_eq!(Erasure::plan(&local, &retention).unwrap().events(), []);
+    }
+}

@@ -104,9 +104,18 @@ proves_in_part() {
     fail "the evidence for $1: $(cat output)"
 }
 
+# archives SITE: the site's whole audit log moves into its archive, with the records that the release's Raft log had.
+archives() {
+    run "closing the archive" "$bin/warifu-node" admin --socket "q/node-$1/data/admin.sock" archive close
+    run "checking the archive" "$warifu" audit check "q/node-$1/data/archive" --keys "q/node-$1/data/archive-keys" --genesis q/genesis.toml
+    # Fewer than 20 records are of this run.
+    grep -qE 'records +([2-9][0-9]|[0-9]{3,}) verified' output || fail "the release's records are not in the archive: $(cat output)"
+}
+
 # finish SITE SHARES: the audit log of that site still has so many signature shares.
 finish() {
     local shares
+    [ -z "${AUDIT:-}" ] || archives "$1"
     [ -z "${AUDIT:-}" ] || proves_in_part q/signed/prescription.xml
     shares="$("$bin/warifu-node" admin --socket "q/node-$1/data/admin.sock" audit --from 0 --limit 1000 | grep -ciE 'document-?share')"
     [ "$shares" -ge "$2" ] || fail "only $shares signature shares in the audit log of site $1"

@@ -7,8 +7,9 @@ use std::sync::Arc;
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
 use tempfile::TempDir;
-use warifu_protocol::{AuditEvent, Genesis, NodeEntry};
-use warifu_testkit::{Officers, node_entry};
+use warifu_archive::{AuditLog as _, Kept};
+use warifu_protocol::{AuditEvent, Genesis, LogEntry, NodeEntry};
+use warifu_testkit::{Officers, World, node_entry};
 
 use crate::cluster::current::{CurrentCluster, OwnKeys};
 use crate::gate::Gate;
@@ -108,6 +109,30 @@ async fn what_was_applied_and_not_recorded_when_the_power_failed_is_recorded_onc
     node_state.apply(vec![AppliedEntry { position, payload: AppliedPayload::Command(vec![5]) }]).await.unwrap();
     let missing = node_state.record_missing().await.unwrap();
     assert_eq!((missing, recorded().len()), (0, 3), "what was recorded is not missing");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_login_that_was_applied_and_not_recorded_when_the_power_failed_keeps_its_record() {
+    let (mut world, [holder, _]) = World::ready();
+    let session = world.must_open(holder.credential, &holder.card);
+    let (founded, directory) = (Founded { genesis: Arc::new(world.genesis.clone()) }, TempDir::new().unwrap());
+    let entries = (1..).zip(&world.entries).map(|(index, bytes)| EntryBytes {
+        index,
+        payload: Some(Arc::from(bytes.as_slice())),
+        members: None,
+        position: Vec::new(),
+    });
+    let path = directory.path().join("state.redb");
+    let state =
+        tokio::task::block_in_place(|| StateDatabase::open(&path, OPTIONS, Arc::clone(&founded.genesis)).unwrap());
+    state.apply(entries.collect()).await.unwrap();
+    drop(state);
+
+    let (node_state, local) = tokio::task::block_in_place(|| founded.open_state(directory.path()));
+    assert_eq!(node_state.record_missing().await.unwrap(), world.entries.len());
+    let Kept::Record(record) = local.kept(world.entries.len() as u64 - 1).unwrap() else { panic!("no record") };
+    let command = LogEntry::decode(&record).unwrap().command;
+    assert_eq!((command.subject().session, Some(&record)), (Some(session), world.entries.last()));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
