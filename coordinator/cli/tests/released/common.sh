@@ -110,6 +110,10 @@ archives() {
     run "checking the archive" "$warifu" audit check "q/node-$1/data/archive" --keys "q/node-$1/data/archive-keys" --genesis q/genesis.toml
     # Fewer than 20 records are of this run.
     grep -qE 'records +([2-9][0-9]|[0-9]{3,}) verified' output || fail "the release's records are not in the archive: $(cat output)"
+    cp -r "q/node-$1/data/archive" copy
+    truncate -s -1 copy/*/000000000000.segment
+    "$warifu" audit check copy --genesis q/genesis.toml >output 2>&1 && fail "a damaged copy passes the check"
+    grep -q '000000000000.segment is damaged' output || fail "the damaged segment is not named: $(cat output)"
 }
 
 # finish SITE SHARES: the audit log of that site still has so many signature shares.
