@@ -39,6 +39,9 @@ pub struct AgentConfig {
     pub browser: bool,
     /// The connection to the cluster.
     pub coordinators: CoordinatorsConfig,
+    /// The registrar that the application page sends to. Without it, the agent has no such page.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub registrar: Option<RegistrarConfig>,
     /// The holders who sign on this machine.
     pub holders: Vec<HolderConfig>,
     /// Folders whose files are signed.
@@ -61,6 +64,16 @@ pub struct CoordinatorsConfig {
     /// The HTTP proxy that leads to them, or `none`. Default: the environment's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proxy: Option<String>,
+}
+
+/// A registrar, which knows this machine by the client certificate of [`CoordinatorsConfig`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RegistrarConfig {
+    /// `https://host:port`.
+    pub url: String,
+    /// PEM of the CA that certified it.
+    pub ca: PathBuf,
 }
 
 /// A physician, dentist or pharmacist.
@@ -125,6 +138,9 @@ impl AgentConfig {
             own.into_iter().chain(&mut self.roster).chain(self.folders.iter_mut().map(|folder| &mut folder.path))
         {
             *path = directory.join(&path);
+        }
+        if let Some(registrar) = &mut self.registrar {
+            registrar.ca = directory.join(&registrar.ca);
         }
         for holder in &mut self.holders {
             let file = directory.join(&holder.card);

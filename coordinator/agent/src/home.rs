@@ -10,6 +10,7 @@ use warifu_protocol::{DocumentId, DocumentKind, Name, UnixMillis};
 
 use crate::activity::Wait;
 use crate::app::App;
+use crate::apply;
 use crate::error_body::ErrorBody;
 use crate::messages::StatusResponse;
 use crate::page_texts::Language;
@@ -41,6 +42,7 @@ pub(crate) async fn home(State(app): State<Arc<App>>, Query(query): Query<PageQu
         (waiting_files(&app, &waiting, language))
         (not_signed(&app, &waiting, language))
         (today(&app, &signed, language))
+        (apply::link(&app, language))
     };
     page(language, Some((REFRESH_SECONDS, &home_address(language))), HOME, &content)
 }

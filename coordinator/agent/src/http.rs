@@ -28,8 +28,8 @@ use crate::messages::{
     BatchResponse, DocumentRequest, HOURS_DEFAULT, SessionRequest, SessionResponse, SignedResponse, StatusResponse,
     VerifyRequest,
 };
-use crate::pages;
 use crate::sessions::Agent;
+use crate::{apply, pages};
 
 /// Builds the router for the API and the pages.
 pub(crate) fn router(agent: Arc<Agent>, own: Guard) -> Router {
@@ -45,6 +45,8 @@ pub(crate) fn router(agent: Arc<Agent>, own: Guard) -> Router {
     let sessions = Router::new()
         .route("/v1/sessions/{holder}", get(session).delete(log_out))
         .route("/login", get(pages::ask_for_pin).post(pages::log_in))
+        .route("/apply", get(apply::ask).post(apply::send))
+        .route("/apply/{id}", get(apply::standing))
         .route("/logout", post(pages::log_out));
     Router::new()
         .merge(limited(documents))

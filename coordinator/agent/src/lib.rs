@@ -11,11 +11,12 @@
 //! 2. Building blocks: `keyed_lock`, `coordinators` (failover), `result_cache` (signed documents), `activity`.
 //! 3. State: `session_state`, `closings`, `login_requests`, `holder_state`, and `sessions`, which defines [`Agent`].
 //! 4. Operations on [`Agent`]: `signing`, `login`, `logout`.
-//! 5. HTTP: `body`, `guard` (access control), `forms`, `app`, `page_texts`, `pages`, `home`, `http` (the router).
+//! 5. HTTP: `body`, `guard` (access control), `forms`, `app`, `page_texts`, `pages`, `apply`, `home`, `http` (the router).
 //! 6. Entry points: `folder`, `serve` (starts everything), `client` (calls a running agent).
 
 mod activity;
 mod app;
+mod apply;
 mod body;
 mod client;
 mod closings;
@@ -45,7 +46,7 @@ mod signer;
 mod signing;
 
 pub use client::{AgentClient, AgentClientError};
-pub use config::{AgentConfig, CoordinatorsConfig, FolderConfig, HolderConfig};
+pub use config::{AgentConfig, CoordinatorsConfig, FolderConfig, HolderConfig, RegistrarConfig};
 pub use error::AgentError;
 pub use error_body::{Code, ErrorBody, Retry};
 pub use guard::TOKENS_DIRECTORY;

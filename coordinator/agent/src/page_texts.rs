@@ -27,6 +27,14 @@ impl Language {
         }
     }
 
+    /// Chooses between a Japanese and an English text.
+    pub(crate) fn pick<T>(self, (japanese, english): (T, T)) -> T {
+        match self {
+            Self::Japanese => japanese,
+            Self::English => english,
+        }
+    }
+
     pub(crate) const fn texts(self) -> &'static Texts {
         match self {
             Self::Japanese => &JAPANESE,

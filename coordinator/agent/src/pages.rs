@@ -221,7 +221,7 @@ pub(crate) fn localized(language: Language, failure: &ErrorBody) -> String {
     }
 }
 
-fn notice(language: Language, text: &str) -> Markup {
+pub(crate) fn notice(language: Language, text: &str) -> Markup {
     let content = html! {
         p.banner.bad role="alert" { (text) }
         p { a href=(home_address(language)) { (language.texts().go_back) } }

@@ -10,6 +10,7 @@ use warifu_core::printable;
 
 use crate::args::ConnectionArgs;
 use crate::commands::anchors::{self, AnchorsCommand};
+use crate::commands::apply::{self, ApplyArgs};
 use crate::commands::audit::{self, AuditCommand};
 use crate::commands::card::{self, CardCommand};
 use crate::commands::completions::{self, CompletionsArgs};
@@ -21,6 +22,7 @@ use crate::commands::genesis::{self, GenesisCommand};
 use crate::commands::officer::{self, OfficerCommand};
 use crate::commands::policy::{self, PolicyCommand};
 use crate::commands::receipts::{self, ReceiptsCommand};
+use crate::commands::registrar::{self, RegistrarCommand};
 use crate::commands::roster::{self, RosterCommand};
 use crate::commands::session::{self, SessionCommand};
 use crate::commands::status;
@@ -61,6 +63,10 @@ enum Command {
     Officer(Group<OfficerCommand>),
     /// Manage holders' signing keys, certificates and cards
     Credential(Group<CredentialCommand>),
+    /// Apply for a credential with a My Number Card or an HPKI card
+    Apply(Box<ApplyArgs>),
+    /// Run the registrar, and decide holders' applications
+    Registrar(Group<RegistrarCommand>),
     /// Manage the cluster's nodes, coordinators and officers
     #[command(after_help = "A roster change needs the approval of two security officers and the consent of t sites, \
         where t is the signing threshold.")]
@@ -194,6 +200,8 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
             Command::Genesis(group) => genesis::run(group.command, Console::new(group.json))?,
             Command::Officer(group) => officer::run(group.command, Console::new(group.json)).await?,
             Command::Credential(group) => credential::run(group.command, Console::new(group.json)).await?,
+            Command::Apply(args) => apply::run(*args).await?,
+            Command::Registrar(group) => registrar::run(group.command, Console::new(group.json)).await?,
             Command::Roster(group) => roster::run(group.command, Console::new(group.json)).await?,
             Command::Policy(group) => policy::run(group.command, Console::new(group.json)).await?,
             Command::Anchors(group) => anchors::run(group.command, Console::new(group.json)).await?,

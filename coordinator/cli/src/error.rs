@@ -4,6 +4,7 @@ use std::process::ExitCode;
 
 use warifu_agent::{AgentClientError, AgentError};
 use warifu_api::ApiError;
+use warifu_application::RegistrarError;
 use warifu_client::card::CardError;
 use warifu_client::cluster::ClusterFileError;
 use warifu_client::connection::ConnectionError;
@@ -12,6 +13,7 @@ use warifu_client::files::FileError;
 use warifu_client::keys::{LocalKeyError, OfficerKeyError, PassphraseError};
 use warifu_client::terminal::TerminalError;
 use warifu_console::ConsoleError;
+use warifu_desk::applications::ApplicationError;
 use warifu_desk::batch::BatchError;
 use warifu_desk::credential::CredentialError;
 use warifu_desk::crl::{FetchError, UnreadableCrl};
@@ -48,6 +50,16 @@ pub(crate) enum CommandError {
     /// A batch has run, and its report has the reasons.
     #[error("{count} line(s) are not done: see the report, then run the same command again; it skips what is done")]
     LinesNotDone { count: usize, kind: ErrorKind },
+    #[error(transparent)]
+    Application(#[from] ApplicationError),
+    #[error(transparent)]
+    Registrar(#[from] RegistrarError),
+    #[cfg(feature = "embedded")]
+    #[error(transparent)]
+    RegistrarStart(#[from] warifu_registrar::StartError),
+    #[cfg(feature = "embedded")]
+    #[error("the registrar stopped after a fault; see its log")]
+    RegistrarStopped,
     #[error(transparent)]
     TrialCard(#[from] TrialCardError),
     #[error("the card's certificate is invalid")]
@@ -165,6 +177,8 @@ impl CommandError {
             Self::AgentClient(error) => error.kind(),
             Self::Audit(error) => error.kind(),
             Self::Prove(error) => error.kind(),
+            Self::Application(error) => error.kind(),
+            Self::Registrar(error) => error.kind(),
             Self::Connection(error) => error.kind(),
             Self::Console(error) => error.kind(),
             Self::Credential(error) => error.kind(),

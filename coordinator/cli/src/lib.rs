@@ -8,6 +8,7 @@ mod console;
 mod error;
 mod hints;
 mod invitations;
+mod log;
 #[cfg(feature = "embedded")]
 mod quickstart;
 

@@ -349,3 +349,28 @@ fn a_module_that_tells_little_will_do_and_gets_the_pin_once() {
         assert_eq!(logins, 2, "one for each signature that was asked for");
     });
 }
+
+#[test]
+#[ignore = "needs SoftHSM2"]
+fn a_signature_key_is_found_on_its_own_token_and_its_hidden_certificate_is_read() {
+    with_softhsm("a_signature_key_is_found_on_its_own_token_and_its_hidden_certificate_is_read", |hsm| {
+        let options = Pkcs11Options { token: None, ..softhsm::options(hsm, "") };
+        let (_, session) = softhsm::must_make_card(hsm, "JPKI (User Authentication PIN)");
+        must_certify(&session, 1, "User Authentication Certificate", &must_make_p384(&session, 1));
+        drop(session);
+        let refused = Pkcs11Card::open_for_signature(&options, &pin("ABC12345"));
+        assert!(matches!(refused, Err(CardError::NoToken { .. })), "the other PIN is not tried: {refused:?}");
+
+        let (_, session) = softhsm::must_make_card(hsm, "JPKI (Digital Signature PIN)");
+        let uses = [KeyUsagePurpose::DigitalSignature, KeyUsagePurpose::ContentCommitment];
+        let certificate = must_certify_for(&session, &[2], "Signature", &must_make_rsa(&session, 2, 2048), &uses);
+        let public = session.find_objects(&[cryptoki::object::Attribute::Value(certificate.clone())]).unwrap()[0];
+        session.copy_object(public, &[cryptoki::object::Attribute::Private(true)]).unwrap();
+        session.destroy_object(public).unwrap();
+        drop(session);
+        assert!(matches!(Pkcs11Card::open_for_signature(&options, &pin("WRONG1")), Err(CardError::WrongPin { .. })));
+        let mut card = Pkcs11Card::open_for_signature(&options, &pin(USER_PIN)).unwrap();
+        let signed = warifu_application::cms::sign(MESSAGE, &mut card, &pin(USER_PIN)).unwrap();
+        assert_eq!(warifu_application::cms::verify(&signed, None).unwrap().signer.der(), certificate);
+    });
+}

@@ -183,6 +183,7 @@ fn every_promise_of_quickstart_comes_true_for_a_document_of_ones_own_with_the_de
     // What the national service would give: shown, and in what is ours.
     let ids =
         |element: &str| dispensing.split_once(&format!("<{element} Value=\"")).unwrap().1.split_once('"').unwrap().0;
+    assert!(result("the dentist logs in and signs").starts_with("valid, by Dentist"), "{steps:?}");
     assert!(result("sign and verify the prescription").ends_with(ids("PrescriptionId")), "{steps:?}");
     assert!(result("sign and verify the dispensing").ends_with(ids("DispensingId")), "{steps:?}");
     xml_sec_agrees(&prescription, &dispensing);
@@ -258,6 +259,7 @@ fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_
         "/v1/sign",
         " --holder ",
         " credential list ",
+        " registrar list ",
         " terminal login ",
         " --session ",
         " verify ",
@@ -270,7 +272,7 @@ fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_
         let is_in_two = [" --session ", " --holder ", " verify "].contains(&word);
         assert_eq!(named(word), if is_in_two { 2 } else { 1 }, "{word}: {said:#?}");
     }
-    assert_eq!(commands.len(), 13, "{said:#?}");
+    assert_eq!(commands.len(), 14, "{said:#?}");
     try_the_guides_lines(&place.join("agent"), &said);
     the_jdk_agrees(&place);
     interrupt(parent.child());

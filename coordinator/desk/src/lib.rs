@@ -25,6 +25,7 @@
 //! [`credential`], [`crl`] and [`roster`], from the files that [`holders`] and [`rsa_keys`] read.
 //! [`directory`] finds holders, and [`batch`] makes one change for each line of a list.
 
+pub mod applications;
 pub mod audit;
 pub mod batch;
 pub mod credential;

@@ -7,7 +7,7 @@ use warifu_client::clock::now;
 use warifu_pki::CertificateSerial;
 use warifu_protocol::{AuthenticatorKind, SubjectFields};
 
-use crate::pki::{TrialHpkiAuthentication, TrialJpki, TrialPkiError, Validity};
+use crate::pki::{Resident, TrialHpkiAuthentication, TrialJpki, TrialJpkiSignature, TrialPkiError, Validity};
 
 /// A trial card cannot be created.
 #[derive(Debug, thiserror::Error)]
@@ -43,6 +43,19 @@ pub fn new_trial_card_at(
     let certificate = ca.issue_card_certificate_at(point, &spki, &serial, card_validity())?;
     SoftwareCard::set_certificate(path, &certificate)?;
     Ok(certificate)
+}
+
+/// Gives the trial My Number Card at `card` a signature key under this password, and certifies it.
+pub fn add_signature_key(
+    card: &Path,
+    algorithm: CardAlgorithm,
+    ca: &TrialJpkiSignature,
+    password: &Pin,
+    resident: &Resident,
+) -> Result<(), TrialCardError> {
+    let path = SoftwareCard::signature_path(card);
+    let spki = SoftwareCard::create(&path, AuthenticatorKind::MyNumberCard, algorithm, password)?;
+    Ok(SoftwareCard::set_certificate(&path, &ca.issue(&spki, resident, card_validity())?)?)
 }
 
 /// Creates a trial HPKI card at `path` and certifies it with these hcRoles. Returns the DER of its certificate.

@@ -7,6 +7,7 @@ mod inbox;
 mod key_files;
 mod order;
 mod passphrase;
+mod registrar;
 mod rows;
 mod stop;
 
@@ -17,5 +18,6 @@ pub(crate) use inbox::{conclude, post_to_inbox, print_items};
 pub(crate) use key_files::{RsaKeyArgs, key_passphrase};
 pub(crate) use order::{OrderArgs, applied_text, approval_question, print_outcomes, print_review};
 pub(crate) use passphrase::PassphraseArgs;
+pub(crate) use registrar::RegistrarArgs;
 pub(crate) use rows::RowsArgs;
 pub(crate) use stop::StopArgs;

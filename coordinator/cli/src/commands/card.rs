@@ -1,14 +1,15 @@
 //! `warifu card`: inspecting cards and creating trial cards.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use warifu_client::card::{CardAlgorithm, CardError, Pin, SoftwareCard};
+use warifu_application::Date;
+use warifu_client::card::{Card as _, CardAlgorithm, CardError, Pin, SoftwareCard};
 use warifu_client::files::{self, MODE_SECRET};
 use warifu_pki::Certificate;
 use warifu_protocol::{AuthenticatorKind, CertificateHash, SubjectFields, UnixMillis};
-use warifu_trial::card::{new_trial_card_at, new_trial_hpki_card};
-use warifu_trial::pki::{TrialHpkiAuthentication, TrialJpki};
+use warifu_trial::card::{add_signature_key, new_trial_card_at, new_trial_hpki_card};
+use warifu_trial::pki::{Resident, TrialHpkiAuthentication, TrialJpki, TrialJpkiSignature};
 
 use crate::args::CardKind;
 use crate::args::{CardArgs, prompt_pin};
@@ -31,6 +32,13 @@ pub(crate) enum CardCommand {
         warifu trial-ca new --kind jpki --dir trial-jpki\n  \
         warifu card new-trial --out card.json --kind mnc --trial-ca trial-jpki")]
     NewTrial(Box<NewTrialArgs>),
+    /// Give a TRIAL My Number Card a signature certificate, with which it can sign an application
+    #[command(after_help = "The signature key has a file of its own: `card.signature.json` beside `card.json`.\n\n\
+        Examples:\n  \
+        warifu trial-ca new --kind jpki-signature --dir trial-signature\n  \
+        warifu card add-signature card.json --trial-ca trial-signature --name '試験 花子' \\\n    \
+        --born 1985-04-01 --address '東京都千代田区試験1番'")]
+    AddSignature(Box<AddSignatureArgs>),
     /// Export the key and certificate of a TRIAL card as PEM
     #[command(after_help = "The exported key is encrypted with the card's PIN as its passphrase.\n\n\
         Examples:\n  \
@@ -82,6 +90,30 @@ pub(crate) struct NewTrialArgs {
     pin_file: Option<PathBuf>,
 }
 
+#[derive(clap::Args, Debug)]
+pub(crate) struct AddSignatureArgs {
+    /// Trial card file
+    card: PathBuf,
+    /// Directory of a trial CA of kind `jpki-signature`
+    #[arg(long, value_name = "DIR")]
+    trial_ca: PathBuf,
+    /// Family name and given name
+    #[arg(long)]
+    name: String,
+    /// Characters of the name to mark as substitutes
+    #[arg(long, value_name = "CHARACTERS")]
+    substitutes: Option<String>,
+    /// Date of birth
+    #[arg(long, value_name = "DATE")]
+    born: Date,
+    /// Address
+    #[arg(long)]
+    address: String,
+    /// Read the new signature password (6 to 16 capital letters and digits) from this file instead of prompting
+    #[arg(long, value_name = "FILE")]
+    password_file: Option<PathBuf>,
+}
+
 /// The JSON output of `card show`. It omits the serial number, which is personal data.
 #[derive(Serialize)]
 struct Shown {
@@ -100,14 +132,20 @@ pub(crate) fn run(command: CardCommand, console: Console) -> Result<(), CommandE
     match command {
         CardCommand::Show { card } => show(&card, console),
         CardCommand::NewTrial(args) => {
-            let pin = match &args.pin_file {
-                Some(path) => Pin::from_file(path).map_err(CardError::from)?,
-                None => Pin::typed_twice(prompt_pin).map_err(CardError::from)?,
-            };
+            let pin = new_pin(args.pin_file.as_deref())?;
             let algorithm = if args.p384 { CardAlgorithm::EcdsaP384Sha384 } else { CardAlgorithm::RsaSha256 };
             let certificate = new_trial(&args, algorithm, &pin)?;
             let hash = Certificate::parse(&certificate).map_err(CommandError::CardCertificate)?.hash();
             console.data(&hash, || format!("TRIAL card with certificate {hash} written to {}", args.out.display()));
+            Ok(())
+        }
+        CardCommand::AddSignature(args) => {
+            let AddSignatureArgs { card, trial_ca, name, substitutes, born, address, password_file } = *args;
+            let (algorithm, ca) = (SoftwareCard::open(&card)?.algorithm()?, TrialJpkiSignature::load(&trial_ca)?);
+            let resident = Resident { name, substitutes: substitutes.unwrap_or_default(), birth_date: born, address };
+            add_signature_key(&card, algorithm, &ca, &new_pin(password_file.as_deref())?, &resident)?;
+            let path = SoftwareCard::signature_path(&card);
+            console.data(&path, || format!("TRIAL signature key and certificate written to {}", path.display()));
             Ok(())
         }
         CardCommand::Export { card, out, pin_file } => {
@@ -118,6 +156,10 @@ pub(crate) fn run(command: CardCommand, console: Console) -> Result<(), CommandE
             Ok(())
         }
     }
+}
+
+fn new_pin(file: Option<&Path>) -> Result<Pin, CardError> {
+    Ok(file.map_or_else(|| Pin::typed_twice(prompt_pin), Pin::from_file)?)
 }
 
 fn show(args: &CardArgs, console: Console) -> Result<(), CommandError> {

@@ -1,6 +1,7 @@
 //! One module for each noun of the command line.
 
 pub(crate) mod anchors;
+pub(crate) mod apply;
 pub(crate) mod audit;
 pub(crate) mod card;
 pub(crate) mod completions;
@@ -15,6 +16,7 @@ mod inbox;
 pub(crate) mod officer;
 pub(crate) mod policy;
 pub(crate) mod receipts;
+pub(crate) mod registrar;
 pub(crate) mod roster;
 pub(crate) mod session;
 pub(crate) mod status;

@@ -5,7 +5,10 @@ use std::path::PathBuf;
 use serde::Serialize;
 use warifu_client::clock::now;
 use warifu_client::files::{self, FileError, MODE_PUBLIC};
-use warifu_trial::pki::{TrialHpki, TrialHpkiAuthentication, TrialJpki, create_https, list_times, signing_validity};
+use warifu_trial::pki::{
+    JPKI_SIGNATURE_POLICY, TrialHpki, TrialHpkiAuthentication, TrialJpki, TrialJpkiSignature, create_https, list_times,
+    signing_validity,
+};
 
 use crate::console::Console;
 use crate::error::CommandError;
@@ -82,6 +85,8 @@ pub(crate) enum TrialKind {
     HpkiAuthentication,
     /// JPKI CA for the user authentication certificates of My Number Cards
     Jpki,
+    /// JPKI CA for the signature certificates of My Number Cards, which a registrar trusts
+    JpkiSignature,
 }
 
 /// The JSON output of every subcommand.
@@ -95,24 +100,28 @@ struct Created {
 pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), CommandError> {
     let output = match command {
         TrialCaCommand::New { kind, dir } => {
-            let anchor = match kind {
+            let policies = match kind {
                 TrialKind::Hpki => {
                     let ca = TrialHpki::new(now())?;
                     ca.save(&dir)?;
-                    ca.anchor()
+                    ca.anchor().policies
                 }
                 TrialKind::HpkiAuthentication => {
                     let ca = TrialHpkiAuthentication::new(now())?;
                     ca.save(&dir)?;
-                    ca.anchor()
+                    ca.anchor().policies
                 }
                 TrialKind::Jpki => {
                     let ca = TrialJpki::new(now())?;
                     ca.save(&dir)?;
-                    ca.anchor()
+                    ca.anchor().policies
+                }
+                TrialKind::JpkiSignature => {
+                    TrialJpkiSignature::new(now())?.save(&dir)?;
+                    vec![JPKI_SIGNATURE_POLICY.to_owned()]
                 }
             };
-            Created { written: dir.join("ca.crt"), policy: anchor.policies.into_iter().next() }
+            Created { written: dir.join("ca.crt"), policy: policies.into_iter().next() }
         }
         TrialCaCommand::Certify { dir, csr, roles, out } => {
             let csr = files::read_der(&csr, "certificate request", "CERTIFICATE REQUEST", CSR_BYTES_MAX)?;
@@ -135,6 +144,7 @@ pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), Comma
                 TrialKind::HpkiAuthentication => {
                     TrialHpkiAuthentication::load(&dir)?.crl_at(point, number, &[], from, until)?
                 }
+                TrialKind::JpkiSignature => TrialJpkiSignature::load(&dir)?.crl_at(point, number, &[], from, until)?,
                 TrialKind::Jpki => TrialJpki::load(&dir)?.crl_at(point, number, &[], from, until)?,
             };
             write_pem(&out, "X509 CRL", list)?;

@@ -4,7 +4,9 @@ mod client;
 mod desk;
 
 use warifu_agent::AgentClientError;
+use warifu_application::RegistrarError;
 use warifu_console::ConsoleError;
+use warifu_desk::applications::ApplicationError;
 
 use crate::error::CommandError;
 
@@ -20,6 +22,13 @@ impl Hint for CommandError {
                 Some(client::ACCEPT_UNVERIFIED)
             }
             Self::Card(error) | Self::Audit(warifu_desk::audit::AuditError::Card(error)) => error.hint(),
+            Self::Application(ApplicationError::CheckNeeded { .. }) => {
+                Some("read it with `warifu registrar show`, then say what you checked with `--checked TEXT`")
+            }
+            Self::Application(ApplicationError::NotRecorded { .. }) => {
+                Some("order the keys of the accepted applications with `warifu registrar continue`")
+            }
+            Self::Registrar(RegistrarError::Connection(error)) => error.hint(),
             Self::Connection(error) | Self::Console(ConsoleError::Connection(error)) => error.hint(),
             Self::Credential(error) => error.hint(),
             Self::Directory(error) => error.hint(),

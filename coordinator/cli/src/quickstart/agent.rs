@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use warifu_agent::{AgentConfig, AgentError, Serving, start};
+use warifu_agent::{AgentConfig, AgentError, RegistrarConfig, Serving, start};
 use warifu_client::files::{self, MODE_PUBLIC, MODE_SECRET};
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_document::sample;
@@ -42,8 +42,12 @@ pub(super) async fn start_agent(trial: &Trial) -> Result<TrialAgent, QuickstartE
             trial.pharmacist.at_agent(PHARMACIST, Some("試験　薬剤師")),
         ]
     };
-    let config =
-        |listen: SocketAddr| AgentConfig { listen, ..cluster.agent_config(&directory, &terminal_key, holders()) };
+    let registrar = RegistrarConfig { url: trial.registry.files.url.clone(), ca: trial.registry.files.ca_file.clone() };
+    let config = |listen: SocketAddr| AgentConfig {
+        listen,
+        registrar: Some(registrar.clone()),
+        ..cluster.agent_config(&directory, &terminal_key, holders())
+    };
     let usual = SocketAddr::from(([127, 0, 0, 1], 18750));
     let serving = match start(config(usual)).await {
         Err(AgentError::Listen { .. }) => start(config(SocketAddr::from(([127, 0, 0, 1], 0)))).await?,

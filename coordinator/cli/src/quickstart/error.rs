@@ -66,6 +66,17 @@ pub(crate) enum QuickstartError {
     Unproved { reason: String },
     #[error(transparent)]
     Report(#[from] ReportError),
+    #[error(transparent)]
+    Card(#[from] warifu_client::card::CardError),
+    #[error(transparent)]
+    RegistrarStart(#[from] warifu_registrar::StartError),
+    #[error(transparent)]
+    Registrar(#[from] warifu_application::RegistrarError),
+    #[error(transparent)]
+    Application(#[from] warifu_desk::applications::ApplicationError),
+    /// The dentist's application did not reach its end.
+    #[error("the dentist's application is not done: {state}")]
+    NotAccepted { state: String },
     /// No leader to kill.
     #[error("no node reports a leader")]
     NoLeader,

@@ -22,6 +22,8 @@ pub(super) fn text(trial: &Trial, agent: &TrialAgent, program: &Path) -> String 
         |(certificate, key): &(String, String)| format!("--api {url} --ca {ca} --cert {certificate} --key {key}");
     let (clinic, operations) = (client(LocalCluster::CLIENT_CLINIC), client(LocalCluster::CLIENT_OPERATIONS));
     let (at_clinic, at_operations) = (connection(&clinic), connection(&operations));
+    let (registrar, desk) = (&trial.registry.files, connection(&client(LocalCluster::CLIENT_CA)));
+    let at_registrar = format!("--registrar {} --registrar-ca {} {desk}", registrar.url, word(&registrar.ca_file));
     let doctor = &trial.doctor;
     let (session, signed) = (inside("my-session.json"), inside(&format!("{SIGNED_DIRECTORY}/mine.xml")));
     let login = format!(
@@ -56,6 +58,7 @@ pub(super) fn text(trial: &Trial, agent: &TrialAgent, program: &Path) -> String 
          {program} terminal sign {data} {signed_by_agent} --holder {DOCTOR} --agent {config}\n\
          Show the cluster's status:\n  {program} status {at_operations}\n  curl --noproxy '*' --cacert {ca} --cert {} --key {} {url}/v1/status\n\
          List the credentials:\n  {program} credential list {at_operations}\n\
+         List the applications:\n  {program} registrar list --all {at_registrar}\n\
          Log in as the doctor, sign a prescription, log out:\n  {login}\n  \
          {program} terminal sign {} --session {session} --kind prescription --out {signed} {at_clinic}\n  \
          {program} verify {signed} --trust {}\n  \

@@ -2,6 +2,7 @@
 //! load, and an audit.
 
 mod agent;
+mod application;
 mod args;
 mod audit;
 mod consoles;

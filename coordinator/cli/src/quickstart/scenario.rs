@@ -14,6 +14,7 @@ use warifu_threshold::rsa::{KeySize, SecretKey};
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterError, LocalClusterOptions, NewHolder, OpenSession};
 use warifu_trial::cluster::{LoadSummary, RATE, SECONDS_MAX, document_id, rounded};
 
+use super::application::{self, Registry};
 use super::audit;
 use super::error::QuickstartError;
 use super::outage::{self, Recovery};
@@ -33,6 +34,7 @@ pub(super) struct Trial {
     pub(super) cluster: LocalCluster,
     pub(super) doctor: Holder,
     pub(super) pharmacist: Holder,
+    pub(super) registry: Registry,
     /// The failure of the outage or the audit. All earlier steps succeeded.
     pub(super) failure: Option<QuickstartError>,
 }
@@ -141,6 +143,9 @@ pub(super) async fn run_scenario(plan: Plan, recorder: &mut Recorder) -> Result<
         .await?;
     recorder.report.dispensing = Some(path);
 
+    let registry = application::start_registrar(&cluster, &plan.options.program)?;
+    admit_dentist(&cluster, &registry, &doctor.terminal_file, recorder).await?;
+
     let survived = recorder
         .step("kill the leader and more under load, restart", outage::run(&mut cluster, writing), |outage| {
             format!("killed {}", list(&outage.killed))
@@ -150,7 +155,44 @@ pub(super) async fn run_scenario(plan: Plan, recorder: &mut Recorder) -> Result<
         Ok(()) => audit::run(&cluster, &prescription_file, &signed_directory, recorder).await,
         failed => failed,
     };
-    Ok(Trial { cluster, doctor, pharmacist, failure: outcome.err() })
+    Ok(Trial { cluster, doctor, pharmacist, registry, failure: outcome.err() })
+}
+
+/// Takes a dentist from her application to her first prescription.
+async fn admit_dentist(
+    cluster: &LocalCluster,
+    registry: &Registry,
+    terminal: &Path,
+    recorder: &mut Recorder,
+) -> Result<(), QuickstartError> {
+    let (dentist, dossier) = recorder
+        .step(
+            "a dentist applies with her trial card",
+            application::apply(cluster, registry, terminal),
+            |(_, dossier)| {
+                let (id, licence) = (dossier.short_id(), dossier.licence.verdict.texts().1);
+                format!("application {id}…, JPKI signature valid\nlicence register: {licence}")
+            },
+        )
+        .await?;
+    recorder
+        .step("officers accept, each asked once", application::accept(cluster, registry, dossier), |standing| {
+            format!("RSA-2048 key, certificate, card: {}", standing.stage.texts().1)
+        })
+        .await?;
+    let first_prescription = async {
+        let file = cluster.directory().join("dentist").join("session.json");
+        let mut session = dentist.log_in(cluster, &file, KeyKind::Ed25519, SPARE_SIGNATURES).await?;
+        let signed = session.sign(sample::new_prescription(), DocumentKind::Prescription).await?;
+        must_verify(cluster, &signed.xml, DocumentKind::Prescription)?;
+        Ok::<_, QuickstartError>(signed.certificate)
+    };
+    recorder
+        .step("the dentist logs in and signs", first_prescription, |certificate| {
+            format!("valid, by {}\n{}", certificate.hc_roles().unwrap_or_default().join(", "), certificate.subject())
+        })
+        .await?;
+    Ok(())
 }
 
 /// Adds the outage's figures to the report and checks them: first the documents, then the nodes.

@@ -2,6 +2,7 @@
 
 mod acknowledged;
 mod agent;
+mod applications;
 mod audit_search;
 mod censor;
 mod commands;

@@ -66,9 +66,11 @@ fn dependencies_point_downward_only() {
         "warifu-document",
         "warifu-coordinator",
         "warifu-client",
+        "warifu-application",
         "warifu-agent",
         "warifu-report",
         "warifu-desk",
+        "warifu-registrar",
         "warifu-console",
         "warifu-trial",
         "warifu",
@@ -192,7 +194,21 @@ fn the_client_and_the_desk_name_no_option() {
 
 #[test]
 fn no_module_of_the_coordinator_crates_imports_one_above_it() {
-    for directory in [".", "core", "api", "document", "client", "report", "desk", "agent", "console", "trial", "cli"] {
+    for directory in [
+        ".",
+        "core",
+        "api",
+        "document",
+        "client",
+        "report",
+        "desk",
+        "agent",
+        "application",
+        "registrar",
+        "console",
+        "trial",
+        "cli",
+    ] {
         let mut imports = BTreeMap::<String, BTreeSet<String>>::new();
         for (path, code) in product_code(directory) {
             let top = path.iter().next().and_then(|top| Path::new(top).file_stem()).expect("a file has a name");

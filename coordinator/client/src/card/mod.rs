@@ -15,7 +15,7 @@ mod software;
 pub use algorithm::{CardAlgorithm, CardPublicKey};
 pub use error::{CardError, ObjectKind, Remedy, TriesLeft};
 pub use interface::{CERTIFICATE_SIZE_MAX, Card, CardDescription, MESSAGE_SIZE_MAX, PinEntry, PinState};
-pub use open::{open_card, open_signature_card, readers_for};
+pub use open::{kind_of_card, open_card, open_signature_card, readers_for};
 pub use pin::{PIN_LENGTH_MAX, Pin, PinError, PinPrompt, PinShape};
 pub use pin_source::pin_from;
 pub use pkcs11::{

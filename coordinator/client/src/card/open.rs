@@ -31,6 +31,12 @@ pub fn open_signature_card(card: &Path, pin: &Pin) -> Result<Box<dyn Card>, Card
     Ok(Box::new(Pkcs11Card::open_for_signature(&Pkcs11Options::for_signature(kind), pin)?))
 }
 
+/// Returns the kind of the card that [`open_card`] opened by this name.
+#[must_use]
+pub fn kind_of_card(name: &Path, card: &dyn Card) -> AuthenticatorKind {
+    kind_of(name).or_else(|| card.describe().kind).unwrap_or(AuthenticatorKind::MyNumberCard)
+}
+
 /// Names of the readers that could hold this card; none for a trial card's file, or without the
 /// card's software.
 #[must_use]

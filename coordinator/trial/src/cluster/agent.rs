@@ -33,6 +33,7 @@ impl LocalCluster {
                 key: client.key.clone(),
                 proxy: None,
             },
+            registrar: None,
             holders,
             folders: Vec::new(),
         }

@@ -14,6 +14,7 @@ mod local;
 mod officers;
 mod ports;
 mod process;
+mod registrar;
 mod second_key;
 mod sites;
 
@@ -25,6 +26,7 @@ pub use load::{Load, LoadSummary, RATE, SECONDS_MAX, document_id, rounded};
 pub use local::{LocalCluster, LocalClusterOptions};
 pub use officers::Officers;
 pub use process::Process;
+pub use registrar::TrialRegistrar;
 pub use sites::status_at;
 
 /// Hidden command of `warifu` that is the node daemon.

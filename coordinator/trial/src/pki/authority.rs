@@ -29,9 +29,17 @@ pub(super) struct Authority {
 impl Authority {
     /// Creates a CA: self-signed for JPKI, under a new root for HPKI. The root's key is discarded at once.
     pub(super) fn new(kind: AnchorKind, now: UnixMillis) -> Result<Self, TrialPkiError> {
-        let what = "CA certificate";
-        let make = |source| TrialPkiError::Make { what, source };
-        let (key, params) = (rsa_key()?, profile::authority(kind, now)?);
+        Self::with_params(kind, profile::authority(kind, now)?, now)
+    }
+
+    /// As [`Self::new`], with another name and policy than those of its kind.
+    pub(super) fn with_params(
+        kind: AnchorKind,
+        params: CertificateParams,
+        now: UnixMillis,
+    ) -> Result<Self, TrialPkiError> {
+        let make = |source| TrialPkiError::Make { what: "CA certificate", source };
+        let key = rsa_key()?;
         let (certificate, root) = match kind {
             AnchorKind::JpkiUserAuthentication => (params.self_signed(&key).map_err(make)?, None),
             AnchorKind::HpkiSigning | AnchorKind::HpkiAuthentication => {
@@ -45,16 +53,15 @@ impl Authority {
     }
 
     /// Assembles a CA from stored parts, which the caller has checked to belong together.
-    pub(super) fn from_parts(
+    /// Only name, usages and key identifiers of the parameters matter to what it issues.
+    pub(super) const fn from_parts(
         kind: AnchorKind,
+        params: CertificateParams,
         key: KeyPair,
         certificate: Vec<u8>,
         root: Option<Vec<u8>>,
-    ) -> Result<Self, TrialPkiError> {
-        // Only name, usages and key identifiers of the parameters matter to what it issues, and these depend on the
-        // kind alone.
-        let params = profile::authority(kind, UnixMillis(0))?;
-        Ok(Self { kind, key, certificate, root, params })
+    ) -> Self {
+        Self { kind, key, certificate, root, params }
     }
 
     pub(super) fn anchor(&self) -> AnchorEntry {
@@ -142,7 +149,7 @@ macro_rules! authority_methods {
             ///
             /// [`TrialPkiError`] when files are missing, exposed, or not those of such a CA.
             pub fn load(directory: &Path) -> Result<Self, TrialPkiError> {
-                files::load(Self::KIND, directory).map(Self)
+                files::load(Self::KIND, profile::authority(Self::KIND, UnixMillis(0))?, directory).map(Self)
             }
 
             /// Returns the entry that a genesis pins: the CA's certificate and the policy under which it issues.

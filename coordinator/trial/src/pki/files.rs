@@ -5,7 +5,7 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use pem::Pem;
-use rcgen::{KeyPair, PKCS_RSA_SHA256, PublicKeyData};
+use rcgen::{CertificateParams, KeyPair, PKCS_RSA_SHA256, PublicKeyData};
 use warifu_client::files::{self, FileError, MODE_PUBLIC, MODE_SECRET, owner_only};
 use warifu_pki::{Certificate, CertificateKey, Crl};
 use warifu_protocol::{AnchorKind, UnixMillis};
@@ -36,7 +36,7 @@ pub(super) fn save(authority: &Authority, directory: &Path) -> Result<(), TrialP
 }
 
 /// Reads a CA that [`save`] wrote, and checks that it is of this kind and that key and certificate belong together.
-pub(super) fn load(kind: AnchorKind, directory: &Path) -> Result<Authority, TrialPkiError> {
+pub(super) fn load(kind: AnchorKind, params: CertificateParams, directory: &Path) -> Result<Authority, TrialPkiError> {
     let key = read_key(&directory.join(KEY_FILE))?;
     let certificate = read_certificate(&directory.join(CERTIFICATE_FILE))?;
     let root = match kind {
@@ -47,7 +47,8 @@ pub(super) fn load(kind: AnchorKind, directory: &Path) -> Result<Authority, Tria
     if !same_key {
         return Err(TrialPkiError::KeyMismatch { directory: directory.to_owned() });
     }
-    let authority = Authority::from_parts(kind, key, certificate.der().to_vec(), root.map(|root| root.der().to_vec()))?;
+    let authority =
+        Authority::from_parts(kind, params, key, certificate.der().to_vec(), root.map(|root| root.der().to_vec()));
     // A CRL that it signs must verify under the certificate that was read. That compares name and key identifier, and
     // therefore the kind.
     let list = authority.crl(None, 0, &[], UnixMillis(0), UnixMillis(1000))?;

@@ -10,6 +10,7 @@ mod files;
 mod hpki;
 mod https;
 mod jpki;
+mod jpki_signature;
 mod profile;
 
 #[cfg(all(test, unix))]
@@ -19,4 +20,5 @@ pub use error::TrialPkiError;
 pub use hpki::{TrialHpki, TrialHpkiAuthentication};
 pub use https::create_https;
 pub use jpki::TrialJpki;
-pub use profile::{Validity, list_times, signing_validity};
+pub use jpki_signature::{Resident, TrialJpkiSignature};
+pub use profile::{JPKI_SIGNATURE_POLICY, Validity, list_times, signing_validity};

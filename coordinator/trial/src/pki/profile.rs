@@ -61,6 +61,18 @@ pub(super) fn authority(kind: AnchorKind, now: UnixMillis) -> Result<Certificate
     Ok(params)
 }
 
+/// The policy of JPKI's signature certificates.
+pub const JPKI_SIGNATURE_POLICY: &str = "1.2.392.200149.8.5.1.1.20";
+
+/// Parameters of the CA of JPKI's signature certificates.
+pub(super) fn signature_authority(now: UnixMillis) -> Result<CertificateParams, TrialPkiError> {
+    let mut name = named_in("TRIAL JPKI");
+    name.push(DnType::OrganizationalUnitName, "TRIAL JPKI for digital signature");
+    let mut params = ca(name, BasicConstraints::Constrained(0), now)?;
+    params.custom_extensions.push(policies(JPKI_SIGNATURE_POLICY)?);
+    Ok(params)
+}
+
 /// Parameters of the root above the two HPKI CAs.
 pub(super) fn hpki_root(now: UnixMillis) -> Result<CertificateParams, TrialPkiError> {
     ca(hpki_name("TRIAL HPKI Root CA"), BasicConstraints::Unconstrained, now)
@@ -75,15 +87,28 @@ pub(super) fn end_entity(
     validity: Validity,
     key: &impl PublicKeyData,
 ) -> Result<CertificateParams, TrialPkiError> {
-    let mut params = base(subject, validity)?;
-    params.serial_number = Some(SerialNumber::from_slice(serial.as_bytes()));
-    params.key_usages = vec![match kind {
+    let usage = match kind {
         AnchorKind::HpkiSigning => KeyUsagePurpose::ContentCommitment,
         AnchorKind::HpkiAuthentication | AnchorKind::JpkiUserAuthentication => KeyUsagePurpose::DigitalSignature,
-    }];
+    };
+    end_entity_with(vec![usage], policy(kind), subject, serial, validity, key)
+}
+
+/// As [`end_entity`], with these usages and this policy.
+pub(super) fn end_entity_with(
+    usages: Vec<KeyUsagePurpose>,
+    policy: &str,
+    subject: DistinguishedName,
+    serial: &CertificateSerial,
+    validity: Validity,
+    key: &impl PublicKeyData,
+) -> Result<CertificateParams, TrialPkiError> {
+    let mut params = base(subject, validity)?;
+    params.serial_number = Some(SerialNumber::from_slice(serial.as_bytes()));
+    params.key_usages = usages;
     let key_id = OctetString::new(params.key_identifier(key)).and_then(|key_id| key_id.to_der()).map_err(encoding)?;
     params.custom_extensions.push(extension(ID_CE_SUBJECT_KEY_IDENTIFIER, false, key_id));
-    params.custom_extensions.push(policies(policy(kind))?);
+    params.custom_extensions.push(policies(policy)?);
     Ok(params)
 }
 

@@ -1,16 +1,11 @@
 //! `warifu terminal serve`: the agent as a process, with its log.
 
-use std::fmt;
-use std::io::IsTerminal as _;
 use std::path::PathBuf;
 
-use tracing::field::Field;
-use tracing_subscriber::field::MakeExt as _;
-use tracing_subscriber::fmt::format::{Writer, debug_fn};
 use warifu_agent::{AgentConfig, AgentError, TOKENS_DIRECTORY, start};
-use warifu_core::printable;
 
 use crate::console::Console;
+use crate::log::start_log;
 
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct ServeArgs {
@@ -21,10 +16,7 @@ pub(crate) struct ServeArgs {
 
 /// Runs the agent until the process is interrupted.
 pub(super) async fn serve(args: &ServeArgs, console: Console) -> Result<(), AgentError> {
-    let log = tracing_subscriber::fmt().with_writer(std::io::stderr).with_ansi(std::io::stderr().is_terminal());
-    let log = log.fmt_fields(debug_fn(write_field).delimited(" "));
-    // A program that embeds the agent has already installed a subscriber.
-    let _ = log.with_max_level(tracing::Level::INFO).try_init();
+    start_log();
     warifu_client::hardening::harden_agent();
     let config = AgentConfig::load(&args.config)?;
     let tokens = config.state.join(TOKENS_DIRECTORY);
@@ -41,10 +33,4 @@ pub(super) async fn serve(args: &ServeArgs, console: Console) -> Result<(), Agen
         () = warifu_client::interrupt::interrupted() => {}
     }
     Ok(())
-}
-
-/// Writes a field of the log as text: paths and answers of coordinators may hold control characters.
-fn write_field(out: &mut Writer<'_>, field: &Field, value: &dyn fmt::Debug) -> fmt::Result {
-    let value = printable::line(&format!("{value:?}"));
-    if field.name() == "message" { out.write_str(&value) } else { write!(out, "{field}={value}") }
 }

@@ -1,0 +1,145 @@
+//! The client of a registrar.
+
+use warifu_api::{ApiClient, ApiError, Problem};
+use warifu_client::connection::{Connection, ConnectionError};
+use warifu_client::error::ErrorKind;
+use warifu_protocol::{CredentialId, Sha256};
+
+use crate::application::APPLICATION_BYTES_MAX;
+use crate::cms::CMS_BYTES_MAX;
+use crate::dossier::{Dossier, DossierPage};
+use crate::licence::{Licence, RegistrationNumber};
+use crate::messages::{Erasure, ErasurePage, HolderAnswer, KeyTerms, SignedDecision, Stage, Standing, Submission};
+use crate::refusal::{Reason, Refusal};
+
+/// A client of one registrar. It is cheap to clone.
+#[derive(Clone, Debug)]
+pub struct RegistrarClient(ApiClient);
+
+/// A request to the registrar failed.
+#[derive(Debug, thiserror::Error)]
+pub enum RegistrarError {
+    /// The application is refused.
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    /// The registrar did not carry out the request.
+    #[error(transparent)]
+    Problem(Box<Problem>),
+    #[error("the registrar at {url} cannot be reached: {reason}")]
+    Unreachable { url: String, reason: String },
+    #[error("the connection to the registrar cannot be used")]
+    Connection(#[from] ConnectionError),
+}
+
+impl RegistrarError {
+    /// Classifies the error.
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Refused(_) => ErrorKind::Refused,
+            Self::Problem(problem) => ErrorKind::of_fault(problem.fault),
+            Self::Unreachable { .. } => ErrorKind::Unknown,
+            Self::Connection(error) => error.kind(),
+        }
+    }
+}
+
+impl From<ApiError> for RegistrarError {
+    fn from(error: ApiError) -> Self {
+        match error {
+            ApiError::Problem(problem) => match Reason::ALL.iter().find(|reason| reason.code() == problem.code()) {
+                Some(&reason) => {
+                    let particulars = problem.detail.strip_prefix(reason.texts().1).map(str::trim);
+                    let particulars = particulars.filter(|text| !text.is_empty()).map(str::to_owned);
+                    Self::Refused(Refusal { reason, particulars })
+                }
+                None => Self::Problem(problem),
+            },
+            ApiError::Unreachable { url, reason } => Self::Unreachable { url, reason },
+            ApiError::Deadline { url, deadline } => {
+                Self::Unreachable { url, reason: format!("it did not respond within {deadline:?}") }
+            }
+            other => Self::Connection(other.into()),
+        }
+    }
+}
+
+impl RegistrarClient {
+    /// Creates the client without connecting. The connection's URL and CA are the registrar's.
+    pub fn new(connection: &Connection) -> Result<Self, RegistrarError> {
+        Ok(Self(connection.client()?))
+    }
+
+    /// Hands an application in. The call may be repeated.
+    pub async fn submit(&self, submission: &Submission) -> Result<Standing, RegistrarError> {
+        let file_bytes = submission.application.as_ref().map_or(0, |file| file.as_slice().len());
+        if submission.cms.len() > CMS_BYTES_MAX || file_bytes > APPLICATION_BYTES_MAX {
+            return Err(Refusal::from(Reason::TooLarge).into());
+        }
+        Ok(self.0.post("/v1/applications", submission).await?)
+    }
+
+    /// Asks for the state of an application.
+    pub async fn standing(&self, id: Sha256) -> Result<Standing, RegistrarError> {
+        Ok(self.0.get(&format!("/v1/applications/{id}")).await?)
+    }
+
+    /// Returns the credential that the holder of this licence has already.
+    pub async fn credential_of(
+        &self,
+        licence: Licence,
+        number: &RegistrationNumber,
+    ) -> Result<Option<CredentialId>, RegistrarError> {
+        Ok(self.0.get::<HolderAnswer>(&format!("/v1/holders/{licence}/{number}")).await?.credential)
+    }
+
+    /// Returns one page of the applications in these stages; without stages, of all applications.
+    pub async fn page(&self, stages: &[Stage], after: i64) -> Result<DossierPage, RegistrarError> {
+        let stages: Vec<&str> = stages.iter().map(|stage| stage.word()).collect();
+        Ok(self.0.get(&format!("/v1/dossiers?after={after}&stages={}", stages.join(","))).await?)
+    }
+
+    /// As [`Self::page`], for all pages.
+    pub async fn dossiers(&self, stages: &[Stage]) -> Result<Vec<Dossier>, RegistrarError> {
+        let (mut all, mut next) = (Vec::new(), Some(0));
+        while let Some(after) = next {
+            let page = self.page(stages, after).await?;
+            all.extend(page.applications);
+            next = page.next.filter(|next| *next > after);
+        }
+        Ok(all)
+    }
+
+    /// Returns the one application whose identifier begins with these hexadecimal digits.
+    pub async fn dossier(&self, prefix: &str) -> Result<Dossier, RegistrarError> {
+        let digit = |character: char| if character.is_ascii_hexdigit() { character.to_ascii_lowercase() } else { '_' };
+        let prefix: String = prefix.trim().chars().map(digit).collect();
+        Ok(self.0.get(&format!("/v1/dossiers/{prefix}")).await?)
+    }
+
+    /// Returns an application as it was handed in. Its certificate has the applicant's address.
+    pub async fn original(&self, id: Sha256) -> Result<Submission, RegistrarError> {
+        Ok(self.0.get(&format!("/v1/dossiers/{id}/original")).await?)
+    }
+
+    /// Records a decision. The call may be repeated.
+    pub async fn decide(&self, decision: &SignedDecision) -> Result<Standing, RegistrarError> {
+        Ok(self.0.post("/v1/decisions", decision).await?)
+    }
+
+    /// Asks which keys new holders get.
+    pub async fn key_terms(&self) -> Result<KeyTerms, RegistrarError> {
+        Ok(self.0.get("/v1/key-terms").await?)
+    }
+
+    /// Returns the records of all erased applications.
+    pub async fn erasures(&self) -> Result<Vec<Erasure>, RegistrarError> {
+        let (mut all, mut next) = (Vec::new(), Some(0));
+        while let Some(after) = next {
+            let page: ErasurePage = self.0.get(&format!("/v1/erasures?after={after}")).await?;
+            all.extend(page.erasures);
+            next = page.next.filter(|next| *next > after);
+        }
+        Ok(all)
+    }
+}

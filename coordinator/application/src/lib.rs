@@ -1,0 +1,29 @@
+//! A holder's application for a credential: the file, its CMS signature, and the HTTP interface of the registrar that
+//! receives it. `coordinator/registrar/README.md` specifies the file.
+//!
+//! [`Applicant::fill_in`] has the card sign its binding, and [`cms::sign`] has the card's signature key sign the file.
+//! [`RegistrarClient`] hands both in.
+
+mod application;
+mod client;
+pub mod cms;
+mod date;
+mod dossier;
+mod licence;
+mod messages;
+mod refusal;
+mod signer;
+
+#[cfg(test)]
+mod tests;
+
+pub use application::{APPLICATION_BYTES_MAX, Applicant, Application, FieldError};
+pub use client::{RegistrarClient, RegistrarError};
+pub use date::{Date, DateError};
+pub use dossier::{Dossier, DossierPage, Doubt, Issued, LicenceAnswer, LicenceSource, LicenceVerdict, Task};
+pub use licence::{Licence, LicenceError, RegistrationNumber};
+pub use messages::{
+    Decision, Erasure, ErasurePage, HolderAnswer, KeyTerms, SignedDecision, Stage, Standing, Submission, Verdict,
+};
+pub use refusal::{Reason, Refusal};
+pub use signer::{Identity, JPKI_NAMES, Signer, SignerKind};

@@ -1,0 +1,187 @@
+//! The bodies of the registrar's HTTP interface.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use warifu_client::keys::{LocalKeyError, OfficerKey, decision_message};
+use warifu_protocol::{Blob, ClusterId, ClusterRecord, CredentialId, Name, Note, OfficerRole, Sha256, UnixMillis};
+
+use crate::refusal::Refusal;
+
+/// A signed application, as a portal hands it in.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Submission {
+    /// The CMS SignedData file, in DER or PEM.
+    pub cms: Blob,
+    /// The application file, if the signature is detached.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub application: Option<Blob>,
+}
+
+/// The step that an application waits for.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Stage {
+    /// An officer's decision.
+    Review,
+    /// The officers' approval of the key.
+    Key,
+    /// The CA's certificate.
+    Certificate,
+    /// The officers' approval of the certificate's installation and the card's binding.
+    Installation,
+    /// The end of the notice period of an additional card.
+    Notice,
+    /// Nothing: the holder can log in and sign.
+    Done,
+    Refused,
+}
+
+impl Stage {
+    /// The stages of an accepted application that is not done.
+    pub const RUNNING: [Self; 4] = [Self::Key, Self::Certificate, Self::Installation, Self::Notice];
+    /// The stages of an application that is neither done nor refused.
+    pub const OPEN: [Self; 5] = [Self::Review, Self::Key, Self::Certificate, Self::Installation, Self::Notice];
+
+    #[must_use]
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::Review => "review",
+            Self::Key => "key",
+            Self::Certificate => "certificate",
+            Self::Installation => "installation",
+            Self::Notice => "notice",
+            Self::Done => "done",
+            Self::Refused => "refused",
+        }
+    }
+
+    /// Describes the stage in Japanese and in English.
+    #[must_use]
+    pub const fn texts(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Review => ("審査待ち", "waiting for review"),
+            Self::Key => ("鍵の生成待ち", "waiting for the key"),
+            Self::Certificate => ("証明書の発行待ち", "waiting for the certificate"),
+            Self::Installation => ("証明書とカードの登録待ち", "waiting for installation"),
+            Self::Notice => ("カードの予告期間中", "waiting for the card's notice period"),
+            Self::Done => ("完了（署名できます）", "ready to sign"),
+            Self::Refused => ("却下", "refused"),
+        }
+    }
+}
+
+/// The state of an application, as a portal sees it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+pub struct Standing {
+    /// SHA-256 of the signed file.
+    pub id: Sha256,
+    pub stage: Stage,
+    pub received_at: UnixMillis,
+    /// The credential that the application is for.
+    pub credential: CredentialId,
+    /// Present in the stage `refused`.
+    pub refusal: Option<Refusal>,
+}
+
+/// The credential that an application of this holder must name.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+pub struct HolderAnswer {
+    /// Absent for a new holder, whose side draws an identifier.
+    pub credential: Option<CredentialId>,
+}
+
+/// The keys that new holders get.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct KeyTerms {
+    /// `rsa-2048`, `rsa-3072`, `rsa-4096` or `ed25519`.
+    pub suite: String,
+    /// The officer who generates and deals RSA keys. By default, it is the officer who orders them.
+    pub dealer: Option<Name>,
+}
+
+impl Default for KeyTerms {
+    fn default() -> Self {
+        Self { suite: "rsa-2048".to_owned(), dealer: None }
+    }
+}
+
+/// An officer's verdict.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub enum Verdict {
+    /// Accepts the application.
+    Accept {
+        /// How the officer resolved the application's doubts; required if it has any.
+        checked: Option<Note>,
+    },
+    /// Refuses the application.
+    Refuse {
+        /// The reason, which the applicant sees.
+        reason: Note,
+    },
+}
+
+/// The statement that an officer signs.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Decision {
+    pub cluster: ClusterId,
+    pub application: Sha256,
+    pub officer: Name,
+    pub at: UnixMillis,
+    pub verdict: Verdict,
+}
+
+/// A decision with the officer's signature.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SignedDecision {
+    pub decision: Decision,
+    pub signature: Blob,
+}
+
+impl SignedDecision {
+    /// Signs a verdict on one application.
+    pub fn new(
+        cluster: ClusterId,
+        application: Sha256,
+        verdict: Verdict,
+        key: &OfficerKey,
+        at: UnixMillis,
+    ) -> Result<Self, LocalKeyError> {
+        let decision = Decision { cluster, application, officer: key.officer().id.clone(), at, verdict };
+        Ok(Self { signature: key.sign_decision(&decision)?, decision })
+    }
+
+    /// Returns true if an operator or a security officer of this cluster signed it.
+    #[must_use]
+    pub fn is_authorized(&self, cluster: &ClusterRecord) -> bool {
+        self.decision.cluster == cluster.cluster
+            && cluster.officer(&self.decision.officer).is_some_and(|officer| {
+                matches!(officer.role, OfficerRole::Operator | OfficerRole::SecurityOfficer)
+                    && officer.key.verify(&decision_message(&self.decision), self.signature.as_slice()).is_ok()
+            })
+    }
+}
+
+/// The record of an erased application. It names nobody.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+pub struct Erasure {
+    pub id: Sha256,
+    /// The application's last stage.
+    pub stage: Stage,
+    pub received_at: UnixMillis,
+    pub erased_at: UnixMillis,
+    /// The retention that was in force.
+    pub keep_years: u16,
+}
+
+/// A page of erasures, oldest first.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ErasurePage {
+    pub erasures: Vec<Erasure>,
+    /// The value of `after` for the next page.
+    pub next: Option<i64>,
+}

@@ -1,0 +1,158 @@
+//! The reasons for which an application is refused, in Japanese and English.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// A refused application. No key is made for it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema, thiserror::Error)]
+#[error("{}\n{}", self.english(), self.japanese())]
+pub struct Refusal {
+    pub reason: Reason,
+    /// Particulars for the portal's staff, or the officer's own words.
+    pub particulars: Option<String>,
+}
+
+impl Refusal {
+    /// Returns the English text, with the particulars and the code.
+    #[must_use]
+    pub fn english(&self) -> String {
+        let particulars = self.particulars.as_ref().map(|text| format!(": {text}")).unwrap_or_default();
+        format!("{} ({}{particulars})", self.reason.texts().1, self.reason.code())
+    }
+
+    /// Returns the Japanese text, with the code and an officer's words.
+    #[must_use]
+    pub fn japanese(&self) -> String {
+        let words = self.particulars.as_ref().filter(|_| self.reason == Reason::RefusedByOfficer);
+        let words = words.map(|text| format!(": {text}")).unwrap_or_default();
+        format!("{} ({}{words})", self.reason.texts().0, self.reason.code())
+    }
+}
+
+impl From<Reason> for Refusal {
+    fn from(reason: Reason) -> Self {
+        Self { reason, particulars: None }
+    }
+}
+
+macro_rules! reasons {
+    ($($name:ident = $code:literal, $japanese:literal, $english:literal;)*) => {
+        /// The reason for a refusal. Its code never changes.
+        #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+        #[serde(rename_all = "kebab-case")]
+        pub enum Reason {
+            $($name,)*
+        }
+
+        impl Reason {
+            pub const ALL: &[Self] = &[$(Self::$name,)*];
+
+            #[must_use]
+            pub const fn code(self) -> &'static str {
+                match self {
+                    $(Self::$name => $code,)*
+                }
+            }
+
+            /// Returns the text for the applicant, in Japanese and in English.
+            #[must_use]
+            pub const fn texts(self) -> (&'static str, &'static str) {
+                match self {
+                    $(Self::$name => ($japanese, $english),)*
+                }
+            }
+        }
+    };
+}
+
+reasons! {
+    TooLarge = "too-large",
+        "申請データが大きすぎます。署名済みの申請書だけを送ってください。",
+        "The application is too large. Send only the signed application file.";
+    CmsMalformed = "cms-malformed",
+        "署名データ（CMS）を読み取れません。DER または PEM 形式のファイル全体を送ってください。",
+        "The signature cannot be read. Send the whole CMS SignedData, in DER or PEM.";
+    NestedTooDeeply = "nested-too-deeply",
+        "署名データ（CMS）の入れ子が深すぎるか、要素が多すぎます。署名し直してください。",
+        "The CMS is nested too deeply or has too many elements. Sign the application again.";
+    ApplicationMissing = "application-missing",
+        "分離署名に申請書が添えられていません。申請書も一緒に送ってください。",
+        "The signature is detached. Send the application file with it.";
+    SignerMissing = "signer-missing",
+        "署名者は一人で、その証明書が署名データに含まれている必要があります。",
+        "The CMS must have one signer and include the certificate of that signer.";
+    WeakHash = "weak-hash",
+        "SHA-1 と MD5 は使えません。SHA-256 以上で署名し直してください。",
+        "SHA-1 and MD5 are not accepted. Sign again with SHA-256 or stronger.";
+    AlgorithmUnsupported = "algorithm-unsupported",
+        "この署名方式には対応していません。RSA（PKCS#1 v1.5）または ECDSA で署名してください。",
+        "The signature algorithm is not supported. Sign with RSA (PKCS#1 v1.5) or ECDSA, and SHA-2.";
+    ApplicationChanged = "application-changed",
+        "申請書が署名と一致しません。署名後に変更されています。申請し直してください。",
+        "The application does not match its signature: it was changed after signing. Apply again.";
+    ApplicationMalformed = "application-malformed",
+        "申請書の形式が正しくありません。申請し直してください。",
+        "The signed file is not a valid application. Apply again.";
+    AuthenticationKey = "authentication-key",
+        "利用者証明用（認証用）の鍵で署名されています。署名用電子証明書で署名してください。",
+        "An authentication key signed the application. Sign with the signature certificate.";
+    CertificateForeign = "certificate-foreign",
+        "署名に使われた証明書は、この登録局が認める認証局のものではありません。",
+        "The signature certificate is not from a CA that this registrar accepts.";
+    CertificateExpired = "certificate-expired",
+        "署名に使われた証明書は有効期間外です。証明書を更新してから申請してください。",
+        "The signature certificate has expired or is not valid yet. Have it renewed, and apply again.";
+    CertificateRevoked = "certificate-revoked",
+        "署名に使われた証明書は失効しています。住所や氏名を変更した場合は、再発行を受けてから申請してください。",
+        "The signature certificate is revoked, as happens after a change of name or address. Get a new one, and apply again.";
+    WrongCluster = "wrong-cluster",
+        "別のサービス（クラスタ）宛ての申請です。申請先を確認してください。",
+        "The application is for another cluster. Apply with the genesis of this one.";
+    ApplicationExpired = "application-expired",
+        "申請の日時が古すぎるか、未来の日時です。時計を確認して申請し直してください。",
+        "The application is too old, or dated in the future. Check the clock, and apply again.";
+    Replay = "replay",
+        "ほかの申請の内容が使い回されています。新しく申請してください。",
+        "The application reuses parts of another one. Make a new application.";
+    BirthDateMissing = "birth-date-missing",
+        "HPKI の証明書には生年月日がありません。生年月日を記入して申請してください。",
+        "An HPKI certificate has no birth date. State it in the application.";
+    CardRefused = "card-refused",
+        "カードの利用者証明用（認証用）証明書またはその署名を受け付けられません。カードを確認してください。",
+        "The card's authentication certificate or its signature is not accepted. Check the card, and apply again.";
+    CardInUse = "card-in-use",
+        "このカードは別の方の申請に使われています。ご本人のカードで申請してください。",
+        "The card belongs to another holder's application. Apply with your own card.";
+    LicenceUnknown = "licence-unknown",
+        "この登録番号は資格の名簿にありません。資格と登録番号を確認してください。",
+        "The licence register does not have this number. Check the licence and the registration number.";
+    LicenceWithdrawn = "licence-withdrawn",
+        "この資格は取り消されているか、停止中です。",
+        "The licence is withdrawn or suspended.";
+    LicenceOfAnother = "licence-of-another",
+        "この登録番号は別の方のものです。登録番号を確認してください。",
+        "The registration number belongs to another person. Check the number.";
+    CredentialInUse = "credential-in-use",
+        "申請書の鍵の識別子は既に使われています。識別子を指定せずに申請し直してください。",
+        "The credential identifier is in use. Apply again without naming one.";
+    HolderHasCredential = "holder-has-credential",
+        "既に鍵をお持ちです。その鍵の識別子を指定して申請し直してください。",
+        "The holder has a credential already. Apply again with its identifier.";
+    CredentialRevoked = "credential-revoked",
+        "お持ちの鍵は失効しています。認証局が鍵を破棄した後に申請してください。",
+        "The holder's credential is revoked. Apply again after the CA has destroyed its key.";
+    ApplicationOpen = "application-open",
+        "この方の別の申請を処理中です。その結果をお待ちください。",
+        "Another application of this holder is in progress. Wait for its result.";
+    RefusedByOfficer = "refused-by-officer",
+        "審査の結果、申請は却下されました。",
+        "An officer refused the application.";
+}
+
+impl Reason {
+    /// Returns the refusal with these particulars.
+    #[must_use]
+    pub fn because(self, particulars: impl Into<String>) -> Refusal {
+        Refusal { reason: self, particulars: Some(particulars.into()) }
+    }
+}

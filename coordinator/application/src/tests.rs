@@ -1,0 +1,100 @@
+//! The CMS reader and the application file under arbitrary input. `cargo bolero test -p warifu-application
+//! tests::no_edit_of_a_signed_application_changes_what_is_verified` searches by coverage.
+
+use aws_lc_rs::rand::SystemRandom;
+use aws_lc_rs::signature::{ECDSA_P384_SHA384_FIXED_SIGNING, EcdsaKeyPair};
+use warifu_client::card::{Card, CardDescription, CardError, Pin};
+use warifu_protocol::{AuthenticatorKind, ClusterId, UnixMillis};
+
+use crate::{Applicant, Application, FieldError, Licence, Reason, cms};
+
+/// A P-384 key with a self-signed certificate.
+struct SelfSigned(EcdsaKeyPair, Vec<u8>);
+
+impl SelfSigned {
+    fn new() -> Self {
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384).expect("a key");
+        let params = rcgen::CertificateParams::new(["applicant".to_owned()]).expect("a name");
+        let certificate = params.self_signed(&key).expect("a certificate").der().to_vec();
+        Self(
+            EcdsaKeyPair::from_pkcs8(&ECDSA_P384_SHA384_FIXED_SIGNING, key.serialized_der()).expect("a key"),
+            certificate,
+        )
+    }
+}
+
+impl Card for SelfSigned {
+    fn describe(&self) -> CardDescription {
+        unreachable!("nobody is asked for a PIN")
+    }
+
+    fn certificate(&mut self) -> Result<Vec<u8>, CardError> {
+        Ok(self.1.clone())
+    }
+
+    fn sign(&mut self, _: &Pin, message: &[u8]) -> Result<Vec<u8>, CardError> {
+        Ok(self.0.sign(&SystemRandom::new(), message).expect("signs").as_ref().to_vec())
+    }
+}
+
+fn applicant(name: &str, latin_name: &str) -> Result<Applicant, FieldError> {
+    let (number, date) = ("第０１２３号".parse().expect("a number"), "H22.4.1".parse().expect("a date"));
+    Applicant::new(name, latin_name, Licence::Dentist, number, date, None)
+}
+
+fn application(card: &mut SelfSigned) -> Application {
+    let applicant = applicant("試験　花子", " Ｈａｎａｋｏ　 Shiken").expect("an applicant");
+    let (cluster, kind) = (ClusterId::new([1; 32]), AuthenticatorKind::MyNumberCard);
+    applicant.fill_in(cluster, None, kind, card, &Pin::on_reader(), UnixMillis(1)).expect("an application")
+}
+
+#[test]
+fn typed_fields_are_corrected_or_refused() {
+    let subject = application(&mut SelfSigned::new()).subject().expect("a subject");
+    assert_eq!(subject.to_string(), "C=JP, CN=Hanako Shiken, serialNumber=123");
+    assert_eq!(applicant("a\u{1b}[2J", "A"), Err(FieldError::Name));
+    for latin_name in ["", "花子", "=A1", "A/CN=B", "A 1985", &"a".repeat(65)] {
+        assert_eq!(applicant("花子", latin_name), Err(FieldError::LatinName), "{latin_name}");
+    }
+}
+
+#[test]
+fn a_binding_belongs_to_one_application() {
+    let good = application(&mut SelfSigned::new());
+    assert_eq!(Application::parse(&good.to_bytes()).as_ref(), Ok(&good));
+    let reason = |changed: Application| Application::parse(&changed.to_bytes()).expect_err("refused").reason;
+    assert_eq!(reason(Application { licence: Licence::Physician, ..good.clone() }), Reason::Replay);
+    assert_eq!(reason(Application { cluster: ClusterId::new([2; 32]), ..good.clone() }), Reason::ApplicationMalformed);
+    assert_eq!(reason(Application { format: "v2".to_owned(), ..good }), Reason::ApplicationMalformed);
+}
+
+#[test]
+fn a_reason_is_written_as_its_code() {
+    for reason in Reason::ALL {
+        assert_eq!(serde_json::to_value(reason).expect("JSON"), reason.code());
+    }
+}
+
+#[test]
+fn no_edit_of_a_signed_application_changes_what_is_verified() {
+    let mut card = SelfSigned::new();
+    let file = application(&mut card).to_bytes();
+    let signed = cms::sign(&file, &mut card, &Pin::on_reader()).expect("signs");
+    assert_eq!(cms::verify(&signed, None).expect("verifies").content, file);
+    bolero::check!().with_type::<(Vec<u8>, Vec<(u16, u8)>)>().for_each(|(bytes, edits)| {
+        let edited = |original: &[u8]| {
+            let mut edited = original.to_vec();
+            for (place, value) in edits.iter().take(3) {
+                edited[usize::from(*place) % original.len()] = *value;
+            }
+            edited
+        };
+        let cut = signed[..bytes.len() * 37 % signed.len()].to_vec();
+        for input in [bytes.clone(), [&[0x30, 0x80], &bytes[..], &[0, 0]].concat(), cut, edited(&signed)] {
+            assert!(cms::verify(&input, None).ok().is_none_or(|verified| verified.content == file));
+        }
+        if let Ok(read) = Application::parse(&edited(&file)) {
+            assert_eq!(Application::parse(&read.to_bytes()), Ok(read));
+        }
+    });
+}

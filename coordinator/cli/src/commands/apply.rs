@@ -1,0 +1,154 @@
+//! `warifu apply`: a holder's application, signed with her card.
+
+use std::path::{Path, PathBuf};
+
+use serde::Serialize;
+use warifu_application::{Applicant, Date, Licence, RegistrationNumber, Standing, Submission, cms};
+use warifu_client::card::{CardError, Pin, kind_of_card, open_signature_card};
+use warifu_client::clock::now;
+use warifu_client::cluster::load_genesis;
+use warifu_client::files::{self, MODE_SECRET};
+use warifu_protocol::canonical::sha256;
+use warifu_protocol::{Blob, CredentialId, Sha256};
+
+use crate::args::{CardArgs, ConnectionArgs, RegistrarArgs, prompt_pin};
+use crate::console::Console;
+use crate::error::CommandError;
+
+#[derive(clap::Args, Debug)]
+#[command(
+    after_help = "The card's authentication key signs its binding, and its signature key signs the application. \
+    Each PIN is asked for once. A holder who has a key gets a renewal, or an additional card.\n\n\
+    Example:\n  \
+    warifu apply --name '試験 花子' --latin-name 'Hanako Shiken' --licence dentist --number 123456 \\\n    \
+    --registered 2010-04-01 --card mnc --genesis genesis.toml --registrar https://registrar:8444"
+)]
+pub(crate) struct ApplyArgs {
+    /// Name as on the licence
+    #[arg(long)]
+    name: String,
+    /// Name in Latin letters, for the certificate
+    #[arg(long, value_name = "NAME")]
+    latin_name: String,
+    /// Licence: physician, dentist or pharmacist
+    #[arg(long)]
+    licence: Licence,
+    /// Registration number of the licence
+    #[arg(long)]
+    number: RegistrationNumber,
+    /// Date of registration, such as 2010-04-01 or 平成22年4月1日
+    #[arg(long, value_name = "DATE")]
+    registered: Date,
+    /// Date of birth; needed only if an HPKI certificate signs
+    #[arg(long, value_name = "DATE", required_if_eq("card", "hpki"))]
+    born: Option<Date>,
+    /// Card to bind and to sign with: `mnc` (My Number Card), `hpki` (HPKI card) or a trial card file
+    #[arg(long, value_name = "mnc|hpki|FILE")]
+    card: PathBuf,
+    /// Read the card's authentication PIN from this file instead of prompting
+    #[arg(long, value_name = "FILE")]
+    pin_file: Option<PathBuf>,
+    /// Read the card's signature password from this file instead of prompting
+    #[arg(long, value_name = "FILE", conflicts_with = "unsigned")]
+    password_file: Option<PathBuf>,
+    /// CA certificates between the card's certificate and a pinned CA
+    #[arg(long, value_name = "FILE")]
+    intermediates: Option<PathBuf>,
+    /// Credential that the holder has already; by default, the registrar is asked
+    #[arg(long, value_name = "ID")]
+    credential: Option<CredentialId>,
+    /// Bound card that approves an additional card, which is otherwise bound after a notice period
+    #[arg(long, value_name = "mnc|hpki|FILE")]
+    bound_card: Option<PathBuf>,
+    /// Read the bound card's PIN from this file instead of prompting
+    #[arg(long, value_name = "FILE", requires = "bound_card")]
+    bound_pin_file: Option<PathBuf>,
+    /// Signed genesis file of the cluster
+    #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
+    genesis: PathBuf,
+    /// Write the application to this file instead of sending it; a signed one has the applicant's address
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+    /// Write the application without its CMS signature, for another program to sign
+    #[arg(long, requires = "out")]
+    unsigned: bool,
+    /// Print the result as JSON
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    registrar: RegistrarArgs,
+    #[command(flatten)]
+    connection: ConnectionArgs,
+}
+
+/// The JSON output for an application that is written to a file.
+#[derive(Serialize)]
+struct Written<'a> {
+    id: Sha256,
+    credential: CredentialId,
+    file: &'a Path,
+}
+
+/// Makes the application. Everything that can fail without the card is tried before a PIN is.
+pub(crate) async fn run(args: ApplyArgs) -> Result<(), CommandError> {
+    let console = Console::new(args.json);
+    let applicant =
+        Applicant::new(&args.name, &args.latin_name, args.licence, args.number.clone(), args.registered, args.born)
+            .map_err(|error| CommandError::Usage(error.to_string()))?;
+    let cluster = load_genesis(&args.genesis)?.cluster();
+    let intermediates =
+        args.intermediates.as_deref().map(files::read_certificates_der).transpose()?.unwrap_or_default();
+    let registrar = match &args.out {
+        Some(out) if out.exists() => return Err(files::exists(out).into()),
+        Some(out) => {
+            files::check_place(out)?;
+            args.registrar.optional(&args.connection)?
+        }
+        None => Some(args.registrar.client(&args.connection)?),
+    };
+    let credential = match (&registrar, args.credential) {
+        (Some(registrar), None) => registrar.credential_of(args.licence, &args.number).await?,
+        (_, given) => given,
+    };
+
+    let selected = CardArgs::for_trial_card(args.card.clone(), args.pin_file.clone());
+    let mut card = selected.open()?;
+    let (pin, kind) = (selected.pin(card.as_ref())?, kind_of_card(&args.card, card.as_ref()));
+    let mut application = applicant.fill_in(cluster, credential, kind, card.as_mut(), &pin, now())?;
+    application.intermediates = intermediates.into_iter().map(Blob).collect();
+    if let Some(name) = &args.bound_card {
+        let selected = CardArgs::for_trial_card(name.clone(), args.bound_pin_file.clone());
+        let mut bound = selected.open()?;
+        let pin = selected.pin(bound.as_ref())?;
+        application.add_bound_card(bound.as_mut(), &pin)?;
+    }
+    let file = application.to_bytes();
+    let id = Sha256::new(sha256(&file));
+    let output = if args.unsigned { file } else { sign(&args, &file)? };
+
+    if let Some(out) = &args.out {
+        files::write_new(out, &output, MODE_SECRET)?;
+        let written = Written { id, credential: application.binding.credential, file: out };
+        console.data(&written, || format!("application {id} written to {}", out.display()));
+    } else if let Some(registrar) = registrar {
+        print_standing(console, &registrar.submit(&Submission { cms: Blob(output), application: None }).await?);
+    }
+    Ok(())
+}
+
+fn sign(args: &ApplyArgs, file: &[u8]) -> Result<Vec<u8>, CardError> {
+    let password = match &args.password_file {
+        Some(path) => Pin::from_file(path)?,
+        None => prompt_pin("Signature password / 署名用パスワード: ")?,
+    };
+    cms::sign(file, open_signature_card(&args.card, &password)?.as_mut(), &password)
+}
+
+/// Prints the state of an application for its applicant, in English and in Japanese.
+pub(crate) fn print_standing(console: Console, standing: &Standing) {
+    console.data(standing, || {
+        let (id, (japanese, english)) = (standing.id, standing.stage.texts());
+        let refusal = standing.refusal.as_ref().map(|refusal| format!("\n{refusal}")).unwrap_or_default();
+        format!("application {id}: {english} / {japanese}{refusal}")
+    });
+}

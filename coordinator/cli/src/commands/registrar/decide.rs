@@ -1,0 +1,175 @@
+//! The commands that use an officer's key. Each shows everything, asks once, and then signs.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use serde::Serialize;
+use warifu_application::{Dossier, RegistrarClient, Stage};
+use warifu_client::cluster::load_genesis;
+use warifu_client::hardening::harden_for_keys;
+use warifu_client::keys::OfficerKeyFile;
+use warifu_desk::Desk;
+use warifu_desk::applications::Sitting;
+use warifu_desk::inbox::{Inbox, InboxState, Item};
+use warifu_protocol::{ClusterRecord, Note, OfficerEntry, Sha256};
+
+use super::{Place, view};
+use crate::args::PassphraseArgs;
+use crate::console::Console;
+use crate::error::CommandError;
+
+#[derive(clap::Args, Debug)]
+pub(crate) struct OfficerArgs {
+    /// Officer key file
+    #[arg(long, value_name = "KEY")]
+    approve_with: PathBuf,
+    /// Signed genesis file of the cluster
+    #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
+    genesis: PathBuf,
+    /// Show what would be signed, and change nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// Skip the confirmation prompt
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    passphrase: PassphraseArgs,
+    #[command(flatten)]
+    at: Place,
+}
+
+/// The JSON output.
+#[derive(Serialize)]
+struct Outcome {
+    /// The applications that were decided.
+    decided: Vec<Sha256>,
+    /// The orders that were signed.
+    orders: Vec<Item>,
+    /// The applications that wait for somebody else.
+    waiting: Vec<String>,
+}
+
+/// Three days, so that an order waits in the inbox over a weekend.
+const ORDER_LIFE_MILLIS: u64 = 72 * 60 * 60 * 1000;
+
+impl OfficerArgs {
+    /// Accepts the named applications, or else all that passed every check.
+    pub(super) async fn accept(
+        &self,
+        ids: &[String],
+        checked: Option<&Note>,
+        console: Console,
+    ) -> Result<(), CommandError> {
+        let (inbox, registrar, officer) = self.open().await?;
+        let mut dossiers = named(&registrar, ids).await?;
+        if ids.is_empty() {
+            let doubtful: Vec<Dossier>;
+            (dossiers, doubtful) =
+                registrar.dossiers(&[Stage::Review]).await?.into_iter().partition(|one| one.doubts.is_empty());
+            if !doubtful.is_empty() {
+                console.warn(format!(
+                    "{} application(s) need a person and are left out; see `warifu registrar list`",
+                    doubtful.len()
+                ));
+            }
+        }
+        let sitting = Sitting::accept(inbox, registrar, &dossiers, checked, &officer).await?;
+        self.sit(sitting, &officer, "ACCEPT", &dossiers, console).await
+    }
+
+    pub(super) async fn refuse(&self, ids: &[String], reason: &Note, console: Console) -> Result<(), CommandError> {
+        let (inbox, registrar, officer) = self.open().await?;
+        let dossiers = named(&registrar, ids).await?;
+        self.sit(
+            Sitting::refuse(inbox, registrar, &dossiers, reason, &officer).await?,
+            &officer,
+            "REFUSE",
+            &dossiers,
+            console,
+        )
+        .await
+    }
+
+    pub(super) async fn resume(&self, ids: &[String], console: Console) -> Result<(), CommandError> {
+        let (inbox, registrar, officer) = self.open().await?;
+        let named = named(&registrar, ids).await?;
+        for dossier in named.iter().filter(|dossier| !Stage::RUNNING.contains(&dossier.standing.stage)) {
+            console.warn(format!("application {} is {}", dossier.short_id(), dossier.standing.stage.texts().1));
+        }
+        let only: Vec<Sha256> = named.iter().map(Dossier::id).collect();
+        self.sit(Sitting::resume(inbox, registrar, &only, &officer, &console).await?, &officer, "", &[], console).await
+    }
+
+    async fn open(&self) -> Result<(Inbox, RegistrarClient, OfficerEntry), CommandError> {
+        let (genesis, registrar) = (load_genesis(&self.genesis)?, self.at.client()?);
+        let officer = OfficerKeyFile::read(&self.approve_with)?.officer;
+        let (cluster, connection) = (ClusterRecord::founded(&genesis), self.at.connection.connection());
+        let desk = Desk { genesis, cluster, connection, order_life_millis: ORDER_LIFE_MILLIS };
+        Ok((Inbox::open(&desk).await?, registrar, officer))
+    }
+
+    async fn sit(
+        &self,
+        sitting: Sitting,
+        officer: &OfficerEntry,
+        verb: &str,
+        decided: &[Dossier],
+        console: Console,
+    ) -> Result<(), CommandError> {
+        let (orders, waiting) = (sitting.orders(), sitting.waiting());
+        if !decided.is_empty() {
+            console.print_lines(format!("{verb} {} application(s):\n{}", decided.len(), view::list(decided)));
+        }
+        orders
+            .iter()
+            .flat_map(|order| warifu_core::describe::order(&order.0.body))
+            .for_each(|line| console.print(line));
+        waiting.iter().for_each(|line| console.print(line));
+        let mut outcome = Outcome { decided: Vec::new(), orders: Vec::new(), waiting };
+        if sitting.is_empty() || self.dry_run {
+            let text = if self.dry_run { "dry run: nothing was signed" } else { "nothing waits for this officer" };
+            console.data(&outcome, || text.to_owned());
+            return Ok(());
+        }
+        console.confirm(&format!("Sign {} decision(s) and {} order(s)?", decided.len(), orders.len()), self.yes)?;
+        if sitting.may_deal(officer) {
+            harden_for_keys(|warning| console.warn(warning));
+        }
+        outcome.orders = sitting.run(&self.passphrase.open_key(&self.approve_with)?, &console).await?;
+        outcome.decided = decided.iter().map(Dossier::id).collect();
+        console.data(&outcome, || summary(&outcome));
+        let has_failed = |item: &&Item| matches!(item.state, InboxState::Blocked { .. } | InboxState::Outdated { .. });
+        match outcome.orders.iter().filter(has_failed).count() {
+            0 => Ok(()),
+            count => Err(CommandError::NotApplied { count }),
+        }
+    }
+}
+
+async fn named(registrar: &RegistrarClient, ids: &[String]) -> Result<Vec<Dossier>, CommandError> {
+    let mut found = BTreeMap::new();
+    for id in ids {
+        let dossier = registrar.dossier(id).await?;
+        found.insert((dossier.standing.received_at, dossier.id()), dossier);
+    }
+    Ok(found.into_values().collect())
+}
+
+/// Counts the orders by kind and state.
+fn summary(Outcome { decided, orders, .. }: &Outcome) -> String {
+    let mut counts = BTreeMap::<_, usize>::new();
+    for item in orders {
+        let status = if matches!(item.state, InboxState::Done { .. }) { "done".to_owned() } else { item.status() };
+        *counts.entry((item.kind.as_str(), status)).or_default() += 1;
+    }
+    let mut lines: Vec<String> =
+        counts.iter().map(|((kind, status), count)| format!("{count} x {kind}: {status}")).collect();
+    if !decided.is_empty() {
+        lines.insert(0, format!("{} decision(s) recorded", decided.len()));
+    }
+    lines.push(
+        "`warifu registrar list` shows what is left, and `warifu registrar continue` does an officer's next part"
+            .to_owned(),
+    );
+    lines.join("\n")
+}

@@ -1,0 +1,191 @@
+//! `warifu registrar`: the registrar as a process, and its clients.
+
+mod decide;
+#[cfg(feature = "embedded")]
+mod serve;
+mod view;
+
+use std::path::{Path, PathBuf};
+
+use warifu_application::{
+    APPLICATION_BYTES_MAX, Reason, Refusal, RegistrarClient, RegistrarError, Stage, Submission, cms,
+};
+use warifu_client::files::{self, FileError, MODE_SECRET};
+use warifu_protocol::{Blob, Note, Sha256};
+
+use self::decide::OfficerArgs;
+use crate::args::{ConnectionArgs, RegistrarArgs};
+use crate::commands::apply::print_standing;
+use crate::console::{Console, table};
+use crate::error::CommandError;
+
+#[derive(clap::Subcommand, Debug)]
+pub(crate) enum RegistrarCommand {
+    /// Run the registrar
+    #[cfg(feature = "embedded")]
+    #[command(after_help = "Example:\n  warifu registrar serve --config /etc/warifu/registrar.toml")]
+    Serve(serve::ServeArgs),
+    /// Hand in a signed application, as a portal does
+    #[command(after_help = "Examples:\n  \
+        warifu registrar submit application.p7m\n  \
+        warifu registrar submit application.p7s --application application.json")]
+    Submit {
+        /// CMS SignedData (DER or PEM)
+        cms: PathBuf,
+        /// Application file, if the signature is detached
+        #[arg(long, value_name = "FILE")]
+        application: Option<PathBuf>,
+        #[command(flatten)]
+        at: Place,
+    },
+    /// Show the state of an application, as a portal sees it
+    Status {
+        /// Full identifier of the application
+        id: Sha256,
+        #[command(flatten)]
+        at: Place,
+    },
+    /// List the open applications
+    List {
+        /// Also list those that are done or refused
+        #[arg(long)]
+        all: bool,
+        #[command(flatten)]
+        at: Place,
+    },
+    /// Show what was checked in an application, and what a person must check
+    Show {
+        /// Identifier of the application, or at least its first 8 digits
+        id: String,
+        #[command(flatten)]
+        at: Place,
+    },
+    /// Accept applications, and order their keys
+    #[command(after_help = "Examples:\n  \
+        warifu registrar accept --all --approve-with so-1.key\n  \
+        warifu registrar accept 3fa85f64 --checked 'Licence seen; 髙 is 高' --approve-with so-1.key")]
+    Accept {
+        /// Identifiers of the applications
+        #[arg(value_name = "ID", required_unless_present = "all")]
+        ids: Vec<String>,
+        /// Accept every undecided application that passed all checks
+        #[arg(long, conflicts_with_all = ["ids", "checked"])]
+        all: bool,
+        /// What you checked, for an application that needs a person; it is recorded under your signature
+        #[arg(long, value_name = "TEXT")]
+        checked: Option<Note>,
+        #[command(flatten)]
+        officer: Box<OfficerArgs>,
+    },
+    /// Refuse applications, and decline their waiting orders
+    #[command(after_help = "Example:\n  \
+        warifu registrar refuse 3fa85f64 --reason 'The Latin name is not yours' --approve-with op-1.key")]
+    Refuse {
+        /// Identifiers of the applications
+        #[arg(value_name = "ID", required = true)]
+        ids: Vec<String>,
+        /// Reason, which the applicant sees
+        #[arg(long, value_name = "TEXT")]
+        reason: Note,
+        #[command(flatten)]
+        officer: Box<OfficerArgs>,
+    },
+    /// Write, approve and deal whatever the accepted applications need from you next
+    #[command(after_help = "It is safe to repeat, for example after a crash.\n\n\
+        Example:\n  warifu registrar continue --approve-with op-1.key")]
+    Continue {
+        /// Take only these applications, and write their orders again even if an officer declined them
+        #[arg(value_name = "ID")]
+        ids: Vec<String>,
+        #[command(flatten)]
+        officer: Box<OfficerArgs>,
+    },
+    /// Save an application as it was handed in, with the applicant's address
+    Export {
+        /// Identifier of the application, or at least its first 8 digits
+        id: String,
+        /// Write `ID.cms`, and `ID.json` for a detached signature, to this directory
+        #[arg(long, value_name = "DIR")]
+        out: PathBuf,
+        #[command(flatten)]
+        at: Place,
+    },
+    /// List the records of erased applications
+    Erasures {
+        #[command(flatten)]
+        at: Place,
+    },
+}
+
+/// The registrar, and the client's certificate.
+#[derive(clap::Args, Debug)]
+pub(crate) struct Place {
+    #[command(flatten)]
+    registrar: RegistrarArgs,
+    #[command(flatten)]
+    connection: ConnectionArgs,
+}
+
+impl Place {
+    fn client(&self) -> Result<RegistrarClient, CommandError> {
+        self.registrar.client(&self.connection)
+    }
+}
+
+/// Runs a subcommand.
+pub(crate) async fn run(command: RegistrarCommand, console: Console) -> Result<(), CommandError> {
+    match command {
+        #[cfg(feature = "embedded")]
+        RegistrarCommand::Serve(args) => serve::run(&args, console).await?,
+        RegistrarCommand::Submit { cms, application, at } => {
+            let application = application.map(|path| read(&path, APPLICATION_BYTES_MAX)).transpose()?;
+            let submission = Submission { cms: read(&cms, cms::CMS_BYTES_MAX)?, application };
+            print_standing(console, &at.client()?.submit(&submission).await?);
+        }
+        RegistrarCommand::Status { id, at } => print_standing(console, &at.client()?.standing(id).await?),
+        RegistrarCommand::List { all, at } => {
+            let dossiers = at.client()?.dossiers(if all { &[] } else { &Stage::OPEN }).await?;
+            let rows: Vec<view::Row<'_>> = dossiers.iter().map(view::Row::of).collect();
+            console.data(&rows, || if rows.is_empty() { "no applications".to_owned() } else { view::list(&dossiers) });
+        }
+        RegistrarCommand::Show { id, at } => {
+            let dossier = at.client()?.dossier(&id).await?;
+            console.data(&dossier, || view::details(&dossier));
+        }
+        RegistrarCommand::Accept { ids, checked, officer, .. } => {
+            officer.accept(&ids, checked.as_ref(), console).await?
+        }
+        RegistrarCommand::Refuse { ids, reason, officer } => officer.refuse(&ids, &reason, console).await?,
+        RegistrarCommand::Continue { ids, officer } => officer.resume(&ids, console).await?,
+        RegistrarCommand::Export { id, out, at } => {
+            let client = at.client()?;
+            let id = client.dossier(&id).await?.id();
+            let Submission { cms, application } = client.original(id).await?;
+            files::make_directory(&out)?;
+            let mut paths = Vec::new();
+            for (ending, content) in [("cms", cms)].into_iter().chain(application.map(|file| ("json", file))) {
+                let path = out.join(format!("{id}.{ending}"));
+                files::write_new(&path, content.as_slice(), MODE_SECRET)?;
+                paths.push(path);
+            }
+            console.data(&paths, || format!("application {id} written to {}", out.display()));
+        }
+        RegistrarCommand::Erasures { at } => {
+            let erasures = at.client()?.erasures().await?;
+            let rows = erasures.iter().map(|one| {
+                let times = (one.received_at.to_string(), one.erased_at.to_string());
+                [one.id.to_string(), one.stage.word().to_owned(), times.0, times.1, one.keep_years.to_string()]
+            });
+            console.data(&erasures, || table(["application", "last stage", "received", "erased", "years kept"], rows));
+        }
+    }
+    Ok(())
+}
+
+/// Reads a part of a submission. A file that is too large is refused in the registrar's words.
+fn read(path: &Path, limit: usize) -> Result<Blob, CommandError> {
+    match files::read(path, "application", limit) {
+        Err(FileError::TooLarge { .. }) => Err(RegistrarError::Refused(Refusal::from(Reason::TooLarge)).into()),
+        read => Ok(Blob(read?)),
+    }
+}

@@ -1,0 +1,41 @@
+//! `warifu registrar serve`: the registrar as a process, with its log.
+
+use std::path::PathBuf;
+
+use warifu_client::hardening::harden_agent;
+use warifu_client::interrupt::interrupted;
+use warifu_registrar::{Config, check, start};
+
+use crate::console::Console;
+use crate::error::CommandError;
+use crate::log::start_log;
+
+#[derive(clap::Args, Debug)]
+pub(crate) struct ServeArgs {
+    /// Registrar configuration file (registrar.toml)
+    #[arg(long, value_name = "FILE")]
+    config: PathBuf,
+    /// Check the configuration, the licence register and the CRLs, and exit
+    #[arg(long)]
+    check: bool,
+}
+
+/// Runs the registrar until the process is interrupted.
+pub(super) async fn run(args: &ServeArgs, console: Console) -> Result<(), CommandError> {
+    let config = Config::load(&args.config)?;
+    if args.check {
+        let warnings = check(&config)?;
+        warnings.iter().for_each(|warning| console.warn(warning));
+        console.data(&warnings, || "the configuration is valid".to_owned());
+        return Ok(());
+    }
+    start_log();
+    // A core dump would have the sealing key and applicants' addresses.
+    harden_agent();
+    let mut serving = start(config)?;
+    tracing::info!(version = env!("CARGO_PKG_VERSION"), address = %serving.address, "the registrar has started");
+    tokio::select! {
+        () = serving.failed() => Err(CommandError::RegistrarStopped),
+        () = interrupted() => Ok(()),
+    }
+}

@@ -1,0 +1,107 @@
+//! Applications as tables.
+
+use serde::Serialize;
+use warifu_application::{Dossier, Doubt, Licence, RegistrationNumber, Stage, Standing, Task, Verdict};
+use warifu_protocol::{Name, Note};
+
+use crate::console::table;
+
+/// The JSON output of `list`. It has no birth date.
+#[derive(Serialize)]
+pub(super) struct Row<'a> {
+    #[serde(flatten)]
+    standing: &'a Standing,
+    name: &'a Note,
+    latin_name: &'a str,
+    licence: Licence,
+    registration_number: &'a RegistrationNumber,
+    holder: &'a Name,
+    task: Task,
+    doubts: &'a [Doubt],
+    problem: Option<&'a str>,
+}
+
+impl<'a> Row<'a> {
+    pub(super) fn of(dossier: &'a Dossier) -> Self {
+        let Dossier { standing, application, holder, task, doubts, problem, .. } = dossier;
+        Self {
+            standing,
+            name: &application.name,
+            latin_name: &application.latin_name,
+            licence: application.licence,
+            registration_number: &application.registration_number,
+            holder,
+            task: *task,
+            doubts,
+            problem: problem.as_deref(),
+        }
+    }
+}
+
+pub(super) fn list(dossiers: &[Dossier]) -> String {
+    let row = |dossier: &Dossier| {
+        let application = &dossier.application;
+        let doubts: Vec<&str> = dossier.doubts.iter().map(|doubt| doubt.texts().1).collect();
+        let remark = match (&dossier.standing.refusal, dossier.standing.stage) {
+            (Some(refusal), _) => refusal.reason.code().to_owned(),
+            (None, Stage::Review) if doubts.is_empty() => "passed every check".to_owned(),
+            (None, Stage::Review) => format!("CHECK: {}", doubts.join("; ")),
+            (None, _) => dossier.problem.clone().unwrap_or_default(),
+        };
+        [
+            dossier.short_id(),
+            application.name.to_string(),
+            application.latin_name.clone(),
+            format!("{} {}", application.licence, application.registration_number),
+            dossier.task.texts().1.to_owned(),
+            dossier.standing.stage.word().to_owned(),
+            remark,
+        ]
+    };
+    table(["application", "name", "Latin name", "licence", "for", "stage", "remark"], dossiers.iter().map(row))
+}
+
+pub(super) fn details(dossier: &Dossier) -> String {
+    let Dossier { standing, application, signer, licence, .. } = dossier;
+    let known = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
+    let day = |date: Option<warifu_application::Date>| known(date.map(String::from));
+    let identity = &signer.identity;
+    let compared = [
+        ["name".to_owned(), application.name.to_string(), known(identity.name.clone()), known(licence.name.clone())],
+        ["Latin name".to_owned(), application.latin_name.clone(), known(identity.latin_name.clone()), known(None)],
+        ["birth date".to_owned(), day(application.birth_date), day(identity.birth_date), known(None)],
+        [
+            "registered".to_owned(),
+            application.registration_date.to_string(),
+            known(None),
+            day(licence.registration_date),
+        ],
+    ];
+    let mut facts = vec![
+        ("application", standing.id.to_string()),
+        ("received", format!("{} from {}", standing.received_at, dossier.portal)),
+        ("stage", standing.stage.texts().1.to_owned()),
+        ("for", format!("{}: holder {}, credential {}", dossier.task.texts().1, dossier.holder, standing.credential)),
+        ("signature", format!("valid ({}), issued by {}", signer.kind.word(), signer.issuer)),
+        ("revocation", format!("not listed in CRL {} ({})", signer.crl_number, signer.crl)),
+        ("card", format!("valid, and signed its binding ({})", application.binding.card)),
+        (
+            "licence",
+            format!("{} {}: {}", application.licence, application.registration_number, licence.verdict.texts().1),
+        ),
+        ("evidence", licence.evidence.trim().to_owned()),
+    ];
+    facts.extend(dossier.doubts.iter().map(|doubt| ("CHECK", doubt.texts().1.to_owned())));
+    for decision in dossier.decisions.iter().map(|signed| &signed.decision) {
+        let (label, words) = match &decision.verdict {
+            Verdict::Accept { checked } => ("accepted", checked.as_ref()),
+            Verdict::Refuse { reason } => ("refused", Some(reason)),
+        };
+        let words = words.map(|words| format!(": {words}")).unwrap_or_default();
+        facts.push((label, format!("{} by {}{words}", decision.at, decision.officer)));
+    }
+    facts.extend(standing.refusal.iter().map(|refusal| ("refusal", refusal.english())));
+    facts.extend(dossier.problem.iter().map(|problem| ("PROBLEM", problem.clone())));
+    let facts = table(["", ""], facts.into_iter().map(|(label, text)| [label.to_owned(), text]));
+    format!("{facts}\n{}", table(["", "application", "certificate", "register"], compared))
+}

@@ -1,0 +1,384 @@
+//! Applications, from the applicant's card to her first prescription, with the registrar as a process.
+
+use std::fs::{self, OpenOptions};
+use std::io::{Read as _, Write as _};
+use std::net::{SocketAddr, TcpStream};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, ensure};
+use base64::Engine as _;
+use rcgen::{KeyPair, PublicKeyData as _, SigningKey as _};
+use serde_json::{Value, json};
+use warifu_agent::{AgentConfig, HolderConfig, RegistrarConfig};
+use warifu_application::{Applicant, Licence, RegistrarClient, Stage, Submission, cms};
+use warifu_client::card::{Card, CardAlgorithm, CardDescription, CardError, Pin};
+use warifu_client::clock::now;
+use warifu_client::files::{self, MODE_SECRET};
+use warifu_client::keys::{KeyKind, TerminalKey};
+use warifu_pki::CertificateSerial;
+use warifu_protocol::{AuthenticatorKind, Blob, CredentialId, DocumentKind};
+use warifu_testkit::{eventually, until};
+use warifu_trial::cluster::{Holder, LocalCluster, TrialRegistrar};
+use warifu_trial::pki::{Resident, signing_validity};
+
+use crate::commands::{Desk, Ended};
+use crate::{Running, running};
+
+const ADDRESS: &str = "東京都千代田区架空町一丁目2番3号";
+const BORN: &str = "1985-04-12";
+const NAME: &str = "高橋花子";
+/// The places of the trial officers' keys.
+const OPERATORS: [usize; 2] = [0, 1];
+const SECURITY_OFFICERS: [usize; 2] = [2, 3];
+
+/// A cluster with a registrar, which is killed on drop.
+struct Office {
+    run: Running,
+    files: TrialRegistrar,
+    desk: RegistrarClient,
+    process: Option<Child>,
+}
+
+impl Drop for Office {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}
+
+impl Office {
+    /// The register lists the dentists with the numbers 1 to `count`.
+    async fn open(count: usize) -> anyhow::Result<Self> {
+        let run = running().await?;
+        let register: String =
+            (1..=count).map(|number| format!("dentist,{number},{NAME},{BORN},2010-04-20,valid\n")).collect();
+        let files = TrialRegistrar::create(&run.cluster, Path::new(env!("CARGO_BIN_EXE_warifu")), &register)?;
+        let desk = RegistrarClient::new(&files.connection(&run.cluster, LocalCluster::CLIENT_CA))?;
+        let mut office = Self { run, files, desk, process: None };
+        office.crash().await?;
+        Ok(office)
+    }
+
+    fn kill(&mut self) {
+        if let Some(mut process) = self.process.take() {
+            let _ = (process.kill(), process.wait());
+        }
+    }
+
+    /// Kills the registrar (SIGKILL) and starts it again.
+    async fn crash(&mut self) -> anyhow::Result<()> {
+        self.kill();
+        let log = OpenOptions::new().create(true).append(true).open(self.files.directory.join("registrar.log"))?;
+        let mut command = self.command("registrar serve --config");
+        self.process = Some(command.arg(&self.files.config_file).stdout(log.try_clone()?).stderr(log).spawn()?);
+        eventually(async || Ok(self.desk.key_terms().await.map(drop)?)).await
+    }
+
+    fn path(&self, file: &str) -> PathBuf {
+        self.run.directory.path().join(file)
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let mut command = Desk { run: &self.run }.command(&line.split_whitespace().collect::<Vec<_>>());
+        command.env("WARIFU_REGISTRAR", &self.files.url).env("WARIFU_REGISTRAR_CA", &self.files.ca_file);
+        command
+    }
+
+    fn json(&self, line: &str) -> anyhow::Result<Value> {
+        let ended = Ended::of(self.command(line).arg("--json"))?;
+        ensure!(ended.code == Some(0), "{line}: {}{}", ended.out, ended.err);
+        ended.json()
+    }
+
+    /// Runs a command that must be refused with these words.
+    fn refused(&self, line: &str, words: &[&str]) -> anyhow::Result<()> {
+        let Ended { code, err, .. } = Ended::of(&mut self.command(line))?;
+        ensure!(code == Some(1) && words.iter().all(|word| err.contains(word)), "{line}: {code:?} {err}");
+        Ok(())
+    }
+
+    /// Returns a subcommand of `registrar` with an officer's key.
+    fn by(&self, officer: usize, line: &str) -> String {
+        let officers = &self.run.cluster.officers;
+        let (key, passphrase) = (officers.files[officer].display(), officers.passphrase_file.display());
+        format!("registrar {line} --approve-with {key} --passphrase-file {passphrase} --yes")
+    }
+
+    /// Has an officer sign, and returns the number of orders.
+    fn signs(&self, officer: usize, line: &str) -> anyhow::Result<usize> {
+        self.json(&self.by(officer, line))?["orders"].as_array().map(Vec::len).context("orders")
+    }
+
+    /// Makes a trial card with a signature certificate in the directory `who`.
+    fn card(&self, who: &str, name: &str) -> anyhow::Result<Holder> {
+        let (cluster, terminal) = (&self.run.cluster, TerminalKey::load(&self.run.clinic)?);
+        let (facility, client, algorithm) =
+            (LocalCluster::CLINIC, LocalCluster::CLIENT_CLINIC, CardAlgorithm::EcdsaP384Sha384);
+        let holder =
+            Holder::equip(cluster, &self.path(who), CredentialId::new([0; 16]), facility, client, algorithm, terminal)?;
+        files::write_new(&self.path(who).join("password"), b"SIGN1234", MODE_SECRET)?;
+        self.json(&format!(
+            "card add-signature {who}/card.json --trial-ca cluster/registrar/trial-jpki-signature --name {name} \
+             --born {BORN} --address {ADDRESS} --password-file {who}/password"
+        ))?;
+        Ok(holder)
+    }
+
+    async fn all_are_done(&self) -> anyhow::Result<()> {
+        until("every accepted application is done", async || Ok(self.desk.dossiers(&Stage::RUNNING).await?.is_empty()))
+            .await
+    }
+}
+
+/// The command with which `who` applies as the dentist with this number.
+fn apply(who: &str, number: u32, more: &str) -> String {
+    let password = if more.contains("--unsigned") { String::new() } else { format!("--password-file {who}/password") };
+    format!(
+        "apply --name {NAME} --latin-name Hanako --licence dentist --number {number} --registered H22.4.20 \
+         --card {who}/card.json --pin-file {who}/pin {password} {more}"
+    )
+}
+
+fn text(value: &Value, field: &str) -> anyhow::Result<String> {
+    value[field].as_str().map(str::to_owned).with_context(|| format!("no {field} in {value}"))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs openssl"]
+async fn dentists_apply_and_sign_though_the_registrar_crashes_and_nobody_else_learns_their_address()
+-> anyhow::Result<()> {
+    let mut office = Office::open(4).await?;
+    let mut first = office.card("a", NAME)?;
+    let applied = office.json(&apply("a", 1, ""))?;
+    let id = text(&applied, "id")?;
+    first.credential = text(&applied, "credential")?.parse()?;
+
+    office.card("b", NAME)?;
+    office.json(&apply("b", 2, "--unsigned --out b/application.json"))?;
+    office.json("card export b/card.signature.json --pin-file b/password --out b/signature.pem")?;
+    let sign =
+        "cms -sign -binary -in application.json -signer signature.pem -passin file:password -outform DER -out b.p7s";
+    ensure!(Command::new("openssl").args(sign.split(' ')).current_dir(office.path("b")).status()?.success());
+    let submit = "registrar submit b/b.p7s --application b/application.json";
+    ensure!(office.json(submit)? == office.json(submit)?, "the same application twice is one");
+
+    let doubtful = apply_at_the_agent(&office).await?;
+    refusals(&office).await?;
+
+    office.crash().await?;
+    ensure!(office.signs(SECURITY_OFFICERS[0], "accept --all")? == 1);
+    office.refused(
+        &office.by(SECURITY_OFFICERS[0], &format!("accept {doubtful}")),
+        &["a person must check", "--checked"],
+    )?;
+    ensure!(office.signs(SECURITY_OFFICERS[0], &format!("accept {doubtful} --checked seen"))? == 1);
+    let refuse = |officer| office.json(&office.by(officer, &format!("refuse {doubtful} --reason not-hers")));
+    ensure!(refuse(OPERATORS[0])?["waiting"].to_string().contains("must repeat the refusal"));
+    let refused = refuse(SECURITY_OFFICERS[1])?;
+    ensure!(refused["orders"][0]["state"].to_string().contains("declined"), "{refused}");
+    ensure!(text(&office.json(&format!("registrar status {doubtful}"))?["refusal"], "particulars")? == "not-hers");
+    ensure!(office.signs(SECURITY_OFFICERS[0], "continue")? == 0, "a repetition writes no second order");
+    for (officer, orders) in [(SECURITY_OFFICERS[1], 1), (OPERATORS[0], 6), (OPERATORS[1], 2)] {
+        office.crash().await?;
+        ensure!(office.signs(officer, "continue")? == orders, "officer {officer}");
+    }
+    office.all_are_done().await?;
+
+    let cluster = &office.run.cluster;
+    let mut session = first.log_in(cluster, &office.path("a/session.json"), KeyKind::Ed25519, 10).await?;
+    let signed = session.sign(warifu_document::sample::new_prescription(), DocumentKind::Prescription).await?;
+    ensure!(signed.certificate.hc_roles()? == ["Dentist"] && signed.certificate.key().kind() == "RSA");
+    let client = cluster.client(LocalCluster::CLIENT_CA, Duration::from_secs(15))?;
+    let history = serde_json::to_string(&client.history(first.credential).await?)?;
+    ensure!(history.contains(&format!("application {id} (jpki signature; licence: register)")), "{history}");
+    ensure!(client.credentials(None, 100).await?.credentials.len() == 2, "no refused application has a key");
+
+    // One holder adds a card, and the other renews.
+    office.card("d", NAME)?;
+    office.refused(&apply("d", 4, &format!("--credential {}", first.credential)), &["credential-in-use"])?;
+    office.refused(&apply("d", 1, &format!("--credential {}", "7".repeat(32))), &["holder-has-credential"])?;
+    office.json(&apply("d", 1, "--bound-card a/card.json --bound-pin-file a/pin"))?;
+    let renewed: CredentialId = text(&office.json(&apply("b", 2, ""))?, "credential")?.parse()?;
+    let before = client.credential(renewed).await?.certificate;
+    ensure!(office.signs(OPERATORS[0], "accept --all")? == 2);
+    ensure!(office.signs(OPERATORS[1], "continue")? == 3);
+    office.all_are_done().await?;
+    ensure!(client.credential(first.credential).await?.authenticators.len() == 2);
+    ensure!(client.credential(renewed).await?.certificate != before);
+
+    office.json(&format!("registrar export {id} --out export"))?;
+    search_for_the_address(&office)
+}
+
+/// Applies on the agent's page with a name that differs, and returns the application's identifier.
+async fn apply_at_the_agent(office: &Office) -> anyhow::Result<String> {
+    let (cluster, holder) = (&office.run.cluster, office.card("c", "髙橋花子")?);
+    let holders = vec![HolderConfig { trial_pin_file: None, ..holder.at_agent("dr-3", None) }];
+    let registrar = Some(RegistrarConfig { url: office.files.url.clone(), ca: office.files.ca_file.clone() });
+    let config = cluster.agent_config(&cluster.directory().join("agent"), &office.run.clinic, holders);
+    let agent = warifu_agent::start(AgentConfig { registrar, ..config }).await?;
+    let (pin, name) =
+        (fs::read_to_string(&holder.pin_file)?, NAME.bytes().map(|byte| format!("%{byte:02X}")).collect::<String>());
+    let post = |password: &str| {
+        let page = http(agent.address, "GET /apply", "")?;
+        let form = page.split("name=\"form\" value=\"").nth(1).and_then(|rest| rest.get(..32)).context("a form")?;
+        let fields = format!(
+            "form={form}&holder=dr-3&name={name}&latin_name=%3Cb%3E&licence=dentist&number=3&registered=H22.4.20"
+        );
+        let fields = if password.is_empty() { fields } else { fields.replace("%3Cb%3E", "Hanako") };
+        http(agent.address, "POST /apply", &format!("{fields}&pin={pin}&password={password}"))
+    };
+    let page = post("")?;
+    ensure!(page.contains("「ローマ字氏名」") && page.contains("&lt;b&gt;"), "{page}");
+    let page = post("WRONG123")?;
+    ensure!(page.contains("署名用パスワード: ") && page.contains("残り2回") && !page.contains("WRONG123"), "{page}");
+    let response = post("SIGN1234")?;
+    let id = response.split("location: /apply/").nth(1).and_then(|rest| rest.get(..64)).context(response.clone())?;
+    ensure!(http(agent.address, &format!("GET /apply/{id}?lang=en"), "")?.contains("waiting for review"));
+    Ok(id.to_owned())
+}
+
+/// The refusals that depend on the HTTP interface. The registrar's own tests have the others.
+async fn refusals(office: &Office) -> anyhow::Result<()> {
+    office.refused(&apply("a", 999, ""), &["licence-unknown", "does not have this number", "名簿にありません"])?;
+    office.refused(&apply("a", 1, ""), &["application-open"])?;
+    let client = |name: &str| office.files.connection(&office.run.cluster, name).client();
+    let portal = client(LocalCluster::CLIENT_CLINIC)?;
+    let code = |outcome: Result<Value, warifu_api::ApiError>| Some(outcome.err()?.problem()?.code().to_owned());
+    let huge = json!({ "cms": "A".repeat(10 << 20) });
+    ensure!(code(portal.post("/v1/applications", &huge).await).as_deref() == Some("too-large"));
+    ensure!(code(portal.post("/v1/applications", &json!([])).await).as_deref() == Some("malformed"));
+    ensure!(code(portal.get("/v1/dossiers").await).as_deref() == Some("wrong-role"));
+    ensure!(portal.get::<Value>("/openapi.json").await?["paths"]["/v1/applications"].is_object());
+    ensure!(client(LocalCluster::CLIENT_PHARMACY)?.get::<Value>("/openapi.json").await.is_err(), "an unknown client");
+    let id = office.desk.dossiers(&[Stage::Review]).await?[0].id();
+    let decision = json!({
+        "cluster": office.run.cluster.genesis().cluster(), "application": id, "officer": "operator-1", "at": now(),
+        "verdict": { "accept": { "checked": null } },
+    });
+    let forged = json!({ "decision": decision, "signature": Blob(vec![1; 64]) });
+    let outcome = client(LocalCluster::CLIENT_CA)?.post("/v1/decisions", &forged).await;
+    ensure!(code(outcome).as_deref() == Some("decision-unauthorized"));
+    Ok(())
+}
+
+fn http(address: SocketAddr, request: &str, form: &str) -> anyhow::Result<String> {
+    let mut stream = TcpStream::connect(address)?;
+    let head = format!("host: {address}\r\nconnection: close\r\ncontent-type: application/x-www-form-urlencoded");
+    write!(stream, "{request} HTTP/1.1\r\n{head}\r\ncontent-length: {}\r\n\r\n{form}", form.len())?;
+    let mut response = String::new();
+    stream.read_to_string(&mut response)?;
+    Ok(response)
+}
+
+/// Searches the metrics and every file of the nodes, the coordinator, the agent and the registrar, but the register.
+fn search_for_the_address(office: &Office) -> anyhow::Result<()> {
+    let cluster = &office.run.cluster;
+    let settings = fs::read_to_string(cluster.coordinator_directory(0).context("a coordinator")?.join("config.toml"))?;
+    let coordinator = settings.parse::<toml::Table>()?["metrics"].as_str().context("an address")?.parse()?;
+    for address in cluster.running().filter_map(|node| cluster.node_http(node)).chain([coordinator]) {
+        let metrics = http(address, "GET /metrics", "")?;
+        ensure!(metrics.contains("warifu_"));
+        fs::write(cluster.directory().join(format!("metrics-{}", address.port())), metrics)?;
+    }
+    let mut needles = Vec::new();
+    for secret in ["架空町一丁目", BORN, "19850412"].map(str::as_bytes) {
+        // In base64, a text has three forms, by its offset.
+        let encoded = |offset: usize| {
+            base64::engine::general_purpose::STANDARD.encode(&secret[offset..][..(secret.len() - offset) / 3 * 3])
+        };
+        needles.extend([secret.to_vec(), hex::encode(secret).into()]);
+        needles.extend([0, 1, 2].map(|offset| encoded(offset).into_bytes()));
+    }
+    let (patterns, register) = (office.path("needles"), office.files.register_file.file_name().context("a name")?);
+    fs::write(&patterns, needles.join(&b'\n'))?;
+    let hits = |directory: &Path| {
+        let mut grep = Command::new("grep");
+        grep.env("LC_ALL", "C")
+            .args(["-rlaF", "-D", "skip", "--exclude"])
+            .arg(register)
+            .arg("-f")
+            .arg(&patterns)
+            .arg(directory);
+        Ended::of(&mut grep)
+    };
+    ensure!(hits(&office.path("export"))?.out.contains(".cms"), "the search finds the address where it is");
+    ensure!(hits(&office.path("a"))?.out.contains("card.signature.json"), "and in base64");
+    let Ended { code, out, err } = hits(cluster.directory())?;
+    ensure!(code == Some(1), "{out}{err}");
+    Ok(())
+}
+
+/// A certificate of a key that all applicants share, because a trial card's PIN is slow by design.
+struct Held<'a>(&'a KeyPair, Vec<u8>);
+
+impl Card for Held<'_> {
+    fn describe(&self) -> CardDescription {
+        unreachable!("nobody is asked for a PIN")
+    }
+
+    fn certificate(&mut self) -> Result<Vec<u8>, CardError> {
+        Ok(self.1.clone())
+    }
+
+    fn sign(&mut self, _: &Pin, message: &[u8]) -> Result<Vec<u8>, CardError> {
+        self.0.sign(message).map_err(|_| CardError::Crypto { doing: "signing" })
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs some minutes"]
+async fn two_hundred_applications_are_decided_with_each_officer_asked_once() -> anyhow::Result<()> {
+    const COUNT: usize = 200;
+    let mut office = Office::open(COUNT).await?;
+    let (key, pin, validity) =
+        (KeyPair::generate_for(&rcgen::PKCS_RSA_SHA256)?, Pin::on_reader(), signing_validity(now()));
+    let resident = Resident {
+        name: NAME.to_owned(),
+        substitutes: String::new(),
+        birth_date: BORN.parse()?,
+        address: ADDRESS.to_owned(),
+    };
+    let mut began = Instant::now();
+    let mut report = |step: &str| {
+        writeln!(std::io::stderr(), "{step}: {:.1?}", std::mem::replace(&mut began, Instant::now()).elapsed())
+    };
+    for number in 1..=COUNT {
+        let (cluster, spki) = (&office.run.cluster, key.subject_public_key_info());
+        let serial = CertificateSerial::new(format!("{number}").as_bytes())?;
+        let mut card = Held(&key, cluster.jpki.issue_card_certificate(&spki, &serial, validity)?);
+        let applicant =
+            Applicant::new(NAME, "Hanako", Licence::Dentist, number.to_string().parse()?, "H22.4.20".parse()?, None)?;
+        let application = applicant.fill_in(
+            cluster.genesis().cluster(),
+            None,
+            AuthenticatorKind::MyNumberCard,
+            &mut card,
+            &pin,
+            now(),
+        )?;
+        let signed = cms::sign(
+            &application.to_bytes(),
+            &mut Held(&key, office.files.issuer.issue(&spki, &resident, validity)?),
+            &pin,
+        )?;
+        office.desk.submit(&Submission { cms: Blob(signed), application: None }).await?;
+    }
+    report("applications")?;
+    let sittings = [
+        (SECURITY_OFFICERS[0], "accept --all", COUNT.div_ceil(64)),
+        (SECURITY_OFFICERS[1], "continue", COUNT.div_ceil(64)),
+        (OPERATORS[0], "continue", 3 * COUNT),
+        (OPERATORS[1], "continue", COUNT),
+    ];
+    for (officer, line, orders) in sittings {
+        let signed = office.signs(officer, line)?;
+        ensure!(signed == orders, "officer {officer} signed {signed} orders");
+        report(&format!("officer {officer}, {line}"))?;
+        office.crash().await?;
+    }
+    office.all_are_done().await?;
+    ensure!(office.desk.dossiers(&[Stage::Done]).await?.len() == COUNT);
+    Ok(report("done")?)
+}

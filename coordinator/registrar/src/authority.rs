@@ -1,0 +1,98 @@
+//! The exchange with the CA: a CSR goes into a directory, and a command or a person puts the certificate beside it.
+//!
+//! The certificate's file stays until the store has it, so a crash does not make the CA issue a second one.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use tokio::task::block_in_place;
+use warifu_api::CsrAnswer;
+use warifu_application::{Dossier, Issued, Licence};
+use warifu_client::clock::now;
+use warifu_client::error::chain;
+use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_pki::{Certificate, TrustAnchor, check_signing_certificate, verify_csr};
+
+use crate::command;
+use crate::config::Config;
+
+/// A CA that needs longer must be served by hand.
+const COMMAND_DEADLINE: Duration = Duration::from_secs(120);
+
+/// The files of one application.
+pub(crate) struct Exchange {
+    pub(crate) csr: PathBuf,
+    pub(crate) certificate: PathBuf,
+}
+
+impl Exchange {
+    pub(crate) fn of(config: &Config, dossier: &Dossier) -> Self {
+        let file = |ending| config.ca.directory.join(format!("{}-{}.{ending}", dossier.holder, dossier.short_id()));
+        Self { csr: file("csr"), certificate: file("crt") }
+    }
+
+    pub(crate) fn write_csr(&self, csr: &CsrAnswer) -> Result<(), String> {
+        block_in_place(|| files::replace(&self.csr, csr.pem.as_bytes(), MODE_PUBLIC)).map_err(|error| chain(&error))
+    }
+
+    /// Returns the checked certificate for the CSR that was written. It runs the CA's command unless the file is there.
+    pub(crate) async fn certificate(
+        &self,
+        config: &Config,
+        dossier: &Dossier,
+        anchors: &[TrustAnchor],
+    ) -> Result<Issued, String> {
+        let read = || block_in_place(|| files::read_certificates(&self.certificate)).map_err(|error| chain(&error));
+        let found = match (read(), &config.ca.command) {
+            (Ok(found), _) => found,
+            (Err(_), Some(words)) => {
+                // A command that was killed may have left half a file.
+                let _ = files::remove(&self.certificate);
+                command::run(&self.fill_in(words, dossier), &config.directory, &[], COMMAND_DEADLINE).await?;
+                read()?
+            }
+            (Err(reason), None) if self.certificate.exists() => return Err(reason),
+            (Err(_), None) => {
+                let (csr, certificate) = (self.csr.display(), self.certificate.display());
+                return Err(format!("have the CA certify `{csr}`, and save the certificate as `{certificate}`"));
+            }
+        };
+        block_in_place(|| check(&self.csr, &found, dossier.application.licence, anchors))
+            .map_err(|reason| format!("`{}` is refused: {reason}; replace or delete it", self.certificate.display()))
+    }
+
+    /// Removes both files. A file that stays does no harm, because no other application has its name.
+    pub(crate) fn clear(&self) {
+        let _ = block_in_place(|| (files::remove(&self.csr), files::remove(&self.certificate)));
+    }
+
+    /// The applicant's address and birth date are not among the values, so the CA cannot put them into a certificate.
+    fn fill_in(&self, words: &[String], dossier: &Dossier) -> Vec<String> {
+        let fill = |word: &String| {
+            word.replace("{role}", dossier.application.licence.role())
+                .replace("{holder}", dossier.holder.as_str())
+                .replace("{application}", &dossier.id().to_string())
+                .replace("{csr}", &self.csr.to_string_lossy())
+                .replace("{certificate}", &self.certificate.to_string_lossy())
+        };
+        words.iter().map(fill).collect()
+    }
+}
+
+/// Applies the checks of a node, and requires the licence that was applied for.
+fn check(csr: &Path, found: &[Certificate], licence: Licence, anchors: &[TrustAnchor]) -> Result<Issued, String> {
+    let csr = files::read_der(csr, "CSR", "CERTIFICATE REQUEST", CSR_BYTES_MAX).map_err(|error| chain(&error))?;
+    let (subject, key) = verify_csr(&csr).map_err(|error| chain(&error))?;
+    let certificate = found.iter().find(|certificate| !certificate.is_ca()).ok_or("it has only CA certificates")?;
+    let is_intermediate = |other: &&Certificate| other.is_ca() && other.subject() == certificate.issuer();
+    let intermediates: Vec<Certificate> = found.iter().filter(is_intermediate).cloned().collect();
+    let checked = check_signing_certificate(certificate, &key, &subject, &intermediates, anchors, now());
+    let checked = checked.map_err(|error| chain(&error))?;
+    if !checked.roles.iter().any(|role| role == licence.role()) {
+        return Err(format!("its hcRole is not {}", licence.role()));
+    }
+    let intermediates = checked.path.intermediate().map(|intermediate| intermediate.der().into()).into_iter().collect();
+    Ok(Issued { certificate: certificate.der().into(), intermediates })
+}
+
+const CSR_BYTES_MAX: usize = 16 * 1024;

@@ -1,0 +1,185 @@
+//! The registrar's configuration. `deploy/config/registrar.toml` is a commented sample.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde::Deserialize;
+use warifu_application::{KeyTerms, SignerKind};
+use warifu_client::connection::Connection;
+use warifu_client::files;
+use warifu_protocol::{Name, SpkiHash};
+use warifu_threshold::Suite;
+
+use crate::error::StartError;
+
+/// The contents of `registrar.toml`. Relative paths are resolved against the file's directory.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Config {
+    /// The file's directory, in which commands run.
+    #[serde(skip)]
+    pub(crate) directory: PathBuf,
+    pub(crate) genesis: PathBuf,
+    pub(crate) data: PathBuf,
+    pub(crate) sealing_key: PathBuf,
+    pub(crate) keep_years: u16,
+    #[serde(default = "default_application_days")]
+    pub(crate) application_days: u16,
+    #[serde(default = "default_crl_hours")]
+    pub(crate) crl_hours: u16,
+    pub(crate) https: Https,
+    coordinator: Coordinator,
+    pub(crate) clients: Vec<Client>,
+    pub(crate) issuers: Vec<Issuer>,
+    #[serde(default)]
+    pub(crate) licences: LicenceSettings,
+    #[serde(default)]
+    pub(crate) keys: KeyTerms,
+    pub(crate) ca: CaSettings,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Https {
+    pub(crate) listen: SocketAddr,
+    pub(crate) certificate: PathBuf,
+    pub(crate) key: PathBuf,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Coordinator {
+    url: String,
+    ca: PathBuf,
+    certificate: PathBuf,
+    key: PathBuf,
+}
+
+/// A client that may connect, known by its TLS key.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Client {
+    pub(crate) name: Name,
+    pub(crate) role: Role,
+    pub(crate) spki: SpkiHash,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Role {
+    /// Hands applications in, and asks for their state.
+    Portal,
+    /// Also reads applications and relays officers' decisions.
+    Desk,
+}
+
+/// A CA whose certificates may sign applications.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Issuer {
+    pub(crate) kind: SignerKind,
+    pub(crate) certificate: PathBuf,
+    pub(crate) policies: Vec<String>,
+    /// A file or a directory.
+    pub(crate) crls: PathBuf,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct LicenceSettings {
+    pub(crate) register: Option<PathBuf>,
+    pub(crate) command: Option<Vec<String>>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct CaSettings {
+    pub(crate) directory: PathBuf,
+    pub(crate) command: Option<Vec<String>>,
+}
+
+/// A portal may take a weekend to forward an application.
+const fn default_application_days() -> u16 {
+    7
+}
+
+/// As in a cluster's default policy.
+const fn default_crl_hours() -> u16 {
+    72
+}
+
+impl Config {
+    /// Reads and checks the file. The files that it names are not read yet.
+    pub fn load(path: &Path) -> Result<Self, StartError> {
+        let text = files::read_text(path, WHAT, CONFIG_BYTES_MAX)?;
+        let malformed = |reason: &str| files::malformed(path, WHAT, reason.trim_end());
+        let mut config: Self = toml::from_str(&text).map_err(|error| malformed(&error.to_string()))?;
+        config.check().map_err(|reason| malformed(&reason))?;
+        let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
+        config.resolve_paths(files::absolute(directory.unwrap_or_else(|| Path::new(".")))?);
+        Ok(config)
+    }
+
+    pub(crate) fn connection(&self) -> Connection {
+        let Coordinator { url, ca, certificate, key } = self.coordinator.clone();
+        Connection {
+            url: Some(url),
+            ca: Some(ca),
+            certificate: Some(certificate),
+            key: Some(key),
+            proxy: None,
+            timeout: COORDINATOR_DEADLINE,
+        }
+    }
+
+    fn resolve_paths(&mut self, directory: PathBuf) {
+        let Self { genesis, data, sealing_key, https, coordinator, issuers, licences, ca, .. } = self;
+        let own = [genesis, data, sealing_key, &mut https.certificate, &mut https.key, &mut ca.directory];
+        let cluster = [&mut coordinator.ca, &mut coordinator.certificate, &mut coordinator.key];
+        let issuers = issuers.iter_mut().flat_map(|issuer| [&mut issuer.certificate, &mut issuer.crls]);
+        for path in own.into_iter().chain(cluster).chain(issuers).chain(&mut licences.register) {
+            *path = directory.join(&path);
+        }
+        self.directory = directory;
+    }
+
+    fn check(&self) -> Result<(), String> {
+        let within = |name: &str, value: u16, range: RangeInclusive<u16>| match range.contains(&value) {
+            true => Ok(()),
+            false => Err(format!("`{name}` must be {} to {}, not {value}", range.start(), range.end())),
+        };
+        within("keep_years", self.keep_years, 1..=100)?;
+        // Less than the shortest retention, so that an erased application cannot be replayed.
+        within("application_days", self.application_days, 1..=90)?;
+        within("crl_hours", self.crl_hours, 1..=31 * 24)?;
+        self.keys.suite.parse::<Suite>().map_err(|error| format!("`keys.suite` is invalid: {error}"))?;
+        let keys: BTreeSet<SpkiHash> = self.clients.iter().map(|client| client.spki).collect();
+        let lacks = |command: &Vec<String>, word: &str| !command.iter().any(|argument| argument.contains(word));
+        let faults = [
+            (self.clients.is_empty(), "it lists no client"),
+            (keys.len() < self.clients.len(), "two clients have the same `spki`"),
+            (self.issuers.is_empty(), "it lists no issuer"),
+            (
+                self.licences.register.is_some() && self.licences.command.is_some(),
+                "[licences] may have `register` or `command`, not both",
+            ),
+            (self.licences.command.as_ref().is_some_and(Vec::is_empty), "`licences.command` is empty"),
+            (
+                self.ca
+                    .command
+                    .as_ref()
+                    .is_some_and(|command| lacks(command, "{csr}") || lacks(command, "{certificate}")),
+                "`ca.command` must contain {csr} and {certificate}",
+            ),
+        ];
+        faults.into_iter().find(|(is_found, _)| *is_found).map_or(Ok(()), |(_, fault)| Err(fault.to_owned()))
+    }
+}
+
+const WHAT: &str = "registrar configuration";
+const CONFIG_BYTES_MAX: usize = 1024 * 1024;
+/// Long enough for a request that must wait for a leader election.
+const COORDINATOR_DEADLINE: Duration = Duration::from_secs(15);

@@ -1,0 +1,69 @@
+//! Errors at the start, and of requests.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use warifu_application::{Reason, Refusal};
+use warifu_client::cluster::ClusterFileError;
+use warifu_client::connection::ConnectionError;
+use warifu_client::error::chain;
+use warifu_client::files::FileError;
+
+/// The registrar cannot start.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[error(transparent)]
+    Genesis(#[from] ClusterFileError),
+    #[error("the settings in [coordinator] cannot be used")]
+    Coordinator(#[from] ConnectionError),
+    /// A setting, or a file that it names, is invalid.
+    #[error("{0}")]
+    Setting(String),
+    #[error("another registrar is running on `{}`", data.display())]
+    Running { data: PathBuf },
+    #[error("the store `{}` cannot be opened: {reason}", path.display())]
+    Store { path: PathBuf, reason: String },
+    #[error("cannot listen on {address}")]
+    Listen {
+        address: SocketAddr,
+        #[source]
+        source: std::io::Error,
+    },
+}
+
+/// A request failed.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Failure {
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    /// The store, the cluster or a CRL is missing for the moment. The text has no personal data.
+    #[error("{0}")]
+    Unavailable(String),
+    /// The client must correct its request.
+    #[error("{detail}")]
+    Request { status: u16, code: &'static str, detail: String },
+}
+
+impl Failure {
+    pub(crate) fn unavailable(error: impl std::error::Error) -> Self {
+        Self::Unavailable(chain(&error))
+    }
+
+    pub(crate) fn request(status: u16, code: &'static str, detail: impl Into<String>) -> Self {
+        Self::Request { status, code, detail: detail.into() }
+    }
+}
+
+impl From<Reason> for Failure {
+    fn from(reason: Reason) -> Self {
+        Self::Refused(reason.into())
+    }
+}
+
+impl From<rusqlite::Error> for Failure {
+    fn from(error: rusqlite::Error) -> Self {
+        Self::Unavailable(format!("the registrar's store failed: {error}"))
+    }
+}

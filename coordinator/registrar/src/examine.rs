@@ -1,0 +1,122 @@
+//! The checks of an application that need no network.
+
+use warifu_application::{
+    Application, Dossier, Doubt, LicenceAnswer, LicenceSource, LicenceVerdict, Reason, Refusal, SignerKind, Stage,
+    Standing, Submission, Task, cms,
+};
+use warifu_client::error::chain;
+use warifu_client::text::half_width;
+use warifu_pki::{Certificate, TrustAnchor, verify_card_signature, verify_path};
+use warifu_protocol::canonical::sha256;
+use warifu_protocol::{Blob, ClusterRecord, Name, Sha256, SpkiHash, UnixMillis};
+
+use crate::error::Failure;
+use crate::issuers::{Issuers, SKEW_MILLIS};
+use crate::licences;
+
+/// Verifies the signature and the signer's certificate, and opens a dossier for a new holder.
+pub(crate) fn authenticate(
+    submission: &Submission,
+    issuers: &Issuers,
+    portal: &Name,
+    now: UnixMillis,
+) -> Result<Dossier, Failure> {
+    let verified = cms::verify(submission.cms.as_slice(), submission.application.as_ref().map(Blob::as_slice))?;
+    let signer = issuers.check(&verified.signer, now)?;
+    let application = Application::parse(&verified.content)?;
+    if signer.kind == SignerKind::Hpki && application.birth_date.is_none() {
+        return Err(Reason::BirthDateMissing.into());
+    }
+    let (id, credential) = (Sha256::new(sha256(&verified.content)), application.binding.credential);
+    Ok(Dossier {
+        standing: Standing { id, stage: Stage::Review, received_at: now, credential, refusal: None },
+        portal: portal.clone(),
+        holder: application.licence.holder(&application.registration_number),
+        application,
+        signer,
+        licence: licences::bare(LicenceSource::Officer, LicenceVerdict::Unclear, String::new()),
+        doubts: Vec::new(),
+        task: Task::New,
+        decisions: Vec::new(),
+        issued: None,
+        problem: None,
+    })
+}
+
+/// Checks the cluster, the age, and the cards' signatures. Returns the key hash of the card's CA, whose CRLs the cluster
+/// has.
+pub(crate) fn check_terms(
+    application: &Application,
+    cluster: &ClusterRecord,
+    days_max: u16,
+    now: UnixMillis,
+) -> Result<SpkiHash, Refusal> {
+    let Application { created_at, binding, .. } = application;
+    if application.cluster != cluster.cluster {
+        return Err(Reason::WrongCluster.into());
+    }
+    if *created_at > now.plus(SKEW_MILLIS) || *created_at < now.minus(u64::from(days_max) * 24 * 60 * 60 * 1000) {
+        return Err(Reason::ApplicationExpired.because(format!("it is dated {created_at}, and the time is {now}")));
+    }
+    let refused = |error: &dyn std::error::Error| Reason::CardRefused.because(chain(error));
+    let parse = |der: &Blob| Certificate::parse(der.as_slice()).map_err(|error| refused(&error));
+    let signed = |der: &Blob, signature: &Blob| {
+        let card = parse(der)?;
+        verify_card_signature(card.key(), &binding.message(), signature.as_slice()).map_err(|error| refused(&error))?;
+        Ok::<_, Refusal>(card)
+    };
+    if let Some(bound) = &application.bound_card {
+        signed(&bound.certificate, &bound.signature)?;
+    }
+    let card = signed(&application.card_certificate, &application.card_signature)?;
+    let intermediates = application.intermediates.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
+    let anchors = anchors(cluster);
+    let path = verify_path(&card, &intermediates, &anchors, binding.kind.anchor_kind(), now);
+    Ok(path.map_err(|error| refused(&error))?.issuer().spki_hash())
+}
+
+pub(crate) fn anchors(cluster: &ClusterRecord) -> Vec<TrustAnchor> {
+    cluster.anchors.iter().filter_map(|entry| TrustAnchor::from_entry(entry).ok()).collect()
+}
+
+/// Records the register's answer, and the refusal or the doubts that follow from it and from the certificate.
+pub(crate) fn judge(dossier: &mut Dossier, licence: LicenceAnswer) {
+    let (application, identity) = (&dossier.application, &dossier.signer.identity);
+    let is_stated = |name: &String| letters(name).eq(letters(application.name.as_str()));
+    let is_hpki = dossier.signer.kind == SignerKind::Hpki;
+    let found = [
+        (Doubt::SubstituteCharacters, identity.has_substitutes),
+        (Doubt::NameDiffers, !identity.name.as_ref().is_some_and(is_stated) || !licence.name.iter().all(is_stated)),
+        (
+            Doubt::LatinNameDiffers,
+            identity.latin_name.as_ref().is_some_and(|name| !name.eq_ignore_ascii_case(&application.latin_name)),
+        ),
+        (Doubt::BirthDateStated, identity.birth_date.is_none()),
+        (
+            Doubt::BirthDateDiffers,
+            identity.birth_date.zip(application.birth_date).is_some_and(|(one, other)| one != other),
+        ),
+        (
+            Doubt::RegistrationDateDiffers,
+            licence.registration_date.is_some_and(|date| date != application.registration_date),
+        ),
+        (Doubt::RoleDiffers, is_hpki && !identity.roles.iter().any(|role| role == application.licence.role())),
+        (Doubt::LicenceUnclear, licence.verdict == LicenceVerdict::Unclear),
+    ];
+    dossier.doubts = found.into_iter().filter_map(|(doubt, is_found)| is_found.then_some(doubt)).collect();
+    let reason = match licence.verdict {
+        LicenceVerdict::Match | LicenceVerdict::Unclear => None,
+        LicenceVerdict::Unknown => Some(Reason::LicenceUnknown),
+        LicenceVerdict::Withdrawn => Some(Reason::LicenceWithdrawn),
+        LicenceVerdict::AnotherPerson => Some(Reason::LicenceOfAnother),
+    };
+    dossier.licence = licence;
+    if let Some(reason) = reason {
+        (dossier.standing.stage, dossier.standing.refusal) = (Stage::Refused, Some(reason.into()));
+    }
+}
+
+/// Only spaces and the width of Latin letters are ignored. Whether 髙 and 高 name the same person is for a person to say.
+fn letters(name: &str) -> impl Iterator<Item = char> {
+    name.chars().filter(|character| !character.is_whitespace()).map(half_width)
+}

@@ -1,0 +1,285 @@
+//! The HTTP interface, with its own description at `/openapi.json`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{FromRequestParts, Path, Query, State};
+use axum::response::{IntoResponse, Response};
+use axum::{Json, Router};
+use axum_server::tls::TlsInfo;
+use http::StatusCode;
+use http::header::CONTENT_TYPE;
+use http::request::Parts;
+use http_body_util::BodyExt as _;
+use rustls::pki_types::CertificateDer;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use utoipa::openapi::{Content, Ref, RefOr, ResponseBuilder};
+use utoipa::{IntoResponses, OpenApi, ToSchema};
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+use warifu_api::{PROBLEM_CONTENT_TYPE, Problem};
+use warifu_application::{
+    Dossier, DossierPage, ErasurePage, HolderAnswer, KeyTerms, Licence, Reason, Refusal, SignedDecision, Stage,
+    Standing, Submission,
+};
+use warifu_protocol::transport::spki_hash;
+use warifu_protocol::{Fault, Name, Sha256};
+
+use crate::config::Role;
+use crate::error::Failure;
+use crate::holder;
+use crate::service::Registrar;
+
+type App = State<Arc<Registrar>>;
+type Reply<T> = Result<Json<T>, Failure>;
+
+/// The largest CMS and application in base64, with room to spare.
+const BODY_BYTES_MAX: usize = 128 * 1024;
+/// Time for a request's body. A body that is too large is still read and discarded, so that its sender gets the response.
+const BODY_DEADLINE: Duration = Duration::from_secs(30);
+const RETRY_SECONDS: u32 = 30;
+/// Fewer digits would select an application by accident.
+const PREFIX_DIGITS_MIN: usize = 8;
+
+#[derive(OpenApi)]
+#[openapi(
+    info(
+        title = "Warifu registrar",
+        description = "Signed applications for credentials. Every request needs the TLS client certificate of a \
+            configured client. This is not the interface of Mynaportal, which is not public."
+    ),
+    components(schemas(ProblemBody))
+)]
+struct ApiDoc;
+
+pub(crate) fn described() -> OpenApiRouter<Arc<Registrar>> {
+    OpenApiRouter::with_openapi(ApiDoc::openapi())
+        .routes(routes!(submit))
+        .routes(routes!(standing))
+        .routes(routes!(credential_of))
+        .routes(routes!(dossiers))
+        .routes(routes!(dossier))
+        .routes(routes!(original))
+        .routes(routes!(decide))
+        .routes(routes!(key_terms))
+        .routes(routes!(erasures))
+}
+
+pub(crate) fn router(registrar: Arc<Registrar>) -> Router {
+    let (router, description) = described().split_for_parts();
+    router
+        .route("/openapi.json", axum::routing::get(move |_: Caller| std::future::ready(Json(description.clone()))))
+        .fallback(async || {
+            Failure::request(404, "not-found", "this path does not exist; `/openapi.json` lists all paths")
+        })
+        .method_not_allowed_fallback(async || {
+            Failure::request(405, "method-not-allowed", "this path does not support this method")
+        })
+        .with_state(registrar)
+}
+
+/// Hands in a signed application. The same application again gets the state of the first.
+#[utoipa::path(post, path = "/v1/applications", tag = "portal", request_body = Submission,
+    responses((status = 200, description = "The request succeeded.", body = Standing), Failure))]
+async fn submit(State(registrar): App, Caller(portal, _): Caller, body: Body) -> Reply<Standing> {
+    let outcome = async { registrar.submit(&portal, &read_json(body).await?).await }.await;
+    if let Err(Failure::Refused(refusal)) = &outcome {
+        // The particulars may quote the application.
+        tracing::info!(%portal, code = refusal.reason.code(), "refused an application");
+    }
+    outcome.map(Json)
+}
+
+/// Returns the state of an application.
+#[utoipa::path(get, path = "/v1/applications/{id}", tag = "portal", params(("id" = String, Path)),
+    responses((status = 200, description = "The request succeeded.", body = Standing), Failure))]
+async fn standing(State(registrar): App, _: Caller, Path(id): Path<String>) -> Reply<Standing> {
+    let id: Sha256 = id.parse().map_err(malformed)?;
+    registrar.work.notify_one();
+    Ok(Json(registrar.store(|store| store.find(&id.to_string()))?.standing))
+}
+
+/// Returns the credential that the holder of a licence has already, which her application must name.
+#[utoipa::path(get, path = "/v1/holders/{licence}/{number}", tag = "portal",
+    params(("licence" = Licence, Path), ("number" = String, Path)),
+    responses((status = 200, description = "The request succeeded.", body = HolderAnswer), Failure))]
+async fn credential_of(
+    State(registrar): App,
+    _: Caller,
+    Path((licence, number)): Path<(String, String)>,
+) -> Reply<HolderAnswer> {
+    let (licence, number) = (licence.parse::<Licence>().map_err(malformed)?, number.parse().map_err(malformed)?);
+    let existing = holder::existing(&registrar.client, licence, &number).await?;
+    Ok(Json(HolderAnswer { credential: existing.filter(|one| one.is_certain).map(|one| one.row.credential) }))
+}
+
+#[derive(Deserialize)]
+struct PageQuery {
+    #[serde(default)]
+    after: i64,
+    #[serde(default)]
+    stages: String,
+}
+
+/// Lists applications, oldest first.
+#[utoipa::path(get, path = "/v1/dossiers", tag = "desk",
+    params(("after" = Option<i64>, Query, description = "`next` of the previous page."),
+        ("stages" = Option<String>, Query, description = "Stages, separated by commas. The default is all.")),
+    responses((status = 200, description = "The request succeeded.", body = DossierPage), Failure))]
+async fn dossiers(
+    State(registrar): App,
+    _: Desk,
+    page: Result<Query<PageQuery>, QueryRejection>,
+) -> Reply<DossierPage> {
+    let Query(PageQuery { after, stages }) = page.map_err(malformed)?;
+    let stages = stages.split_terminator(',').map(|word| serde_json::from_value::<Stage>(word.into()));
+    let stages = stages.collect::<Result<Vec<_>, _>>().map_err(malformed)?;
+    registrar.work.notify_one();
+    registrar.store(|store| store.page(&stages, after)).map(Json)
+}
+
+/// Returns the application whose identifier begins with these digits, at least eight.
+#[utoipa::path(get, path = "/v1/dossiers/{id}", tag = "desk", params(("id" = String, Path)),
+    responses((status = 200, description = "The request succeeded.", body = Dossier), Failure))]
+async fn dossier(State(registrar): App, _: Desk, Path(id): Path<String>) -> Reply<Dossier> {
+    if id.len() < PREFIX_DIGITS_MIN || !id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        return Err(malformed(format!("name an application by at least {PREFIX_DIGITS_MIN} hexadecimal digits")));
+    }
+    registrar.work.notify_one();
+    registrar.store(|store| store.find(&id)).map(Json)
+}
+
+/// Returns an application as it was handed in. Its certificate has the applicant's address, so the request is logged.
+#[utoipa::path(get, path = "/v1/dossiers/{id}/original", tag = "desk", params(("id" = String, Path)),
+    responses((status = 200, description = "The request succeeded.", body = Submission), Failure))]
+async fn original(State(registrar): App, Desk(client): Desk, Path(id): Path<String>) -> Reply<Submission> {
+    let id: Sha256 = id.parse().map_err(malformed)?;
+    let original = registrar.store(|store| store.original(id))?;
+    tracing::info!(application = %id, %client, "exported an application");
+    Ok(Json(original))
+}
+
+/// Records an officer's signed decision.
+#[utoipa::path(post, path = "/v1/decisions", tag = "desk", request_body = SignedDecision,
+    responses((status = 200, description = "The request succeeded.", body = Standing), Failure))]
+async fn decide(State(registrar): App, _: Desk, body: Body) -> Reply<Standing> {
+    registrar.decide(read_json(body).await?).await.map(Json)
+}
+
+/// Returns the suite and the dealer of new keys.
+#[utoipa::path(get, path = "/v1/key-terms", tag = "desk",
+    responses((status = 200, description = "The request succeeded.", body = KeyTerms), Failure))]
+async fn key_terms(State(registrar): App, _: Desk) -> Json<KeyTerms> {
+    Json(registrar.config.keys.clone())
+}
+
+/// Lists the records of erased applications.
+#[utoipa::path(get, path = "/v1/erasures", tag = "desk",
+    params(("after" = Option<i64>, Query, description = "`next` of the previous page.")),
+    responses((status = 200, description = "The request succeeded.", body = ErasurePage), Failure))]
+async fn erasures(
+    State(registrar): App,
+    _: Desk,
+    page: Result<Query<PageQuery>, QueryRejection>,
+) -> Reply<ErasurePage> {
+    let after = page.map_err(malformed)?.0.after;
+    registrar.store(|store| store.erasures(after)).map(Json)
+}
+
+async fn read_json<T: DeserializeOwned>(mut body: Body) -> Result<T, Failure> {
+    let mut bytes = Vec::new();
+    let read = async {
+        while let Some(frame) = body.frame().await {
+            if let Some(data) = frame?.data_ref().filter(|_| bytes.len() <= BODY_BYTES_MAX) {
+                bytes.extend_from_slice(data);
+            }
+        }
+        Ok::<(), axum::Error>(())
+    };
+    let outcome = tokio::time::timeout(BODY_DEADLINE, read).await;
+    if bytes.len() > BODY_BYTES_MAX {
+        return Err(Reason::TooLarge.because(format!("a request may have {BODY_BYTES_MAX} bytes")).into());
+    }
+    outcome.map_err(malformed)?.map_err(malformed)?;
+    serde_json::from_slice(&bytes).map_err(malformed)
+}
+
+fn malformed(error: impl std::fmt::Display) -> Failure {
+    Failure::request(400, "malformed", format!("the request is invalid: {error}"))
+}
+
+/// A configured client of any role.
+struct Caller(Name, Role);
+/// A client with the role `desk`.
+struct Desk(Name);
+
+impl FromRequestParts<Arc<Registrar>> for Caller {
+    type Rejection = Failure;
+
+    async fn from_request_parts(parts: &mut Parts, registrar: &Arc<Registrar>) -> Result<Self, Failure> {
+        let certificate = parts.extensions.get::<Arc<TlsInfo>>().and_then(|tls| tls.peer_certificates.first());
+        let key = certificate.and_then(|der| spki_hash(&CertificateDer::from(der.as_slice())).ok());
+        let client = registrar.config.clients.iter().find(|client| Some(client.spki) == key);
+        let unknown =
+            || Failure::request(401, "unauthenticated", "connect with the certificate of a configured client");
+        client.map(|client| Self(client.name.clone(), client.role)).ok_or_else(unknown)
+    }
+}
+
+impl FromRequestParts<Arc<Registrar>> for Desk {
+    type Rejection = Failure;
+
+    async fn from_request_parts(parts: &mut Parts, registrar: &Arc<Registrar>) -> Result<Self, Failure> {
+        match Caller::from_request_parts(parts, registrar).await? {
+            Caller(name, Role::Desk) => Ok(Self(name)),
+            Caller(name, Role::Portal) => Err(Failure::request(
+                403,
+                "wrong-role",
+                format!("client {name} is a portal, but this request is for a desk"),
+            )),
+        }
+    }
+}
+
+/// A problem document (RFC 9457).
+#[derive(Serialize, ToSchema)]
+struct ProblemBody {
+    #[serde(flatten)]
+    problem: Problem,
+    /// For a refused application: the text for the applicant in Japanese.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ja: Option<String>,
+}
+
+impl IntoResponse for Failure {
+    fn into_response(self) -> Response {
+        let (problem, ja) = match self {
+            Self::Refused(refusal) => {
+                let Refusal { reason, particulars } = &refusal;
+                let status = if *reason == Reason::TooLarge { 413 } else { 422 };
+                let detail = format!("{} {}", reason.texts().1, particulars.as_deref().unwrap_or_default());
+                (Problem::new(status, reason.code(), Fault::Request, detail.trim_end()), Some(refusal.japanese()))
+            }
+            Self::Unavailable(detail) => {
+                tracing::warn!(detail, "cannot serve a request");
+                (Problem::new(503, "unavailable", Fault::Cluster, detail).retry_after(RETRY_SECONDS), None)
+            }
+            Self::Request { status, code, detail } => (Problem::new(status, code, Fault::Request, detail), None),
+        };
+        let status = StatusCode::from_u16(problem.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+        (status, [(CONTENT_TYPE, PROBLEM_CONTENT_TYPE)], Json(ProblemBody { problem, ja })).into_response()
+    }
+}
+
+impl IntoResponses for Failure {
+    fn responses() -> BTreeMap<String, RefOr<utoipa::openapi::Response>> {
+        let response = ResponseBuilder::new()
+            .description("The cause and what to do. The `type` of a refused application ends with its reason.")
+            .content(PROBLEM_CONTENT_TYPE, Content::new(Some(Ref::from_schema_name("ProblemBody"))));
+        BTreeMap::from([("default".to_owned(), response.build().into())])
+    }
+}

@@ -1,0 +1,35 @@
+//! The registrar, which `warifu registrar serve` runs for the registration authority. `README.md` is its guide.
+//!
+//! It checks the applications that portals hand in, keeps them sealed, records officers' decisions, and gets
+//! certificates from the CA. It has no officer's key: officers order every change to the cluster, through
+//! [`warifu_desk::applications`].
+//!
+//! Read the modules in this order:
+//!
+//! 1. Building blocks: `error`, `config`, `watched` (files that are read again), `command`, `seal`, `store`.
+//! 2. Checks: `issuers` (path and revocation), `register` (the file), `licences`, `examine`, `holder`.
+//! 3. The service: `authority` (the CA), `service` (submissions and decisions), `worker`, `http`, `serve`.
+
+mod authority;
+mod command;
+mod config;
+mod error;
+mod examine;
+mod holder;
+mod http;
+mod issuers;
+mod licences;
+mod register;
+mod seal;
+mod serve;
+mod service;
+mod store;
+mod watched;
+mod worker;
+
+#[cfg(test)]
+mod tests;
+
+pub use config::Config;
+pub use error::StartError;
+pub use serve::{Serving, check, start};

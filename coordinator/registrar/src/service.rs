@@ -1,0 +1,159 @@
+//! The registrar's two requests that change something: a submission and a decision.
+
+use parking_lot::Mutex;
+use tokio::sync::{Notify, Semaphore};
+use tokio::task::block_in_place;
+use warifu_api::{ApiClient, RevocationsBody};
+use warifu_application::{
+    Application, Dossier, Reason, SignedDecision, Stage, Standing, Submission, Task, Verdict, cms,
+};
+use warifu_client::clock::now;
+use warifu_client::cluster::load_genesis;
+use warifu_client::files;
+use warifu_desk::directory::{Lookup, look_up};
+use warifu_protocol::wire::RevocationQuery;
+use warifu_protocol::{Blob, ClusterRecord, Genesis, Name, SpkiHash, verify_roster_chain};
+
+use crate::config::Config;
+use crate::error::{Failure, StartError};
+use crate::issuers::{Issuers, SKEW_MILLIS};
+use crate::licences::Licences;
+use crate::store::Store;
+use crate::{examine, holder};
+
+/// The state that requests and the worker share. It needs a multi-threaded runtime, because it blocks in place.
+pub(crate) struct Registrar {
+    pub(crate) config: Config,
+    pub(crate) client: ApiClient,
+    pub(crate) issuers: Issuers,
+    /// Wakes the worker.
+    pub(crate) work: Notify,
+    genesis: Genesis,
+    licences: Licences,
+    submissions: Semaphore,
+    store: Mutex<Store>,
+}
+
+/// Submissions that are checked at once; further ones wait. Each may run a licence command.
+const SUBMISSIONS_MAX: usize = 8;
+
+impl Registrar {
+    pub(crate) fn open(config: Config) -> Result<Self, StartError> {
+        let (genesis, client) = (load_genesis(&config.genesis)?, config.connection().client()?);
+        let issuers = Issuers::load(&config.issuers, config.crl_hours)?;
+        let licences = Licences::load(&config.licences, &config.directory)?;
+        let store = Mutex::new(Store::open(&config.data, &config.sealing_key, genesis.cluster())?);
+        files::make_directory(&config.ca.directory)?;
+        let (work, submissions) = (Notify::new(), Semaphore::new(SUBMISSIONS_MAX));
+        Ok(Self { config, client, issuers, work, genesis, licences, submissions, store })
+    }
+
+    pub(crate) fn store<T>(&self, work: impl FnOnce(&mut Store) -> T) -> T {
+        block_in_place(|| work(&mut self.store.lock()))
+    }
+
+    /// Returns the current officers and anchors, verified from the genesis.
+    pub(crate) async fn cluster(&self) -> Result<ClusterRecord, Failure> {
+        let orders = self.client.roster().await.map_err(Failure::unavailable)?;
+        verify_roster_chain(&self.genesis, &orders).map_err(Failure::unavailable)
+    }
+
+    /// Checks and stores an application. Of those that it refuses, it keeps only the ones that the register refused.
+    pub(crate) async fn submit(&self, portal: &Name, submission: &Submission) -> Result<Standing, Failure> {
+        let _permit = self.submissions.acquire().await.map_err(Failure::unavailable)?;
+        let new = block_in_place(|| examine::authenticate(submission, &self.issuers, portal, now()))?;
+        let standing = match self.store(|store| store.repeated(&new))? {
+            Some(old) => old.standing,
+            None => {
+                let checked = self.check(new).await?;
+                self.store(|store| store.insert(checked, submission))?.standing
+            }
+        };
+        tracing::info!(application = %standing.id, %portal, stage = standing.stage.word(), "received an application");
+        match standing.refusal {
+            Some(refusal) => Err(refusal.into()),
+            None => Ok(standing),
+        }
+    }
+
+    async fn check(&self, mut dossier: Dossier) -> Result<Dossier, Failure> {
+        let cluster = self.cluster().await?;
+        let issuer = examine::check_terms(&dossier.application, &cluster, self.config.application_days, now())?;
+        self.check_card(&dossier.application, issuer).await?;
+        let answer = self.licences.ask(&dossier.application, dossier.birth_date()).await;
+        examine::judge(&mut dossier, answer);
+        if dossier.standing.stage == Stage::Review {
+            let Application { licence, registration_number, binding, .. } = &dossier.application;
+            let existing = holder::existing(&self.client, *licence, registration_number).await?;
+            let named = look_up(&self.client, &[Lookup::Credential(binding.credential)]).await;
+            let is_id_used = named.map_err(Failure::unavailable)?.iter().any(|rows| !rows.is_empty());
+            holder::place(&mut dossier, existing, is_id_used, now())?;
+        }
+        Ok(dossier)
+    }
+
+    /// Asks the cluster whether the card is revoked. Nodes would notice only when the key exists already.
+    async fn check_card(&self, application: &Application, issuer: SpkiHash) -> Result<(), Failure> {
+        let certificates = vec![RevocationQuery { certificate: application.card_certificate.clone(), issuer }];
+        let answer = self.client.revocations(&RevocationsBody { certificates }).await.map_err(Failure::unavailable)?;
+        match answer.results.first() {
+            Some(view) if view.listed => Err(Reason::CardRefused.because("its certificate is revoked").into()),
+            Some(view) if view.fresh_until.is_some_and(|until| until >= now()) => Ok(()),
+            _ => Err(Failure::Unavailable(
+                "the cluster has no fresh CRL of the card's CA; its desk must upload one".into(),
+            )),
+        }
+    }
+
+    /// Records an officer's decision.
+    pub(crate) async fn decide(&self, signed: SignedDecision) -> Result<Standing, Failure> {
+        let (id, officer) = (signed.decision.application, signed.decision.officer.clone());
+        if !signed.is_authorized(&self.cluster().await?) {
+            let detail = "the decision is not signed by an operator or security officer of the cluster";
+            return Err(Failure::request(403, "decision-unauthorized", detail));
+        }
+        if signed.decision.at.distance(now()) > SKEW_MILLIS {
+            return Err(Failure::request(422, "decision-expired", "the decision is not current; check the clock"));
+        }
+        if matches!(signed.decision.verdict, Verdict::Accept { .. }) {
+            // The certificate may have been revoked while the application waited.
+            let Submission { cms, application } = self.store(|store| store.original(id))?;
+            let signer = cms::verify(cms.as_slice(), application.as_ref().map(Blob::as_slice))?.signer;
+            block_in_place(|| self.issuers.check(&signer, now()))?;
+        }
+        let standing = self.store(|store| store.update(id, now(), |dossier| record(dossier, signed)))?.standing;
+        tracing::info!(application = %id, %officer, stage = standing.stage.word(), "recorded a decision");
+        self.work.notify_one();
+        Ok(standing)
+    }
+}
+
+/// Applies a decision. A repetition changes nothing, and an application can be refused until it is done.
+pub(crate) fn record(dossier: &mut Dossier, signed: SignedDecision) -> Result<(), Failure> {
+    let standing = &mut dossier.standing;
+    match (&signed.decision.verdict, standing.stage) {
+        (Verdict::Accept { .. }, Stage::Refused) | (Verdict::Refuse { .. }, Stage::Done) => {
+            let detail = format!("the application is {} already", standing.stage.word());
+            return Err(Failure::request(409, "application-closed", detail));
+        }
+        (Verdict::Accept { checked: None }, Stage::Review) if !dossier.doubts.is_empty() => {
+            let detail = "a person must check this application; state what was checked";
+            return Err(Failure::request(422, "check-needed", detail));
+        }
+        (Verdict::Accept { .. }, Stage::Review) => {
+            standing.stage = match dossier.task {
+                Task::New => Stage::Key,
+                Task::Renewal { .. } => Stage::Certificate,
+                Task::FurtherCard => Stage::Installation,
+            };
+        }
+        (Verdict::Accept { .. }, _) | (Verdict::Refuse { .. }, Stage::Refused) => return Ok(()),
+        (Verdict::Refuse { reason }, _) => {
+            (standing.stage, standing.refusal) =
+                (Stage::Refused, Some(Reason::RefusedByOfficer.because(reason.as_str())));
+            dossier.problem = None;
+        }
+    }
+    dossier.decisions.push(signed);
+    Ok(())
+}

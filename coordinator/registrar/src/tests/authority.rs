@@ -1,0 +1,87 @@
+//! Certificates from a command and by hand.
+
+use std::fs;
+
+use rcgen::{PublicKeyData as _, SigningKey as _};
+use warifu_application::Dossier;
+use warifu_client::clock::now;
+use warifu_pki::{CertificateKey, TrustAnchor, assemble_csr, render_csr};
+use warifu_trial::pki::{TrialHpki, signing_validity};
+
+use super::fixture::{KEY, Office, pem_of};
+use crate::authority::Exchange;
+use crate::config::Config;
+
+/// An application whose CSR is written.
+struct Waiting {
+    office: Office,
+    config: Config,
+    dossier: Dossier,
+    exchange: Exchange,
+    ca: TrialHpki,
+    csr: Vec<u8>,
+}
+
+impl Waiting {
+    async fn new() -> Self {
+        let office = Office::new();
+        let (config, dossier) = (office.config(str::to_owned).unwrap(), office.dossier(&office.application(100)).await);
+        let key = CertificateKey::parse_spki(&KEY.subject_public_key_info()).unwrap();
+        let info = render_csr(&dossier.application.subject().unwrap(), &key).info;
+        let (csr, exchange) =
+            (assemble_csr(&info, &KEY.sign(&info).unwrap()).unwrap(), Exchange::of(&config, &dossier));
+        fs::create_dir_all(&config.ca.directory).unwrap();
+        fs::write(&exchange.csr, pem_of("CERTIFICATE REQUEST", &csr)).unwrap();
+        Self { office, config, dossier, exchange, ca: TrialHpki::new(now()).unwrap(), csr }
+    }
+
+    fn issue(&self, role: &str) -> Vec<u8> {
+        self.ca.issue_signing_certificate(&self.csr, &[role], signing_validity(now())).unwrap()
+    }
+
+    async fn certificate(&self) -> Result<Vec<u8>, String> {
+        let anchors = [TrustAnchor::from_entry(&self.ca.anchor()).unwrap()];
+        self.exchange.certificate(&self.config, &self.dossier, &anchors).await.map(|issued| issued.certificate.0)
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_certificate_is_checked_and_a_crash_does_not_ask_the_ca_again() {
+    let mut waiting = Waiting::new().await;
+    let (good, file) = (waiting.issue("Dentist"), waiting.exchange.certificate.clone());
+    assert!(waiting.certificate().await.unwrap_err().starts_with("have the CA certify"));
+    for (wrong, reason) in [(waiting.issue("Pharmacist"), "hcRole"), (waiting.office.signer.clone(), "anchor")] {
+        fs::write(&file, wrong).unwrap();
+        let error = waiting.certificate().await.unwrap_err();
+        assert!(error.contains(reason), "{error}");
+    }
+    fs::write(&file, pem_of("CERTIFICATE", waiting.ca.certificate_der()) + &pem_of("CERTIFICATE", &good)).unwrap();
+    assert_eq!(waiting.certificate().await.unwrap(), good);
+
+    // The command works once. It finds half a file, as a killed one leaves it.
+    fs::write(&file, &good[..100]).unwrap();
+    fs::write(waiting.office.path("Dentist.der"), &good).unwrap();
+    waiting.config.ca.command = Some(["mv", "{role}.der", "{certificate}"].map(str::to_owned).into());
+    assert_eq!(waiting.certificate().await.unwrap(), good);
+    assert_eq!(waiting.certificate().await.unwrap(), good);
+    fs::remove_file(&file).unwrap();
+    assert!(waiting.certificate().await.unwrap_err().contains("`mv` failed"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs openssl"]
+async fn the_guides_cmp_command_gets_a_certificate_from_the_mock_server_of_openssl() {
+    let mut waiting = Waiting::new().await;
+    let good = waiting.issue("Dentist");
+    fs::write(waiting.office.path("issued.pem"), pem_of("CERTIFICATE", &good)).unwrap();
+    fs::write(waiting.office.path("cmp.secret"), "shared secret").unwrap();
+    let block = include_str!("../../README.md").split("```toml\n").find(|block| block.contains("\"cmp\"")).unwrap();
+    let table: toml::Table = block.split("```").next().unwrap().parse().unwrap();
+    let mut words: Vec<String> = table["ca"]["command"].clone().try_into().unwrap();
+    // The mock server runs inside the client: on a port, it would listen on every interface.
+    let mock = "-use_mock_srv -srv_ref ca -srv_secret file:cmp.secret -rsp_cert issued.pem";
+    let server = words.iter().position(|word| word == "-server").unwrap();
+    words.splice(server..server + 2, mock.split(' ').map(str::to_owned));
+    waiting.config.ca.command = Some(words);
+    assert_eq!(waiting.certificate().await.unwrap(), good);
+}

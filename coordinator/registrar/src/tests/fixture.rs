@@ -1,0 +1,179 @@
+//! CAs, cards, and a registrar's checks.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::LazyLock;
+
+use rcgen::{KeyPair, PublicKeyData as _, SigningKey as _};
+use warifu_application::{Applicant, Application, Dossier, Licence, Reason, SignerKind, Submission, cms};
+use warifu_client::card::{Card, CardDescription, CardError, Pin};
+use warifu_pki::Certificate;
+use warifu_protocol::{AnchorKind, AuthenticatorKind, Blob, ClusterRecord, UnixMillis};
+use warifu_testkit::{Ca, DAY, HOUR, NOW, Officers, name};
+use warifu_trial::pki::{JPKI_SIGNATURE_POLICY, Resident, TrialJpkiSignature, Validity};
+
+use crate::config::{self, Config, LicenceSettings};
+use crate::error::Failure;
+use crate::examine;
+use crate::issuers::Issuers;
+use crate::licences::Licences;
+
+/// One key serves every card, since generating one takes long.
+pub(super) static KEY: LazyLock<KeyPair> = LazyLock::new(|| KeyPair::generate_for(&rcgen::PKCS_RSA_SHA256).unwrap());
+pub(super) static JPKI: LazyLock<TrialJpkiSignature> = LazyLock::new(|| TrialJpkiSignature::new(NOW).unwrap());
+
+pub(super) const ADDRESS: &str = "東京都千代田区架空町一丁目";
+pub(super) const REGISTER: &str = "\
+licence,registration_number,name,birth_date,registration_date,status
+dentist,100,高橋 花子,1985-04-12,2010-04-20,valid
+dentist,200,高橋 花子,1985-04-12,2010-04-20,withdrawn
+dentist,300,別人 太郎,1970-01-02,2010-04-20,valid
+dentist,400,髙橋 花子,1985-04-12,2010-04-20,valid
+dentist,500,高橋 花子,1985-04-12,2011-04-20,valid
+";
+
+/// A certificate of [`KEY`].
+pub(super) struct Held(pub(super) Vec<u8>);
+
+impl Card for Held {
+    fn describe(&self) -> CardDescription {
+        unreachable!("nobody is asked for a PIN")
+    }
+
+    fn certificate(&mut self) -> Result<Vec<u8>, CardError> {
+        Ok(self.0.clone())
+    }
+
+    fn sign(&mut self, _: &Pin, message: &[u8]) -> Result<Vec<u8>, CardError> {
+        Ok(KEY.sign(message).unwrap())
+    }
+}
+
+pub(super) fn resident() -> Resident {
+    let birth_date = "1985-04-12".parse().unwrap();
+    Resident { name: "高橋 花子".to_owned(), substitutes: String::new(), birth_date, address: ADDRESS.to_owned() }
+}
+
+pub(super) fn certified(ca: &TrialJpkiSignature, resident: &Resident, not_after: UnixMillis) -> Vec<u8> {
+    ca.issue(&KEY.subject_public_key_info(), resident, Validity { not_before: NOW.minus(DAY), not_after }).unwrap()
+}
+
+pub(super) fn signed_by(certificate: &[u8], file: &[u8]) -> Submission {
+    Submission {
+        cms: Blob(cms::sign(file, &mut Held(certificate.to_vec()), &Pin::on_reader()).unwrap()),
+        application: None,
+    }
+}
+
+pub(super) struct Office {
+    pub(super) directory: tempfile::TempDir,
+    pub(super) cluster: ClusterRecord,
+    pub(super) cards: Ca,
+    pub(super) hpki: Ca,
+    /// The signature certificate of [`resident`].
+    pub(super) signer: Vec<u8>,
+    pub(super) licences: Licences,
+    issuers: Issuers,
+}
+
+impl Office {
+    pub(super) fn new() -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let path = |file: &str| directory.path().join(file);
+        let (cards, hpki) =
+            (Ca::new(AnchorKind::JpkiUserAuthentication, "Cards"), Ca::new(AnchorKind::HpkiSigning, "HPKI"));
+        let genesis = Officers::default().found(|body| body.anchors = vec![hpki.anchor(), cards.anchor()]);
+        JPKI.save(directory.path()).unwrap();
+        std::fs::write(path("hpki.der"), hpki.der.as_slice()).unwrap();
+        std::fs::write(path("hpki.crl"), hpki.crl(1, NOW, &[])).unwrap();
+        std::fs::write(path("register.csv"), REGISTER).unwrap();
+        publish(directory.path(), &[]);
+        let issuer = |kind, file, policy: &str| config::Issuer {
+            kind,
+            certificate: path(file),
+            policies: vec![policy.to_owned()],
+            crls: directory.path().to_owned(),
+        };
+        let issuers = [
+            issuer(SignerKind::Jpki, "ca.crt", JPKI_SIGNATURE_POLICY),
+            issuer(SignerKind::Hpki, "hpki.der", hpki.policy()),
+        ];
+        let settings = LicenceSettings { register: Some(path("register.csv")), command: None };
+        Self {
+            cluster: ClusterRecord::founded(&genesis),
+            signer: certified(&JPKI, &resident(), NOW.plus(30 * DAY)),
+            licences: Licences::load(&settings, directory.path()).unwrap(),
+            issuers: Issuers::load(&issuers, 72).unwrap(),
+            cards,
+            hpki,
+            directory,
+        }
+    }
+
+    pub(super) fn path(&self, file: &str) -> PathBuf {
+        self.directory.path().join(file)
+    }
+
+    /// The application of [`resident`] with this registration number, and a card of that serial number.
+    pub(super) fn application(&self, number: u64) -> Application {
+        self.application_with(number, self.cards.issue_card(number, &*KEY, |_| {}))
+    }
+
+    pub(super) fn application_with(&self, number: u64, card: Blob) -> Application {
+        let (number, registered) = (number.to_string().parse().unwrap(), "2010-04-20".parse().unwrap());
+        let applicant =
+            Applicant::new("高橋花子", "Hanako Takahashi", Licence::Dentist, number, registered, None).unwrap();
+        let kind = AuthenticatorKind::MyNumberCard;
+        applicant.fill_in(self.cluster.cluster, None, kind, &mut Held(card.0), &Pin::on_reader(), NOW).unwrap()
+    }
+
+    pub(super) fn signed(&self, application: &Application) -> Submission {
+        signed_by(&self.signer, &application.to_bytes())
+    }
+
+    /// Runs the checks that need no cluster.
+    pub(super) async fn examine_at(&self, submission: &Submission, now: UnixMillis) -> Result<Dossier, Failure> {
+        let mut dossier = examine::authenticate(submission, &self.issuers, &name("portal"), now)?;
+        examine::check_terms(&dossier.application, &self.cluster, 7, now)?;
+        let answer = self.licences.ask(&dossier.application, dossier.birth_date()).await;
+        examine::judge(&mut dossier, answer);
+        Ok(dossier)
+    }
+
+    pub(super) async fn dossier(&self, application: &Application) -> Dossier {
+        self.examine_at(&self.signed(application), NOW).await.unwrap()
+    }
+
+    pub(super) async fn reason(&self, submission: &Submission) -> Option<Reason> {
+        match self.examine_at(submission, NOW).await {
+            Ok(dossier) => dossier.standing.refusal.map(|refusal| refusal.reason),
+            Err(Failure::Refused(refusal)) => Some(refusal.reason),
+            Err(other) => panic!("{other}"),
+        }
+    }
+
+    /// Runs `openssl` in the directory.
+    pub(super) fn openssl(&self, arguments: &str) {
+        let output =
+            Command::new("openssl").args(arguments.split_whitespace()).current_dir(&self.directory).output().unwrap();
+        assert!(output.status.success(), "{arguments}: {}", String::from_utf8_lossy(&output.stderr));
+    }
+
+    /// Loads the sample configuration from this directory, after an edit.
+    pub(super) fn config(&self, edit: impl FnOnce(&str) -> String) -> Result<Config, crate::StartError> {
+        let sample = include_str!("../../../../deploy/config/registrar.toml").replace("/var/lib/warifu-registrar", ".");
+        std::fs::write(self.path("registrar.toml"), edit(&sample)).unwrap();
+        Config::load(&self.path("registrar.toml"))
+    }
+}
+
+/// Replaces the CRL of [`JPKI`].
+pub(super) fn publish(directory: &Path, revoked: &[&[u8]]) {
+    let serials: Vec<_> = revoked.iter().map(|der| *Certificate::parse(der).unwrap().serial()).collect();
+    let crl = JPKI.crl_at(None, 1, &serials, NOW.minus(HOUR), NOW.plus(90 * HOUR)).unwrap();
+    std::fs::write(directory.join("jpki.crl"), crl).unwrap();
+}
+
+pub(super) fn pem_of(label: &str, der: &[u8]) -> String {
+    pem::encode(&pem::Pem::new(label, der))
+}

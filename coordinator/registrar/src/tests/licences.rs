@@ -1,0 +1,107 @@
+//! The register file, the licence command, and the settings.
+
+use encoding_rs::SHIFT_JIS;
+use warifu_application::{Doubt, LicenceVerdict, Reason};
+
+use super::fixture::{Office, REGISTER};
+use crate::licences::Licences;
+use crate::register::Register;
+
+fn read(bytes: &[u8]) -> Result<Vec<String>, String> {
+    let entries = Register::parse(bytes)?.entries.into_iter();
+    Ok(entries
+        .map(|((licence, number), one)| {
+            format!("{licence} {number} {} {} {} {}", one.name, one.birth_date, one.registration_date, one.is_withdrawn)
+        })
+        .collect())
+}
+
+#[test]
+fn a_register_is_read_as_excel_saves_it() {
+    let expected =
+        ["physician 12345 髙橋 花子 1985-04-12 2019-05-01 false", "pharmacist 7 試験 太郎 1970-01-02 1995-03-31 true"];
+    let text = "資格名簿,,,,,,\r\n,,,,,,\r\n氏名,資格,登録番号,生年月日,登録年月日,状態,備考\r\n\
+        髙橋　花子,医師,第０１２３４５号,昭和６０年４月１２日,令和元年5月1日,有効,\"異動, 2027\"\r\n\
+        試験 太郎,薬剤師,7,1970/1/2,H7.3.31,取消,\r\n,,,,,,\r\n";
+    let tabs = format!("\u{feff}{}", text.replace(',', "\t"));
+    let forms: [Vec<u8>; 4] = [
+        SHIFT_JIS.encode(text).0.into_owned(),
+        format!("\u{feff}{text}").into(),
+        text.replace(',', ";").into(),
+        tabs.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+    ];
+    for form in forms {
+        assert_eq!(read(&form).unwrap(), expected);
+    }
+}
+
+#[test]
+fn every_wrong_line_is_named_without_its_birth_date() {
+    let wrong = "nurse,1,A,1985-04-12,2010-04-20,valid\ndentist,1.2E+11,A,1985-04-12,2010-04-20,valid\n\
+        dentist,2,A,4/12/1985,2010-04-20,valid\ndentist,3,A,1985-04-12,2010-04-20,\ndentist,4,A,1985-04-12,2010-04-20,maybe\n\
+        dentist,100,高橋 花子,1985-04-12,2010-04-20,withdrawn\ndentist,100,高橋 花子,1985-04-12,2010-04-20,valid\n";
+    let error = read(format!("{REGISTER}{wrong}").as_bytes()).unwrap_err();
+    let lines: Vec<&str> = error.lines().skip(1).filter_map(|line| line.split(':').next()).collect();
+    assert_eq!(lines, ["line 7", "line 8", "line 9", "line 10", "line 11", "line 12"], "{error}");
+    assert!(!error.contains("1985"), "{error}");
+    assert!(read(REGISTER.replace(",status", ",remark").as_bytes()).unwrap_err().contains("status"));
+    assert!(read(b"").is_err() && read(b"PK\x03\x04").unwrap_err().contains("workbook"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_changed_register_counts_at_once_and_a_broken_one_sends_everybody_to_a_person() {
+    let office = Office::new();
+    let application = office.application(100);
+    let first = office.dossier(&application).await;
+    assert!(first.licence.evidence.ends_with(", line 2") && first.note().as_str().ends_with("licence: register)"));
+    std::fs::write(office.path("register.csv"), REGISTER.replace("valid", "suspended")).unwrap();
+    assert_eq!(office.reason(&office.signed(&application)).await, Some(Reason::LicenceWithdrawn));
+    std::fs::write(office.path("register.csv"), "half a file").unwrap();
+    assert_eq!(office.dossier(&application).await.doubts, [Doubt::LicenceUnclear]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_command_answers_or_else_an_officer_must() {
+    let mut office = Office::new();
+    let application = office.application(100);
+    let table: [(&str, LicenceVerdict, &[Doubt], &str); 5] = [
+        (r#"grep -q '"1985-04-12"' && echo '{"verdict":"match","case":77}'"#, LicenceVerdict::Match, &[], "77"),
+        (r#"echo '{"verdict":"match","name":"鈴木花子"}'"#, LicenceVerdict::Match, &[Doubt::NameDiffers], "鈴木"),
+        (r#"echo '{"verdict":"withdrawn"}'"#, LicenceVerdict::Withdrawn, &[], "withdrawn"),
+        (
+            r#"echo '{"verdict":"match"}'; echo down >&2; exit 1"#,
+            LicenceVerdict::Unclear,
+            &[Doubt::LicenceUnclear],
+            "down",
+        ),
+        ("yes | head -c 1000000", LicenceVerdict::Unclear, &[Doubt::LicenceUnclear], "y\n"),
+    ];
+    for (script, verdict, doubts, evidence) in table {
+        office.licences =
+            Licences::Command { words: ["sh", "-c", script].map(str::to_owned).into(), directory: office.path("") };
+        let dossier = office.dossier(&application).await;
+        assert_eq!((dossier.licence.verdict, dossier.doubts.as_slice()), (verdict, doubts), "{script}");
+        assert!(dossier.licence.evidence.contains(evidence) && dossier.licence.evidence.len() < 10_000, "{script}");
+    }
+    office.licences = Licences::Officer;
+    let dossier = office.dossier(&application).await;
+    assert!(dossier.doubts == [Doubt::LicenceUnclear] && dossier.note().as_str().ends_with("licence: officer)"));
+}
+
+#[test]
+fn the_sample_configuration_is_valid_and_a_wrong_setting_is_named() {
+    let office = Office::new();
+    let config = office.config(str::to_owned).unwrap();
+    assert_eq!((config.application_days, config.crl_hours, config.keys.suite.as_str()), (7, 72, "rsa-2048"));
+    for (from, to, named) in [
+        ("keep_years = 10", "keep_years = 0", "keep_years"),
+        ("keep_years = 10", "", "keep_years"),
+        ("keep_years = 10", "keep_years = 10\nkeep_days = 1", "keep_days"),
+        ("rsa-2048", "rsa-1024", "keys.suite"),
+        ("[licences]", "[licences]\ncommand = ['ask']", "not both"),
+        ("[ca]", "[ca]\ncommand = ['certify', '{csr}']", "{certificate}"),
+    ] {
+        let error = office.config(|sample| sample.replace(from, to)).unwrap_err().to_string();
+        assert!(error.contains(named), "{error}");
+    }
+}

@@ -1,0 +1,9 @@
+//! The registrar without a cluster. `coordinator/cli/tests/cluster/applications.rs` runs it with one.
+
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod authority;
+mod checks;
+mod fixture;
+mod licences;
+mod records;

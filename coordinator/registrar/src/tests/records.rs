@@ -1,0 +1,123 @@
+//! The store, and the decisions in it.
+
+use warifu_application::{Application, Decision, Dossier, Issued, Reason, SignedDecision, Stage, Verdict};
+use warifu_client::keys::{OfficerKeyFile, Passphrase};
+use warifu_protocol::{Blob, ClusterId, OfficerRole};
+use warifu_testkit::{DAY, NOW, name};
+
+use super::fixture::{ADDRESS, JPKI, Office, certified, resident, signed_by};
+use crate::error::{Failure, StartError};
+use crate::service::record;
+use crate::store::Store;
+
+fn open(office: &Office) -> Result<Store, StartError> {
+    Store::open(&office.path("data"), &office.path("sealing.key"), office.cluster.cluster)
+}
+
+fn contains(haystack: &[u8], needle: &[u8]) -> bool {
+    haystack.windows(needle.len()).any(|window| window == needle)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_same_application_twice_is_one_and_no_other_may_use_its_parts() {
+    let office = Office::new();
+    let (mut store, first) = (open(&office).unwrap(), office.application(100));
+    let original = office.signed(&first);
+    let stored = store.insert(office.dossier(&first).await, &original).unwrap();
+    let again = office.examine_at(&original, NOW.plus(1000)).await.unwrap();
+    assert_eq!(store.insert(again, &original).unwrap(), stored);
+
+    let stranger = signed_by(&certified(&JPKI, &resident(), NOW.plus(DAY)), &first.to_bytes());
+    let mut same_id = office.dossier(&office.application(400)).await;
+    same_id.standing.credential = stored.standing.credential;
+    let second = office.dossier(&office.application(100)).await;
+    let table = [
+        (office.examine_at(&stranger, NOW).await.unwrap(), Reason::Replay),
+        (office.dossier(&Application { created_at: NOW.plus(1), ..first.clone() }).await, Reason::Replay),
+        (second.clone(), Reason::ApplicationOpen),
+        (same_id, Reason::CredentialInUse),
+        (office.dossier(&office.application_with(400, first.card_certificate.clone())).await, Reason::CardInUse),
+    ];
+    for (dossier, reason) in table {
+        assert_eq!(store.insert(dossier, &original), Err(reason.into()));
+    }
+    assert_eq!(store.page(&[], 0).unwrap().applications, std::slice::from_ref(&stored));
+    let refuse = |dossier: &mut Dossier| {
+        dossier.standing.stage = Stage::Refused;
+        Ok(())
+    };
+    store.update(stored.id(), NOW, refuse).unwrap();
+    assert_eq!(store.insert(second.clone(), &original), Ok(second), "a refusal frees the holder");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn records_are_sealed_and_then_erased_with_a_record() {
+    let office = Office::new();
+    let mut store = open(&office).unwrap();
+    let mut ids = Vec::new();
+    for application in [office.application(100), office.application(400)] {
+        ids.push(store.insert(office.dossier(&application).await, &office.signed(&application)).unwrap().id());
+    }
+    // This certificate ends in 30 days.
+    let certify = |dossier: &mut Dossier| {
+        dossier.issued = Some(Issued { certificate: Blob(office.signer.clone()), intermediates: Vec::new() });
+        Ok(())
+    };
+    store.update(ids[1], NOW, certify).unwrap();
+    assert!(matches!(open(&office), Err(StartError::Running { .. })));
+    assert!(contains(store.original(ids[0]).unwrap().cms.as_slice(), ADDRESS.as_bytes()));
+    let database = office.path("data/registrar.sqlite");
+    for text in [ADDRESS, "高橋", "Takahashi", "1985-04-12", "dentist", "\"cms\""] {
+        assert!(!contains(&std::fs::read(&database).unwrap(), text.as_bytes()), "{text}");
+    }
+    let sql = "SELECT substr(original, 1, 32) FROM applications ORDER BY position";
+    let sealed: Vec<u8> = rusqlite::Connection::open(&database).unwrap().query_row(sql, [], |row| row.get(0)).unwrap();
+    assert!(contains(&std::fs::read(&database).unwrap(), &sealed));
+
+    assert_eq!(store.erase_due(NOW.plus(3653 * DAY), 10).unwrap(), []);
+    let erased = store.erase_due(NOW.plus(3655 * DAY), 10).unwrap();
+    assert_eq!(erased.iter().map(|one| (one.id, one.stage)).collect::<Vec<_>>(), [(ids[0], Stage::Review)]);
+    assert!(!contains(&std::fs::read(&database).unwrap(), &sealed), "the erased bytes are overwritten");
+    drop(store);
+    let mut store = open(&office).unwrap();
+    assert!(matches!(store.original(ids[0]), Err(Failure::Request { status: 404, .. })));
+    assert_eq!(store.erasures(0).unwrap().erasures, erased);
+    assert_eq!(store.erase_due(NOW.plus(3685 * DAY), 10).unwrap()[0].id, ids[1]);
+
+    drop(store);
+    std::fs::write(office.path("sealing.key"), "00".repeat(32)).unwrap();
+    assert!(matches!(open(&office), Err(StartError::Store { reason, .. }) if reason.contains("another sealing key")));
+    std::fs::remove_file(office.path("sealing.key")).unwrap();
+    assert!(open(&office).is_err() && !office.path("sealing.key").exists(), "a lost key is not replaced");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_an_officer_decides_and_a_doubt_needs_her_word() {
+    let mut office = Office::new();
+    let mut dossier = office.dossier(&office.application(400)).await;
+    let passphrase = Passphrase::new("correct horse".to_owned()).unwrap();
+    let key =
+        OfficerKeyFile::create(&office.path("o.key"), name("desk-1"), OfficerRole::Operator, &passphrase).unwrap();
+    let (cluster, id) = (office.cluster.cluster, dossier.id());
+    let signed = |verdict| SignedDecision::new(cluster, id, verdict, &key, NOW).unwrap();
+    let accept = signed(Verdict::Accept { checked: Some("licence seen".parse().unwrap()) });
+    let refuse = signed(Verdict::Refuse { reason: "not hers".parse().unwrap() });
+    assert!(!accept.is_authorized(&office.cluster), "a stranger");
+    office.cluster.officers.push(key.officer().clone());
+    assert!(accept.is_authorized(&office.cluster));
+    let turned = Decision { verdict: accept.decision.verdict.clone(), ..refuse.decision.clone() };
+    assert!(!SignedDecision { decision: turned, ..refuse.clone() }.is_authorized(&office.cluster));
+    let foreign =
+        SignedDecision::new(ClusterId::new([9; 32]), id, Verdict::Accept { checked: None }, &key, NOW).unwrap();
+    assert!(!foreign.is_authorized(&office.cluster));
+    office.cluster.officers.last_mut().unwrap().role = OfficerRole::Auditor;
+    assert!(!accept.is_authorized(&office.cluster), "an auditor");
+
+    let silent = record(&mut dossier, signed(Verdict::Accept { checked: None }));
+    assert!(matches!(silent, Err(Failure::Request { code: "check-needed", .. })));
+    for (decision, stage, count) in [(&accept, Stage::Key, 1), (&accept, Stage::Key, 1), (&refuse, Stage::Refused, 2)] {
+        record(&mut dossier, decision.clone()).unwrap();
+        assert_eq!((dossier.standing.stage, dossier.decisions.len()), (stage, count));
+    }
+    assert!(matches!(record(&mut dossier, accept), Err(Failure::Request { code: "application-closed", .. })));
+}

@@ -1,0 +1,142 @@
+//! Background work: it follows accepted applications, gets their certificates, and erases old ones.
+//!
+//! Each pass derives an application's stage from the cluster and from the stored certificate, so the work continues
+//! after a crash at any point, and also when officers carry out a step by other commands.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use tokio::task::block_in_place;
+use warifu_application::{Dossier, Stage};
+use warifu_client::clock::now;
+use warifu_client::error::chain;
+use warifu_desk::applications::{Need, is_noted, needs};
+use warifu_pki::TrustAnchor;
+use warifu_protocol::Sha256;
+
+use crate::authority::Exchange;
+use crate::error::Failure;
+use crate::examine;
+use crate::service::Registrar;
+
+/// The longest pause between passes. A decision or a question about an application ends it.
+const IDLE_PAUSE: Duration = Duration::from_secs(10);
+/// The shortest pause, so that clients that poll do not keep the cluster busy.
+const BUSY_PAUSE: Duration = Duration::from_millis(500);
+/// The wait before the CA's command runs again for an application for which it failed.
+const RETRY_PAUSE: Duration = Duration::from_secs(60);
+const UPKEEP_PAUSE: Duration = Duration::from_secs(60 * 60);
+
+/// Advances accepted applications, forever.
+pub(crate) async fn advance(registrar: &Registrar) {
+    let (mut failed, mut last_error) = (BTreeMap::new(), None);
+    loop {
+        failed.retain(|_, at: &mut Instant| at.elapsed() < RETRY_PAUSE);
+        let error = pass(registrar, &mut failed).await.err();
+        if let Some(error) = error.as_ref().filter(|_| error != last_error) {
+            tracing::warn!(%error, "accepted applications cannot advance");
+        }
+        last_error = error;
+        tokio::time::sleep(BUSY_PAUSE).await;
+        let _ = tokio::time::timeout(IDLE_PAUSE, registrar.work.notified()).await;
+    }
+}
+
+async fn pass(registrar: &Registrar, failed: &mut BTreeMap<Sha256, Instant>) -> Result<(), Failure> {
+    let mut next = Some(0);
+    while let Some(after) = next {
+        let page = registrar.store(|store| store.page(&Stage::RUNNING, after))?;
+        if page.applications.is_empty() {
+            break;
+        }
+        let anchors = examine::anchors(&registrar.cluster().await?);
+        let needs = needs(&registrar.client, &page.applications).await.map_err(Failure::unavailable)?;
+        for (dossier, need) in page.applications.iter().zip(needs) {
+            if !failed.contains_key(&dossier.id()) && !step(registrar, dossier, need, &anchors).await? {
+                failed.insert(dossier.id(), Instant::now());
+            }
+        }
+        next = page.next;
+    }
+    Ok(())
+}
+
+/// Brings one application up to date. Returns false if its next step should wait.
+async fn step(registrar: &Registrar, dossier: &Dossier, need: Need, anchors: &[TrustAnchor]) -> Result<bool, Failure> {
+    let (id, exchange) = (dossier.id(), Exchange::of(&registrar.config, dossier));
+    let (mut issued, mut problem) = (None, None);
+    let stage = match need {
+        Need::Key | Need::Generation => Stage::Key,
+        Need::Certificate => {
+            if let Err(error) = write_csr(registrar, dossier, &exchange).await {
+                tracing::warn!(application = %id, error, "cannot get the CSR; the next pass tries again");
+                return Ok(true);
+            }
+            match exchange.certificate(&registrar.config, dossier, anchors).await {
+                Ok(certificate) => issued = Some(certificate),
+                Err(reason) => problem = Some(reason),
+            }
+            if issued.is_some() { Stage::Installation } else { Stage::Certificate }
+        }
+        Need::Orders { install: false, bind: false, row } => {
+            match is_noted(&registrar.client, dossier).await.map_err(Failure::unavailable)? {
+                false => Stage::Installation,
+                true if row.pending_cards.contains(&dossier.application.binding.card) => Stage::Notice,
+                true => Stage::Done,
+            }
+        }
+        Need::Orders { .. } => Stage::Installation,
+        Need::Blocked(reason) => {
+            problem = Some(reason);
+            dossier.standing.stage
+        }
+    };
+    let has_failed = stage == Stage::Certificate && registrar.config.ca.command.is_some();
+    if stage == dossier.standing.stage && problem == dossier.problem && issued.is_none() {
+        return Ok(!has_failed);
+    }
+    let has_problem = problem.is_some();
+    let change = |stored: &mut Dossier| {
+        // A certificate is recorded even if an officer refused meanwhile, because the CA must revoke it.
+        stored.issued = issued.or_else(|| stored.issued.take());
+        if stored.standing.stage != Stage::Refused {
+            (stored.standing.stage, stored.problem) = (stage, problem);
+        }
+        Ok(())
+    };
+    registrar.store(|store| store.update(id, now(), change))?;
+    if stage > Stage::Certificate {
+        exchange.clear();
+    }
+    if has_problem {
+        tracing::warn!(application = %id, stage = stage.word(), "an application needs a person; its dossier says why");
+    } else {
+        tracing::info!(application = %id, stage = stage.word(), "an application advanced");
+    }
+    Ok(!has_failed)
+}
+
+async fn write_csr(registrar: &Registrar, dossier: &Dossier, exchange: &Exchange) -> Result<(), String> {
+    if exchange.csr.exists() {
+        return Ok(());
+    }
+    exchange.write_csr(&registrar.client.csr(dossier.standing.credential).await.map_err(|error| chain(&error))?)
+}
+
+/// Erases applications whose retention has ended and warns of stale CRLs, every hour.
+pub(crate) async fn upkeep(registrar: &Registrar) {
+    loop {
+        for warning in block_in_place(|| registrar.issuers.warnings(now())) {
+            tracing::warn!("{warning}");
+        }
+        match registrar.store(|store| store.erase_due(now(), registrar.config.keep_years)) {
+            Ok(erasures) if !erasures.is_empty() => {
+                erasures.iter().for_each(|erasure| tracing::info!(application = %erasure.id, "erased an application"));
+                continue;
+            }
+            Ok(_) => {}
+            Err(error) => tracing::error!(%error, "cannot erase the applications that are due"),
+        }
+        tokio::time::sleep(UPKEEP_PAUSE).await;
+    }
+}
