@@ -9,6 +9,7 @@ use warifu_core::registry::StateStore;
 use warifu_protocol::audit_query::{Cursor, Filter, Gap, LogCounts, LogId, LogState, Page, Record, Records, Row};
 use warifu_protocol::{Blob, Checkpoint, Sha256, UnixMillis};
 
+use super::hash_cache::HashCache;
 use crate::index::{Index, IndexError, Subjects};
 use crate::{AuditLog, Kept};
 
@@ -112,13 +113,14 @@ impl IndexedLog {
             state.gaps.extend(index.attribution_gaps(filter)?);
             let first = self.log.positions()?.start;
             let (places, mut next) = index.find(filter, after, limit)?;
-            let mut rows = Vec::new();
+            let (mut rows, tree) = (Vec::new(), HashCache::new(self.log()));
             for place in places.into_iter().filter(|place| (first..size).contains(&place.position)) {
                 if *budget == 0 {
                     next = Some(place);
                     break;
                 }
-                match self.row(index, filter, records, size, place.position) {
+                let proof = tree.inclusion_proof(size, place.position).map_err(IndexError::from);
+                match proof.and_then(|proof| self.row(index, filter, records, place.position, proof)) {
                     Ok(row) => {
                         *budget = budget.saturating_sub(size_of_row(&row));
                         rows.push(row);
@@ -187,15 +189,15 @@ impl IndexedLog {
         index: &Index,
         filter: &Filter,
         records: Records,
-        size: u64,
         position: u64,
+        proof: Vec<Sha256>,
     ) -> Result<Row, IndexError> {
         let logged = self.log.entry(position)?;
         let event = logged.decode()?.event;
         let is_wanted = records == Records::Include && event.record().is_some();
         Ok(Row {
             position,
-            proof: self.log.inclusion_proof(size, position)?,
+            proof,
             labels: index.labels(Subjects::of(self.log(), position, &event), filter)?,
             record: if is_wanted { self.record(position) } else { Record::NotAsked },
             entry: Blob(logged.bytes),

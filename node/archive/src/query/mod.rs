@@ -1,6 +1,7 @@
 //! Answers to auditors' calls, from a node's logs or from a copy of its archive.
 
 mod answers;
+mod hash_cache;
 mod indexed_log;
 #[cfg(test)]
 mod tests;
