@@ -37,6 +37,8 @@ pub(crate) enum CommandError {
     #[error(transparent)]
     Prove(#[from] warifu_desk::audit::evidence::ProveError),
     #[error(transparent)]
+    Report(#[from] warifu_desk::audit::report::ReportError),
+    #[error(transparent)]
     Order(#[from] OrderError),
     #[error(transparent)]
     Credential(#[from] CredentialError),
@@ -179,6 +181,7 @@ impl CommandError {
             Self::Prove(error) => error.kind(),
             Self::Application(error) => error.kind(),
             Self::Registrar(error) => error.kind(),
+            Self::Report(error) => error.kind(),
             Self::Connection(error) => error.kind(),
             Self::Console(error) => error.kind(),
             Self::Credential(error) => error.kind(),

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use warifu_core::printable;
 use warifu_protocol::note::is_hidden;
 
-use crate::attestation::Party;
 use crate::criteria::{Criterion, Outcome};
+use crate::party::Party;
 
 /// The largest file of answers: the longest statement for every criterion, with room to spare.
 pub const ANSWERS_BYTES_MAX: usize = 512 * 1024;

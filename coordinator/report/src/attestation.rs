@@ -1,50 +1,15 @@
 //! One party's signed attestation.
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
 use warifu_protocol::canonical::{json_message, sha256};
 use warifu_protocol::{Blob, ClusterId, Name, OfficerRole, RosterChainError, Sha256, UnixMillis};
 
 use crate::answers::{Answers, AnswersError};
-use crate::criteria::Part;
+use crate::party::Party;
 
 const TAG_ATTESTATION: &str = "warifu-attestation-v1";
 /// The domain tag of an attestation's digest.
 const TAG_BODY: &str = "warifu-attestation-body-v1";
-
-/// The parties, in the order in which they sign.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Party {
-    /// The officer who read the facts from the sites. This signature is optional and has no answers.
-    Preparer,
-    /// The key custodian, who assesses remote signing.
-    Custodian,
-    /// The CA, which assesses custody and the custodian's attestation.
-    Ca,
-}
-
-impl Party {
-    /// Returns true if the party attests the criteria of a part.
-    #[must_use]
-    pub const fn attests(self, part: Part) -> bool {
-        matches!(
-            (self, part),
-            (Self::Custodian, Part::RemoteSigning | Part::Both) | (Self::Ca, Part::Custody | Part::Both)
-        )
-    }
-}
-
-impl fmt::Display for Party {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Preparer => "preparer",
-            Self::Custodian => "custodian",
-            Self::Ca => "CA",
-        })
-    }
-}
 
 /// The signed part of an attestation.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -6,7 +6,7 @@ use warifu_protocol::text;
 use crate::page;
 use crate::report::{FORMAT, SignedReport};
 
-/// The largest file that is read. A year with 200,000 bindings and 20,000 revocations takes about 110 MB.
+/// The largest file that is read. It has room for a year with 200,000 bindings and 20,000 revoked and destroyed keys.
 pub const REPORT_BYTES_MAX: usize = 256 * 1024 * 1024;
 
 /// Both forms name their format within this many bytes, also in UTF-16.

@@ -17,6 +17,7 @@ pub mod facts;
 mod file;
 mod language;
 mod page;
+mod party;
 pub mod plot;
 mod report;
 #[cfg(test)]
@@ -25,10 +26,11 @@ mod time;
 mod verification;
 
 pub use answers::{ANSWERS_BYTES_MAX, Answer, Answers, AnswersError, Opinion, answers_template};
-pub use attestation::{Attestation, AttestationBody, ChainError, Party};
+pub use attestation::{Attestation, AttestationBody, ChainError};
 pub use criteria::{Criterion, Finding, Outcome, Part, Status};
 pub use file::{Form, REPORT_BYTES_MAX, ReadError, is_report};
 pub use language::{Language, Text};
+pub use party::Party;
 pub use report::{Report, SignedReport, Tally};
 pub use time::{Period, PeriodError, japan_time};
 pub use verification::{Check, Verdict, Verification, verify};

@@ -7,9 +7,10 @@ use warifu_protocol::canonical::{json_message, sha256};
 use warifu_protocol::{Blob, Genesis, OfficerEntry, OfficerRole, Order, Sha256, UnixMillis, verify_roster_chain};
 
 use crate::answers::Answers;
-use crate::attestation::{Attestation, AttestationBody, ChainError, Party};
+use crate::attestation::{Attestation, AttestationBody, ChainError};
 use crate::criteria::{Criterion, Status, judge};
 use crate::facts::Facts;
+use crate::party::Party;
 
 /// The name of the file format, and the domain tag of a report's digest.
 pub(crate) const FORMAT: &str = "warifu-report-v1";

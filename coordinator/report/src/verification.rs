@@ -5,8 +5,9 @@ use warifu_core::printable::{self, error_chain};
 use warifu_protocol::Genesis;
 
 use crate::answers::Opinion;
-use crate::attestation::{AttestationBody, Party};
+use crate::attestation::AttestationBody;
 use crate::file::Form;
+use crate::party::Party;
 use crate::report::SignedReport;
 use crate::time::japan_time;
 

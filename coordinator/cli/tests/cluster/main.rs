@@ -3,6 +3,7 @@
 mod acknowledged;
 mod agent;
 mod applications;
+mod audit_report;
 mod audit_search;
 mod censor;
 mod commands;

@@ -74,7 +74,7 @@ const CUSTODY: [Entry; 9] = [
         requirement: ["鍵は信頼できる認証局からのみ受け入れる", "Keys come from a trusted CA only"],
         modelled_on: "JT2A",
         judge: custody::imports,
-        check_with: &["warifu audit search --kind dealing-ordered --kind import-ordered"],
+        check_with: &["warifu audit search --kind dealing-ordered,import-ordered"],
     },
     Entry {
         id: "K3",

@@ -131,7 +131,7 @@ impl Ending {
         })
     }
 
-    /// Returns true if a node that logged a partial signature at this time had given its receipt before.
+    /// Returns true if a node that logged a partial signature at this position and time had given its receipt before.
     #[must_use]
     pub fn is_late(&self, node: NodeId, position: u64, at: UnixMillis) -> bool {
         self.receipts.iter().any(|receipt| receipt.node == node && receipt.position < position && receipt.at < at)
@@ -145,7 +145,8 @@ impl Ending {
 
     /// Returns the time that it took: until enough receipts for a revocation, and until the last destruction receipt
     /// for a destruction. `None` while receipts are missing.
-    pub(crate) fn took_millis(&self) -> Option<u64> {
+    #[must_use]
+    pub fn took_millis(&self) -> Option<u64> {
         let end = match self.kind {
             EndingKind::Revocation => self.receipts.get(self.receipts_needed.checked_sub(1)?)?.at,
             EndingKind::Destruction if self.erasures_missing().is_empty() => {

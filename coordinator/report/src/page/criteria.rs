@@ -4,8 +4,8 @@ use maud::{Markup, html};
 
 use super::bits::{both, plain, table};
 use crate::answers::{Answer, Opinion};
-use crate::attestation::Party;
 use crate::criteria::{Criterion, Outcome, Part, Status};
+use crate::party::Party;
 use crate::report::SignedReport;
 
 pub(super) fn summary(signed: &SignedReport) -> Markup {

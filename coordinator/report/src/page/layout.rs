@@ -5,9 +5,9 @@ use warifu_protocol::Sha256;
 
 use super::bits::{both, heading, list, plain, remark, table, time};
 use super::{criteria, custody, operation, signing};
-use crate::attestation::Party;
 use crate::criteria::Part;
 use crate::facts::{Facts, Source, role_text};
+use crate::party::Party;
 use crate::report::{FORMAT, SignedReport};
 use crate::time::japan_time;
 

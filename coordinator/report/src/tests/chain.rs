@@ -206,7 +206,7 @@ fn answers_must_be_complete_in_scope_and_printable() {
     assert!(matches!(with("R1", Opinion::Confirmed, "　"), Err(AnswersError::Empty { .. })));
     assert!(matches!(with("R1", Opinion::Confirmed, &"x".repeat(2001)), Err(AnswersError::TooLong { .. })));
     assert!(matches!(with("R1", Opinion::Confirmed, "\u{202e}x"), Err(AnswersError::Hidden { .. })));
-    let nameless = Answers { organization: String::new(), ..filled.clone() };
+    let nameless = Answers { organization: String::new(), ..filled };
     assert!(matches!(nameless.check(Party::Custodian, criteria), Err(AnswersError::Empty { .. })));
 }
 

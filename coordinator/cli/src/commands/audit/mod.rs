@@ -1,7 +1,9 @@
 //! `warifu audit`: the auditor's commands.
 
+mod attest;
 mod check;
 mod prove;
+mod report;
 mod retention;
 mod search;
 mod source;
@@ -21,6 +23,12 @@ pub(crate) enum AuditCommand {
     /// Verify evidence or a report, offline
     #[command(after_help = verify::AFTER_HELP)]
     Verify(verify::VerifyArgs),
+    /// Write the assessment report of a period: criteria, keys, revocations, alarms and plots
+    #[command(after_help = report::AFTER_HELP)]
+    Report(Box<report::ReportArgs>),
+    /// Add the custodian's or the CA's attestations to a report, and sign it
+    #[command(after_help = attest::AFTER_HELP)]
+    Attest(Box<attest::AttestArgs>),
     /// Check a node's audit archive or a copy of it, offline
     #[command(after_help = check::AFTER_HELP)]
     Check(check::CheckArgs),
@@ -37,6 +45,8 @@ pub(crate) async fn run(command: AuditCommand, console: Console) -> Result<Exit,
         AuditCommand::Search(args) => search::run(&args, console).await,
         AuditCommand::Prove(args) => prove::run(&args, console).await,
         AuditCommand::Verify(args) => verify::run(&args, console),
+        AuditCommand::Report(args) => report::run(&args, console).await,
+        AuditCommand::Attest(args) => attest::run(&args, console),
         AuditCommand::Check(args) => check::run(&args, console),
         AuditCommand::Retention(args) => retention::set(&args, console).await,
         AuditCommand::Erase(args) => retention::erase(&args, console).await,

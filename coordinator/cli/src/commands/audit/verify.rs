@@ -36,7 +36,7 @@ pub(crate) struct VerifyArgs {
 
 pub(super) fn run(args: &VerifyArgs, console: Console) -> Result<Exit, CommandError> {
     let genesis = load_genesis(&args.genesis)?;
-    let file = files::read(&args.file, "evidence or report", EVIDENCE_BYTES_MAX)?;
+    let file = files::read(&args.file, "evidence or report", EVIDENCE_BYTES_MAX.max(warifu_report::REPORT_BYTES_MAX))?;
     let usage = |reason: &str| Err(CommandError::Usage(reason.to_owned()));
     let verification = match (&args.document, warifu_report::is_report(&file)) {
         (None, true) => warifu_report::verify(&file, &genesis),

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use warifu_protocol::audit_query::{Filter, KIND_SIGNATURE, Records};
-use warifu_protocol::{AuditEvent, CredentialId, StopObject};
+use warifu_protocol::limits::ORDER_MILLIS_MAX;
+use warifu_protocol::{AuditEvent, CredentialId, StopObject, UnixMillis};
 use warifu_report::facts::{Ending, EndingKind, Holder};
 
 use super::events::RosterHistory;
@@ -47,28 +48,41 @@ fn ended_credential(found: &FoundEntry) -> Option<CredentialId> {
     }
 }
 
-/// Reads all of a credential's entries, since an ending may begin before the period or finish after it.
 async fn of_credential(
     reader: &Reader<'_>,
     history: &RosterHistory<'_>,
     credential: CredentialId,
 ) -> Result<Vec<Ending>, AuditError> {
-    let about = |kinds: &[&str]| Filter { credential: Some(credential), ..of_kinds(kinds) };
-    let found = reader.look_up(&about(&KINDS), Records::Omit, None).await?;
-    let named = found.iter().find(|found| found.labels.holder.is_some()).map(|found| holder_of(&found.labels));
-    let holder = Holder { credential: Some(credential), ..named.unwrap_or_default() };
-    let mut endings = Vec::new();
-    for kind in [EndingKind::Revocation, EndingKind::Destruction] {
-        let entries =
-            found.iter().map(|found| (found.log.node, found.position, &found.entry, &found.labels.officers[..]));
-        let ending = Ending::assemble(kind, holder.clone(), entries, |at| history.at(at));
-        endings.extend(ending.filter(|ending| reader.period.contains(ending.at)));
+    let mut endings = since(reader, history, credential, Some(reader.period.from.minus(ORDER_MILLIS_MAX))).await?;
+    // A node that was away, or has a new store, acts late on an ending of an earlier period. Only then is the whole log
+    // searched, which is slow.
+    if endings.iter().any(|ending| ending.took_millis().is_none()) {
+        endings = since(reader, history, credential, None).await?;
     }
     if let Some(first) = endings.iter_mut().min_by_key(|ending| ending.at) {
-        let later = Filter { from: Some(first.at), ..about(&[KIND_SIGNATURE]) };
+        let later = Filter { credential: Some(credential), from: Some(first.at), ..of_kinds(&[KIND_SIGNATURE]) };
         let later = reader.look_up(&later, Records::Omit, None).await?;
         let late = later.iter().filter(|found| first.is_late(found.log.node, found.position, found.entry.at));
         first.late_signatures = late.count() as u64;
     }
     Ok(endings)
+}
+
+/// Assembles the endings that begin in the period from a credential's entries, including those after the period.
+async fn since(
+    reader: &Reader<'_>,
+    history: &RosterHistory<'_>,
+    credential: CredentialId,
+    from: Option<UnixMillis>,
+) -> Result<Vec<Ending>, AuditError> {
+    let filter = Filter { credential: Some(credential), from, ..of_kinds(&KINDS) };
+    let found = reader.look_up(&filter, Records::Omit, None).await?;
+    let named = found.iter().find(|found| found.labels.holder.is_some()).map(|found| holder_of(&found.labels));
+    let holder = Holder { credential: Some(credential), ..named.unwrap_or_default() };
+    let endings = [EndingKind::Revocation, EndingKind::Destruction].into_iter().filter_map(|kind| {
+        let entries =
+            found.iter().map(|found| (found.log.node, found.position, &found.entry, &found.labels.officers[..]));
+        Ending::assemble(kind, holder.clone(), entries, |at| history.at(at))
+    });
+    Ok(endings.filter(|ending| reader.period.contains(ending.at)).collect())
 }

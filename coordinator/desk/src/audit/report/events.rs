@@ -127,14 +127,19 @@ pub(super) async fn bindings(reader: &Reader<'_>) -> Result<Vec<Binding>, AuditE
 /// Returns the latest application that each credential's notes name.
 async fn applications(reader: &Reader<'_>) -> Result<BTreeMap<CredentialId, Sha256>, AuditError> {
     let from = Some(reader.period.from.minus(APPLICATION_LEAD_MILLIS));
-    let notes = reader.look_up(&Filter { from, ..of_kinds(&["credential-annotated"]) }, Records::Include, None).await?;
-    let named = notes.iter().filter_map(kept).filter_map(|entry| match entry.command {
-        Command::Order(order) => match order.body.command {
-            OrderCommand::Annotate { credential, note } => Some((credential, Binding::application_in(&note)?)),
-            _ => None,
-        },
-        _ => None,
-    });
+    let filter = Filter { from, ..of_kinds(&["credential-annotated", "credentials-annotated"]) };
+    let mut notes = Vec::new();
+    for entry in reader.look_up(&filter, Records::Include, None).await?.iter().filter_map(kept) {
+        let Command::Order(order) = entry.command else { continue };
+        match order.body.command {
+            OrderCommand::Annotate { credential, note } => notes.push((credential, note)),
+            OrderCommand::AnnotateAll { notes: all } => {
+                notes.extend(all.into_iter().map(|one| (one.credential, one.note)))
+            }
+            _ => {}
+        }
+    }
+    let named = notes.iter().filter_map(|(credential, note)| Some((*credential, Binding::application_in(note)?)));
     Ok(named.collect())
 }
 

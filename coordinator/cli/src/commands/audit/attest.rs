@@ -1,0 +1,142 @@
+//! `warifu audit attest`: the custodian's or the CA's answers and signature.
+
+use std::path::{Path, PathBuf};
+
+use serde_json::json;
+use warifu_client::cluster::load_genesis;
+use warifu_client::error::chain;
+use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_client::keys::OfficerKeyFile;
+use warifu_desk::audit::report::{ReportError, attest};
+use warifu_report::{
+    ANSWERS_BYTES_MAX, Answers, Form, Opinion, Party, REPORT_BYTES_MAX, SignedReport, answers_template,
+};
+
+use super::report::{check_new, content, summary};
+use crate::args::PassphraseArgs;
+use crate::console::Console;
+use crate::error::{CommandError, Exit};
+
+pub(super) const AFTER_HELP: &str = "The custodian signs first and the CA second, each with the key of a different \
+    auditor or security officer. The command needs no cluster, and refuses a report that was edited.\n\n\
+    Examples:\n  \
+    warifu audit attest report.html --as custodian --write-answers answers.toml\n  \
+    warifu audit attest report.html --as custodian --answers answers.toml \\\n    \
+    --officer auditor.key\n  \
+    warifu audit verify report.html";
+
+#[derive(clap::Args, Debug)]
+#[command(group(clap::ArgGroup::new("step").required(true).args(["write_answers", "answers"])))]
+pub(crate) struct AttestArgs {
+    /// Report from `warifu audit report`, as HTML or JSON
+    #[arg(value_name = "REPORT")]
+    report: PathBuf,
+    /// The party that you sign for
+    #[arg(long = "as", value_name = "PARTY")]
+    party: PartyArg,
+    /// Write the party's questions to this new file, and sign nothing
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["officer", "out"])]
+    write_answers: Option<PathBuf>,
+    /// Sign the answers in this file
+    #[arg(long, value_name = "FILE", requires = "officer")]
+    answers: Option<PathBuf>,
+    /// Key file of an auditor or security officer
+    #[arg(long, value_name = "KEY")]
+    officer: Option<PathBuf>,
+    #[command(flatten)]
+    passphrase: PassphraseArgs,
+    /// Write the signed report to this new file instead of replacing REPORT
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+    /// Signed genesis file of the cluster
+    #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
+    genesis: PathBuf,
+    /// Sign without asking for confirmation
+    #[arg(long)]
+    yes: bool,
+}
+
+#[derive(clap::ValueEnum, Clone, Copy, Debug)]
+enum PartyArg {
+    /// The key custodian, who attests remote signing
+    Custodian,
+    /// The CA, which attests custody and the custodian's attestation
+    Ca,
+}
+
+pub(super) fn run(args: &AttestArgs, console: Console) -> Result<Exit, CommandError> {
+    let party = match args.party {
+        PartyArg::Custodian => Party::Custodian,
+        PartyArg::Ca => Party::Ca,
+    };
+    let genesis = load_genesis(&args.genesis)?;
+    let bytes = files::read(&args.report, "report", REPORT_BYTES_MAX)?;
+    let (mut signed, form) =
+        SignedReport::read(&bytes).map_err(|error| files::malformed(&args.report, "report", &chain(&error)))?;
+    signed.check(&genesis).map_err(ReportError::from)?;
+
+    if let Some(path) = &args.write_answers {
+        files::write_new(path, answers_template(party, &signed.report.criteria).as_bytes(), MODE_PUBLIC)?;
+        console.data(&json!({ "answers": path.display().to_string() }), || {
+            format!("Wrote {}. Fill it in, then run this command with --answers and --officer.", path.display())
+        });
+        return Ok(Exit::Done);
+    }
+    let (Some(answers), Some(key)) = (&args.answers, &args.officer) else {
+        return Err(CommandError::Usage("pass --answers and --officer, or --write-answers".to_owned()));
+    };
+    signed.check_turn(party).map_err(ReportError::from)?;
+    let answers = read_answers(answers)?;
+    // Everything is checked before the passphrase is asked for.
+    let officer = OfficerKeyFile::read(key)?.officer;
+    signed.draft(party, &officer, answers.clone(), signed.report.facts.prepared_at).map_err(ReportError::from)?;
+    args.out.as_deref().map_or_else(|| Ok(files::check_place(&args.report)?), check_new)?;
+
+    show(&signed, party, &answers, console);
+    console.confirm(&format!("Sign this for the {party} as officer {}?", officer.id), args.yes)?;
+    attest(&mut signed, party, answers, &args.passphrase.open_key(key)?)?;
+    match (&args.out, form) {
+        (Some(path), _) => files::write_new(path, content(&signed, path).as_bytes(), MODE_PUBLIC)?,
+        (None, Form::Html) => files::replace(&args.report, signed.to_html().as_bytes(), MODE_PUBLIC)?,
+        (None, Form::Json) => files::replace(&args.report, signed.to_json().as_bytes(), MODE_PUBLIC)?,
+    }
+    let path = args.out.as_ref().unwrap_or(&args.report).display();
+    console.data(&signed, || match signed.awaits() {
+        Some(next) => format!("Signed {path}. The {next} signs next."),
+        None => format!("Signed {path}. Check it with `warifu audit verify`."),
+    });
+    Ok(Exit::Done)
+}
+
+fn read_answers(path: &Path) -> Result<Answers, CommandError> {
+    const WHAT: &str = "answers file";
+    let text = files::read_text(path, WHAT, ANSWERS_BYTES_MAX)?;
+    Ok(toml::from_str(&text).map_err(|error| files::malformed(path, WHAT, error.to_string().trim_end()))?)
+}
+
+/// Prints what the officer is about to sign.
+fn show(signed: &SignedReport, party: Party, answers: &Answers, console: Console) {
+    console.print_lines(summary(signed));
+    console.print(format!("Report digest: {}", signed.report.digest()));
+    if signed.signed_by(Party::Preparer).is_none() {
+        console.warn("no preparer has signed the report, so nothing shows that its findings came from the sites");
+    }
+    for body in signed.attestations.iter().map(|attestation| &attestation.body) {
+        console.print(format!("Signed by the {}: officer {} {}", body.party, body.officer, body.answers.organization));
+        show_answers(&body.answers, console);
+    }
+    console.print(format!("Your answers for the {party}, {}:", answers.organization));
+    show_answers(answers, console);
+}
+
+fn show_answers(answers: &Answers, console: Console) {
+    for (id, given) in &answers.criteria {
+        let answer = match given.answer {
+            Opinion::Confirmed => "confirmed",
+            Opinion::Denied => "DENIED",
+            Opinion::Noted | Opinion::Blank => "noted",
+        };
+        let statement: Vec<&str> = given.statement.split_whitespace().collect();
+        console.print(format!("  {id} {answer}: {}", statement.join(" ")));
+    }
+}

@@ -1,0 +1,96 @@
+//! `warifu audit report`: the assessment report of a period.
+
+use std::path::{Path, PathBuf};
+
+use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_desk::audit::report::{prepare, sign_as_preparer};
+use warifu_protocol::UnixMillis;
+use warifu_report::{Criterion, Outcome, Period, SignedReport, Status, japan_time};
+
+use super::source::{AuditSource, end_time, start_time};
+use crate::console::{Console, table};
+use crate::error::{CommandError, Exit};
+
+pub(super) const AFTER_HELP: &str = "The report is one HTML file in Japanese and English; print it from a browser. \
+    With --json, standard output has the same report as JSON. Times are in Japan time unless they have an offset.\n\n\
+    The exit code does not depend on the criteria. It is 3 if a site was not heard in full; the report is still \
+    written, and names the site.\n\n\
+    Examples:\n  \
+    warifu audit report --officer auditor.key --from 2026-04 --to 2026-06\n  \
+    warifu audit report --officer auditor.key --from 2026-04-01 --to today \\\n    \
+    --out april.html --json > april.json";
+
+#[derive(clap::Args, Debug)]
+pub(crate) struct ReportArgs {
+    /// Start of the period: 2026-04, 2026-04-01, "2026-04-01 09:30", today or yesterday
+    #[arg(long, value_name = "TIME", value_parser = start_time)]
+    from: UnixMillis,
+    /// End of the period; a day or month is included
+    #[arg(long, value_name = "TIME", value_parser = end_time)]
+    to: UnixMillis,
+    /// New file for the report; a name that ends in .json gets the JSON form
+    #[arg(long, value_name = "FILE", default_value = "report.html")]
+    out: PathBuf,
+    #[command(flatten)]
+    source: AuditSource,
+}
+
+pub(super) async fn run(args: &ReportArgs, console: Console) -> Result<Exit, CommandError> {
+    let period = Period::new(args.from, args.to).map_err(|error| CommandError::Usage(error.to_string()))?;
+    check_new(&args.out)?;
+    let (auditor, key) = args.source.open_with_key(console).await?;
+    let mut signed = prepare(&auditor, period, &console).await?;
+    match &key {
+        Some(key) => sign_as_preparer(&mut signed, key)?,
+        None => console.warn("the report has no preparer's signature; pass --officer to add one"),
+    }
+    files::write_new(&args.out, content(&signed, &args.out).as_bytes(), MODE_PUBLIC)?;
+    console.data(&signed, || summary(&signed));
+    console.print(format!("Wrote {}. The custodian signs next, with `warifu audit attest`.", args.out.display()));
+    // Whoever reads copies has chosen the sites.
+    let is_whole = !auditor.is_live() || signed.report.facts.is_whole();
+    Ok(if is_whole { Exit::Done } else { Exit::Unknown })
+}
+
+/// Checks that a report can be written to a new file, before any work is done for it.
+pub(super) fn check_new(path: &Path) -> Result<(), CommandError> {
+    if has_ending(path, "pdf") {
+        return Err(CommandError::Usage(
+            "the report is an HTML file: open it in a browser and print it to PDF".to_owned(),
+        ));
+    }
+    if path.exists() {
+        return Err(files::exists(path).into());
+    }
+    Ok(files::check_place(path)?)
+}
+
+/// Returns the form of a report that a file's name asks for.
+pub(super) fn content(signed: &SignedReport, path: &Path) -> String {
+    if has_ending(path, "json") { signed.to_json() } else { signed.to_html() }
+}
+
+fn has_ending(path: &Path, ending: &str) -> bool {
+    path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case(ending))
+}
+
+/// Returns the period and a table of the criteria.
+pub(super) fn summary(signed: &SignedReport) -> String {
+    let (report, period) = (&signed.report, signed.report.facts.period);
+    let row = |criterion: &Criterion| {
+        let status = match criterion.status {
+            Status::Met => "met",
+            Status::NotMet if criterion.has(Outcome::Failed) => "NOT MET",
+            Status::NotMet => "NOT MET (no data)",
+            Status::ToAttest => "to attest",
+        };
+        [criterion.id.clone(), criterion.requirement.en.clone(), status.to_owned()]
+    };
+    format!(
+        "{}\nFrom {} to {} JST: {}.",
+        table(["id", "requirement", "status"], report.criteria.iter().map(row)),
+        japan_time(period.from),
+        japan_time(period.to),
+        report.tally()
+    )
+}

@@ -1,0 +1,165 @@
+//! `warifu audit report` and `attest`, from a cluster with a history to a report that both parties have signed.
+
+use std::fs;
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use warifu_client::keys::KeyKind;
+use warifu_document::sample;
+use warifu_protocol::{DocumentKind, Note, OrderCommand, Sha256};
+use warifu_report::facts::{EndingKind, Facts, IncidentKind, KeyOrigin};
+use warifu_report::{SignedReport, Status, Verdict, verify};
+use warifu_testkit::{node, until};
+use warifu_trial::cluster::{LocalCluster, NODE_COMMAND, document_id};
+
+use crate::Running;
+use crate::audit_search::{NAME, rsa_doctor};
+use crate::commands::{Desk, Ended};
+
+const APPLICATION: Sha256 = Sha256::new([0xa7; 32]);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_report_is_computed_from_the_sites_and_signed_in_turn() -> anyhow::Result<()> {
+    let mut run = crate::running().await?;
+    make_history(&run).await?;
+
+    let written = audit(&run, 0, 2, "report --from yesterday --to today --json")?;
+    let (signed, _) = SignedReport::read(&fs::read(run.directory.path().join("report.html"))?)?;
+    ensure!(SignedReport::read(written.out.as_bytes())?.0 == signed, "the JSON is the same report");
+    check_facts(&signed.report.facts)?;
+    let met = with_status(&signed, Status::Met);
+    ensure!(met == "K6 K8 R4 R5 A2", "{met}: {:#?}", signed.report.criteria);
+    ensure!(with_status(&signed, Status::NotMet).starts_with("K5 K7"), "one administrator made a backup");
+    ensure!(!signed.to_html().contains(NAME) && signed.to_html().contains("=SUM(1) &lt;b&gt;"));
+    for (code, officer, words, expected) in [
+        (1, 2, "--from today --to today", "exists"),
+        (2, 2, "--from today --to yesterday --out other.html", "is empty"),
+        (2, 2, "--from 2999-01 --to 2999-01 --out other.html", "in the future"),
+        (1, 0, "--from today --to today --out other.html", "auditor"),
+    ] {
+        let refused = audit(&run, code, officer, &format!("report {words}"))?.err;
+        ensure!(refused.contains(expected), "{refused}");
+    }
+
+    admin(&run, &["archive", "close"])?;
+    run.cluster.stop_node(node(3));
+    let partial = audit(&run, 3, 2, "report --from yesterday --to now --out partial.json")?;
+    let (signed, _) = SignedReport::read(&fs::read(run.directory.path().join("partial.json"))?)?;
+    ensure!(partial.err.contains("node 3") && with_status(&signed, Status::Met) == "K6", "{}", partial.out);
+
+    run.cluster.kill_all_nodes();
+    let archive = run.cluster.node_directory(node(1)).join("data/archive").display().to_string();
+    let words = ["audit", "report", "--from", "yesterday", "--to", "now", "--out", "copy.html", "--json", "--archive"];
+    let copied = Desk { run: &run }.ends(0, &[&words[..], &[&archive]].concat())?;
+    let (signed, _) = SignedReport::read(copied.out.as_bytes())?;
+    ensure!(signed.report.facts.endings.len() == 2 && with_status(&signed, Status::Met).is_empty(), "{}", copied.out);
+
+    both_parties_attest(&run)?;
+    // `.ci/report-pdf` prints these pages.
+    if let Some(directory) = std::env::var_os("KEEP_REPORTS") {
+        for file in ["report.html", "copy.html"] {
+            fs::copy(run.directory.path().join(file), std::path::Path::new(&directory).join(file))?;
+        }
+    }
+    let verified = Desk { run: &run }.ends(0, &["audit", "verify", "report.html"])?.out;
+    ensure!(verified.contains("for Trial ca; confirms"), "{verified}");
+    run.cluster.stop();
+    Ok(())
+}
+
+/// Signs with an RSA key, revokes and destroys it, backs up a node, and changes the policy.
+async fn make_history(run: &Running) -> anyhow::Result<()> {
+    let doctor = rsa_doctor(run).await?;
+    let credential = doctor.credential;
+    let note = Note::try_from(format!("application {APPLICATION} (jpki signature; licence: register)"))?;
+    run.cluster.order(OrderCommand::Annotate { credential, note }, None).await?;
+    let mut session = doctor.log_in(&run.cluster, &run.directory.path().join("session"), KeyKind::Ed25519, 5).await?;
+    for _ in 0..2 {
+        session.sign(sample::prescription(document_id().as_str()), DocumentKind::Prescription).await?;
+    }
+    admin(run, &["backup", "--out", &run.directory.path().join("shares.backup").display().to_string()])?;
+    run.cluster.order(OrderCommand::Revoke { credential }, None).await?;
+    let stop = run.cluster.order(OrderCommand::Destroy { credential }, None).await?.stop.context("a stop")?.stop;
+
+    let desk = Desk { run };
+    fs::write(desk.path("policy.toml"), "session_signatures_max = 500\n")?;
+    desk.json(&["policy", "set", "policy.toml", "--order-out", "policy.order"])?;
+    desk.approve("policy.order", &[2, 3])?;
+    desk.consent("policy.order", &[1, 2])?;
+    desk.json(&["officer", "submit", "--order", "policy.order"])?;
+
+    let client = run.cluster.client(LocalCluster::CLIENT_OPERATIONS, Duration::from_secs(15))?;
+    until("every node has destroyed its shares", async || Ok(client.stop(stop).await?.gone.len() == 3)).await
+}
+
+fn check_facts(facts: &Facts) -> anyhow::Result<()> {
+    let [group] = &facts.keys.as_ref().context("no keys")?.groups[..] else { anyhow::bail!("{:?}", facts.keys) };
+    ensure!((group.origin, group.suite.as_deref(), group.keys) == (KeyOrigin::Imported, Some("rsa-2048"), 1));
+    let [binding] = &facts.bindings[..] else { anyhow::bail!("{:?}", facts.bindings) };
+    ensure!(binding.application == Some(APPLICATION) && binding.officers.len() == 2, "{binding:?}");
+    let [revoked, destroyed] = &facts.endings[..] else { anyhow::bail!("{:?}", facts.endings) };
+    ensure!(revoked.kind == EndingKind::Revocation && revoked.receipts.len() >= 2, "{revoked:?}");
+    ensure!(destroyed.erasures.len() == 3 && destroyed.officers.len() == 2, "{destroyed:?}");
+    ensure!(destroyed.holder.name.as_deref() == Some(NAME), "{destroyed:?}");
+    let [change] = &facts.changes[..] else { anyhow::bail!("{:?}", facts.changes) };
+    ensure!(change.at.is_some() && change.differences[0].en.ends_with("2000 → 500"), "{change:?}");
+    ensure!(matches!(&facts.incidents[..], [only] if only.kind == IncidentKind::BackedUp), "{:?}", facts.incidents);
+    ensure!((facts.sample.documents, facts.sample.roles_checked) == (2, 2), "{:?}", facts.sample);
+    // A slow signer set makes the coordinator ask a second one.
+    let [signatures, logins] = [&facts.activity.signatures, &facts.activity.logins].map(|all| all.iter().sum::<u64>());
+    ensure!((2..=4).contains(&signatures) && logins == 1, "{:?}", facts.activity);
+    Ok(())
+}
+
+fn both_parties_attest(run: &Running) -> anyhow::Result<()> {
+    let desk = Desk { run };
+    let attest = |code, officer, party: &str| {
+        audit(run, code, officer, &format!("attest report.html --as {party} --answers {party}.toml --yes"))
+    };
+    let verdict = || fs::read(desk.path("report.html")).map(|file| verify(&file, run.cluster.genesis()).verdict);
+    for party in ["custodian", "ca"] {
+        let file = format!("{party}.toml");
+        desk.ends(0, &["audit", "attest", "report.html", "--as", party, "--write-answers", &file])?;
+    }
+    ensure!(attest(1, 2, "custodian")?.err.contains("must answer"));
+    for party in ["custodian", "ca"] {
+        let path = desk.path(&format!("{party}.toml"));
+        let filled = fs::read_to_string(&path)?
+            .replace("answer = \"\"", "answer = \"confirmed\"")
+            .replace("organization = \"\"", &format!("organization = \"Trial {party}\""))
+            .replace("statement = \"\"", "statement = \"<i>記録</i>を確認した。\"");
+        fs::write(path, format!("\u{feff}{}", filled.replace('\n', "\r\n")))?;
+    }
+    ensure!(attest(1, 3, "ca")?.err.contains("custodian must sign before"));
+    attest(0, 2, "custodian")?;
+    ensure!(verdict()? == Verdict::Incomplete);
+    ensure!(attest(1, 2, "ca")?.err.contains("another officer"));
+
+    let page = fs::read_to_string(desk.path("report.html"))?;
+    fs::write(desk.path("report.html"), page.replacen("✗ Not met", "✓ Met", 1))?;
+    ensure!(attest(1, 3, "ca")?.err.contains("was edited") && verdict()? == Verdict::Refuted);
+    fs::write(desk.path("report.html"), page)?;
+    attest(0, 3, "ca")?;
+    Ok(())
+}
+
+/// Runs `warifu audit` with the key of the officer at this place.
+fn audit(run: &Running, code: i32, officer: usize, words: &str) -> anyhow::Result<Ended> {
+    let officers = &run.cluster.officers;
+    let [key, passphrase] =
+        [&officers.files[officer], &officers.passphrase_file].map(|path| path.display().to_string());
+    let words: Vec<&str> = words.split(' ').collect();
+    Desk { run }.ends(code, &[&["audit"], &words[..], &["--officer", &key, "--passphrase-file", &passphrase]].concat())
+}
+
+fn admin(run: &Running, words: &[&str]) -> anyhow::Result<()> {
+    let mut command = Desk { run }.command(&[NODE_COMMAND, "admin", "--socket"]);
+    let ended = Ended::of(command.arg(run.cluster.admin_socket(node(1))).args(words))?;
+    ensure!(ended.code == Some(0), "{}", ended.err);
+    Ok(())
+}
+
+fn with_status(signed: &SignedReport, status: Status) -> String {
+    let chosen = signed.report.criteria.iter().filter(|criterion| criterion.status == status);
+    chosen.map(|criterion| criterion.id.as_str()).collect::<Vec<_>>().join(" ")
+}
