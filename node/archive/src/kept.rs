@@ -41,7 +41,7 @@ pub(crate) enum StoredRecord {
 pub(crate) fn has_card(command: &Command) -> bool {
     match command {
         Command::Order(order) => matches!(order.body.command.spec().certificates, OrderCertificates::Card { .. }),
-        other => matches!(other, Command::SessionOpened(_)),
+        other => matches!(other, Command::SessionOpened(_) | Command::SessionClosedByCard(_)),
     }
 }
 

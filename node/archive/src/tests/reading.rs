@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
-use warifu_protocol::{AuditEvent, Command, LogEntry, Period, Retention};
+use warifu_protocol::{AuditEvent, Blob, CardClosing, Command, LogEntry, Period, Retention, SessionId};
 
 use super::fixture::{MemoryLog, Site, files_in};
 use crate::{Archive, ArchiveError, AuditLog as _, Kept};
@@ -123,4 +123,22 @@ fn a_damaged_log_or_an_unusable_key_directory_leaves_no_file() {
     fs::write(site.directory.path().join("keys"), "a file").unwrap();
     assert!(matches!(site.store.close(&site.log, 0, site.log.size(), &retention), Err(ArchiveError::Io { .. })));
     assert_eq!(files_in(site.store.directory()), before);
+}
+
+#[test]
+fn the_closing_of_a_session_by_its_card_is_sealed() {
+    let (mut site, certificate) = (Site::new(), b"the certificate of a card".to_vec());
+    let closing = CardClosing {
+        session: SessionId::new([1; 32]),
+        card_certificate: Blob(certificate.clone()),
+        card_signature: Blob(Vec::new()),
+    };
+    let record = LogEntry::new(site.world.now, Command::SessionClosedByCard(closing)).encode().unwrap();
+    let position = site.log.apply(1000, &record);
+    site.close(100, &Retention::default());
+    for path in files_in(site.store.directory()) {
+        let has_it = fs::read(&path).unwrap().windows(certificate.len()).any(|window| window == certificate);
+        assert!(!has_it, "{}", path.display());
+    }
+    assert_eq!(site.copy().kept(position).unwrap(), Kept::Record(record));
 }
