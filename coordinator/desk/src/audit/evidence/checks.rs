@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use warifu_protocol::limits::STATEMENT_AGE_MILLIS_MAX;
 use warifu_protocol::{
     AnchorKind, AuditEvent, Blob, Command, CredentialId, LogEntry, Login, NodeId, Order, OrderCommand, SessionOpening,
     SignedRequest, UnixMillis, VerifiedHeads,
@@ -128,6 +129,12 @@ impl<'a> Case<'a> {
                 == (index, statement.credential, &statement.facility, statement.terminal, super::card::hash_of(opening))
         };
         require(logged.is_none_or(agrees), "the node's entry of the login contradicts the card's statement")?;
+        // The time is one node's word, and the certificate and the CRLs are judged by it.
+        self.revisions.under_any(|cluster| {
+            let earliest = statement.not_before.minus(cluster.policy.clock_skew_millis_max);
+            let times = earliest..=statement.not_before.plus(STATEMENT_AGE_MILLIS_MAX);
+            require(logged.is_none() || times.contains(&at), "the login is not at the time that the card signed for")
+        })?;
         let possession = statement.session_key.verify(&statement.possession_message(), opening.possession.as_slice());
         require(possession.is_ok(), "the session key did not sign the statement")?;
         let story = format!("{} at facility {}, terminal {}", time(at), statement.facility, short(statement.terminal));

@@ -186,6 +186,7 @@ fn entries_that_contradict_the_rest_are_refuted() {
         ((other_credential, None), "sites", "different credentials"),
         (refused, "sites", "accepted command"),
         ((elsewhere, None), "login", "contradicts"),
+        ((AuditEvent::Login(Login { at: NOW.plus(HOUR), ..story.login() }), None), "login", "not at the time"),
     ] {
         let mut evidence = whole.clone();
         evidence.logs.insert(0, story.excerpt(4, vec![entry]));
