@@ -55,12 +55,13 @@ pub struct Source {
     pub position: u64,
 }
 
-/// The identity of an event across logs.
+/// The identity of an event across logs. It has everything that a row takes from its earliest entry to say what
+/// happened, so that one node cannot disguise the entries of the others with an earlier one of its own.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum EventKey {
     Request(RequestHash, String, Option<String>),
-    Applied(u64, Sha256),
-    Query(Sha256),
+    Applied(u64, Sha256, String, Option<String>),
+    Query(Sha256, String),
     Single(Source),
 }
 
@@ -194,15 +195,16 @@ const fn source(found: &FoundEntry) -> Source {
 
 fn key(found: &FoundEntry) -> EventKey {
     let event = &found.entry.event;
+    let (kind, refusal) = (kind_of(event).to_owned(), refusal_of(event).map(Refusal::code));
     match (event, request(event)) {
-        (_, Some(request)) => {
-            EventKey::Request(request.hash(), kind_of(event).to_owned(), refusal_of(event).map(Refusal::code))
-        }
+        (_, Some(request)) => EventKey::Request(request.hash(), kind, refusal),
         (AuditEvent::EntryApplied { index, entry, .. } | AuditEvent::RecordRecovered { index, entry, .. }, _) => {
-            EventKey::Applied(*index, *entry)
+            EventKey::Applied(*index, *entry, kind, refusal)
         }
-        (AuditEvent::Login(login), _) => EventKey::Applied(login.index, Sha256::new(*login.session.as_bytes())),
-        (AuditEvent::Queried { call, .. }, _) => EventKey::Query(*call),
+        (AuditEvent::Login(login), _) => {
+            EventKey::Applied(login.index, Sha256::new(*login.session.as_bytes()), kind, refusal)
+        }
+        (AuditEvent::Queried { call, .. }, _) => EventKey::Query(*call, detail(event, &found.labels)),
         _ => EventKey::Single(source(found)),
     }
 }

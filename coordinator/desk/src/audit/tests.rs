@@ -156,3 +156,18 @@ fn an_event_is_one_row_a_cut_is_named_and_a_formula_stays_text() {
     assert!(cut.warnings().iter().any(|warning| warning.contains("the limit was reached")));
     assert!(String::from_utf8(all.to_csv()).unwrap().contains(",\"'=HYPERLINK(\"\"x\"\")\","));
 }
+
+#[test]
+fn one_node_cannot_disguise_an_event_that_others_have_recorded() {
+    let filter = Filter::default();
+    let mut paging = Paging::new(&filter, 10);
+    [1, 2, 3].into_iter().for_each(|number| paging.take(page(number)));
+    paging.entries.retain(|found| found.position == 0);
+    paging.entries[0].entry.event =
+        AuditEvent::EntryApplied { index: 0, entry: CALL, kind: "harmless".to_owned(), refusal: None };
+    let coverage = paging.tally.coverage(&cluster_record(CLUSTER), &[], None, false);
+    let found = Found { entries: paging.entries, coverage, cut_at: None, unknown: Vec::new() };
+    let rows = SearchResult::merge(found, 10).rows;
+    let rows = Vec::from_iter(rows.iter().map(|row| format!("{} at {}", row.kind, row.sites())));
+    assert_eq!(rows, ["harmless at 1", "enrol at 2 3"]);
+}
