@@ -1,5 +1,6 @@
 //! Witnessing, as [`warifu_core::audit`] describes it: this node has its own log cosigned, and cosigns those of others.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -51,8 +52,8 @@ pub struct WitnessService {
     latest: Mutex<Option<CosignedCheckpoint>>,
     /// Held during a round, because an older checkpoint that is offered after a newer one looks like a cut log.
     offering: tokio::sync::Mutex<()>,
-    /// Held from reading a record until its successor is stored.
-    judging: tokio::sync::Mutex<()>,
+    /// For each other node, a lock that is held from reading its record until the successor is stored.
+    judging: Mutex<BTreeMap<NodeId, Arc<tokio::sync::Mutex<()>>>>,
 }
 
 impl WitnessService {
@@ -121,9 +122,16 @@ impl WitnessService {
 
     /// Answers another node's offer.
     pub async fn handle(self: &Arc<Self>, from: NodeId, offer: CheckpointOffer) -> CeremonyReply {
+        // Offers do not queue, so that a node that floods this one delays no other node's checkpoint.
+        let lock = Arc::clone(self.judging.lock().entry(from).or_default());
+        let Ok(turn) = lock.try_lock_owned() else { return CeremonyReply::NotYet };
         let service = Arc::clone(self);
+        let judged = async move {
+            let _turn = turn;
+            service.witness(from, offer).await
+        };
         // In a task of its own, so that a caller who hangs up cannot release the lock before the record is stored.
-        match tokio::spawn(async move { service.witness(from, offer).await }).await {
+        match tokio::spawn(judged).await {
             Ok(Ok(Some(answer))) => CeremonyReply::Witness(answer),
             Ok(Err(error)) => {
                 tracing::error!(%from, error = &error as &dyn std::error::Error, "cannot witness an audit log");
@@ -138,7 +146,6 @@ impl WitnessService {
         if !self.context.gate.is_open() {
             return Ok(None);
         }
-        let _turn = self.judging.lock().await;
         let (cluster, now) = (self.context.current.cluster(), clock::now());
         let log = cluster.log_of(from);
         let records = self.read(LocalStore::witness_records).await?;
