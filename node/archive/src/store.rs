@@ -152,8 +152,8 @@ impl StoreArchive {
         Ok(Arc::clone(listing.insert(segments)))
     }
 
-    /// Discards the listing after a segment was added or deleted.
-    pub(crate) fn forget_listing(&self) {
+    /// Discards the listing of the segments, so that the next read sees those that were added or deleted.
+    pub fn forget_listing(&self) {
         *self.listing.lock() = None;
     }
 

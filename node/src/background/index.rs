@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use warifu_archive::query::IndexedLog;
 use warifu_archive::{StoreArchive, StoreInfo};
+use warifu_core::registry::StateStore;
 use warifu_protocol::{LogId, StoreId};
 
 use super::bulk::BulkThread;
@@ -69,12 +70,16 @@ impl SearchedLogs {
     }
 
     /// Indexes a batch of each log that has one, or whatever there is if `is_due`. Returns whether more is left.
-    fn extend(&self, state: &StateDatabase, is_due: bool) -> anyhow::Result<bool> {
-        let mut is_more = false;
-        for (log, _) in self.all() {
+    fn extend(&self, state: &dyn StateStore, is_due: bool) -> anyhow::Result<bool> {
+        let (logs, mut is_more) = (self.all(), false);
+        for (log, _) in &logs {
             if is_due || log.log().positions()?.end >= log.indexed()? + BATCH {
-                is_more |= !log.extend_index(&state.view()?, BATCH)?;
+                is_more |= !log.extend_index(state, BATCH)?;
             }
+        }
+        if is_due && !is_more {
+            // A copy may have been listed while it was still being restored.
+            logs.iter().for_each(|(_, store)| store.forget_listing());
         }
         Ok(is_more)
     }
@@ -93,7 +98,7 @@ impl SearchedLogs {
                 _ = stop.wait_for(|stop| *stop) => return,
             }
             let (logs, state, is_due) = (Arc::clone(&self), state.clone(), last_full.elapsed() >= INTERVAL);
-            rest = match thread.run(move || logs.extend(&state, is_due)).await {
+            rest = match thread.run(move || logs.extend(&state.view()?, is_due)).await {
                 Some(Ok(true)) => Duration::ZERO,
                 Some(Ok(false)) | None => REST,
                 Some(Err(error)) => {
@@ -105,5 +110,68 @@ impl SearchedLogs {
                 last_full = Instant::now();
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+    use std::fs;
+    use std::path::Path;
+
+    use warifu_archive::{Archive, query};
+    use warifu_core::registry::MemoryStore;
+    use warifu_protocol::audit_query::{AuditReply, Filter, Gap, Records};
+    use warifu_protocol::{AuditEntry, AuditEvent, ClusterId, Retention};
+    use warifu_testkit::{NOW, node};
+
+    use super::*;
+    use crate::local::AuditWrite;
+    use crate::store::{Database, DatabaseOptions};
+
+    /// Creates a store of node 1 whose archive has this many entries.
+    fn store(directory: &Path, number: u32, entries: usize) -> LocalStore {
+        let database = Database::open(&directory.join("local.redb"), DatabaseOptions::default()).unwrap();
+        let local = LocalStore::open_locked(database, node(1), ClusterId::new([1; 32])).unwrap();
+        let info = StoreInfo { cluster: local.cluster(), node: node(1), store: local.meta().store, number };
+        local.attach_archive(Archive::new(&directory.join("archive"), None).store(info));
+        let write = AuditWrite::plain(AuditEntry::new(NOW, AuditEvent::Stopped));
+        local.record_while(vec![write; entries], || ()).0.unwrap();
+        local.close_segments(u64::MAX, 4, &Retention::default()).unwrap();
+        local
+    }
+
+    /// Returns, for each log, its store's number, its rows, and whether its answer may lack signatures.
+    fn search(logs: &SearchedLogs) -> Vec<(u32, usize, bool)> {
+        let (state, all) = (MemoryStore::default(), logs.all());
+        let views: Vec<_> = all.iter().map(|(log, _)| log.catch_up(&state, || true)).collect();
+        let AuditReply::Pages(pages) = query::search(&views, &Filter::default(), Records::Omit, 100, &[]) else {
+            panic!("a search is answered with pages");
+        };
+        let mut found = Vec::new();
+        for page in pages {
+            found.push((page.state.log.store, page.rows.len(), page.state.gaps.iter().any(Gap::hides_signatures)));
+        }
+        found
+    }
+
+    #[test]
+    fn the_copy_of_a_lost_store_is_searched_again_without_a_restart() {
+        let (lost, new) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let backup = store(lost.path(), 0, 12).attached().unwrap().directory().to_owned();
+        let logs = SearchedLogs::new(Arc::new(store(new.path(), 1, 2)), new.path().join("index"));
+        assert_eq!(search(&logs), [(1, 2, false)]);
+
+        let restored = new.path().join("archive").join(backup.file_name().unwrap());
+        fs::create_dir(&restored).unwrap();
+        fs::copy(backup.join("store.json"), restored.join("store.json")).unwrap();
+        assert_eq!(search(&logs), [(1, 2, false), (0, 0, true)], "a copy that has only begun is not a whole log");
+
+        for file in fs::read_dir(&backup).unwrap().map(|file| file.unwrap()) {
+            fs::copy(file.path(), restored.join(file.file_name())).unwrap();
+        }
+        assert!(!logs.extend(&MemoryStore::default(), true).unwrap());
+        assert_eq!(search(&logs), [(1, 2, false), (0, 12, false)]);
     }
 }

@@ -165,6 +165,9 @@ impl IndexedLog {
         if indexed > positions.end {
             add_hole(&mut gaps, positions.end, indexed, "the log has lost its end".to_owned());
         }
+        if !self.is_live && positions.is_empty() {
+            add_hole(&mut gaps, 0, 1, "the copy has no segment".to_owned());
+        }
         if positions.start > 0 && span.is_none_or(|(first, _)| from.is_none_or(|from| from < first)) {
             gaps.push(Gap::Ended { before: positions.start });
         }
