@@ -2,5 +2,6 @@
 
 mod check;
 pub(crate) mod fixture;
+mod fuzz;
 mod reading;
 mod retention;
