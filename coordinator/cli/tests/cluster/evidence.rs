@@ -117,8 +117,12 @@ async fn a_signature_is_proved_after_purge_restart_unbinding_destruction_rotatio
         eventually(async || is_confirmed().await.context("not confirmed")).await?;
     }
     let prove = format!("audit prove signed.xml --out live.evidence {officer}");
-    // The coordinator reconnects in its own time, and writes no file before that.
-    eventually(async || Desk { run: &run }.ends(0, &words(&prove))).await?;
+    // The coordinator reconnects in its own time.
+    eventually(async || {
+        let _ = fs::remove_file(run.directory.path().join("live.evidence"));
+        Desk { run: &run }.ends(0, &words(&prove))
+    })
+    .await?;
 
     run.cluster.kill_all_nodes();
     run.cluster.kill_coordinator(0);

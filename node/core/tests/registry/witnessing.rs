@@ -47,7 +47,7 @@ impl Witness {
     fn answer(&mut self, offer: CheckpointOffer) -> Option<WitnessAnswer> {
         self.offers.push(offer.clone());
         let judged = judge(&identity(CLUSTER, 2), &cluster(), (log(1), self.kept.as_ref()), offer, NOW)?;
-        self.kept = judged.record.or(self.kept.take());
+        self.kept = judged.record.or_else(|| self.kept.take());
         self.events.extend(judged.event);
         Some(judged.answer)
     }

@@ -1,6 +1,6 @@
 //! Evidence for one signed document: which card authorized it, who bound that card, and which sites took part.
 //!
-//! [`prove`] collects the evidence from a cluster or from copies of archives. [`verify`] checks it against the genesis
+//! [`prove()`] collects the evidence from a cluster or from copies of archives. [`verify()`] checks it against the genesis
 //! alone. `evidence.md` beside this crate's manifest specifies the file and the checks.
 
 mod card;

@@ -85,7 +85,7 @@ impl ProveError {
 
 /// Collects the evidence for a signed document. A live node that has no checkpoint of its entries yet obtains one.
 ///
-/// Records that no log has are left out with a warning, and [`super::verify`] then finds the evidence incomplete.
+/// Records that no log has are left out with a warning, and [`super::verify()`] then finds the evidence incomplete.
 ///
 /// # Errors
 /// When not even one partial signature of the document can be proved.

@@ -33,7 +33,6 @@ pub(super) struct Story {
     pub(super) crls: Vec<Vec<u8>>,
     pub(super) request: Request,
     pub(super) request_key: Signer,
-    pub(super) has_login: bool,
 }
 
 impl Story {
@@ -66,7 +65,7 @@ impl Story {
         };
         let (opening, crls) = (world.opening(statement, &card), vec![world.card_ca.crl(3, NOW, &[999])]);
         let request_key = session_key();
-        Self { world, card, key, installation, terminal, binding, opening, crls, request, request_key, has_login: true }
+        Self { world, card, key, installation, terminal, binding, opening, crls, request, request_key }
     }
 
     /// Has the card, the terminal and the session key sign a changed statement.
@@ -97,8 +96,7 @@ impl Story {
         let order = |index, order: &Order| applied(index, Command::Order(order.clone()));
         let mut first = vec![order(10, &self.terminal), order(20, &self.installation), order(30, &self.binding)];
         first.push(applied(OPENING_INDEX, Command::SessionOpened(self.opening.clone())));
-        first.extend(self.has_login.then(|| (AuditEvent::Login(self.login()), None)));
-        first.push((self.share(), None));
+        first.extend([(AuditEvent::Login(self.login()), None), (self.share(), None)]);
         Evidence {
             format: FORMAT.to_owned(),
             cluster: self.world.cluster(),

@@ -9,6 +9,8 @@ use super::super::{EVIDENCE_BYTES_MAX, Evidence, Verdict, verify};
 use super::story::{CARD_SERIAL, CREDENTIAL, Story, applied};
 use super::{named, verified};
 
+type Edit<T> = fn(&mut T);
+
 const OTHER_CREDENTIAL: CredentialId = CredentialId::new([0xee; 16]);
 
 #[track_caller]
@@ -60,7 +62,7 @@ fn one_log_is_enough_also_in_a_file_that_windows_has_saved_again() {
 fn evidence_that_lacks_a_part_is_incomplete_and_names_it() {
     let mut story = Story::new();
     let whole = story.evidence();
-    let rows: [(fn(&mut Evidence), &[&str], &str); 8] = [
+    let rows: [(Edit<Evidence>, &[&str], &str); 8] = [
         (|it| it.logs[0].entries[0].record = None, &["login"], "enrolled the terminal is missing"),
         (|it| it.logs[0].entries[1].record = None, &["signer"], "certificate of Hanako Iryo"),
         (|it| it.logs[0].entries[2].record = None, &["binding"], "the order that bound card"),
@@ -82,7 +84,7 @@ fn evidence_that_lacks_a_part_is_incomplete_and_names_it() {
 
 #[test]
 fn records_that_no_honest_node_accepts_are_refuted_although_they_are_in_a_cosigned_log() {
-    let rows: [(fn(&mut Story), &str, &str); 21] = [
+    let rows: [(Edit<Story>, &str, &str); 21] = [
         (|it| it.installation.approvals.clear(), "signer", "not approved"),
         (|it| it.installation.body.cluster = ClusterId::new([1; 32]), "signer", "another cluster"),
         (|it| it.request_key = Signer::ed25519(0x66), "request", "did not sign the request"),
