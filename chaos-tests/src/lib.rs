@@ -6,6 +6,7 @@ mod commands;
 pub mod crl_lists;
 pub mod custody;
 pub mod disk_faults;
+pub mod find_holders;
 mod fixture;
 pub mod measure;
 pub mod mutants;

@@ -131,7 +131,9 @@ pub(super) fn is_whole(written: &Written, programs: &[Command]) -> Result<bool, 
             has_arguments = true;
         }
     }
-    let needs_more = command.has_subcommands() || command.get_arguments().any(Arg::is_required_set);
+    let needs_more = command.has_subcommands()
+        || command.get_arguments().any(Arg::is_required_set)
+        || command.clone().try_get_matches_from([""]).is_err();
     Ok(written.in_block || has_arguments || !needs_more)
 }
 

@@ -157,7 +157,7 @@ pub(super) fn install(directory: &Path) -> anyhow::Result<HolderReport> {
 }
 
 /// Gives another site the measured one's registry, as if it had applied the same log.
-pub(super) fn copy_registry(directory: &Path, to: NodeId) -> anyhow::Result<()> {
+pub(crate) fn copy_registry(directory: &Path, to: NodeId) -> anyhow::Result<()> {
     let copy = site(directory, to).join(STATE);
     std::fs::copy(site(directory, node(1)).join(STATE), &copy).context("cannot copy the registry")?;
     // It counts the commits of the store that was there.

@@ -78,7 +78,7 @@ async fn measure(options: &Options) -> anyhow::Result<Report> {
 }
 
 /// Kills all sites once they have applied the same entries, after which the log that is made here goes on.
-async fn stop_in_step(Fixture { cluster, .. }: &mut Fixture) -> anyhow::Result<()> {
+pub(crate) async fn stop_in_step(Fixture { cluster, .. }: &mut Fixture) -> anyhow::Result<()> {
     let in_step = async || {
         let all = futures::future::join_all(cluster.running().map(|site| cluster.node_status(site))).await;
         let stands = Vec::from_iter(all.into_iter().map(|status| status.and_then(|it| Some((it.leader?, it.applied)))));
