@@ -86,6 +86,7 @@ fn enrol_and_certify(desk: &Desk<'_>, doctors: usize) -> anyhow::Result<()> {
     must_report(&approved(desk, &[0], "credential install --from issued")?, 0, &vec!["done"; doctors])?;
 
     must_report(&desk.ends(0, &requests)?, 0, &vec!["already-done"; doctors])?;
+    pem::parse(desk.ends(0, &words("credential csr dr-01"))?.out)?;
     fs::write(desk.path("issued/cut.pem"), "-----BEGIN CERTIFICATE-----\nMIIB")?;
     let again = desk.ends(1, &words("credential install --from issued --json"))?;
     must_report(&again, 1, &[vec!["already-done"; doctors], vec!["invalid"]].concat())?;
@@ -136,6 +137,10 @@ async fn bind_and_log_in(desk: &Desk<'_>) -> anyhow::Result<()> {
     must_report(&approved(desk, &[1], "credential bind-collected cards")?, 0, &["done"])?;
 
     doctor.log_in(cluster, &directory.join("session.json"), KeyKind::Ed25519, 5).await?;
+    let platform = &cluster.identity(LocalCluster::CLIENT_CLINIC).files;
+    let mut other = desk.command(&words("terminal sessions --credential dr-02 --card dr-01/card.json"));
+    let refused = Ended::of(other.env("WARIFU_CERT", &platform.certificate).env("WARIFU_KEY", &platform.key))?.err;
+    ensure!(refused.contains("this card belongs to holder dr-01"), "{refused}");
     let sessions = desk.ends(0, &words("session list --csv"))?.out;
     ensure!(sessions.contains("dr-01,髙橋 花子,") && sessions.contains("第1診察室"), "{sessions}");
     must_report(&approved(desk, &[0], &format!("facility end {clinic}"))?, 0, &["done"])?;

@@ -79,10 +79,10 @@ pub(super) async fn csr(args: &CsrArgs, console: Console) -> Result<(), CommandE
         match signed.await {
             Ok((answer, path)) => {
                 if !console.is_json() {
-                    console.print(path.map_or_else(
-                        || answer.pem.trim_end().to_owned(),
-                        |path| format!("CSR of {credential} written to {}", path.display()),
-                    ));
+                    match path {
+                        Some(path) => console.print(format!("CSR of {credential} written to {}", path.display())),
+                        None => answer.pem.lines().for_each(|line| console.print(line)),
+                    }
                 }
                 answers.push(answer);
             }

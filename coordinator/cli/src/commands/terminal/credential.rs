@@ -2,10 +2,11 @@
 
 use std::path::PathBuf;
 
-use warifu_api::{ApiClient, HolderCredential};
-use warifu_client::card::{Card, open_card};
-use warifu_client::terminal::{TerminalError, show};
-use warifu_protocol::{Blob, CredentialId, Name};
+use warifu_api::HolderCredential;
+use warifu_client::card::open_card;
+use warifu_client::terminal::show;
+use warifu_desk::directory::CredentialRef;
+use warifu_protocol::{CredentialId, Name};
 
 use crate::args::ConnectionArgs;
 use crate::args::prompt_pin;
@@ -44,15 +45,19 @@ pub(super) async fn credential(args: &CredentialArgs, console: Console) -> Resul
     Ok(())
 }
 
-/// Returns `named`, or else the credential that the card is bound to.
+/// Returns the named credential, or else the one that `by_card` finds. A named holder must be the card's.
 pub(super) async fn named_or_found(
-    named: Option<CredentialId>,
-    client: &ApiClient,
-    card: &mut dyn Card,
-    intermediates: &[Blob],
-) -> Result<CredentialId, TerminalError> {
+    named: Option<&CredentialRef>,
+    by_card: impl AsyncFnOnce() -> Result<HolderCredential, CommandError>,
+) -> Result<CredentialId, CommandError> {
+    if let Some(CredentialRef::Credential(credential)) = named {
+        return Ok(*credential);
+    }
+    let HolderCredential { credential, holder, .. } = by_card().await?;
     match named {
-        Some(credential) => Ok(credential),
-        None => Ok(client.credential_by_card(&show(card, intermediates.to_vec())?).await?.credential),
+        Some(CredentialRef::Holder(named)) if *named != holder => {
+            Err(CommandError::Usage(format!("this card belongs to holder {holder}: use a card of holder {named}")))
+        }
+        _ => Ok(credential),
     }
 }

@@ -10,9 +10,11 @@ use warifu_client::terminal::{
     LoginTerms, SessionFile, SessionSecret, TerminalError, check_clock, clock_ahead, open_session, prepare, show,
     suite_refuses_clock,
 };
+use warifu_desk::directory::CredentialRef;
 use warifu_protocol::limits::SESSION_SIGNATURES_MAX;
-use warifu_protocol::{Blob, CredentialId, Name, SessionId, UnixMillis};
+use warifu_protocol::{Blob, Name, SessionId, UnixMillis};
 
+use super::credential::named_or_found;
 use super::{key_kind, read_intermediates};
 use crate::args::{CardArgs, ConnectionArgs};
 use crate::console::Console;
@@ -20,9 +22,9 @@ use crate::error::CommandError;
 
 #[derive(clap::Args, Debug)]
 pub(crate) struct LoginArgs {
-    /// Credential ID [default: the credential that the card is bound to]
+    /// Credential ID or holder ID [default: the credential that the card is bound to]
     #[arg(long)]
-    credential: Option<CredentialId>,
+    credential: Option<CredentialRef>,
     /// ID of the facility that the terminal belongs to
     #[arg(long)]
     facility: Name,
@@ -87,7 +89,7 @@ pub(super) async fn login(args: &LoginArgs, console: Console) -> Result<(), Comm
     }
     let terms = LoginTerms {
         cluster: genesis.cluster(),
-        credential: args.credential.map_or_else(|| found.map(|found| found.credential), Ok)?,
+        credential: named_or_found(args.credential.as_ref(), async || Ok(found?)).await?,
         facility: args.facility.clone(),
         not_before: now(),
         life_millis: (args.hours * HOUR_MILLIS).min(policy.session_millis_max),

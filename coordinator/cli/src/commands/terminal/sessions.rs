@@ -6,8 +6,9 @@ use serde::Serialize;
 use warifu_client::clock::now;
 use warifu_client::cluster::load_genesis;
 use warifu_client::error::chain;
-use warifu_client::terminal::{TerminalError, check_ended, close_by_card, enquire};
-use warifu_protocol::{CredentialId, OpenSession, SessionId};
+use warifu_client::terminal::{TerminalError, check_ended, close_by_card, enquire, show};
+use warifu_desk::directory::CredentialRef;
+use warifu_protocol::{OpenSession, SessionId};
 
 use super::credential::named_or_found;
 use crate::args::CardArgs;
@@ -17,9 +18,9 @@ use crate::error::CommandError;
 
 #[derive(clap::Args, Debug)]
 pub(crate) struct SessionsArgs {
-    /// Credential ID [default: the credential that the card is bound to]
+    /// Credential ID or holder ID [default: the credential that the card is bound to]
     #[arg(long)]
-    credential: Option<CredentialId>,
+    credential: Option<CredentialRef>,
     /// Close this session (repeatable)
     #[arg(long, value_name = "SESSION")]
     end: Vec<SessionId>,
@@ -48,7 +49,8 @@ pub(super) async fn sessions(args: &SessionsArgs, console: Console) -> Result<()
     let cluster = load_genesis(&args.genesis)?.cluster();
     let client = args.connection.client()?;
     let mut card = args.card.open()?;
-    let credential = named_or_found(args.credential, &client, card.as_mut(), &[]).await?;
+    let by_card = async || Ok(client.credential_by_card(&show(card.as_mut(), Vec::new())?).await?);
+    let credential = named_or_found(args.credential.as_ref(), by_card).await?;
     console.print(format!("The card signs a request for the open sessions of credential {credential}."));
     let pin = args.card.pin(card.as_ref())?;
     let enquiry = enquire(cluster, credential, now(), card.as_mut(), &pin)?;
