@@ -7,7 +7,7 @@ use regex::Regex;
 use serde_json::{Map, Value};
 
 /// What a schema may say that has no part in whether a value fits.
-const REMARKS: [&str; 2] = ["description", "format"];
+const REMARKS: [&str; 3] = ["default", "description", "format"];
 
 /// The published description, and which of its properties and alternatives values have had.
 pub struct Description {
