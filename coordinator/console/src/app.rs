@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use axum::response::{IntoResponse as _, Redirect, Response};
 use parking_lot::Mutex;
 use warifu_api::ApiClient;
+use warifu_application::RegistrarClient;
 use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::Desk;
 use warifu_desk::audit::Auditor;
@@ -26,6 +27,7 @@ pub(crate) struct App {
     pub(crate) officer: OfficerEntry,
     pub(crate) key_file: OfficerKeyFile,
     pub(crate) client: ApiClient,
+    pub(crate) registrar: Option<RegistrarClient>,
     pub(crate) access: Access,
     pub(crate) offers: Offers,
     pub(crate) jobs: Jobs,
@@ -43,6 +45,7 @@ impl App {
             officer: key_file.officer.clone(),
             key_file,
             client: config.desk.connection.client()?,
+            registrar: config.registrar,
             access,
             offers: Offers::default(),
             jobs: Jobs::default(),

@@ -3,6 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
+use warifu_application::RegistrarClient;
 use warifu_client::connection::ConnectionError;
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::OfficerKeyError;
@@ -17,6 +18,8 @@ pub struct ConsoleConfig {
     pub desk: Desk,
     /// The officer's key file.
     pub officer_key: PathBuf,
+    /// The registrar whose applications the console shows.
+    pub registrar: Option<RegistrarClient>,
 }
 
 /// The console cannot start.

@@ -34,6 +34,7 @@ pub(crate) type View = Box<dyn Fn(&Page) -> Markup + Send + Sync>;
 pub(crate) enum Tab {
     Overview,
     Inbox,
+    Applications,
     Holders,
     Batches,
     Lists,
@@ -46,6 +47,7 @@ impl Tab {
     const ALL: &[(Self, &str, &str, &str, &str)] = &[
         (Self::Overview, "/", "概況", "Overview", "M3 12h4l3-8 4 16 3-8h4"),
         (Self::Inbox, "/inbox", "承認箱", "Inbox", "M3 13l3-8h12l3 8v6H3zM3 13h5l1 3h6l1-3h5"),
+        (Self::Applications, "/applications", "申請", "Applications", "M6 3h9l4 4v14H6zM9 12h7M9 16h7"),
         (Self::Holders, "/holders", "加入者", "Holders", "M12 4a4 4 0 100 8 4 4 0 000-8zM4 20c1-6 15-6 16 0"),
         (Self::Batches, "/batches", "一括処理", "Batches", "M12 3l9 5-9 5-9-5zM3 12l9 5 9-5M3 16l9 5 9-5"),
         (Self::Lists, "/lists/sessions", "一覧", "Lists", "M9 6h12M9 12h12M9 18h12M4 6h1M4 12h1M4 18h1"),

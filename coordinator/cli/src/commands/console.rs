@@ -9,7 +9,7 @@ use warifu_console::{ConsoleConfig, start};
 use warifu_desk::Desk;
 use warifu_protocol::limits;
 
-use crate::args::ConnectionArgs;
+use crate::args::{ConnectionArgs, RegistrarArgs};
 use crate::console::Console;
 use crate::error::CommandError;
 use crate::invitations::invite_on_enter;
@@ -42,6 +42,9 @@ pub(crate) struct ConsoleArgs {
     valid_hours: u64,
 
     #[command(flatten)]
+    registrar: RegistrarArgs,
+
+    #[command(flatten)]
     connection: ConnectionArgs,
 }
 
@@ -51,9 +54,11 @@ pub(crate) async fn run(args: ConsoleArgs, console: Console) -> Result<(), Comma
     let cluster = load_cluster(&genesis, args.roster.as_deref())?;
     let (connection, order_life_millis) = (args.connection.connection(), args.valid_hours * HOUR_MILLIS);
     let desk = Desk { genesis, cluster, connection, order_life_millis };
+    let registrar = args.registrar.optional(&args.connection)?;
     // The console may be asked to generate and deal holders' keys.
     harden_for_keys(|warning| console.warn(warning));
-    let consoles = [start(ConsoleConfig { port: args.port.unwrap_or(0), desk, officer_key: args.officer }).await?];
+    let consoles =
+        [start(ConsoleConfig { port: args.port.unwrap_or(0), desk, officer_key: args.officer, registrar }).await?];
     tokio::select! {
         () = invite_on_enter(&consoles, console) => {}
         () = interrupted() => {}

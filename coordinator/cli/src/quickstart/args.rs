@@ -120,7 +120,7 @@ async fn keep_running(trial: &mut Trial, program: &Path, console: Console) -> Re
     let unsigned = trial.cluster.directory().join(keep::UNSIGNED_FILE);
     files::write_new(&unsigned, sample::new_prescription().as_bytes(), MODE_PUBLIC)?;
     let agent = start_agent(trial).await?;
-    let consoles = start_consoles(&trial.cluster).await?;
+    let consoles = start_consoles(&trial.cluster, &trial.registry.desk).await?;
     console.print_lines(keep::text(trial, &agent, program));
     let passphrase = trial.cluster.officers.passphrase_file.display();
     console.print(format!("Work as an officer in a browser; the trial officers' passphrase is in {passphrase}"));

@@ -1,5 +1,7 @@
 //! The pages. A handler reads plain data from the desk, and a view turns that data into markup.
 
+mod application;
+mod applications;
 mod audit;
 mod batch_lines;
 mod batches;

@@ -14,8 +14,8 @@ use warifu_client::loopback::{protect_page, protect_response};
 use warifu_report::Language;
 
 use super::{
-    audit, batches, evidence, holder, holder_actions, holders, inbox, jobs, lists, officers, overview, report, review,
-    runbooks,
+    applications, audit, batches, evidence, holder, holder_actions, holders, inbox, jobs, lists, officers, overview,
+    report, review, runbooks,
 };
 use crate::access::{ENTRANCE, cookies, set_cookie};
 use crate::app::App;
@@ -29,6 +29,7 @@ pub(crate) fn router(app: Arc<App>) -> Router {
         .merge(overview::routes())
         .merge(runbooks::routes())
         .merge(inbox::routes())
+        .merge(applications::routes())
         .merge(holders::routes())
         .merge(holder::routes())
         .merge(holder_actions::routes())

@@ -74,7 +74,8 @@ impl Fixture {
         let connection = start_coordinator(directory.path(), Arc::clone(&script));
         let desk = Desk { genesis, cluster, connection, order_life_millis: 3_600_000 };
         let access = Access::new(HERE.parse().expect("an address"));
-        let app = Arc::new(App::open(ConsoleConfig { port: 0, desk, officer_key }, access).expect("opens"));
+        let app =
+            Arc::new(App::open(ConsoleConfig { port: 0, desk, officer_key, registrar: None }, access).expect("opens"));
         let router = router(Arc::clone(&app));
         let mut fixture =
             Self { app, script, cookie: String::new(), token: String::new(), router, _directory: directory };

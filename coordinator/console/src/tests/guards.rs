@@ -6,7 +6,8 @@ use super::fixture::{Fixture, HERE, OWN_ORIGIN};
 
 const PAGES: [&str; 9] =
     ["/", "/inbox", "/holders", "/holders.csv", "/batches", "/lists/sessions", "/officers", "/audit", "/nothing"];
-const FORMS: [&str; 9] = [
+const FORMS: [&str; 10] = [
+    "/applications/accept",
     "/leave",
     "/officers",
     "/batches/revoke",

@@ -95,9 +95,10 @@ impl Sitting {
         let dossiers = loop {
             let mut dossiers = registrar.dossiers(&Stage::RUNNING).await?;
             dossiers.retain(|dossier| only.is_empty() || only.contains(&dossier.id()));
+            let needs = needs(&client, &dossiers).await?;
             let is_coming =
                 |(dossier, need): &(&Dossier, Need)| matches!(need, Need::Certificate) && dossier.problem.is_none();
-            let coming = dossiers.iter().zip(needs(&client, &dossiers).await?).filter(is_coming).count();
+            let coming = dossiers.iter().zip(needs).filter(is_coming).count();
             if coming < fewest {
                 (fewest, until) = (coming, Instant::now() + CERTIFICATE_DEADLINE);
             }

@@ -1,0 +1,170 @@
+//! Holders' applications: the list, and the officer's decisions.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{Path, State};
+use axum::routing::{get, post};
+use maud::{Markup, html};
+use warifu_application::{Dossier, RegistrarClient, Stage};
+use warifu_desk::Silent;
+use warifu_desk::applications::Sitting;
+use warifu_protocol::{Note, OfficerRole};
+use warifu_report::Text;
+
+use super::application::{self, rows};
+use crate::app::App;
+use crate::failure::{Failure, Reply};
+use crate::jobs::Done;
+use crate::offers::Offer;
+use crate::orders::outcome;
+use crate::page::{Page, Tab};
+use crate::submission::Submission;
+use crate::widgets::{Paging, Tone, banner, empty, lines, subtabs};
+
+pub(super) fn routes() -> Router<Arc<App>> {
+    Router::new()
+        .route("/applications", get(list))
+        .route("/applications/accept", post(accept_all))
+        .route("/applications/continue", post(resume))
+        .route("/applications/{id}", get(show))
+        .route("/applications/{id}/accept", post(accept))
+        .route("/applications/{id}/refuse", post(refuse))
+}
+
+/// The parts of the list: the value of `show`, the names, and the stages.
+const PARTS: [(&str, &str, &str, &[Stage]); 4] = [
+    ("", "審査待ち", "To decide", &[Stage::Review]),
+    ("running", "処理中", "In progress", &Stage::RUNNING),
+    ("done", "完了", "Done", &[Stage::Done]),
+    ("refused", "却下", "Refused", &[Stage::Refused]),
+];
+
+fn registrar(app: &App) -> Result<RegistrarClient, Failure> {
+    app.registrar.clone().ok_or_else(|| Failure::input(no_registrar()))
+}
+
+fn no_registrar() -> Text {
+    Text::new(
+        "登録局が設定されていません。申請を扱うには、登録局のアドレスを指定してコンソールを起動してください。",
+        "No registrar is configured. To decide applications, start the console with the registrar's address.",
+    )
+}
+
+async fn list(State(app): State<Arc<App>>, page: Page) -> Reply {
+    let title = page.t("申請", "Applications");
+    let Some(registrar) = &app.registrar else {
+        return Ok(page.show(Tab::Applications, title, &empty(no_registrar().get(page.language))));
+    };
+    let (part, .., stages) = PARTS.into_iter().find(|part| part.0 == page.query.text("show")).unwrap_or(PARTS[0]);
+    // Closed applications add up over the years, so they are read a page at a time.
+    let (dossiers, next) = if Stage::OPEN.contains(&stages[0]) {
+        (registrar.dossiers(stages).await?, None)
+    } else {
+        let found = registrar.page(stages, page.query.optional("after")?.unwrap_or(0)).await?;
+        (found.applications, found.next)
+    };
+    let tabs = PARTS.map(|(value, japanese, english, _)| {
+        (format!("/applications?show={value}"), page.t(japanese, english).to_owned(), value == part)
+    });
+    let paging = Paging::of(&page.query, dossiers.len());
+    let content = html! {
+        (subtabs(tabs))
+        @if dossiers.is_empty() {
+            (empty(page.t("該当する申請はありません。", "There are no such applications.")))
+        } @else {
+            @if page.officer.role != OfficerRole::Auditor { (actions(&page, &dossiers)) }
+            (rows(&page, paging.rows(&dossiers)))
+            (paging.links(page.language, "/applications", &page.query))
+        }
+        @if let Some(after) = next {
+            p { a href={ "/applications?show=" (part) "&after=" (after) } { (page.t("これより後の申請", "Later applications")) } }
+        }
+    };
+    Ok(page.show(Tab::Applications, title, &content))
+}
+
+fn has_passed(dossier: &Dossier) -> bool {
+    dossier.standing.stage == Stage::Review && dossier.doubts.is_empty()
+}
+
+fn actions(page: &Page, dossiers: &[Dossier]) -> Markup {
+    let passed = dossiers.iter().filter(|dossier| has_passed(dossier)).count();
+    html! {
+        @if passed > 0 {
+            form.actions.spaced method="post" action="/applications/accept" {
+                (page.token())
+                button { (page.t(format!("すべての確認を通過した {passed} 件を受理"), format!("Accept the {passed} that passed every check"))) }
+            }
+        }
+        @if dossiers.iter().any(|dossier| Stage::RUNNING.contains(&dossier.standing.stage)) {
+            form.actions.spaced method="post" action="/applications/continue" {
+                (page.token()) button { (page.t("自分の担当分を進める", "Continue with my part")) }
+            }
+        }
+    }
+}
+
+async fn show(State(app): State<Arc<App>>, Path(id): Path<String>, page: Page) -> Reply {
+    let dossier = registrar(&app)?.dossier(&id).await?;
+    Ok(page.show(Tab::Applications, dossier.application.name.as_str(), &application::view(&page, &dossier)))
+}
+
+async fn accept_all(State(app): State<Arc<App>>, _: Submission) -> Reply {
+    let mut dossiers = registrar(&app)?.dossiers(&[Stage::Review]).await?;
+    dossiers.retain(has_passed);
+    offer_acceptance(&app, dossiers, None).await
+}
+
+async fn accept(State(app): State<Arc<App>>, Path(id): Path<String>, form: Submission) -> Reply {
+    offer_acceptance(&app, vec![registrar(&app)?.dossier(&id).await?], form.optional("checked")?).await
+}
+
+async fn offer_acceptance(app: &App, dossiers: Vec<Dossier>, checked: Option<Note>) -> Reply {
+    let sitting =
+        Sitting::accept(app.inbox().await?, registrar(app)?, &dossiers, checked.as_ref(), &app.officer).await?;
+    offer(app, Text::new("申請を受理", "Accept applications"), sitting, dossiers, checked).await
+}
+
+async fn refuse(State(app): State<Arc<App>>, Path(id): Path<String>, form: Submission) -> Reply {
+    let (dossiers, reason): (_, Note) = (vec![registrar(&app)?.dossier(&id).await?], form.required("reason")?);
+    let sitting = Sitting::refuse(app.inbox().await?, registrar(&app)?, &dossiers, &reason, &app.officer).await?;
+    offer(&app, Text::new("申請を却下", "Refuse the application"), sitting, dossiers, Some(reason)).await
+}
+
+async fn resume(State(app): State<Arc<App>>, form: Submission) -> Reply {
+    let only = form.optional("id")?;
+    let sitting = Sitting::resume(app.inbox().await?, registrar(&app)?, only.as_slice(), &app.officer, &Silent).await?;
+    offer(&app, Text::new("申請の処理を進める", "Continue the accepted applications"), sitting, Vec::new(), None).await
+}
+
+/// Shows the decisions, with the officer's `words`, and the orders that the key will sign.
+async fn offer(app: &App, title: Text, sitting: Sitting, decided: Vec<Dossier>, words: Option<Note>) -> Reply {
+    let (orders, waiting, is_empty) = (sitting.orders(), sitting.waiting(), sitting.is_empty());
+    let mut offer = Offer::new(Tab::Applications, title).button(Text::new("署名する", "Sign")).details(move |page| {
+        html! {
+            @if is_empty { (empty(page.t("あなたの署名を待っているものはありません。", "Nothing waits for your signature."))) }
+            @if !decided.is_empty() { (rows(page, &decided)) }
+            @if let Some(words) = &words { p { strong { (page.t("記録される文：", "Recorded with your decision: ")) } (words) } }
+            @if !waiting.is_empty() { (banner(Tone::Info, &lines(&waiting))) }
+        }
+    });
+    if !orders.is_empty() {
+        offer = offer.orders(&app.known_desk(), &orders).await?;
+    }
+    if is_empty {
+        return Ok(app.offer(offer));
+    }
+    Ok(app.offer(offer.run(move |key, job| async move {
+        let items = sitting.run(&key, &job).await?;
+        let done = if orders.is_empty() {
+            Done::new(Text::new("記録しました。", "The decision is recorded."))
+        } else {
+            outcome(&items)
+        };
+        Ok(done.next(
+            "/applications?show=running".to_owned(),
+            Text::new("処理中の申請へ", "Show the applications in progress"),
+        ))
+    })))
+}
