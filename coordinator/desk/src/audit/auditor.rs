@@ -9,12 +9,13 @@ use warifu_client::card::{Card, Pin};
 use warifu_client::clock::now;
 use warifu_client::keys::{KeyKind, LocalKey, OfficerKey};
 use warifu_protocol::audit_query::{
-    Asker, AuditCall, AuditReply, BUCKET_MILLIS_MIN, CARD_GRANT_MILLIS_MAX, Count, Grant, KIND_SIGNATURE,
-    OFFICER_GRANT_MILLIS_MAX, Proofs, SignedGrant, SiteFacts,
+    Asker, AuditCall, AuditReply, BUCKET_MILLIS_MIN, CARD_GRANT_MILLIS_MAX, Count, Gap, Grant, KIND_SIGNATURE,
+    LogState, OFFICER_GRANT_MILLIS_MAX, Proofs, SignedGrant, SiteFacts,
 };
 use warifu_protocol::wire::{Read, View};
 use warifu_protocol::{
-    Blob, ClusterRecord, CredentialId, Genesis, LogId, NodeId, Order, Threshold, UnixMillis, verify_roster_chain,
+    Blob, Checkpoint, ClusterRecord, CredentialId, Genesis, LogId, NodeId, Order, Sha256, Threshold, UnixMillis,
+    verify_roster_chain,
 };
 
 use super::copies::{ArchiveCopy, Copies};
@@ -217,6 +218,12 @@ impl Auditor {
 
     pub(super) fn coverage(&self, mut tally: Tally, from: Option<UnixMillis>) -> Coverage {
         if let Backend::Copies(copies) = &self.backend {
+            // A copy that fails is damaged, which is worse than a site that was left out.
+            for (log, reason) in std::mem::take(&mut tally.failed) {
+                let checkpoint = Checkpoint { size: 0, root: Sha256::new([0; 32]) };
+                let gaps = vec![Gap::Unreadable { from: 0, to: copies.size(log), reason }];
+                tally.add(LogState { log, checkpoint, first_at: None, gaps });
+            }
             tally.heard.values_mut().for_each(|state| state.gaps.extend(copies.unwitnessed(state.log)));
         }
         let is_outdated = self.remote().is_some_and(|remote| remote.is_roster_outdated(&self.cluster));

@@ -100,6 +100,12 @@ impl Copies {
         Ok((Self { logs }, orders))
     }
 
+    /// Returns the number of entries in the copy of a log.
+    pub(super) fn size(&self, log: LogId) -> u64 {
+        let copied = self.logs.iter().find(|copied| copied.indexed.id() == log);
+        copied.and_then(|copied| copied.store.positions().ok()).map_or(0, |positions| positions.end)
+    }
+
     /// Returns the gap of a log whose end no cosigned checkpoint covers.
     pub(super) fn unwitnessed(&self, log: LogId) -> Option<Gap> {
         let from = self.logs.iter().find(|copied| copied.indexed.id() == log)?.unwitnessed?;

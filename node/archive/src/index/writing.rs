@@ -49,7 +49,10 @@ impl Index {
     /// Indexes up to `limit` further entries in one transaction, and returns whether that was all. Entries that cannot
     /// be read are noted as holes, and tried again at each call that has nothing else to do.
     pub(crate) fn extend(&self, log: &dyn AuditLog, state: &dyn StateStore, limit: u64) -> Result<bool, IndexError> {
-        let (positions, reach) = (log.positions()?, self.reach()?);
+        let reach = self.reach()?;
+        // Reading past its end makes a copy list its segments again, of which more may have been restored.
+        let _ = log.read(reach.end, 1);
+        let positions = log.positions()?;
         let transaction = self.connection.unchecked_transaction()?;
         let mut writer = Writer { index: self, log, state, counts: BTreeMap::new(), names: BTreeSet::new() };
         if positions.start > reach.start {
