@@ -62,7 +62,11 @@ impl StoreArchive {
     /// Stores a cosigned checkpoint. The segments must already reach its size.
     pub fn store_checkpoint(&self, size: u64, note: &str) -> Result<(), ArchiveError> {
         let path = numbered(self.directory(), size, CHECKPOINT);
-        if path.exists() { Ok(()) } else { files::write(&path, SHARED, note.as_bytes()) }
+        if !path.exists() {
+            files::write(&path, SHARED, note.as_bytes())?;
+            self.forget_totals();
+        }
+        Ok(())
     }
 
     /// Returns the end of the oldest segments that have nothing of a period after `through`; `None` if there are none.

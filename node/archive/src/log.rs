@@ -65,9 +65,15 @@ pub trait AuditLog: Send + Sync {
         with_tree(self, size, |reader| tree::inclusion_proof(size, position, reader))
     }
 
-    /// Proves that the first `size` entries begin with the first `old`.
+    /// Proves that the first `size` entries begin with the first `old`. A stored hash may be damaged, and witnesses
+    /// take a wrong proof for a rewritten log, so the proof is verified against the log's own roots.
     fn consistency_proof(&self, size: u64, old: u64) -> Result<Vec<Sha256>, ArchiveError> {
-        with_tree(self, size, |reader| tree::consistency_proof(size, old, reader))
+        let proof = with_tree(self, size, |reader| tree::consistency_proof(size, old, reader))?;
+        if tree::verify_consistency(&proof, size, self.root(size)?, old, self.root(old)?).is_err() {
+            let reason = format!("a hash in the proof from {old} to {size} entries is damaged; check the archive");
+            return Err(ArchiveError::Store { reason });
+        }
+        Ok(proof)
     }
 }
 

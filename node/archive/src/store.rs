@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use parking_lot::Mutex;
 use tlog_tiles::tlog::split_stored_hash_index;
@@ -30,11 +31,28 @@ pub struct StoreArchive {
     listing: Mutex<Option<Arc<[u64]>>>,
     /// The range of Raft indexes of each segment's records, as far as [`Self::records_between`] has read them.
     indexes: Mutex<BTreeMap<u64, Option<(u64, u64)>>>,
+    /// The result of the last walk over all files, of which ten years leave some 260,000.
+    totals: Mutex<Option<Totals>>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Totals {
+    /// The directory's modification time before the walk.
+    modified: Option<SystemTime>,
+    cosigned: u64,
+    bytes: u64,
 }
 
 impl StoreArchive {
     pub(crate) fn new(archive: Archive, directory: PathBuf, info: StoreInfo) -> Self {
-        Self { archive, directory, info, listing: Mutex::default(), indexes: Mutex::default() }
+        Self {
+            archive,
+            directory,
+            info,
+            listing: Mutex::default(),
+            indexes: Mutex::default(),
+            totals: Mutex::default(),
+        }
     }
 
     /// Returns the archive that this store is part of.
@@ -87,10 +105,10 @@ impl StoreArchive {
     }
 
     /// Describes the files from their names, their sizes and two headers. Fields that only a node knows keep their
-    /// defaults.
+    /// defaults. The directory is walked only if it has changed.
     pub fn status(&self) -> Result<ArchiveStatus, ArchiveError> {
-        let (segments, positions) = (self.list_segments()?, self.positions()?);
-        let sizes = files::list(&self.directory, |name| Some(self.directory.join(name).metadata().ok()?.len()))?;
+        let Totals { cosigned, bytes, .. } = self.totals()?;
+        let (segments, positions) = (self.segments()?, self.positions()?);
         Ok(ArchiveStatus {
             retention: self.retention()?,
             first: positions.start,
@@ -101,14 +119,15 @@ impl StoreArchive {
                 .map(|oldest| oldest.header.times.0),
             entries: positions.end,
             archived: positions.end,
-            cosigned: self.checkpoint_sizes()?.pop().unwrap_or(0),
+            cosigned,
             segments: segments.len() as u64,
-            bytes: sizes.iter().sum(),
+            bytes,
             ..ArchiveStatus::default()
         })
     }
 
     /// Finds the records with the `limit` lowest Raft indexes in a range. Returns their positions by index.
+    /// Recovered records are out of order, so the first call reads the header of every segment.
     pub fn records_between(
         &self,
         range: &RangeInclusive<u64>,
@@ -155,6 +174,12 @@ impl StoreArchive {
     /// Discards the listing of the segments, so that the next read sees those that were added or deleted.
     pub fn forget_listing(&self) {
         *self.listing.lock() = None;
+        self.forget_totals();
+    }
+
+    /// Follows a write, which the directory's modification time may be too coarse to show.
+    pub(crate) fn forget_totals(&self) {
+        *self.totals.lock() = None;
     }
 
     /// Reads, unseals and checks the record of an entry.
@@ -174,6 +199,21 @@ impl StoreArchive {
             }
         };
         if sha256(&bytes) == *hash.as_bytes() { Ok(Kept::Record(bytes)) } else { Err(changed()) }
+    }
+
+    fn totals(&self) -> Result<Totals, ArchiveError> {
+        let mut known = self.totals.lock();
+        let modified = self.directory.metadata().and_then(|metadata| metadata.modified()).ok();
+        if let Some(totals) = *known
+            && modified.is_some()
+            && totals.modified == modified
+        {
+            return Ok(totals);
+        }
+        self.list_segments()?;
+        let sizes = files::list(&self.directory, |name| Some(self.directory.join(name).metadata().ok()?.len()))?;
+        let cosigned = self.checkpoint_sizes()?.pop().unwrap_or(0);
+        Ok(*known.insert(Totals { modified, cosigned, bytes: sizes.iter().sum() }))
     }
 
     fn segments(&self) -> Result<Arc<[u64]>, ArchiveError> {

@@ -142,3 +142,26 @@ fn the_closing_of_a_session_by_its_card_is_sealed() {
     }
     assert_eq!(site.copy().kept(position).unwrap(), Kept::Record(record));
 }
+
+#[test]
+fn a_changed_hash_of_the_tree_gives_no_consistency_proof() {
+    let site = Site::new();
+    site.close(1000, &Retention::default());
+    let (path, hash) = (site.file(0, "segment"), site.log.root(2).unwrap());
+    let mut bytes = fs::read(&path).unwrap();
+    let at = bytes.windows(32).position(|window| window == hash.as_bytes().as_slice()).unwrap();
+    bytes[at] ^= 1;
+    fs::write(&path, bytes).unwrap();
+    assert!(matches!(site.copy().consistency_proof(site.log.size(), 3), Err(ArchiveError::Store { .. })));
+}
+
+#[test]
+fn the_status_follows_new_segments_and_checkpoints() {
+    let site = Site::new();
+    let status = || site.store.status().map(|status| (status.segments, status.cosigned)).unwrap();
+    assert_eq!(status(), (0, 0));
+    site.store.close(&site.log, 0, 5, &Retention::default()).unwrap();
+    assert_eq!(status(), (1, 0));
+    site.store.store_checkpoint(5, "a note").unwrap();
+    assert_eq!(status(), (1, 5));
+}
