@@ -1,7 +1,8 @@
 //! Fetching the records of entries that a snapshot skipped.
 //!
 //! The node asks all others for the same range and keeps a record only if f + 1 give the same bytes. It moves past a
-//! part of the range only when 2f + 1 have answered for it, so that f nodes cannot hide a record by leaving it out.
+//! part of the range when 2f + 1 have answered for it, so that f nodes cannot hide a record by leaving it out. If
+//! fewer have that part, f + 1 are enough, provided that they confirm every record that any of them gives.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -83,14 +84,25 @@ impl Backfill {
         }
     }
 
-    /// Fetches one page, and returns whether that succeeded.
+    /// Fetches one page of the first range that enough nodes have, and returns whether there was one.
     async fn step(&self) -> anyhow::Result<bool> {
-        let NodeContext { identity, current, gate, local, state, .. } = &self.context;
+        let NodeContext { current, gate, local, .. } = &self.context;
         if !gate.is_open() || current.log_version() < RECORDS_SINCE {
             return Ok(false);
         }
         let reader = Arc::clone(local);
-        let Some(range) = blocking::run(move || reader.skipped()).await??.into_iter().next() else { return Ok(false) };
+        let ranges = blocking::run(move || reader.skipped()).await??;
+        for range in ranges {
+            if self.fetch(range).await? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Fetches the first page of a range, and returns whether that succeeded.
+    async fn fetch(&self, range: RangeInclusive<u64>) -> anyhow::Result<bool> {
+        let NodeContext { identity, current, local, state, .. } = &self.context;
         let (cluster, state) = (current.cluster(), state.clone());
         let others = Vec::from_iter(cluster.node_ids().into_iter().filter(|node| *node != identity.node()));
         let pages = join_all(others.iter().map(|node| self.ask(*node, &range))).await.into_iter().flatten().collect();
@@ -132,7 +144,8 @@ fn agreed(
 ) -> Option<(u64, Vec<Vouched>)> {
     pages.retain(|(_, page)| range.contains(&page.through));
     pages.sort_by_key(|(_, page)| std::cmp::Reverse(page.through));
-    let through = pages.get(asked.min(2 * liars + 1).checked_sub(1)?)?.1.through;
+    let quorum = pages.get(asked.min(2 * liars + 1).checked_sub(1)?);
+    let (has_quorum, through) = (quorum.is_some(), quorum.or_else(|| pages.get(liars))?.1.through);
     let mut given = BTreeMap::new();
     for (node, page) in pages {
         for record in page.records.into_iter().filter(|record| (*range.start()..=through).contains(&record.index)) {
@@ -140,8 +153,20 @@ fn agreed(
             given.entry(key).or_insert_with(|| (record, BTreeSet::new())).1.insert(node);
         }
     }
-    let records = given.into_values().filter(|(_, nodes)| nodes.len() > liars);
-    Some((through, records.map(|(record, nodes)| (record, Vec::from_iter(nodes))).collect()))
+    let given = given.into_values().map(|(record, nodes)| (record, Vec::from_iter(nodes)));
+    let (records, doubtful): (Vec<Vouched>, Vec<Vouched>) = given.partition(|(_, nodes)| nodes.len() > liars);
+    if let Some((first, nodes)) = doubtful.first() {
+        if !has_quorum {
+            return None;
+        }
+        tracing::warn!(
+            count = doubtful.len(),
+            first = first.index,
+            ?nodes,
+            "too few nodes confirm some skipped records, so this node does not keep them"
+        );
+    }
+    Some((through, records))
 }
 
 #[cfg(test)]
@@ -170,6 +195,14 @@ mod tests {
             assert_eq!(judge(&[(20, lie), (20, honest), (20, honest)]), Some((20, honest.to_vec())));
         }
         assert_eq!(judge(&[(99, honest), (20, honest), (20, honest)]), None);
+    }
+
+    #[test]
+    fn two_nodes_are_enough_if_they_agree_on_everything() {
+        let honest: &[(u64, u8)] = &[(11, 1), (15, 2)];
+        assert_eq!(judge(&[(20, honest)]), None);
+        assert_eq!(judge(&[(20, honest), (20, honest)]), Some((20, honest.to_vec())));
+        assert_eq!(judge(&[(20, &honest[..1]), (20, honest)]), None);
     }
 
     #[test]
