@@ -33,4 +33,4 @@ pub use language::{Language, Text};
 pub use party::Party;
 pub use report::{Report, SignedReport, Tally};
 pub use time::{Period, PeriodError, japan_time};
-pub use verification::{Check, Verdict, Verification, verify};
+pub use verification::{Check, Verdict, Verification, verify, verify_with_roster};

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use warifu_core::printable::{self, error_chain};
-use warifu_protocol::Genesis;
+use warifu_protocol::{ClusterRecord, Genesis};
 
 use crate::answers::Opinion;
 use crate::attestation::AttestationBody;
@@ -37,11 +37,19 @@ pub struct Verification {
 }
 
 /// Checks a report file against the genesis of its cluster, up to the first check that refutes it. *Proved* means that
-/// the custodian and the CA signed exactly this report, whatever it says about the criteria.
+/// the custodian and the CA signed exactly this report, whatever it says about the criteria. The report supplies its
+/// own roster, so officers who were removed can still sign one; [`verify_with_roster`] notices that.
 #[must_use]
 pub fn verify(bytes: &[u8], genesis: &Genesis) -> Verification {
+    verify_with_roster(bytes, genesis, None)
+}
+
+/// As [`verify`], but the report is *incomplete* if a signer is not in the `current` roster: nothing then shows that
+/// the signature was made while the officer was in office.
+#[must_use]
+pub fn verify_with_roster(bytes: &[u8], genesis: &Genesis, current: Option<&ClusterRecord>) -> Verification {
     let mut verification = Verification { verdict: Verdict::Proved, checks: Vec::new() };
-    if let Err((name, reason)) = verification.run(bytes, genesis) {
+    if let Err((name, reason)) = verification.run(bytes, genesis, current) {
         verification.add(&name, Verdict::Refuted, reason);
     }
     verification
@@ -68,7 +76,12 @@ impl Verification {
         lines
     }
 
-    fn run(&mut self, bytes: &[u8], genesis: &Genesis) -> Result<(), (String, String)> {
+    fn run(
+        &mut self,
+        bytes: &[u8],
+        genesis: &Genesis,
+        current: Option<&ClusterRecord>,
+    ) -> Result<(), (String, String)> {
         let (signed, form) = SignedReport::read(bytes).map_err(|error| ("file".to_owned(), error_chain(&error)))?;
         let report = &signed.report;
         let digest = report.digest();
@@ -81,8 +94,8 @@ impl Verification {
             },
         );
         report.check_roster(genesis).map_err(|error| ("roster".to_owned(), error_chain(&error)))?;
-        let version = report.facts.cluster.roster_version;
-        self.add("roster", Verdict::Proved, format!("roster version {version} follows from the genesis"));
+        let (verdict, reason) = judge_roster(&signed, current);
+        self.add("roster", verdict, reason);
         for (place, attestation) in signed.attestations.iter().enumerate() {
             let party = attestation.body.party.to_string();
             signed.check_attestation(place).map_err(|error| (party.clone(), error_chain(&error)))?;
@@ -101,6 +114,30 @@ impl Verification {
     pub fn add(&mut self, name: &str, verdict: Verdict, reason: String) {
         self.verdict = self.verdict.max(verdict);
         self.checks.push(Check { name: name.to_owned(), verdict, reason });
+    }
+}
+
+/// Says which roster the signers are judged by, and compares them with the current one.
+fn judge_roster(signed: &SignedReport, current: Option<&ClusterRecord>) -> (Verdict, String) {
+    let facts = &signed.report.facts;
+    let own = format!(
+        "revision {}, which the report gives as current at {} JST, follows from the genesis",
+        facts.cluster.revision(),
+        japan_time(facts.prepared_at)
+    );
+    let Some(current) = current else {
+        return (Verdict::Proved, format!("{own}; no current roster was given, so a signer may have been removed"));
+    };
+    let given = format!("the given roster (revision {})", current.revision());
+    let mut signers = signed.attestations.iter().map(|attestation| &attestation.body.officer);
+    match signers.find(|officer| current.officer(officer) != facts.cluster.officer(officer)) {
+        Some(officer) => (
+            Verdict::Incomplete,
+            format!(
+                "{own}, but {given} lacks officer {officer} with that key and role, who may have signed out of office"
+            ),
+        ),
+        None => (Verdict::Proved, format!("{own}, and every signer is in {given}")),
     }
 }
 

@@ -1,6 +1,7 @@
 //! Fetches all pages of a search, and verifies their rows.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
 
 use warifu_core::audit::verify_inclusion;
 use warifu_protocol::audit_query::{
@@ -19,6 +20,10 @@ use crate::progress::{Activity, Progress, Silent};
 const EMPTY_PAGES_MAX: usize = 1_000;
 /// Pages that are requested again because the index is behind. Each request gives the node two seconds to catch up.
 const CATCH_UPS_MAX: usize = 5;
+/// The longest search of a running cluster: half of an officer's grant.
+const SEARCH_DEADLINE: Duration = Duration::from_secs(30 * 60);
+/// The last f nodes of a search get twice the time that the others took, and this much more.
+const STRAGGLER_GRACE: Duration = Duration::from_secs(45);
 /// Pieces of the largest CRL.
 const CRL_PIECES_MAX: usize = (CRL_BYTES_MAX as usize).div_ceil(CRL_SET_PIECE_BYTES);
 
@@ -63,11 +68,21 @@ pub(super) struct Paging<'a> {
     pub(super) tally: Tally,
     pub(super) entries: Vec<FoundEntry>,
     unknown: Option<Vec<String>>,
+    /// The time from the start at which unfinished logs are given up.
+    deadline: Duration,
 }
 
 impl<'a> Paging<'a> {
     pub(super) fn new(filter: &'a Filter, limit: usize) -> Self {
-        Self { filter, limit, logs: BTreeMap::new(), tally: Tally::default(), entries: Vec::new(), unknown: None }
+        Self {
+            filter,
+            limit,
+            logs: BTreeMap::new(),
+            tally: Tally::default(),
+            entries: Vec::new(),
+            unknown: None,
+            deadline: SEARCH_DEADLINE,
+        }
     }
 
     /// Returns the logs that have more rows to give.
@@ -81,6 +96,20 @@ impl<'a> Paging<'a> {
         let log = page.state.log;
         if let Err(reason) = self.try_take(page) {
             self.fail(log, reason);
+        }
+    }
+
+    /// Counts the unfinished logs as not heard once their time is up, so that `liars` nodes cannot prolong a search.
+    pub(super) fn give_up_late(&mut self, elapsed: Duration, liars: usize) {
+        let pending = self.pending();
+        let nodes: BTreeSet<NodeId> = pending.iter().map(|(log, _)| log.node).collect();
+        if nodes.len() <= liars {
+            self.deadline = self.deadline.min(elapsed * 2 + STRAGGLER_GRACE);
+        }
+        if elapsed >= self.deadline {
+            for (log, _) in pending {
+                self.fail(log, format!("its search did not end within {} s; narrow the period", elapsed.as_secs()));
+            }
         }
     }
 
@@ -194,6 +223,7 @@ impl Auditor {
         let activity = Activity::start(progress, "searching the audit logs");
         let (mut paging, mut after, mut nodes) = (Paging::new(filter, limit.max(1)), Vec::new(), nodes.to_vec());
         let limit = u32::try_from(limit).unwrap_or(u32::MAX).clamp(1, PAGE_ROWS_MAX);
+        let start = Instant::now();
         loop {
             let call = AuditCall::Search { filter: filter.clone(), records, limit, after: after.clone() };
             let mut unanswered: BTreeSet<LogId> = after.iter().map(|(log, _)| *log).collect();
@@ -221,6 +251,9 @@ impl Auditor {
             for log in unanswered {
                 let reason = unheard.iter().find(|(node, _)| *node == log.node).map(|(_, reason)| reason.clone());
                 paging.fail(log, reason.unwrap_or_else(|| "it did not continue its answer".to_owned()));
+            }
+            if self.is_live() {
+                paging.give_up_late(start.elapsed(), usize::from(self.cluster().liars));
             }
             after = paging.pending();
             if after.is_empty() {

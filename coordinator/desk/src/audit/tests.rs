@@ -2,6 +2,8 @@
 
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+use std::time::Duration;
+
 use warifu_api::{AuditAnswers, AuditFailure};
 use warifu_protocol::audit_query::{AuditAnswer, AuditReply, Cursor, Filter, Gap, Labels, LogState, Page, Record, Row};
 use warifu_protocol::canonical::sha256;
@@ -110,6 +112,19 @@ fn pages_are_followed_to_the_end_but_not_for_ever() {
         paging.take(endless.clone());
         paging.tally.failed.contains_key(&log(2, 0))
     }));
+}
+
+#[test]
+fn a_node_that_is_still_paging_long_after_the_others_counts_as_not_heard() {
+    let filter = Filter::default();
+    let mut paging = Paging::new(&filter, 10);
+    paging.take(page(1));
+    paging.take(Page { rows: Vec::new(), next: Some(Cursor::default()), ..page(2) });
+    for (seconds, pending) in [(1, 1), (40, 1), (50, 0)] {
+        paging.give_up_late(Duration::from_secs(seconds), 1);
+        assert_eq!(paging.pending().len(), pending);
+    }
+    assert!(paging.tally.failed[&log(2, 0)].contains("did not end") && paging.tally.heard.contains_key(&log(1, 0)));
 }
 
 fn coverage(cluster: &ClusterRecord, heard: Vec<LogState>, from: Option<UnixMillis>) -> Coverage {

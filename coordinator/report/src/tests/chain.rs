@@ -49,6 +49,14 @@ fn a_report_is_proved_once_the_custodian_and_the_ca_have_signed_in_turn() {
 }
 
 #[test]
+fn a_report_is_incomplete_if_the_current_roster_lacks_a_signer() {
+    let (file, (without_auditors, _, with_auditors)) = (fully_signed(facts()).to_json(), super::fixture::history());
+    for (current, expected) in [(with_auditors, Verdict::Proved), (without_auditors, Verdict::Incomplete)] {
+        assert_eq!(crate::verify_with_roster(file.as_bytes(), &genesis(), Some(&current)).verdict, expected);
+    }
+}
+
+#[test]
 fn only_the_right_officer_signs_and_only_in_turn() {
     let mut signed = unsigned(facts());
     let refusal = |signed: &SignedReport, party, entry: OfficerEntry| {

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use warifu_client::cluster::load_genesis;
+use warifu_client::cluster::{load_cluster, load_genesis};
 use warifu_client::files;
 use warifu_desk::audit::evidence::{self, EVIDENCE_BYTES_MAX, Verdict, Verification};
 use warifu_document::DOCUMENT_FILE_BYTES_MAX;
@@ -19,7 +19,7 @@ pub(super) const AFTER_HELP: &str = "The command needs no cluster and trusts onl
     3  Incomplete: nothing is wrong, but something is missing\n\n\
     Examples:\n  \
     warifu audit verify signed.evidence --document signed.xml --genesis genesis.toml\n  \
-    warifu audit verify report.html --genesis genesis.toml";
+    warifu audit verify report.html --genesis genesis.toml --roster roster.json";
 
 #[derive(clap::Args, Debug)]
 pub(crate) struct VerifyArgs {
@@ -32,6 +32,9 @@ pub(crate) struct VerifyArgs {
     /// Signed genesis file of the cluster
     #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
     genesis: PathBuf,
+    /// Current roster from `warifu roster export`, to check that a report's signers are still officers
+    #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
+    roster: Option<PathBuf>,
 }
 
 pub(super) fn run(args: &VerifyArgs, console: Console) -> Result<Exit, CommandError> {
@@ -39,7 +42,10 @@ pub(super) fn run(args: &VerifyArgs, console: Console) -> Result<Exit, CommandEr
     let file = files::read(&args.file, "evidence or report", EVIDENCE_BYTES_MAX.max(warifu_report::REPORT_BYTES_MAX))?;
     let usage = |reason: &str| Err(CommandError::Usage(reason.to_owned()));
     let verification = match (&args.document, warifu_report::is_report(&file)) {
-        (None, true) => warifu_report::verify(&file, &genesis),
+        (None, true) => {
+            let current = args.roster.as_deref().map(|path| load_cluster(&genesis, Some(path))).transpose()?;
+            warifu_report::verify_with_roster(&file, &genesis, current.as_ref())
+        }
         (Some(_), true) => return usage("the file is a report, which is verified without --document"),
         (None, false) => {
             return usage("the file is not a report; to verify evidence, pass its signed document with --document");

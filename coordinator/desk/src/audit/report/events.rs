@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_protocol::audit_query::{Filter, Records};
-use warifu_protocol::{AuditEvent, ClusterRecord, Command, CredentialId, Order, OrderCommand, Sha256, UnixMillis};
+use warifu_protocol::{
+    AuditEvent, ClusterRecord, Command, CredentialId, NodeId, Order, OrderCommand, Sha256, UnixMillis,
+};
 use warifu_report::facts::{Activity, Binding, EventCount, Incident, IncidentKind};
 use warifu_report::plot::Buckets;
 
@@ -36,7 +38,7 @@ impl<'a> RosterHistory<'a> {
         let kinds = Vec::from_iter(orders.iter().map(|order| order.body.command.kind()).collect::<BTreeSet<_>>());
         let found =
             if kinds.is_empty() { Vec::new() } else { reader.look_up(&of_kinds(&kinds), Records::Omit, None).await? };
-        let applied = applied_once(&found);
+        let applied = applied_once(reader, &found);
         // An earlier release logged no order ids, but the orders are in the sequence of their entries.
         let time = |(place, order): (usize, &Order)| {
             let by_id = applied.iter().find(|found| found.labels.order == Some(order.body.id));
@@ -51,19 +53,45 @@ impl<'a> RosterHistory<'a> {
     }
 }
 
-/// Returns one entry for each applied command, in the order of the Raft log: the earliest that knows its order. Entries
-/// for recovered records are left out, because they have the time of the recovery.
-fn applied_once(entries: &[FoundEntry]) -> Vec<&FoundEntry> {
-    let mut applied = BTreeMap::<(u64, Sha256), &FoundEntry>::new();
+/// Returns one entry for each applied command, in the order of the Raft log. A command that at most f nodes have logged
+/// may be invented: it yields to a confirmed one of the same order, and is otherwise named as a gap of a live report.
+fn applied_once<'a>(reader: &Reader<'_>, entries: &'a [FoundEntry]) -> Vec<&'a FoundEntry> {
+    let mut applied = BTreeMap::<(u64, Sha256), BTreeMap<NodeId, &'a FoundEntry>>::new();
     for found in entries {
-        if let AuditEvent::EntryApplied { index, entry, refusal: None, .. } = found.entry.event {
-            let chosen = applied.entry((index, entry)).or_insert(found);
-            if chosen.labels.order.is_none() && found.labels.order.is_some() {
-                *chosen = found;
-            }
+        if let Some(command) = found.entry.event.record() {
+            applied.entry(command).or_default().entry(found.log.node).or_insert(found);
         }
     }
-    applied.into_values().collect()
+    let liars = usize::from(reader.auditor.cluster().liars);
+    let chosen: Vec<(&'a FoundEntry, bool)> =
+        applied.values().filter_map(|by_node| Some((typical(by_node)?, by_node.len() > liars))).collect();
+    let confirmed: BTreeSet<_> =
+        chosen.iter().filter(|(_, is_confirmed)| *is_confirmed).filter_map(|(found, _)| found.labels.order).collect();
+    let mut once = Vec::new();
+    for (found, is_confirmed) in chosen {
+        if !is_confirmed && found.labels.order.is_some_and(|order| confirmed.contains(&order)) {
+            continue;
+        }
+        if !is_confirmed && reader.auditor.is_live() && found.entry.at >= reader.period.from {
+            let reason = format!("too few other sites confirm its entry {}, which this report uses", found.position);
+            reader.note(Some(found.log.node), &reason);
+        }
+        once.push(found);
+    }
+    once
+}
+
+/// Chooses among the nodes' entries for one command: one that knows its order, with the most common labels and the
+/// median time. Entries for recovered records are left out, because they have the time of the recovery.
+fn typical<'a>(by_node: &BTreeMap<NodeId, &'a FoundEntry>) -> Option<&'a FoundEntry> {
+    let mut entries: Vec<&'a FoundEntry> = by_node.values().copied().collect();
+    entries.retain(|found| matches!(found.entry.event, AuditEvent::EntryApplied { .. }));
+    let common: &'a FoundEntry = entries.iter().copied().max_by_key(|found| {
+        (found.labels.order.is_some(), entries.iter().filter(|other| other.labels == found.labels).count())
+    })?;
+    entries.retain(|found| found.labels == common.labels);
+    entries.sort_by_key(|found| found.entry.at);
+    entries.get(entries.len() / 2).copied()
 }
 
 pub(super) async fn incidents(reader: &Reader<'_>) -> Result<Vec<Incident>, AuditError> {
@@ -121,7 +149,7 @@ pub(super) async fn bindings(reader: &Reader<'_>) -> Result<Vec<Binding>, AuditE
         officers: found.labels.officers.clone(),
         application: found.labels.credential.and_then(|credential| applications.get(&credential).copied()),
     };
-    Ok(applied_once(&found).into_iter().map(binding).collect())
+    Ok(applied_once(reader, &found).into_iter().map(binding).collect())
 }
 
 /// Returns the latest application that each credential's notes name.
