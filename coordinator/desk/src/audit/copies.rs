@@ -161,8 +161,12 @@ fn witnessed_size(cluster: &ClusterRecord, log: LogId, store: &StoreArchive, siz
     if opened.log != log {
         return Err(format!("its checkpoint is that of {}", opened.log));
     }
-    // If segments are missing, the searches name them.
-    let (Ok(root), Ok(proof)) = (store.root(size), store.consistency_proof(size, cosigned.size)) else { return Ok(0) };
+    let (root, proof) = match (store.root(size), store.consistency_proof(size, cosigned.size)) {
+        (Ok(root), Ok(proof)) => (root, proof),
+        (_, Err(warifu_archive::ArchiveError::Store { reason })) => return Err(reason),
+        // If segments are missing, the searches name them.
+        _ => return Ok(0),
+    };
     verify_consistency(&proof, size, root, cosigned.size, cosigned.root)
         .map_err(|_| "its entries differ from those that the other sites cosigned".to_owned())?;
     Ok(cosigned.size)
