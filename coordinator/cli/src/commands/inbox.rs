@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use warifu_client::cluster::{load_cluster, load_genesis};
 use warifu_client::keys::{OfficerKey, OfficerKeyFile};
-use warifu_desk::inbox::{Inbox, InboxState, Item, Reference, Scope, is_whole_batch};
+use warifu_desk::inbox::{Inbox, InboxState, Item, Reference, Scope, is_shown_in_full, is_whole_batch};
 use warifu_desk::orders::{Attachment, HolderLookup, OrderError, OrderFile};
 use warifu_desk::{Desk, Plan, StopWait};
 use warifu_protocol::{Note, OfficerEntry, limits};
@@ -101,6 +101,12 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
             let items = inbox.select(&reference).await?;
             review(&inbox, items.iter().filter_map(|item| item.order.as_ref()).collect(), console).await?;
             print_items(&items, officer.as_ref(), console);
+            // A coordinator could hide an order now, and return it for `approve --yes`.
+            if items.iter().any(|item| item.state.is_open()) && !is_shown_in_full(&reference, &items) {
+                console.warn(format!(
+                    "these are not exactly the orders of {reference}: approve without --yes, and read each order then"
+                ));
+            }
         }
         Some(InboxAction::Approve { reference, yes, no_wait, passphrase }) => {
             let (path, officer) = signer()?;

@@ -18,7 +18,7 @@ use crate::directory::{card_kind, look_up};
 use crate::orders::OrderFile;
 
 /// An order that ends sooner may expire while officers read the batch, so it is written again.
-const REMAINING_MILLIS_MIN: u64 = 10 * 60 * 1000;
+pub(super) const REMAINING_MILLIS_MIN: u64 = 10 * 60 * 1000;
 
 pub(super) async fn plan(draft: &mut Draft<'_>, client: &ApiClient, inputs: &[Input]) -> Result<(), BatchError> {
     let orders: Vec<Result<(Order, Binding), String>> = inputs.iter().map(|input| read(draft, &input.bytes)).collect();
@@ -32,6 +32,10 @@ pub(super) async fn plan(draft: &mut Draft<'_>, client: &ApiClient, inputs: &[In
             let row = rows.next().and_then(|mut rows| rows.pop());
             let row = row.ok_or_else(|| format!("the cluster has no credential {credential}"))?;
             line.identify(&row);
+            // One operator can record a name in kanji, so the approvers also need the name in the subject.
+            if row.kanji.is_some() {
+                line.name = format!("{} ({})", row.name(), row.subject.common_name());
+            }
             let notice =
                 if matches!(order.body.command, OrderCommand::BindWithNotice { .. }) { " WITH NOTICE" } else { "" };
             line.action = format!("bind the {}{notice}", card_kind(kind));

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use warifu_client::clock::now;
 use warifu_client::error::{ErrorKind, chain};
 use warifu_client::keys::OfficerKey;
 use warifu_protocol::{OrderBody, OrderId, Sha256, UnixMillis};
 
+use super::bindings::REMAINING_MILLIS_MIN;
 use super::line::{Line, Status};
 use super::run::Batch;
 use crate::inbox::{Inbox, InboxState, Reference, Scope};
@@ -49,7 +51,9 @@ pub(super) async fn adopt(desk: &Desk, lines: &mut [Line], orders: &mut [OrderFi
         return Ok(());
     }
     let items = Inbox::open(desk).await?.list(Scope::Open).await?;
-    let waiting = items.into_iter().filter(|item| item.state == InboxState::Waiting).filter_map(|item| item.order);
+    let until = now().plus(REMAINING_MILLIS_MIN);
+    let waiting = items.into_iter().filter(|item| item.state == InboxState::Waiting && item.not_after > until);
+    let waiting = waiting.filter_map(|item| item.order);
     let mut waiting: BTreeMap<Sha256, OrderFile> = waiting.map(|order| (content(&order), order)).collect();
     let mut replaced = BTreeMap::new();
     for order in orders {

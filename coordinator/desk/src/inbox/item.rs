@@ -3,7 +3,7 @@
 use serde::Serialize;
 use warifu_protocol::{
     ApprovalRule, ClusterRecord, CredentialId, InboxEntry, InboxState, Name, NodeId, Objection, OfficerEntry, OrderId,
-    Posting, Sha256, UnixMillis, batch_of,
+    Posting, Reference, Sha256, UnixMillis, batch_of,
 };
 
 use crate::orders::{OrderError, OrderFile};
@@ -151,6 +151,14 @@ pub fn is_whole_batch(items: &[Item]) -> bool {
     items.iter().all(|item| item.batch == batch)
 }
 
+/// Returns true if the items hold the text of every order that the reference commits to. Otherwise an officer who has
+/// read them has not read all that the reference names.
+#[must_use]
+pub fn is_shown_in_full(reference: &Reference, items: &[Item]) -> bool {
+    let digests: Vec<Sha256> = items.iter().map(|item| item.digest).collect();
+    reference.matches(batch_of(&digests)) && items.iter().all(|item| item.order.is_some())
+}
+
 pub(super) fn false_entry(reason: &str) -> OrderError {
     OrderError::InboxFalse { reason: reason.to_owned() }
 }
@@ -239,5 +247,11 @@ mod tests {
         let batch = batch_of(&[items[0].digest, items[1].digest]);
         items.iter_mut().for_each(|item| item.batch = batch);
         assert_eq!([1, 2, 3].map(|count| is_whole_batch(&items[..count])), [false, true, false]);
+
+        let reference = Reference::of(batch);
+        assert_eq!([1, 2, 3].map(|count| is_shown_in_full(&reference, &items[..count])), [false, true, false]);
+        assert!(is_shown_in_full(&Reference::of(items[0].digest), &items[..1]));
+        items[1].order = None;
+        assert!(!is_shown_in_full(&reference, &items[..2]));
     }
 }

@@ -9,6 +9,6 @@ mod new_keys;
 mod reads;
 
 pub use changes::Submission;
-pub use item::{Item, is_whole_batch};
+pub use item::{Item, is_shown_in_full, is_whole_batch};
 pub use reads::{Inbox, Scope};
 pub use warifu_protocol::{InboxState, Objection, Reference};
