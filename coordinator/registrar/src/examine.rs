@@ -70,6 +70,10 @@ pub(crate) fn check_terms(
     }
     let card = signed(&application.card_certificate, &application.card_signature)?;
     let intermediates = application.intermediates.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
+    // The binding's order takes them to every site, so a signature certificate, which has the address, must not be one.
+    if !intermediates.iter().all(Certificate::is_ca) {
+        return Err(Reason::CardRefused.because("its intermediates must be CA certificates"));
+    }
     let anchors = anchors(cluster);
     let path = verify_path(&card, &intermediates, &anchors, binding.kind.anchor_kind(), now);
     Ok(path.map_err(|error| refused(&error))?.issuer().spki_hash())
@@ -84,6 +88,15 @@ pub(crate) fn judge(dossier: &mut Dossier, licence: LicenceAnswer) {
     let (application, identity) = (&dossier.application, &dossier.signer.identity);
     let is_stated = |name: &String| letters(name).eq(letters(application.name.as_str()));
     let is_hpki = dossier.signer.kind == SignerKind::Hpki;
+    let verdict = match licence.verdict {
+        // A command may search by name, and then misses a name with substitute characters.
+        LicenceVerdict::Unknown | LicenceVerdict::AnotherPerson
+            if licence.source == LicenceSource::Command && identity.has_substitutes =>
+        {
+            LicenceVerdict::Unclear
+        }
+        verdict => verdict,
+    };
     let found = [
         (Doubt::SubstituteCharacters, identity.has_substitutes),
         (Doubt::NameDiffers, !identity.name.as_ref().is_some_and(is_stated) || !licence.name.iter().all(is_stated)),
@@ -101,10 +114,10 @@ pub(crate) fn judge(dossier: &mut Dossier, licence: LicenceAnswer) {
             licence.registration_date.is_some_and(|date| date != application.registration_date),
         ),
         (Doubt::RoleDiffers, is_hpki && !identity.roles.iter().any(|role| role == application.licence.role())),
-        (Doubt::LicenceUnclear, licence.verdict == LicenceVerdict::Unclear),
+        (Doubt::LicenceUnclear, verdict == LicenceVerdict::Unclear),
     ];
     dossier.doubts = found.into_iter().filter_map(|(doubt, is_found)| is_found.then_some(doubt)).collect();
-    let reason = match licence.verdict {
+    let reason = match verdict {
         LicenceVerdict::Match | LicenceVerdict::Unclear => None,
         LicenceVerdict::Unknown => Some(Reason::LicenceUnknown),
         LicenceVerdict::Withdrawn => Some(Reason::LicenceWithdrawn),

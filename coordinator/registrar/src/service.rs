@@ -14,6 +14,7 @@ use warifu_desk::directory::{Lookup, look_up};
 use warifu_protocol::wire::RevocationQuery;
 use warifu_protocol::{Blob, ClusterRecord, Genesis, Name, SpkiHash, verify_roster_chain};
 
+use crate::authority::Exchange;
 use crate::config::Config;
 use crate::error::{Failure, StartError};
 use crate::issuers::{Issuers, SKEW_MILLIS};
@@ -105,23 +106,43 @@ impl Registrar {
         }
     }
 
+    /// Repeats the checks whose result can change while an application waits for review.
+    async fn check_again(&self, mut dossier: Dossier, cluster: &ClusterRecord) -> Result<(), Failure> {
+        let Submission { cms, application } = self.store(|store| store.original(dossier.id()))?;
+        let signer = cms::verify(cms.as_slice(), application.as_ref().map(Blob::as_slice))?.signer;
+        block_in_place(|| self.issuers.check(&signer, now()))?;
+        // The application's age counts only when it is handed in.
+        let issuer = examine::check_terms(&dossier.application, cluster, u16::MAX, now())?;
+        self.check_card(&dossier.application, issuer).await?;
+        let answer = self.licences.ask(&dossier.application, dossier.birth_date()).await;
+        examine::judge(&mut dossier, answer);
+        match dossier.standing.refusal {
+            Some(refusal) => Err(refusal.into()),
+            None => Ok(()),
+        }
+    }
+
     /// Records an officer's decision.
     pub(crate) async fn decide(&self, signed: SignedDecision) -> Result<Standing, Failure> {
         let (id, officer) = (signed.decision.application, signed.decision.officer.clone());
-        if !signed.is_authorized(&self.cluster().await?) {
+        let cluster = self.cluster().await?;
+        if !signed.is_authorized(&cluster) {
             let detail = "the decision is not signed by an operator or security officer of the cluster";
             return Err(Failure::request(403, "decision-unauthorized", detail));
         }
         if signed.decision.at.distance(now()) > SKEW_MILLIS {
             return Err(Failure::request(422, "decision-expired", "the decision is not current; check the clock"));
         }
-        if matches!(signed.decision.verdict, Verdict::Accept { .. }) {
-            // The certificate may have been revoked while the application waited.
-            let Submission { cms, application } = self.store(|store| store.original(id))?;
-            let signer = cms::verify(cms.as_slice(), application.as_ref().map(Blob::as_slice))?.signer;
-            block_in_place(|| self.issuers.check(&signer, now()))?;
+        let waiting = self.store(|store| store.find(&id.to_string()))?;
+        if waiting.standing.stage == Stage::Review && matches!(signed.decision.verdict, Verdict::Accept { .. }) {
+            self.check_again(waiting, &cluster).await?;
         }
-        let standing = self.store(|store| store.update(id, now(), |dossier| record(dossier, signed)))?.standing;
+        let dossier = self.store(|store| store.update(id, now(), |dossier| record(dossier, signed)))?;
+        if dossier.standing.stage == Stage::Refused && self.config.ca.command.is_none() {
+            // A person must not carry its CSR to the CA. A certificate's file stays, because the CA must revoke it.
+            let _ = block_in_place(|| files::remove(&Exchange::of(&self.config, &dossier).csr));
+        }
+        let standing = dossier.standing;
         tracing::info!(application = %id, %officer, stage = standing.stage.word(), "recorded a decision");
         self.work.notify_one();
         Ok(standing)

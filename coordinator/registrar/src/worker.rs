@@ -68,6 +68,10 @@ async fn step(registrar: &Registrar, dossier: &Dossier, need: Need, anchors: &[T
     let stage = match need {
         Need::Key | Need::Generation => Stage::Key,
         Need::Certificate => {
+            // A pass can take minutes, in which an officer may have refused the application.
+            if registrar.store(|store| store.find(&id.to_string()))?.standing.stage == Stage::Refused {
+                return Ok(true);
+            }
             if let Err(error) = write_csr(registrar, dossier, &exchange).await {
                 tracing::warn!(application = %id, error, "cannot get the CSR; the next pass tries again");
                 return Ok(true);

@@ -58,6 +58,7 @@ async fn bad_input_is_refused_by_name() {
         (edited(Application { card_signature: Blob(vec![1; 256]), ..good.clone() }), Reason::CardRefused),
         (edited(Application { bound_card: Some(unsigned_approval), ..good.clone() }), Reason::CardRefused),
         (edited(office.application_with(100, unpinned)), Reason::CardRefused),
+        (edited(Application { intermediates: vec![Blob(office.signer.clone())], ..good.clone() }), Reason::CardRefused),
         (edited(office.application(999)), Reason::LicenceUnknown),
         (edited(office.application(200)), Reason::LicenceWithdrawn),
         (edited(office.application(300)), Reason::LicenceOfAnother),

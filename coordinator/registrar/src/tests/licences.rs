@@ -2,8 +2,10 @@
 
 use encoding_rs::SHIFT_JIS;
 use warifu_application::{Doubt, LicenceVerdict, Reason};
+use warifu_testkit::{DAY, NOW};
+use warifu_trial::pki::Resident;
 
-use super::fixture::{Office, REGISTER};
+use super::fixture::{JPKI, Office, REGISTER, certified, resident};
 use crate::licences::Licences;
 use crate::register::Register;
 
@@ -86,6 +88,19 @@ async fn a_command_answers_or_else_an_officer_must() {
     office.licences = Licences::Officer;
     let dossier = office.dossier(&application).await;
     assert!(dossier.doubts == [Doubt::LicenceUnclear] && dossier.note().as_str().ends_with("licence: officer)"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_name_with_substitutes_goes_to_a_person_if_a_command_does_not_find_it() {
+    let mut office = Office::new();
+    let words = ["echo", r#"{"verdict":"unknown"}"#].map(str::to_owned).into();
+    office.licences = Licences::Command { words, directory: office.path("") };
+    let application = office.application(100);
+    assert_eq!(office.reason(&office.signed(&application)).await, Some(Reason::LicenceUnknown));
+    office.signer = certified(&JPKI, &Resident { substitutes: "高".to_owned(), ..resident() }, NOW.plus(DAY));
+    let dossier = office.dossier(&application).await;
+    assert_eq!(dossier.standing.refusal, None);
+    assert_eq!(dossier.doubts, [Doubt::SubstituteCharacters, Doubt::LicenceUnclear]);
 }
 
 #[test]
