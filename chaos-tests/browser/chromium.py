@@ -140,7 +140,9 @@ class Chromium:
             assert text in page, f"{text!r} is not on {self.url()}:\n{page[:3000]}"
 
     def emulate(self, width: int, scheme: str, height: int = 760) -> None:
-        self.devtools("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False)
+        self.devtools(
+            "Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False
+        )
         self.devtools("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
 
     def photograph(self, path: Path) -> None:

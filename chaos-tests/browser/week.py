@@ -43,7 +43,9 @@ class Week:
 
     def start(self, *arguments: str) -> str:
         """Starts a command that serves consoles, opens their one-time addresses, and returns what it printed."""
-        process = subprocess.Popen([self.warifu, *arguments], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
+        process = subprocess.Popen(
+            [self.warifu, *arguments], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True
+        )
         self.stack.callback(process.wait)
         self.stack.callback(process.send_signal, signal.SIGINT)
         assert process.stdout is not None
@@ -90,6 +92,7 @@ class Week:
             self.album.add(label.lower())
         self.sit("security-1", "Runbook")
         self.album.add("runbook")
+        self.album.add_views(self.out / "views", STYLE)
 
     def enrol_doctors(self) -> None:
         browser, header = self.browser, "holder,common_name,serial_number,kanji"
@@ -208,7 +211,6 @@ class Week:
         self.sit("operator-3", "Inbox", "Resume card")
         self.sign()
         browser.expect("The cluster has applied it")
-        self.sit("operator-1", "Inbox", "Done", "Resume card")
         self.sit("operator-1", "Inbox", "Done")
         browser.expect("Declined")
         self.album.add("inbox-done")
@@ -271,12 +273,11 @@ def main(warifu: str, out: Path) -> None:
     with tempfile.TemporaryDirectory() as work, contextlib.ExitStack() as stack:
         with step("start"):
             week = Week(warifu, Path(work), out, stack)
-        days = [week.enrol_doctors, week.revoke_doctors, week.replace_officer, week.lose_a_card, week.audit]
+        days = [week.enrol_doctors, week.revoke_doctors, week.audit, week.replace_officer, week.lose_a_card]
         try:
             for day in [week.look_around, *days, week.visit_another_page]:
                 with step(day.__name__.replace("_", " ")):
                     day()
-            week.album.add_views(out / "views", STYLE)
         finally:
             print(f"{len(week.album.names)} pages on {week.album.write_sheets()} sheets in {out}")
         assert not week.album.flaws, "\n".join(week.album.flaws)
