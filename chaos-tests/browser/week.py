@@ -67,7 +67,9 @@ class Week:
 
     def run(self, *arguments: object) -> str:
         command = [self.warifu, *map(str, arguments)]
-        return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+        result = subprocess.run(command, check=False, capture_output=True, text=True)
+        assert result.returncode == 0, f"{command}: {result.stderr}"
+        return result.stdout
 
     def sit(self, officer: str, *path: str) -> None:
         """Goes to an officer's console, and follows links."""
@@ -144,7 +146,7 @@ class Week:
         self.album.add("certificates-done")
 
         self.sit("operator-1", "Holders")
-        browser.fill("Name in any script", "高橋　花")
+        browser.fill("Name, identifier", "高橋　花")
         browser.go("Search")
         browser.expect("7 found", "髙橋 花子", "No card")
         self.album.add("search")
@@ -217,16 +219,18 @@ class Week:
 
     def audit(self) -> None:
         browser = self.browser
-        self.sit("security-2", "Unlock for one hour")
+        self.sit("auditor", "Unlock for one hour")
         self.album.add("unlock")
         self.sign("Unlock")
         browser.go("Hour")
         assert browser.ask("return document.querySelectorAll('.plot rect title').length"), "the plot has no bar"
         self.album.add("overview")
-        self.sit("security-2", "Holders", "TRIAL Ishi")
+        browser.emulate(1200, "light", 720)
+        browser.photograph(self.out / "readme.png")
+        self.sit("auditor", "Holders", "TRIAL Ishi")
         browser.expect("prescription")
         self.album.add("holder")
-        self.sit("security-2", "Audit")
+        self.sit("auditor", "Audit")
         browser.fill("Kind", "Revoke")
         browser.go("Search")
         browser.expect(f"{REVOKED} found")
@@ -237,7 +241,7 @@ class Week:
         browser.go("Collect")
         assert browser.ask("return document.querySelector('#result')?.innerText") == "Proved", browser.text()
         self.album.add("evidence")
-        self.sit("security-2", "Audit", "Report")
+        self.sit("auditor", "Audit", "Report")
         self.album.add("report-form")
         browser.go("Prepare the report")
         assert browser.save("Save report.html", "report.html").stat().st_size

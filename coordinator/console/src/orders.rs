@@ -93,7 +93,7 @@ pub(crate) fn view(page: &Page, orders: &[ShownOrder], is_to_sign: bool) -> Mark
         vec![html! { strong { (page.say(&words::kind(kind))) } }, html! { (count) }, html! { (needs) }]
     });
     html! {
-        h2 { @if is_to_sign { (page.t("あなたの鍵が署名する内容", "What your key will sign")) } @else { (page.t("指示の内容", "The orders")) } }
+        h2 #orders { @if is_to_sign { (page.t("あなたの鍵が署名する内容", "What your key will sign")) } @else { (page.t("指示の内容", "The orders")) } }
         (table(&page.t(["指示", "件数", "必要な承認"], ["Order", "Count", "Needs"]), summary))
         @if is_to_sign {
             @for caution in kinds.keys().filter_map(|(kind, _)| words::caution(kind)) { (banner(Tone::Warning, &page.say(&caution))) }

@@ -42,6 +42,11 @@ pub(crate) fn lines<T: AsRef<str>>(lines: impl IntoIterator<Item = T>) -> Markup
     html! { @for line in lines { div.line lang="en" { (plain(line.as_ref())) } } }
 }
 
+/// Renders an identifier or a number, which a table must not break.
+pub(crate) fn whole(value: &impl Display) -> Markup {
+    html! { span.whole { (plain(&value.to_string())) } }
+}
+
 pub(crate) fn badge(tone: Tone, text: &str) -> Markup {
     html! { span class={ "badge " (tone.class()) } { (plain(text)) } }
 }

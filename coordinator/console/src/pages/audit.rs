@@ -96,7 +96,7 @@ pub(super) async fn plot(app: &App, page: &Page) -> Markup {
     let series = [Series { label: &label, tone: plot::Tone::Good, values: &values }];
     html! {
         (subtabs(SPANS.iter().map(|span| (page.link("span", span.0), page.t(span.2, span.3).to_owned(), span == chosen))))
-        div.plot tabindex="0" { (TimePlot { title: &label, buckets, series: &series }) }
+        div.plot { (TimePlot { title: &label, buckets, series: &series }) }
         div.quiet { (lines(counted.coverage.warnings())) }
     }
 }
@@ -168,7 +168,7 @@ pub(super) fn view(page: &Page, found: &Result<Option<SearchResult>, Failure>) -
     let query = &page.query;
     let kinds = words::KINDS.iter().map(|(kind, japanese, english)| ((*kind).to_owned(), page.t(*japanese, *english)));
     html! {
-        form.card.actions role="search" action="/audit" {
+        form.card.actions.grid role="search" action="/audit" {
             (input(page.t("加入者の ID", "Holder's identifier"), "text", "holder", query))
             (input(page.t("施設", "Facility"), "text", "facility", query))
             (input(page.t("文書 ID", "Document id"), "text", "document", query))
@@ -211,10 +211,10 @@ fn events<'a>(page: &Page, rows: impl Iterator<Item = &'a EventRow>) -> Markup {
             time(row.at),
             html! { (page.say(&words::kind(&row.kind))) @if let Some(code) = &row.refusal { " " (badge(Tone::Bad, code)) } },
             html! {
-                @if let (Some(credential), Some(holder)) = (labels.credential, &labels.holder) { a href={ "/holders/" (credential) } { (holder) } }
+                @if let (Some(credential), Some(holder)) = (labels.credential, &labels.holder) { a.whole href={ "/holders/" (credential) } { (holder) } }
                 @if let Some(name) = &labels.name { div.quiet { (plain(name)) } }
             },
-            html! { @if let Some(facility) = &labels.facility { (facility) } },
+            html! { @if let Some(facility) = &labels.facility { span.whole { (facility) } } },
             html! { (plain(&row.detail)) @if let Some(id) = &row.document_id { div.quiet { (plain(&id.to_string())) } } },
             html! { span.whole { (row.sites()) } },
         ]

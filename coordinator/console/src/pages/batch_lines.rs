@@ -7,7 +7,7 @@ use warifu_report::Text;
 
 use crate::jobs::Done;
 use crate::page::Page;
-use crate::widgets::{Paging, Tone, badge, lines, plain, table};
+use crate::widgets::{Paging, Tone, badge, lines, plain, table, whole};
 
 /// Returns the result that shows these lines and offers them as a file.
 pub(super) fn report(all: Vec<Line>, tone: Tone, text: Text) -> Done {
@@ -61,8 +61,8 @@ pub(super) fn view(page: &Page, all: &[Line]) -> Markup {
     let rows = paging.rows(&sorted).map(|line| {
         vec![
             html! { @if let Some(number) = line.line { (number) } @else { (plain(&line.source)) } },
-            plain(&line.id),
-            plain(&line.name),
+            whole(&line.id),
+            html! { div.name { (plain(&line.name)) } },
             state(line.status),
             lines([&line.action, &line.detail].into_iter().filter(|text| !text.is_empty())),
         ]

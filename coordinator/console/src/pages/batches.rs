@@ -274,7 +274,7 @@ async fn enrol(app: Arc<App>, list: List, size: Option<KeySize>, dealer: Name, j
 fn preview(job: &Job, all: Vec<batch::Line>, reading: Option<String>) -> Offer {
     Offer::new(job.tab, job.title.clone()).details(move |page| {
         html! {
-            p { (page.t("まだ何も実行していません。承認すると、次のとおり処理します。", "Nothing has been done yet. This is what happens when it is approved.")) }
+            p { (page.t("まだ何も実行していません。承認すると、次のとおり処理します。", "Nothing has been done yet. This is what happens when it is approved.")) " " a href="#orders" { (page.t("署名する内容へ", "Go to the orders")) } }
             (batch_lines::view(page, &all))
             div.quiet { (lines(&reading)) }
         }

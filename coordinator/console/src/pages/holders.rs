@@ -17,7 +17,7 @@ use crate::failure::{Failure, Reply};
 use crate::fields::Fields;
 use crate::jobs::Download;
 use crate::page::{Page, Tab};
-use crate::widgets::{Tone, badge, day, empty, input, plain, select, table};
+use crate::widgets::{Tone, badge, day, empty, input, plain, select, table, whole};
 use crate::words;
 
 pub(super) fn routes() -> Router<Arc<App>> {
@@ -62,12 +62,12 @@ pub(super) fn view(page: &Page, found: &Result<HolderPage, Failure>) -> Markup {
     html! {
         form.card.actions role="search" action="/holders" {
             label.field.wide {
-                (page.t("氏名（漢字・かな・ローマ字）、ID、登録番号", "Name in any script, identifier or registration number"))
-                input type="search" name="q" value=(query.text("q")) autofocus[query.text("after").is_empty()];
+                (page.t("氏名、ID、登録番号", "Name, identifier or number"))
+                input type="search" name="q" placeholder="髙橋 / たかはし / Takahashi" value=(query.text("q")) autofocus[query.text("after").is_empty()];
             }
             (select(page.t("状態", "State"), "state", query, [any.clone()].into_iter().chain(states)))
             (select(page.t("鍵の種類", "Suite"), "suite", query, [any].into_iter().chain(suites)))
-            (input(page.t("証明書の期限がこれより前", "Certificate ends before"), "date", "ends", query))
+            (input(page.t("期限がこの日より前", "Ends before"), "date", "ends", query))
             label.check {
                 input type="checkbox" name="without-card" checked[!query.text("without-card").is_empty()];
                 " " (page.t("カードなし", "Without a card"))
@@ -98,10 +98,10 @@ fn results(page: &Page, HolderPage { holders, total, next }: &HolderPage) -> Mar
                 a href={ "/holders/" (row.credential) } { (plain(row.name())) }
                 @if row.kanji.is_some() { div.quiet { (row.subject.common_name()) } }
             },
-            html! { (row.holder) },
-            html! { (row.subject.serial_number()) },
+            whole(&row.holder),
+            whole(&row.subject.serial_number()),
             words::state_badge(page.language, row.state),
-            plain(row.suite.as_deref().unwrap_or_default()),
+            whole(&row.suite.as_deref().unwrap_or_default()),
             html! {
                 @if let Some(end) = row.certificate_ends { (day(end)) }
                 @if ends_soon { " " (badge(Tone::Warning, page.t("要更新", "Renew"))) }

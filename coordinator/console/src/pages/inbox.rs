@@ -107,7 +107,7 @@ pub(super) fn list_view(page: &Page, batches: &[Vec<Item>], holders: &BTreeMap<C
         vec![
             html! { a href={ "/inbox/" (first.batch) } { (page.say(&title(batch))) } div.quiet { (subject) } },
             html! { (joined(&first.posted_by)) div.quiet { (time(first.posted_at)) } },
-            html! { (joined(&lead.approved_by)) },
+            html! { @for officer in &lead.approved_by { div.whole { (officer) } } },
             html! { (state_badge(page, lead)) div.quiet { (awaited(page, lead)) } },
             html! { @if lead.state.is_open() { (time(lead.not_after)) } },
         ]
@@ -256,6 +256,8 @@ fn explanation(page: &Page, item: &Item) -> Markup {
 /// Names those whom an item waits for.
 fn awaited(page: &Page, item: &Item) -> String {
     match &item.state {
+        // The policy has been relaxed since the order was posted.
+        InboxState::Waiting if item.missing.is_empty() && item.consents_missing == 0 => item.status(),
         InboxState::Waiting => {
             let needs = words::needs(page.language, &item.missing, item.consents_missing);
             page.t(format!("あと{needs}"), format!("needs {needs}"))

@@ -63,8 +63,8 @@ async fn change(State(app): State<Arc<App>>, form: Submission) -> Reply {
 pub(super) fn view(page: &Page, cluster: &ClusterRecord) -> Markup {
     let rows = cluster.officers.iter().map(|officer| {
         vec![
-            html! { strong { (officer.id) } @if *officer == page.officer { " " (badge(Tone::Info, page.t("あなた", "You"))) } },
-            html! { (words::role(page.language, officer.role)) },
+            html! { strong.whole { (officer.id) } @if *officer == page.officer { " " (badge(Tone::Info, page.t("あなた", "You"))) } },
+            html! { span.whole { (words::role(page.language, officer.role)) } },
             html! { code { (officer.key) } },
             row_button(page, "/officers", ("remove", officer.id.as_str()), page.t("削除する", "Remove")),
         ]

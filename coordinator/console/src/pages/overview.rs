@@ -60,7 +60,7 @@ pub(super) fn view(page: &Page, Overview { cluster, status, crls, waiting, signa
     };
     let sites = page.t(
         format!("{nodes} 拠点中 {ready} が稼働、必要数 {needed}"),
-        format!("{ready} of {nodes} sites ready, {needed} needed"),
+        format!("{ready} of {nodes} ready, {needed} needed"),
     );
     html! {
         div.tiles {
