@@ -233,7 +233,8 @@ class Week:
         self.sit("auditor", "Audit")
         browser.fill("Kind", "Revoke")
         browser.go("Search")
-        browser.expect(f"{REVOKED} found")
+        # Several nodes may propose one stop, and the logs also have the repeats that were refused.
+        assert browser.text().count("approved by operator-1") == REVOKED, browser.text()
         self.album.add("audit-search")
         browser.go("Evidence")
         self.album.add("evidence-form")
