@@ -114,7 +114,8 @@ fn one_order(page: &Page, ShownOrder { kind, review, holder, .. }: &ShownOrder) 
                     Some((credential, Some(row))) => {
                         ": " a href={ "/holders/" (credential) } { (plain(row.name())) } " "
                         span.quiet {
-                            (row.holder) " · " (row.subject.serial_number()) " · "
+                            // One operator can record a name in kanji, whereas the subject needs two.
+                            (row.subject.common_name()) " · " (row.holder) " · " (row.subject.serial_number()) " · "
                             (page.t("氏名はコーディネーターの回答で、署名対象ではありません", "named by the coordinator, not by the order"))
                         }
                     }
