@@ -191,7 +191,8 @@ impl WitnessService {
             return Err(Unwitnessed::Unconfirmed);
         }
         let Some(cosigned) = cosigned else {
-            return outcomes.and(Err(Unwitnessed::TooFew { needed: cluster.witnesses_needed() }));
+            outcomes?;
+            return Err(Unwitnessed::TooFew { needed: cluster.witnesses_needed() });
         };
         *self.latest.lock() = Some(cosigned.clone());
         Ok(cosigned)

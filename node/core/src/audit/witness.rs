@@ -143,7 +143,8 @@ impl Round {
                 *sent += 1;
                 let size = self.checkpoint.size;
                 let proof = if old.size <= size { prove(size, old.size)? } else { Vec::new() };
-                self.fault = self.fault.or(fault(&old, &self.checkpoint, &proof).map(|fault| (fault, old.size)));
+                self.fault =
+                    self.fault.or_else(|| fault(&old, &self.checkpoint, &proof).map(|fault| (fault, old.size)));
                 // A damaged log is offered too, so that the witness records it.
                 Ok(Some(CheckpointOffer { old: old.size, proof, note: self.note.clone() }))
             }

@@ -2,6 +2,7 @@
 //! reports that it is ready.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::fmt;
 
 use warifu_protocol::limits::{DEALINGS_OPEN_MAX, KEY_PACKET_BYTES_MAX};
@@ -221,7 +222,7 @@ impl<K> Open<K> {
                 self.made.remove(&credential);
                 continue;
             };
-            if !self.read_back.contains_key(&credential) {
+            if let Entry::Vacant(unread) = self.read_back.entry(credential) {
                 let Some(stored) = shares.open_record(credential, record.epoch) else { continue };
                 let Ok(key) = KeyState::decode(public.as_slice()) else { continue };
                 // What the disk gives, not what was written: a site that says too early that it is ready may leave the
@@ -229,7 +230,7 @@ impl<K> Open<K> {
                 if stored.rsa_bytes().is_none_or(|bytes| Shares::read_back(bytes, &key).is_err()) {
                     continue;
                 }
-                self.read_back.insert(credential, None);
+                unread.insert(None);
                 self.made.remove(&credential);
             }
             ready.push(credential);
