@@ -6,11 +6,19 @@ use super::newer_coordinator::mock_coordinator;
 
 /// A client of mock coordinators that respond with these statuses; `None` stands for one that is down.
 async fn client_of(statuses: &[Option<u16>]) -> ApiClient {
+    client_with_conflict(statuses, "seq-used").await
+}
+
+/// As [`client_of`], with the problem code of status 409.
+async fn client_with_conflict(statuses: &[Option<u16>], code: &str) -> ApiClient {
     let (mut bases, mut ca_pem, mut last) = (Vec::new(), Vec::new(), None);
     for status in statuses {
         let mut config = mock_coordinator(status.unwrap_or(200), |body| {
             if let Some(status) = status.filter(|status| *status >= 300) {
                 body["status"] = status.into();
+                if status == 409 {
+                    body["type"] = format!("urn:warifu:problem:{code}").into();
+                }
             }
         })
         .await;
@@ -33,4 +41,17 @@ async fn the_next_coordinator_is_asked_after_an_outage_but_not_after_a_refusal()
     assert_eq!(refused.problem().map(|problem| problem.status), Some(403));
     let unknown = client_of(&[None, Some(504), None]).await.status().await.expect_err("none succeeds");
     assert!(!unknown.was_never_sent(), "the request may have taken effect: {unknown}");
+}
+
+#[tokio::test]
+async fn a_replay_after_an_attempt_that_may_have_taken_effect_is_an_unknown_outcome() {
+    for (first, code, expected) in [
+        (Some(504), "order-replayed", 504),
+        (Some(504), "statement-used", 504),
+        (Some(504), "seq-used", 409),
+        (None, "order-replayed", 409),
+    ] {
+        let error = client_with_conflict(&[first, Some(409)], code).await.status().await.expect_err("none succeeds");
+        assert_eq!(error.problem().map(|problem| problem.status), Some(expected), "{first:?}, then {code}");
+    }
 }

@@ -1,5 +1,6 @@
 //! The leader proposes the inbox's complete orders, so that none depends on its last approver's connection.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -16,10 +17,15 @@ use crate::state::{StateDatabase, StateView};
 const TICK: Duration = Duration::from_millis(200);
 /// The interval at which blocked orders are tried again while the inbox does not change.
 const RETRY: Duration = Duration::from_secs(10);
+/// Up to this many blocked orders are tried again in every pass. More would delay the orders behind them.
+const BLOCKED_FEW: usize = 64;
+/// The interval at which more blocked orders than that are tried again.
+const RETRY_MANY: Duration = Duration::from_secs(60);
 
 /// Works until `stop` says so.
 pub(crate) async fn run(orders: Arc<OrderService>, state: StateDatabase, mut stop: watch::Receiver<bool>) {
     let mut last_pass: Option<(u64, Instant)> = None;
+    let (mut blocked, mut all_tried_at) = (BTreeSet::new(), Instant::now());
     let work = async {
         loop {
             tokio::time::sleep(TICK).await;
@@ -32,7 +38,14 @@ pub(crate) async fn run(orders: Arc<OrderService>, state: StateDatabase, mut sto
                 continue;
             };
             if last_pass.is_none_or(|(seen, at)| seen != revision || at.elapsed() >= RETRY) {
-                submit_all(&orders, &state).await;
+                let tries_all = blocked.len() <= BLOCKED_FEW || all_tried_at.elapsed() >= RETRY_MANY;
+                if tries_all {
+                    blocked.clear();
+                }
+                submit_all(&orders, &state, &mut blocked).await;
+                if tries_all {
+                    all_tried_at = Instant::now();
+                }
                 last_pass = Some((revision, Instant::now()));
             }
         }
@@ -44,11 +57,15 @@ pub(crate) async fn run(orders: Arc<OrderService>, state: StateDatabase, mut sto
 }
 
 /// Proposes the orders one by one, because each may depend on those before it.
-async fn submit_all(orders: &Arc<OrderService>, state: &StateDatabase) {
+async fn submit_all(orders: &Arc<OrderService>, state: &StateDatabase, blocked: &mut BTreeSet<u64>) {
     let mut from = 0;
-    while orders.leads()
-        && let Some(Some((place, order))) = read(state, move |view| next_to_submit(view, from, clock::now())).await
-    {
+    while orders.leads() {
+        let mut known = std::mem::take(blocked);
+        let found =
+            read(state, move |view| next_to_submit(view, from, clock::now(), &mut known).map(|next| (next, known)));
+        let Some((next, known)) = found.await else { return };
+        *blocked = known;
+        let Some((place, order)) = next else { return };
         from = place + 1;
         // The inbox shows the outcome, and the next pass repeats a proposal that was lost.
         orders.propose(Command::Order(order)).await;

@@ -132,7 +132,8 @@ impl ApiClient {
     }
 
     /// Asks each coordinator until one succeeds or refuses. If none does, it prefers an error after which the request
-    /// may have taken effect.
+    /// may have taken effect. That error also replaces a later refusal of a replay, which the first attempt may have
+    /// caused.
     ///
     /// The future is boxed so that the HTTP stack is compiled here, and not again in every crate that awaits a request.
     fn ask_each<'a>(
@@ -168,7 +169,12 @@ impl ApiClient {
                     }
                     outcome => {
                         self.first.store(index, Ordering::Relaxed);
-                        return outcome;
+                        return match (outcome, worst) {
+                            (Err(error), Some(earlier)) if is_replay(&error) && !earlier.was_never_sent() => {
+                                Err(earlier)
+                            }
+                            (outcome, _) => outcome,
+                        };
                     }
                 }
             }
@@ -200,6 +206,11 @@ impl ApiClient {
             }
         })
     }
+}
+
+/// Returns true if the cluster refuses a request because it has executed it before.
+fn is_replay(error: &ApiError) -> bool {
+    error.problem().is_some_and(|problem| matches!(problem.code(), "order-replayed" | "statement-used"))
 }
 
 /// Checks that `text` is `https://host[:port]`, and removes surrounding spaces and a trailing slash.

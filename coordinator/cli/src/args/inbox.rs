@@ -1,11 +1,13 @@
 //! The steps and the output that order commands share with `warifu officer inbox`.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 use warifu_client::hardening::harden_for_keys;
 use warifu_client::keys::OfficerKey;
 use warifu_core::printable;
 use warifu_desk::Plan;
-use warifu_desk::inbox::{Inbox, InboxState, Item, Reference};
+use warifu_desk::inbox::{Inbox, InboxState, Item, Reference, is_shown_in_full};
 use warifu_protocol::OfficerEntry;
 
 use super::order::NewCredential;
@@ -119,6 +121,17 @@ fn paragraph(group: &[Item], officer: Option<&OfficerEntry>) -> String {
         format!("  {}{more}", first.title),
         format!("  {}", facts.join("; ")),
     ];
+    let kinds: BTreeSet<&str> = group.iter().map(|item| item.kind.as_str()).collect();
+    if kinds.len() > 1 {
+        lines.push(format!(
+            "  the batch has several kinds of order: {}",
+            listed(&kinds.into_iter().collect::<Vec<_>>())
+        ));
+    }
+    // A coordinator could put the reference of another batch beside harmless orders.
+    if first.state.is_open() && !is_shown_in_full(&Reference::of(reference), group) {
+        lines.push("  the reference does not name exactly these orders: approve it without --yes".to_owned());
+    }
     lines.extend(first.objections.iter().map(|site| format!("  node {} does not consent: {}", site.node, site.reason)));
     lines.iter().map(|line| printable::line(line)).collect::<Vec<_>>().join("\n")
 }
@@ -145,4 +158,36 @@ fn next_step(item: &Item) -> Option<&'static str> {
         InboxState::Dealing { .. } => "the dealer runs `warifu officer inbox deal --key KEY`",
         _ => return None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::{OrderId, Sha256, UnixMillis};
+
+    use super::*;
+
+    #[test]
+    fn a_listing_says_when_a_batch_is_mixed_or_does_not_match_its_reference() {
+        let item = |number: u8, kind: &str| Item {
+            digest: Sha256::new([number; 32]),
+            id: OrderId::new([number; 16]),
+            batch: Sha256::new([9; 32]),
+            kind: kind.to_owned(),
+            credential: None,
+            title: kind.to_owned(),
+            posted_by: None,
+            posted_at: UnixMillis(0),
+            not_after: UnixMillis(0),
+            approved_by: Vec::new(),
+            consented_by: Vec::new(),
+            missing: Vec::new(),
+            consents_missing: 0,
+            objections: Vec::new(),
+            state: InboxState::Waiting,
+            order: None,
+        };
+        let text = paragraph(&[item(1, "credential-resumed"), item(2, "credential-revoked")], None);
+        assert!(text.contains("several kinds of order: credential-resumed, credential-revoked"), "{text}");
+        assert!(text.contains("does not name exactly these orders"), "{text}");
+    }
 }

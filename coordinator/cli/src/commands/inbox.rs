@@ -48,7 +48,7 @@ enum InboxAction {
     Approve {
         /// References of orders or batches [default: everything that waits for this officer]
         reference: Vec<Reference>,
-        /// Skip the confirmation prompt; a reference is a hash, so it names exactly the orders that you read
+        /// Skip the confirmation prompt; first read the orders with `show`, because a listing omits most of them
         #[arg(long, requires = "reference")]
         yes: bool,
         /// After approving a stop, do not wait until signatures in progress can no longer be completed

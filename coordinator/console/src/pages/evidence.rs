@@ -38,7 +38,7 @@ async fn ask_for_document(State(app): State<Arc<App>>, page: Page) -> Reply {
             }
             form.card method="post" action="/audit/verify" enctype="multipart/form-data" {
                 h2 { (page.t("証拠や報告書を検証する", "Verify evidence or a report")) }
-                p { (page.t("クラスターには問い合わせず、ジェネシスだけで検証します。", "The check needs only the genesis, and does not ask the cluster.")) }
+                p { (page.t("クラスターには問い合わせず、ジェネシスと、このコンソールが最後に取得した名簿で検証します。", "The check uses the genesis and the roster that this console last fetched, and does not ask the cluster.")) }
                 (page.token())
                 label.field { (page.t("証拠または報告書のファイル", "Evidence or report file")) input type="file" name="file" required; }
                 label.field { (document) (page.t("（証拠の場合）", ", for evidence")) input type="file" name="document"; }
@@ -58,12 +58,12 @@ async fn prove(State(app): State<Arc<App>>, form: Submission) -> Reply {
 }
 
 async fn verify(State(app): State<Arc<App>>, form: Submission) -> Reply {
-    let (genesis, file) = (app.known_desk().genesis, form.file("file")?.bytes.clone());
+    let (desk, file) = (app.known_desk(), form.file("file")?.bytes.clone());
     let document = if is_report(&file) { None } else { Some(form.file("document")?.bytes.clone()) };
     app.start(Tab::Audit, Text::new("検証", "Verification"), move |_| async move {
         Ok(verdict(match document {
-            Some(document) => evidence::verify(&file, &document, &genesis),
-            None => warifu_report::verify(&file, &genesis),
+            Some(document) => evidence::verify(&file, &document, &desk.genesis),
+            None => warifu_report::verify_with_roster(&file, &desk.genesis, Some(&desk.cluster)),
         }))
     })
 }

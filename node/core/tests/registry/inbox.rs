@@ -1,5 +1,7 @@
 //! The inbox stores orders and their signatures, and authorizes nothing.
 
+use std::collections::BTreeSet;
+
 use warifu_core::registry::{Registry as _, encode, inbox_page, next_to_submit, table};
 use warifu_protocol::limits::{
     INBOX_BYTES_PER_OFFICER_MAX, INBOX_COMMAND_ORDERS_MAX, INBOX_KEPT_MILLIS, INBOX_ORDER_BYTES_MAX,
@@ -64,7 +66,7 @@ pub(crate) fn entry(world: &World, order: &Order) -> InboxEntry {
 /// Does what the leader does, and returns the orders that it applied.
 fn submit_all(world: &mut World) -> Vec<Order> {
     let mut applied = Vec::new();
-    while let Some((_, order)) = next_to_submit(&world.store, 0, world.now).unwrap() {
+    while let Some((_, order)) = next_to_submit(&world.store, 0, world.now, &mut BTreeSet::new()).unwrap() {
         world.must(Command::Order(order.clone()));
         applied.push(order);
     }
@@ -226,9 +228,13 @@ fn an_order_says_when_its_object_has_moved_on_and_why_it_is_blocked() {
     world.must(post(&world, &following, "op-1"));
     assert!(matches!(entry(&world, &following).state, InboxState::Blocked { reason } if reason.contains("version")));
     assert!(submit_all(&mut world).is_empty());
+    let mut blocked = BTreeSet::new();
+    assert!(next_to_submit(&world.store, 0, world.now, &mut blocked).unwrap().is_none());
 
     world.must_install(&doctor, doctor.serial, |_| {});
     assert_eq!(entry(&world, &stale).state, InboxState::Outdated { written, current: following.body.object_version });
+    let skipped = next_to_submit(&world.store, 0, world.now, &mut blocked).unwrap();
+    assert!(skipped.is_none(), "an order that was blocked is not tried again until the leader forgets that");
     assert_eq!(submit_all(&mut world), [following]);
 
     let list = world.order(OrderCommand::update_crl(b"list", 9, None));

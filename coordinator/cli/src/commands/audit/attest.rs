@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
-use warifu_client::cluster::load_genesis;
+use warifu_client::cluster::{load_cluster, load_genesis};
 use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::OfficerKeyFile;
@@ -51,6 +51,9 @@ pub(crate) struct AttestArgs {
     /// Signed genesis file of the cluster
     #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
     genesis: PathBuf,
+    /// Current roster from `warifu roster export`, to check that the report's signers are still officers
+    #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
+    roster: Option<PathBuf>,
     /// Sign without asking for confirmation
     #[arg(long)]
     yes: bool,
@@ -91,8 +94,16 @@ pub(super) fn run(args: &AttestArgs, console: Console) -> Result<Exit, CommandEr
     let officer = OfficerKeyFile::read(key)?.officer;
     signed.draft(party, &officer, answers.clone(), signed.report.facts.prepared_at).map_err(ReportError::from)?;
     args.out.as_deref().map_or_else(|| Ok(files::check_place(&args.report)?), check_new)?;
+    let current = args.roster.as_deref().map(|path| load_cluster(&genesis, Some(path))).transpose()?;
 
     show(&signed, party, &answers, console);
+    if let Some(current) = current {
+        let signers = signed.attestations.iter().map(|attestation| &attestation.body.officer).chain([&officer.id]);
+        for signer in signers.filter(|id| current.officer(id) != signed.report.facts.cluster.officer(id)) {
+            console
+                .warn(format!("the given roster lacks officer {signer} with the key and role that the report gives"));
+        }
+    }
     console.confirm(&format!("Sign this for the {party} as officer {}?", officer.id), args.yes)?;
     attest(&mut signed, party, answers, &args.passphrase.open_key(key)?)?;
     match (&args.out, form) {

@@ -6,6 +6,7 @@ use serde::Serialize;
 use warifu_client::error::chain;
 use warifu_client::files::{self, FileError};
 use warifu_desk::audit::{EventRow, SearchResult, japan_time};
+use warifu_desk::directory::CredentialRef;
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, XmlDocument, canonical_digest, to_utf8};
 use warifu_protocol::audit_query::{Filter, Gap};
 use warifu_protocol::{CredentialId, DocumentDigest, DocumentId, Name, OrderId, SessionId, UnixMillis};
@@ -36,9 +37,9 @@ pub(crate) struct SearchArgs {
     /// Only events of this holder ID, with any credential that the holder has or had
     #[arg(long, value_name = "HOLDER")]
     holder: Option<Name>,
-    /// Only events of this credential
+    /// Only events of this credential, or of this holder ID's current credential
     #[arg(long)]
-    credential: Option<CredentialId>,
+    credential: Option<CredentialRef>,
     /// Only events from this time on: 2026-04, 2026-04-01, "2026-04-01 09:30", today or yesterday
     #[arg(long, value_name = "TIME", value_parser = start_time)]
     from: Option<UnixMillis>,
@@ -91,9 +92,10 @@ pub(super) async fn run(args: &SearchArgs, console: Console) -> Result<Exit, Com
     if args.csv && console.is_json() {
         return Err(CommandError::Usage("pass either --csv or --json".to_owned()));
     }
-    let filter = args.filter()?;
+    let credential = args.credential_id().await?;
+    let filter = args.filter(credential)?;
     let auditor = if args.source.officer.is_none() && args.source.archive.is_empty() {
-        args.source.open_with_card(&args.card, args.credential).await?
+        args.source.open_with_card(&args.card, credential).await?
     } else {
         args.source.open(console).await?
     };
@@ -118,13 +120,23 @@ pub(super) async fn run(args: &SearchArgs, console: Console) -> Result<Exit, Com
 }
 
 impl SearchArgs {
-    fn filter(&self) -> Result<Filter, CommandError> {
+    /// Resolves `--credential`. Only an officer's connection may look a holder up.
+    async fn credential_id(&self) -> Result<Option<CredentialId>, CommandError> {
+        let Some(named) = &self.credential else { return Ok(None) };
+        let is_officer_online = self.source.officer.is_some() && self.source.archive.is_empty();
+        if matches!(named, CredentialRef::Holder(_)) && !is_officer_online {
+            return Err(CommandError::Usage("with an archive or a card, pass a holder ID as --holder".to_owned()));
+        }
+        Ok(Some(named.id(&self.source.connection.connection()).await?))
+    }
+
+    fn filter(&self, credential: Option<CredentialId>) -> Result<Filter, CommandError> {
         Ok(Filter {
             from: self.from,
             to: self.to,
             kinds: self.kind.iter().map(Name::to_string).collect(),
             holder: self.holder.clone(),
-            credential: self.credential,
+            credential,
             facility: self.facility.clone(),
             session: self.session,
             digest: self.document.as_deref().map(digest_of).transpose()?.or(self.digest),

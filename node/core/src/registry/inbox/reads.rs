@@ -1,5 +1,7 @@
 //! Reads of the inbox. They derive each entry's state from the registry and the log's time, so all nodes agree.
 
+use std::collections::BTreeSet;
+
 use warifu_protocol::limits::{DUE_REFRESHES_OPEN_MAX, INBOX_COMMAND_ORDERS_MAX, LOG_ENTRY_BYTES_MAX};
 use warifu_protocol::{
     ClusterRecord, Command, InboxEntry, InboxPage, InboxQuery, InboxSelection, InboxState, LogEntry, Order,
@@ -60,18 +62,27 @@ pub fn inbox_page<S: StateStore>(state: &S, query: &InboxQuery) -> Result<InboxP
 
 /// Returns the first order at or after the place `from` that the nodes would apply now, with its place.
 ///
+/// It skips the places in `blocked`, and adds those of the blocked and outdated orders that it passes.
+///
 /// # Errors
 /// When the store fails.
 pub fn next_to_submit<S: StateStore>(
     state: &S,
     mut from: u64,
     now: UnixMillis,
+    blocked: &mut BTreeSet<u64>,
 ) -> Result<Option<(u64, Order)>, StateStoreError> {
     let (cluster, now) = (state.cluster()?, now.max(state.time()?));
     while let Some(&place) = entries::places(state, table::INBOX_COMPLETE, from, 1)?.first() {
         from = place + 1;
+        if blocked.contains(&place) {
+            continue;
+        }
         let Some(stored) = entries::at(state, place)? else { continue };
         let entry = current(state, &cluster, now, stored)?;
+        if matches!(entry.state, InboxState::Blocked { .. } | InboxState::Outdated { .. }) {
+            blocked.insert(place);
+        }
         if let (InboxState::Submitting, Some(order)) = (entry.state, entry.order)
             && !must_queue(state, &order)?
         {
