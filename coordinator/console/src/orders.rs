@@ -189,13 +189,16 @@ pub(crate) async fn send(
 
 /// Generates and deals the keys that wait for this officer.
 pub(crate) async fn deal(inbox: &Inbox, items: &[Item], key: OfficerKey, job: &Job) -> Result<Done, Failure> {
-    Ok(outcome(&inbox.deal(items, &key, job).await?).details(|page| {
-        let text = page.t(
-            "鍵生成の途中の値がメモリに残っていることがあります。このコンソールを終了して、起動し直してください。",
-            "Key generation can leave intermediate values in memory. Stop this console now, and start it again.",
-        );
-        banner(Tone::Warning, &html! { (text) })
-    }))
+    Ok(outcome(&inbox.deal(items, &key, job).await?).details(after_dealing))
+}
+
+/// Renders the warning that follows the generation of keys.
+pub(crate) fn after_dealing(page: &Page) -> Markup {
+    let text = page.t(
+        "鍵生成の途中の値がメモリに残っていることがあります。このコンソールを終了して、起動し直してください。",
+        "Key generation can leave intermediate values in memory. Stop this console now, and start it again.",
+    );
+    banner(Tone::Warning, &html! { (text) })
 }
 
 /// Reports what has become of items of the inbox.

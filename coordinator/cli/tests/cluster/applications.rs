@@ -13,15 +13,16 @@ use rcgen::{KeyPair, PublicKeyData as _, SigningKey as _};
 use serde_json::{Value, json};
 use warifu_agent::{AgentConfig, HolderConfig, RegistrarConfig};
 use warifu_application::{Applicant, Licence, RegistrarClient, Stage, Submission, cms};
-use warifu_client::card::{Card, CardAlgorithm, CardDescription, CardError, Pin};
+use warifu_client::card::{Card, CardAlgorithm, CardDescription, CardError, Pin, SoftwareCard};
 use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::keys::{KeyKind, TerminalKey};
-use warifu_pki::CertificateSerial;
+use warifu_desk::crl::crl_command;
+use warifu_pki::{Certificate, CertificateSerial};
 use warifu_protocol::{AuthenticatorKind, Blob, CredentialId, DocumentKind};
 use warifu_testkit::{eventually, until};
 use warifu_trial::cluster::{Holder, LocalCluster, TrialRegistrar};
-use warifu_trial::pki::{Resident, signing_validity};
+use warifu_trial::pki::{Resident, list_times, signing_validity};
 
 use crate::commands::{Desk, Ended};
 use crate::{Running, running};
@@ -201,6 +202,7 @@ async fn dentists_apply_and_sign_though_the_registrar_crashes_and_nobody_else_le
     office.json(&apply("d", 1, "--bound-card a/card.json --bound-pin-file a/pin"))?;
     let renewed: CredentialId = text(&office.json(&apply("b", 2, ""))?, "credential")?.parse()?;
     let before = client.credential(renewed).await?.certificate;
+    revocations(&office).await?;
     ensure!(office.signs(OPERATORS[0], "accept --all")? == 2);
     ensure!(office.signs(OPERATORS[1], "continue")? == 3);
     office.all_are_done().await?;
@@ -261,6 +263,22 @@ async fn refusals(office: &Office) -> anyhow::Result<()> {
     let outcome = client(LocalCluster::CLIENT_CA)?.post("/v1/decisions", &forged).await;
     ensure!(code(outcome).as_deref() == Some("decision-unauthorized"));
     Ok(())
+}
+
+/// Revokes the authentication certificate of card `c`, and for a moment the signature certificates of the applications
+/// that wait for review.
+async fn revocations(office: &Office) -> anyhow::Result<()> {
+    let serial = |file: &str| {
+        let der = SoftwareCard::open(&office.path(file))?.certificate()?;
+        anyhow::Ok(*Certificate::parse(&der)?.serial())
+    };
+    let (cluster, (from, until)) = (&office.run.cluster, list_times(now()));
+    let crl = cluster.jpki.crl(2, &[serial("c/card.json")?], from, until)?;
+    cluster.order(crl_command(&crl, None)?, Some(&crl)).await?;
+    office.files.publish_crl(2, &[serial("b/card.signature.json")?, serial("d/card.signature.json")?])?;
+    office.refused(&office.by(OPERATORS[0], "accept --all"), &["2 decision(s)", "certificate-revoked"])?;
+    office.files.publish_crl(3, &[])?;
+    office.refused(&apply("c", 4, ""), &["card-refused", "revoked"])
 }
 
 fn http(address: SocketAddr, request: &str, form: &str) -> anyhow::Result<String> {

@@ -13,11 +13,12 @@ use warifu_protocol::{Note, OfficerRole};
 use warifu_report::Text;
 
 use super::application::{self, rows};
+use super::batches::note;
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::jobs::Done;
 use crate::offers::Offer;
-use crate::orders::outcome;
+use crate::orders::{after_dealing, outcome};
 use crate::page::{Page, Tab};
 use crate::submission::Submission;
 use crate::widgets::{Paging, Tone, banner, empty, lines, subtabs};
@@ -117,7 +118,7 @@ async fn accept_all(State(app): State<Arc<App>>, _: Submission) -> Reply {
 }
 
 async fn accept(State(app): State<Arc<App>>, Path(id): Path<String>, form: Submission) -> Reply {
-    offer_acceptance(&app, vec![registrar(&app)?.dossier(&id).await?], form.optional("checked")?).await
+    offer_acceptance(&app, vec![registrar(&app)?.dossier(&id).await?], note(&form, "checked")?).await
 }
 
 async fn offer_acceptance(app: &App, dossiers: Vec<Dossier>, checked: Option<Note>) -> Reply {
@@ -127,7 +128,7 @@ async fn offer_acceptance(app: &App, dossiers: Vec<Dossier>, checked: Option<Not
 }
 
 async fn refuse(State(app): State<Arc<App>>, Path(id): Path<String>, form: Submission) -> Reply {
-    let (dossiers, reason): (_, Note) = (vec![registrar(&app)?.dossier(&id).await?], form.required("reason")?);
+    let (dossiers, reason): (_, Note) = (vec![registrar(&app)?.dossier(&id).await?], form.text("reason").parse()?);
     let sitting = Sitting::refuse(app.inbox().await?, registrar(&app)?, &dossiers, &reason, &app.officer).await?;
     offer(&app, Text::new("申請を却下", "Refuse the application"), sitting, dossiers, Some(reason)).await
 }
@@ -155,6 +156,7 @@ async fn offer(app: &App, title: Text, sitting: Sitting, decided: Vec<Dossier>, 
     if is_empty {
         return Ok(app.offer(offer));
     }
+    let may_deal = sitting.may_deal(&app.officer);
     Ok(app.offer(offer.run(move |key, job| async move {
         let items = sitting.run(&key, &job).await?;
         let done = if orders.is_empty() {
@@ -162,6 +164,7 @@ async fn offer(app: &App, title: Text, sitting: Sitting, decided: Vec<Dossier>, 
         } else {
             outcome(&items)
         };
+        let done = if may_deal { done.details(after_dealing) } else { done };
         Ok(done.next(
             "/applications?show=running".to_owned(),
             Text::new("処理中の申請へ", "Show the applications in progress"),

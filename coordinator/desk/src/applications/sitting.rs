@@ -158,7 +158,10 @@ impl Sitting {
         if !new.is_empty() {
             items.extend(inbox.post(&new, key, progress).await?);
         }
-        Ok(inbox.deal(&items, key, progress).await?)
+        let items = inbox.deal(&items, key, progress).await?;
+        // Any question makes the registrar look at the cluster at once. Otherwise it does so some seconds later.
+        let _ = self.registrar.page(&[Stage::Notice], 0).await;
+        Ok(items)
     }
 
     async fn record(&self, key: &OfficerKey, progress: &dyn Progress) -> Result<(), ApplicationError> {
