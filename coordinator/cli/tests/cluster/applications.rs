@@ -265,8 +265,8 @@ async fn refusals(office: &Office) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Revokes the authentication certificate of card `c`, and for a moment the signature certificates of the applications
-/// that wait for review.
+/// Revokes the authentication certificate of card `c`, and for a moment the signature certificates and the licences of
+/// the applications that wait for review.
 async fn revocations(office: &Office) -> anyhow::Result<()> {
     let serial = |file: &str| {
         let der = SoftwareCard::open(&office.path(file))?.certificate()?;
@@ -278,6 +278,10 @@ async fn revocations(office: &Office) -> anyhow::Result<()> {
     office.files.publish_crl(2, &[serial("b/card.signature.json")?, serial("d/card.signature.json")?])?;
     office.refused(&office.by(OPERATORS[0], "accept --all"), &["2 decision(s)", "certificate-revoked"])?;
     office.files.publish_crl(3, &[])?;
+    let register = fs::read_to_string(&office.files.register_file)?;
+    fs::write(&office.files.register_file, register.replace("valid", "withdrawn"))?;
+    office.refused(&office.by(OPERATORS[0], "accept --all"), &["2 decision(s)", "licence-withdrawn"])?;
+    fs::write(&office.files.register_file, register)?;
     office.refused(&apply("c", 4, ""), &["card-refused", "revoked"])
 }
 
