@@ -11,8 +11,9 @@ use warifu_client::clock::now;
 use warifu_client::cluster::load_genesis;
 use warifu_client::files;
 use warifu_desk::directory::{Lookup, look_up};
+use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::RevocationQuery;
-use warifu_protocol::{Blob, ClusterRecord, Genesis, Name, SpkiHash, verify_roster_chain};
+use warifu_protocol::{Blob, ClusterRecord, Genesis, Name, Sha256, SpkiHash, verify_roster_chain};
 
 use crate::authority::Exchange;
 use crate::config::Config;
@@ -62,7 +63,10 @@ impl Registrar {
     /// Checks and stores an application. Of those that it refuses, it keeps only the ones that the register refused.
     pub(crate) async fn submit(&self, portal: &Name, submission: &Submission) -> Result<Standing, Failure> {
         let _permit = self.submissions.acquire().await.map_err(Failure::unavailable)?;
-        let new = block_in_place(|| examine::authenticate(submission, &self.issuers, portal, now()))?;
+        let new = match block_in_place(|| examine::authenticate(submission, &self.issuers, portal, now())) {
+            Ok(new) => new,
+            Err(failure) => return self.store(|store| accepted_before(store, submission)).ok_or(failure),
+        };
         let standing = match self.store(|store| store.repeated(&new))? {
             Some(old) => old.standing,
             None => {
@@ -147,6 +151,16 @@ impl Registrar {
         self.work.notify_one();
         Ok(standing)
     }
+}
+
+/// Returns the standing of an accepted application that is handed in again, whatever has become of its signer's
+/// certificate.
+pub(crate) fn accepted_before(store: &Store, submission: &Submission) -> Option<Standing> {
+    let verified = cms::verify(submission.cms.as_slice(), submission.application.as_ref().map(Blob::as_slice)).ok()?;
+    let id = Sha256::new(sha256(&verified.content));
+    let standing = store.find(&id.to_string()).ok()?.standing;
+    let is_same = store.original(id).ok()?.cms == submission.cms;
+    (is_same && !matches!(standing.stage, Stage::Review | Stage::Refused)).then_some(standing)
 }
 
 /// Applies a decision. A repetition changes nothing, and an application can be refused until it is done.

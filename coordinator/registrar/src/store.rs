@@ -45,6 +45,8 @@ const SCHEMA: &str = "
 
 /// Rows in one response, and erasures in one transaction. A dossier has about 8 KiB.
 const PAGE_ROWS: usize = 100;
+/// Refused applications of one card, beyond which those that the register refuses are not kept.
+const REFUSED_MAX: i64 = 10;
 /// A year of 365.25 days and one day more, so that leap years never shorten a retention.
 const fn retention_millis(years: u16) -> u64 {
     const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
@@ -85,14 +87,20 @@ impl Store {
     }
 
     /// Stores a new application and returns it, or returns the one that it repeats. Unless it is refused already, it must
-    /// not compete with another for its holder, card or credential.
+    /// not compete with another for its holder, card or credential. A refused one is not stored if its card has too many.
     pub(crate) fn insert(&mut self, dossier: Dossier, original: &Submission) -> Result<Dossier, Failure> {
         if let Some(old) = self.repeated(&dossier)? {
             return Ok(old);
         }
         let ([nonce, holder, card], standing) = (self.tags(&dossier), &dossier.standing);
         let (id, credential) = (standing.id.to_string(), standing.credential.to_string());
-        if standing.stage != Stage::Refused {
+        if standing.stage == Stage::Refused {
+            let sql = "SELECT count(*) FROM applications WHERE stage = 'refused' AND card = ?1";
+            let count: i64 = self.database.query_row(sql, [&card], |row| row.get(0))?;
+            if count >= REFUSED_MAX {
+                return Ok(dossier);
+            }
+        } else {
             if self.exists("holder = ?1 AND stage != 'done'", [&holder])? {
                 return Err(Reason::ApplicationOpen.into());
             }

@@ -167,6 +167,12 @@ async fn dentists_apply_and_sign_though_the_registrar_crashes_and_nobody_else_le
     let doubtful = apply_at_the_agent(&office).await?;
     refusals(&office).await?;
 
+    // A licence is withdrawn during the review.
+    let register = fs::read_to_string(&office.files.register_file)?;
+    fs::write(&office.files.register_file, register.replace(",valid", ",withdrawn"))?;
+    office.refused(&office.by(SECURITY_OFFICERS[0], &format!("accept {id}")), &["licence-withdrawn"])?;
+    fs::write(&office.files.register_file, register)?;
+
     office.crash().await?;
     ensure!(office.signs(SECURITY_OFFICERS[0], "accept --all")? == 1);
     office.refused(
@@ -180,6 +186,8 @@ async fn dentists_apply_and_sign_though_the_registrar_crashes_and_nobody_else_le
     ensure!(refused["orders"][0]["state"].to_string().contains("declined"), "{refused}");
     ensure!(text(&office.json(&format!("registrar status {doubtful}"))?["refusal"], "particulars")? == "not-hers");
     ensure!(office.signs(SECURITY_OFFICERS[0], "continue")? == 0, "a repetition writes no second order");
+    let shown = Ended::of(&mut office.command(&office.by(SECURITY_OFFICERS[1], "continue --dry-run")))?;
+    ensure!(shown.out.contains(NAME) && shown.out.contains("accepted by"), "{}{}", shown.out, shown.err);
     for (officer, orders) in [(SECURITY_OFFICERS[1], 1), (OPERATORS[0], 6), (OPERATORS[1], 2)] {
         office.crash().await?;
         ensure!(office.signs(officer, "continue")? == orders, "officer {officer}");

@@ -142,10 +142,12 @@ async fn resume(State(app): State<Arc<App>>, form: Submission) -> Reply {
 /// Shows the decisions, with the officer's `words`, and the orders that the key will sign.
 async fn offer(app: &App, title: Text, sitting: Sitting, decided: Vec<Dossier>, words: Option<Note>) -> Reply {
     let (orders, waiting, is_empty) = (sitting.orders(), sitting.waiting(), sitting.is_empty());
+    let grounds = sitting.grounds();
     let mut offer = Offer::new(Tab::Applications, title).button(Text::new("署名する", "Sign")).details(move |page| {
         html! {
             @if is_empty { (empty(page.t("あなたの署名を待っているものはありません。", "Nothing waits for your signature."))) }
             @if !decided.is_empty() { (rows(page, &decided)) }
+            (lines(&grounds))
             @if let Some(words) = &words { p { strong { (page.t("記録される文：", "Recorded with your decision: ")) } (words) } }
             @if !waiting.is_empty() { (banner(Tone::Info, &lines(&waiting))) }
         }

@@ -21,6 +21,8 @@ pub(super) struct Agenda {
     pub(super) new: Vec<OrderFile>,
     /// Items of the inbox that the officer can approve or deal.
     pub(super) own: Vec<Item>,
+    /// One line for each application that was accepted earlier.
+    pub(super) grounds: Vec<String>,
     /// The applications that wait for somebody else, by the reason.
     pub(super) waiting: BTreeMap<String, BTreeSet<String>>,
 }
@@ -129,11 +131,16 @@ impl<'a> Planner<'a> {
         for (dossier, is_absent) in keys {
             let open = self.items_of(dossier).find(|item| item.state.is_open() && enrolments_of(item).is_some());
             let is_wanted = |enrolment: &Enrolment| wanted.get(&enrolment.credential) == Some(enrolment);
+            // After an interrupted dealing, only the keys that are left count.
+            let is_dealt = |item: &Item, enrolment: &Enrolment| match &item.state {
+                InboxState::Dealing { left, .. } => !left.contains(&enrolment.credential),
+                _ => false,
+            };
             match open {
-                // Only an order that these applications account for is offered for approval.
+                // Only an order that these applications account for is offered for approval or dealing.
                 Some(item)
-                    if item.may_deal(self.officer)
-                        || enrolments_of(item).is_some_and(|all| all.iter().all(is_wanted)) =>
+                    if enrolments_of(item)
+                        .is_some_and(|all| all.iter().all(|one| is_wanted(one) || is_dealt(item, one))) =>
                 {
                     self.join(dossier, item);
                 }

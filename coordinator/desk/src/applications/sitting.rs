@@ -6,7 +6,7 @@ use warifu_application::{Dossier, RegistrarClient, SignedDecision, Stage, Verdic
 use warifu_client::clock::now;
 use warifu_client::error::{ErrorKind, chain};
 use warifu_client::keys::OfficerKey;
-use warifu_protocol::{Note, OfficerEntry, OrderCommand, Sha256};
+use warifu_protocol::{ClusterRecord, Note, OfficerEntry, OrderCommand, Sha256};
 
 use super::error::ApplicationError;
 use super::needs::{Need, needs};
@@ -108,7 +108,13 @@ impl Sitting {
             activity.update(&format!("waiting for {coming} certificate(s) from the CA"));
             tokio::time::sleep(PAUSE).await;
         };
-        let agenda = agenda(&inbox, &registrar, &dossiers, officer, !only.is_empty()).await?;
+        let (accepted, unproven): (Vec<Dossier>, Vec<Dossier>) =
+            dossiers.into_iter().partition(|dossier| is_accepted(dossier, &inbox.desk().cluster));
+        let mut agenda = agenda(&inbox, &registrar, &accepted, officer, !only.is_empty()).await?;
+        for dossier in &unproven {
+            let reason = "no current officer has signed its acceptance; check it, and accept it by its identifier";
+            agenda.waiting.entry(reason.to_owned()).or_default().insert(dossier.short_id());
+        }
         Ok(Self { inbox, registrar, verdicts: Vec::new(), agenda, to_decline: Vec::new() })
     }
 
@@ -116,6 +122,13 @@ impl Sitting {
     #[must_use]
     pub fn orders(&self) -> Vec<OrderFile> {
         self.agenda.own.iter().filter_map(|item| item.order.clone()).chain(self.agenda.new.iter().cloned()).collect()
+    }
+
+    /// Describes the applications that were accepted earlier, with their doubts and the accepting officer's word. It is
+    /// empty if there is nothing to sign.
+    #[must_use]
+    pub fn grounds(&self) -> Vec<String> {
+        if self.is_empty() { Vec::new() } else { self.agenda.grounds.clone() }
     }
 
     /// Returns true if there is nothing to sign.
@@ -190,7 +203,38 @@ async fn agenda(
     // The inbox is read first: an order that is applied between the two reads must not be written again.
     let items = inbox.list(Scope::All).await?;
     let (needs, terms) = (needs(&client, dossiers).await?, registrar.key_terms().await?);
-    Ok(Planner::new(inbox.desk(), officer, &items, overrules)?.plan(dossiers, needs, terms).await?)
+    let mut agenda = Planner::new(inbox.desk(), officer, &items, overrules)?.plan(dossiers, needs, terms).await?;
+    agenda.grounds = dossiers.iter().filter(|dossier| dossier.standing.stage != Stage::Review).map(ground).collect();
+    Ok(agenda)
+}
+
+/// Returns true if a current officer has signed the acceptance. The stage alone is only the registrar's word.
+fn is_accepted(dossier: &Dossier, cluster: &ClusterRecord) -> bool {
+    dossier.decisions.iter().any(|signed| {
+        matches!(signed.decision.verdict, Verdict::Accept { .. })
+            && signed.decision.application == dossier.id()
+            && signed.is_authorized(cluster)
+    })
+}
+
+fn ground(dossier: &Dossier) -> String {
+    let application = &dossier.application;
+    let mut parts = vec![format!(
+        "application {}: {} ({}), {} {}",
+        dossier.short_id(),
+        application.name,
+        application.latin_name,
+        application.licence,
+        application.registration_number
+    )];
+    parts.extend(dossier.doubts.iter().map(|doubt| format!("CHECK: {}", doubt.texts().1)));
+    for signed in &dossier.decisions {
+        if let Verdict::Accept { checked } = &signed.decision.verdict {
+            let words = checked.as_ref().map(|words| format!(": {words}")).unwrap_or_default();
+            parts.push(format!("accepted by {}{words}", signed.decision.officer));
+        }
+    }
+    parts.join("; ")
 }
 
 fn check_open<'a>(dossiers: impl IntoIterator<Item = &'a Dossier>) -> Result<(), ApplicationError> {

@@ -7,7 +7,7 @@ use warifu_testkit::{DAY, NOW, name};
 
 use super::fixture::{ADDRESS, JPKI, Office, certified, resident, signed_by};
 use crate::error::{Failure, StartError};
-use crate::service::record;
+use crate::service::{accepted_before, record};
 use crate::store::Store;
 
 fn open(office: &Office) -> Result<Store, StartError> {
@@ -48,6 +48,36 @@ async fn the_same_application_twice_is_one_and_no_other_may_use_its_parts() {
     };
     store.update(stored.id(), NOW, refuse).unwrap();
     assert_eq!(store.insert(second.clone(), &original), Ok(second), "a refusal frees the holder");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_ten_refused_applications_of_a_card_are_kept() {
+    let office = Office::new();
+    let (mut store, card) = (open(&office).unwrap(), office.application(100).card_certificate);
+    for number in (900..912).chain([100]) {
+        let application = office.application_with(number, card.clone());
+        let dossier = office.dossier(&application).await;
+        assert_eq!(store.insert(dossier.clone(), &office.signed(&application)), Ok(dossier));
+    }
+    assert_eq!(store.page(&[Stage::Refused], 0).unwrap().applications.len(), 10);
+    assert_eq!(store.page(&[Stage::Review], 0).unwrap().applications.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_accepted_application_is_recognized_without_its_issuer() {
+    let office = Office::new();
+    let (mut store, application) = (open(&office).unwrap(), office.application(100));
+    let original = office.signed(&application);
+    let id = store.insert(office.dossier(&application).await, &original).unwrap().id();
+    assert_eq!(accepted_before(&store, &original), None);
+    let accept = |dossier: &mut Dossier| {
+        dossier.standing.stage = Stage::Key;
+        Ok(())
+    };
+    let accepted = store.update(id, NOW, accept).unwrap();
+    assert_eq!(accepted_before(&store, &original), Some(accepted.standing));
+    let stranger = signed_by(&certified(&JPKI, &resident(), NOW.plus(DAY)), &application.to_bytes());
+    assert_eq!(accepted_before(&store, &stranger), None);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -120,6 +120,7 @@ impl OfficerArgs {
         if !decided.is_empty() {
             console.print_lines(format!("{verb} {} application(s):\n{}", decided.len(), view::list(decided)));
         }
+        sitting.grounds().iter().for_each(|line| console.print(line));
         orders
             .iter()
             .flat_map(|order| warifu_core::describe::order(&order.0.body))
