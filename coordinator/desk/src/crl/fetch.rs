@@ -107,7 +107,7 @@ pub async fn fetch_crls(source_name: &str, web: &Web) -> Result<Vec<FetchedCrl>,
 /// Returns the host and port of a source that is a URL.
 pub(super) fn host_of(source: &str) -> Option<String> {
     let address: Uri = unquoted(source).parse().ok()?;
-    let host = address.scheme().and(address.host())?.to_ascii_lowercase();
+    let host = address.host().filter(|_| address.scheme().is_some())?.to_ascii_lowercase();
     Some(address.port().map_or_else(|| host.clone(), |port| format!("{host}:{port}")))
 }
 

@@ -163,8 +163,8 @@ impl<M: OneTimeKeys> Dealings<M> {
                 continue;
             }
             let open = match self.open.entry(order) {
-                std::collections::btree_map::Entry::Occupied(open) => open.into_mut(),
-                std::collections::btree_map::Entry::Vacant(place) => {
+                Entry::Occupied(open) => open.into_mut(),
+                Entry::Vacant(place) => {
                     // Without a key this site only says, in the end, that the time is over.
                     let Ok((key, public)) = self.maker.make() else { continue };
                     place.insert(Open {
