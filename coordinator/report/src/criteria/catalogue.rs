@@ -178,7 +178,7 @@ const BOTH: [Entry; 5] = [
         requirement: ["監査ログは欠落がなく、証明でき、検索できる", "The audit log is whole, provable and searchable"],
         modelled_on: SERVER_SIGNING,
         judge: common::audit,
-        check_with: &["warifu audit check", "warifu audit search"],
+        check_with: &["warifu audit check", "warifu-node admin archive check", "warifu audit search"],
     },
     Entry {
         id: "A3",

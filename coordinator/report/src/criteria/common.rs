@@ -68,6 +68,15 @@ pub(super) fn audit(facts: &Facts, found: &mut Findings) {
             ),
         );
     }
+    let unchecked = facts.statuses().filter(|(_, status)| status.segments > 0 && status.archive_checked_at.is_none());
+    let unchecked = listed(unchecked.map(|(node, _)| node));
+    if !unchecked.is_empty() {
+        let text = text!(
+            "起動後にアーカイブの検査を終えていない拠点: {unchecked}。",
+            "Sites that have not finished checking their archive since they started: {unchecked}."
+        );
+        found.add(Outcome::Unknown, text);
+    }
     let reports = Number(facts.incidents_of(&[IncidentKind::LogBroken]));
     let accused: BTreeSet<_> = facts.statuses().flat_map(|(_, status)| &status.accuses).collect();
     found.check(

@@ -119,6 +119,8 @@ pub struct SiteStatus {
     pub accuses: Vec<NodeId>,
     /// Damaged or missing segments, and failures of its archiver.
     pub archive_problems: Vec<String>,
+    /// Closed segments in its archive.
+    pub segments: u64,
     /// The end of the last complete check of its archive.
     pub archive_checked_at: Option<UnixMillis>,
     /// Applied log entries of which it has no record.

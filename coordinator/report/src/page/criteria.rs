@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use super::bits::{both, plain, table};
+use super::bits::{both, plain, remark, table};
 use crate::answers::{Answer, Opinion};
 use crate::criteria::{Criterion, Outcome, Part, Status};
 use crate::party::Party;
@@ -32,7 +32,13 @@ pub(super) fn summary(signed: &SignedReport) -> Markup {
         party_name(Party::Custodian),
         party_name(Party::Ca),
     ];
-    html! { div.summary { (table(&columns, rows)) } }
+    html! {
+        div.summary { (table(&columns, rows)) }
+        (remark(
+            "「確認した」は、その項目の「要確認」の事項だけを対象とする。未充足の判定を覆すものではない。",
+            "\"Confirmed\" covers only a criterion's statements that are marked \"To attest\". It does not overturn \"Not met\".",
+        ))
+    }
 }
 
 pub(super) fn details(signed: &SignedReport, part: Part) -> Markup {

@@ -118,7 +118,7 @@ fn cover(signed: &SignedReport, digest: Sha256) -> Markup {
 }
 
 fn gaps(facts: &Facts) -> Markup {
-    let rows = facts.gaps.iter().map(|gap| html! { td { (list(gap.node)) } td { (plain(&gap.reason)) } });
+    let rows = facts.gaps.iter().map(|gap| html! { td { (list(gap.node)) } td.long { (plain(&gap.reason)) } });
     html! {
         @if !facts.gaps.is_empty() {
             div.warning {

@@ -19,12 +19,12 @@ pub(super) fn tables(facts: &Facts) -> Markup {
             AnchorKind::HpkiAuthentication => both("HPKI カード", "HPKI cards"),
             AnchorKind::JpkiUserAuthentication => both("マイナンバーカード", "My Number Cards"),
         };
-        html! { td.word { (purpose) } td { (plain(&anchor.subject)) } td { (time(anchor.not_after)) } }
+        html! { td.word { (purpose) } td.long { (plain(&anchor.subject)) } td { (time(anchor.not_after)) } }
     });
     let changes = facts.changes.iter().map(|change| {
         html! {
             td { @match change.at { Some(at) => (time(at)), None => (both("記録なし", "Not recorded")) } }
-            td { @for difference in &change.differences { p { (difference) } } code.id { (change.order) } }
+            td.long { @for difference in &change.differences { p { (difference) } } code.id { (change.order) } }
             td { (list(&change.officers)) }
             td { (list(&change.consents)) }
         }
@@ -60,7 +60,7 @@ fn site(facts: &Facts, site: &Site) -> Markup {
         td {
             b { (site.node) } " " (address.unwrap_or_default())
             @for problem in site.status.iter().flat_map(|status| status.alarm.iter().chain(&status.archive_problems)) {
-                p.not-met { (plain(problem)) }
+                p.long.not-met { (plain(problem)) }
             }
         }
         @if let Some(status) = &site.status {
@@ -98,7 +98,7 @@ fn incidents(facts: &Facts, alarms: bool) -> Markup {
             td { (time(incident.at)) }
             td.word { b { (incident.node) } " #" (incident.position) }
             td.word { (kind) }
-            td { (plain(&incident.detail)) }
+            td.long { (plain(&incident.detail)) }
         }
     });
     table(&[["日時", "Time"], ["拠点とログの位置", "Site and position"], ["種類", "Kind"], ["内容", "Details"]], rows)

@@ -63,6 +63,7 @@ pub(super) fn facts() -> Facts {
         cosigned: Some(412_000),
         accuses: Vec::new(),
         archive_problems: Vec::new(),
+        segments: 744,
         archive_checked_at: Some(PERIOD.to),
         records_missing: 0,
         entries_before_records: 0,

@@ -43,7 +43,7 @@ fn a_sound_cluster_fails_only_the_certified_module() {
 #[test]
 fn each_defect_fails_its_criteria_and_no_other() {
     type Case = (&'static str, fn(&mut Facts));
-    let cases: [Case; 33] = [
+    let cases: [Case; 34] = [
         ("K1 K5", |facts| keys(facts).without_dual_control = 1),
         ("K3 K5", |facts| facts.cluster.nodes[1].sealing_key = facts.cluster.nodes[0].sealing_key.clone()),
         ("K4 K5", |facts| facts.refresh.as_mut().expect("known").waits_for.push(node(2))),
@@ -67,6 +67,7 @@ fn each_defect_fails_its_criteria_and_no_other() {
         ("K5 R2 R3 R4 R5", |facts| facts.sample = Sample::default()),
         ("K5 R2 R3 R4 R5", |facts| facts.sample.sessions_without_opening = 1),
         ("K5 A1", |facts| facts.cluster.officers.truncate(4)),
+        ("K5 A2", |facts| site(facts).archive_checked_at = None),
         ("K5 A2", |facts| site(facts).cosigned = None),
         ("K5 A2", |facts| site(facts).archive_problems.push("a segment is missing".to_owned())),
         ("K5 A2", |facts| site(facts).accuses.push(node(1))),

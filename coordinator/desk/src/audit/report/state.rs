@@ -47,6 +47,7 @@ pub(super) async fn sites(reader: &Reader<'_>) -> Result<Vec<Site>, AuditError> 
             cosigned,
             accuses: accused.map(|witnessed| witnessed.log.node).collect(),
             archive_problems: problems.map(|problem| shortened(problem)).collect(),
+            segments: archive.segments,
             archive_checked_at: archive.checked_at,
             records_missing: archive.skipped,
             entries_before_records: archive.records_since.unwrap_or(0),
