@@ -208,7 +208,8 @@ fn a_site_under_a_new_number_gets_shares_only_of_epochs_of_which_removed_sites_h
     nodes.push(world.people.entry(new, 0));
     world.order_sites(nodes);
     run_without_refreshes(&mut world, 10_000);
-    let keys: Vec<(CredentialId, Epoch)> = world.credentials.iter().map(|(id, record)| (*id, record.epoch)).collect();
+    let living = world.credentials.iter().filter(|(_, record)| record.needs_shares());
+    let keys: Vec<(CredentialId, Epoch)> = living.map(|(id, record)| (*id, record.epoch)).collect();
     assert!(!keys.is_empty() && world.credentials.iter().all(|(_, record)| record.epoch_made.given.contains(&removed)));
     // It asks for them whatever it should do.
     let place = Place { node: new, copy: 0 };

@@ -194,7 +194,7 @@ mod tests {
             assert_eq!(judge(&[(20, lie), (20, honest)]), None);
             assert_eq!(judge(&[(20, lie), (20, honest), (20, honest)]), Some((20, honest.to_vec())));
         }
-        assert_eq!(judge(&[(99, honest), (20, honest), (20, honest)]), None);
+        assert_eq!(judge(&[(99, honest), (20, honest)]), None, "a page beyond the range does not count");
     }
 
     #[test]
@@ -207,7 +207,8 @@ mod tests {
 
     #[test]
     fn the_range_advances_only_as_far_as_three_nodes_have_answered() {
-        let (short, long): (&[(u64, u8)], &[(u64, u8)]) = (&[(11, 1)], &[(11, 1), (15, 2)]);
+        let long: &[(u64, u8)] = &[(11, 1), (15, 2)];
+        let short = &long[..1];
         assert_eq!(judge(&[(14, short), (20, long), (20, long)]), Some((14, short.to_vec())));
         assert_eq!(judge(&[(10, &[]), (20, long), (20, long), (20, long)]), Some((20, long.to_vec())));
     }

@@ -63,7 +63,8 @@ fn migrate_with_a_crash_after_each_step(release: &str) {
 
     let write = |local: &LocalStore, end| local.archive().unwrap().close(local, 0, end, &retention).unwrap();
     let file = |local: &LocalStore, name: &str| local.archive().unwrap().directory().join(name);
-    let steps: [(&str, &dyn Fn(&LocalStore)); 7] = [
+    type Step<'a> = &'a dyn Fn(&LocalStore);
+    let steps: [(&str, Step<'_>); 7] = [
         ("half of the files", &|local| {
             local.archive().unwrap().describe(&genesis, Vec::new(), &retention).unwrap();
             [".segment.tmp", ".records.tmp"].iter().for_each(|name| fs::write(file(local, name), [7; 99]).unwrap());

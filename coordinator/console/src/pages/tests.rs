@@ -252,7 +252,7 @@ fn views(page: &Page, cluster: &ClusterRecord, rows: usize) -> Vec<(&'static str
         name: Some(label(number)),
         facility: facility(number),
         facility_name: None,
-        key: page.officer.key.clone(),
+        key: page.officer.key,
         retired: number == 1,
         facility_ended: false,
     });

@@ -124,7 +124,8 @@ async fn bad_input_gets_a_page_that_says_what_is_wrong_in_the_chosen_language() 
     let fixture = Fixture::entered().await;
     let long = "x".repeat(20_000);
     let note = "/holders/00000000000000000000000000000001/note";
-    let table: [(&str, &[(&str, &str)], &str); 8] = [
+    type Fields<'a> = &'a [(&'a str, &'a str)];
+    let table: [(&str, Fields<'_>, &str); 8] = [
         ("/batches/revoke", &[], "Choose a file."),
         ("/officers", &[("old", "operator-1"), ("id", "new")], "A required field is empty."),
         ("/officers", &[("old", "operator-1"), ("id", "<b>"), ("key", "x")], "“&lt;b&gt;” is not valid here."),

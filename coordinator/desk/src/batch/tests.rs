@@ -108,7 +108,7 @@ fn a_certificate_must_be_the_holders_from_a_pinned_ca_and_not_older_than_the_ins
         (&good, HolderRow { certificate_ends: Some(now().plus(2 * DAY)), ..row.clone() }, "valid for longer"),
         (&good, HolderRow { state: CredentialState::Revoked, ..row.clone() }, "revoked"),
         (&issue(&pinned, &pharmacist), row.clone(), "its key belongs to"),
-        (&issue(&foreign, &physician), row.clone(), "not pinned"),
+        (&issue(&foreign, &physician), row, "not pinned"),
     ] {
         assert_says(&verdict(certificates::changes(&Draft::new(&desk), certificate, &row, &issuers)), expected);
     }

@@ -218,7 +218,7 @@ async fn names(
     match List::read(path, args.as_written).and_then(|list| name_orders(&list, enrolments, is_rsa)) {
         Err(error) => console.warn(format!("{NAMES_LEFT}: {}", chain(&error))),
         // Further order files would change the name of the enrolment's file.
-        Ok(commands) if !commands.is_empty() && !(has_directory && args.order.submits()) => console.warn(NAMES_LEFT),
+        Ok(commands) if !(commands.is_empty() || (has_directory && args.order.submits())) => console.warn(NAMES_LEFT),
         Ok(commands) => {
             for command in commands {
                 orders.extend_from_slice(desk.plan(Request::order(command), &console).await?.orders());
