@@ -41,7 +41,7 @@ use http::HeaderValue;
 pub const API_VERSION_HEADER: &str = "warifu-api-version";
 
 /// The newest version, which [`ApiClient`](crate::ApiClient) asks for.
-pub const API_VERSION: ApiVersion = ApiVersion::V3;
+pub const API_VERSION: ApiVersion = ApiVersion::V4;
 
 /// A version of the interface. Later ones are greater.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -52,6 +52,8 @@ pub enum ApiVersion {
     V2,
     /// Responses may have more fields and values than in the second release.
     V3,
+    /// Responses may have more fields and values than in the third release.
+    V4,
 }
 
 impl ApiVersion {
@@ -63,7 +65,8 @@ impl ApiVersion {
             "" => None,
             "1" => Some(Self::V1),
             "2" => Some(Self::V2),
-            _ => Some(Self::V3),
+            "3" => Some(Self::V3),
+            _ => Some(Self::V4),
         }
     }
 
@@ -74,6 +77,7 @@ impl ApiVersion {
             Self::V1 => 1,
             Self::V2 => 2,
             Self::V3 => 3,
+            Self::V4 => 4,
         }
     }
 
@@ -84,6 +88,7 @@ impl ApiVersion {
             Self::V1 => 1,
             Self::V2 => 2,
             Self::V3 => 3,
+            Self::V4 => 4,
         }
     }
 }
@@ -99,8 +104,9 @@ mod tests {
             ("2", Some(ApiVersion::V2)),
             ("02", Some(ApiVersion::V2)),
             ("3", Some(ApiVersion::V3)),
-            ("4", Some(ApiVersion::V3)),
-            ("99999999999999999999999", Some(ApiVersion::V3)),
+            ("4", Some(ApiVersion::V4)),
+            ("5", Some(ApiVersion::V4)),
+            ("99999999999999999999999", Some(ApiVersion::V4)),
             ("0", None),
             ("", None),
             ("-1", None),
@@ -117,7 +123,7 @@ mod tests {
                 "{value:?}"
             );
         }
-        for version in [ApiVersion::V1, ApiVersion::V2, ApiVersion::V3] {
+        for version in [ApiVersion::V1, ApiVersion::V2, ApiVersion::V3, ApiVersion::V4] {
             assert_eq!(ApiVersion::asked_for(&HeaderValue::from(version.number())), Some(version));
         }
         assert_eq!(ApiVersion::asked_for(&HeaderValue::from(API_VERSION.number() + 1)), Some(API_VERSION));

@@ -283,6 +283,7 @@ const fn in_frames(entries: u16) -> u8 {
     match entries {
         0 | 1 => 1,
         2 => 2,
-        _ => 3,
+        3 => 3,
+        _ => 4,
     }
 }

@@ -1,7 +1,8 @@
 //! Frozen encodings of everything that is logged, hashed, signed or sent.
 //!
-//! Each line of `golden.txt` has a type, hashes, and a value as JSON. The hashes (eight bytes of SHA-256) are of the
-//! value's bytes, and then of whatever in it is signed. For a new sample write `-`, and the failure prints its line.
+//! The files in `golden` are named after the version that brought their samples; those of a release never change. Each
+//! line has a type, hashes, and a value as JSON. The hashes (eight bytes of SHA-256) are of the value's bytes, and then
+//! of whatever in it is signed. For a new sample write `-`, and the failure prints its line.
 //!
 //! A changed hash is a change of format: nodes of two versions would no longer read each other, and signatures made
 //! before would no longer verify.

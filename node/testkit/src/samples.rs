@@ -1,4 +1,4 @@
-//! The frozen samples of `node/protocol/tests/golden.txt`, and a check that samples cover every variant of a type.
+//! The frozen samples in `node/protocol/tests/golden`, and a check that samples cover every variant of a type.
 
 use std::collections::BTreeSet;
 
@@ -6,9 +6,11 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-/// Type, hashes and JSON of each sample.
+/// Type, hashes and JSON of each sample, those of earlier versions first.
 pub fn golden_lines() -> Vec<[String; 3]> {
-    let text = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../protocol/tests/golden.txt")).unwrap();
+    let directory = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../protocol/tests/golden")).unwrap();
+    let files = BTreeSet::from_iter(directory.map(|file| file.unwrap().path()));
+    let text = String::from_iter(files.iter().map(|file| std::fs::read_to_string(file).unwrap()));
     text.lines().map(|line| Vec::from_iter(line.splitn(3, ' ').map(str::to_owned)).try_into().expect(line)).collect()
 }
 

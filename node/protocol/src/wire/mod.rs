@@ -1,0 +1,11 @@
+//! Frames between coordinators and nodes, and between nodes. Each RPC is one postcard request and one postcard reply.
+
+mod ceremony;
+mod order;
+mod sign;
+mod views;
+
+pub use ceremony::*;
+pub use order::*;
+pub use sign::*;
+pub use views::*;
