@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use warifu_core::printable;
-use warifu_protocol::note::is_hidden;
 
 use crate::criteria::{Criterion, Outcome};
+use crate::page::v1::is_hidden;
 use crate::party::Party;
 
 /// The largest file of answers: the longest statement for every criterion, with room to spare.
@@ -69,7 +69,8 @@ pub enum AnswersError {
 }
 
 impl Answers {
-    /// Checks that the party answers all that it must, and nothing outside its parts.
+    /// Checks that the party answers all that it must, and nothing outside its parts. Verification repeats this
+    /// check, so its rules and limits belong to the format: a stricter one would refute reports that are already signed.
     pub fn check(&self, party: Party, criteria: &[Criterion]) -> Result<(), AnswersError> {
         let own: BTreeMap<&str, &Criterion> = in_scope(party, criteria).map(|own| (own.id.as_str(), own)).collect();
         if let Some(id) = self.criteria.keys().find(|id| !own.contains_key(id.as_str())) {

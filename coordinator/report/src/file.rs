@@ -3,8 +3,8 @@
 use serde_json::Value;
 use warifu_protocol::text;
 
-use crate::page;
-use crate::report::{FORMAT, SignedReport};
+use crate::page::v1::{self, FORMAT};
+use crate::report::SignedReport;
 
 /// The largest file that is read. It has room for a year with 200,000 bindings and 20,000 revoked and destroyed keys.
 pub const REPORT_BYTES_MAX: usize = 256 * 1024 * 1024;
@@ -49,7 +49,7 @@ impl SignedReport {
     /// Renders one self-contained page, in both languages.
     #[must_use]
     pub fn to_html(&self) -> String {
-        page::render(self)
+        v1::render(self)
     }
 
     /// Returns the JSON form.
@@ -73,7 +73,7 @@ impl SignedReport {
         if text.trim_start().starts_with('{') {
             return Ok((Self::from_json(&text)?, Form::Json));
         }
-        let data = text.split_once(page::DATA_START).and_then(|(_, rest)| rest.split_once(page::DATA_END));
+        let data = text.split_once(v1::DATA_START).and_then(|(_, rest)| rest.split_once(v1::DATA_END));
         let signed = Self::from_json(data.ok_or_else(|| malformed("the page has no data"))?.0)?;
         let expected = signed.to_html();
         let (mut found, mut expected) = (text.trim_end().lines(), expected.trim_end().lines());

@@ -35,7 +35,7 @@ impl Language {
     }
 }
 
-/// A plain text in Japanese and English.
+/// A plain text in Japanese and English. The fields are part of a report's format.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Text {

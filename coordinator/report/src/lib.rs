@@ -1,4 +1,4 @@
-//! The assessment report, without I/O, and the parts of its page that other pages share.
+//! The assessment report, without I/O, and the plots, times and languages that other pages share.
 //!
 //! 1. The desk reads [`facts`] from the sites.
 //! 2. [`SignedReport::new`] judges the criteria from them.
@@ -7,8 +7,11 @@
 //!
 //! # Compatibility
 //! Signatures cover the JSON of a report, and [`verify`] renders that again to compare it with the page. So a release
-//! freezes both the serialized types and the page's markup; changing either takes a new format beside this one. The
-//! criteria and the wording of findings are data in the file, and may change freely.
+//! freezes the serialized types (also those of `warifu_protocol` among them), the rules for attestations, and the page
+//! in `page/v1`; changing any of them takes a new format beside this one. The reports in `fixtures/v1` enforce this.
+//!
+//! The criteria, the wording of findings and the program's version are data in the file, and may change freely. So may
+//! [`plot`], [`japan_time`] and [`Language`], which the page does not use.
 
 mod answers;
 mod attestation;

@@ -19,7 +19,7 @@ pub enum Party {
 }
 
 impl Party {
-    /// Returns true if the party attests the criteria of a part.
+    /// Returns true if the party attests the criteria of a part. Verification repeats this, so it belongs to the format.
     #[must_use]
     pub const fn attests(self, part: Part) -> bool {
         matches!(

@@ -1,5 +1,5 @@
 //! Counts over time as an inline SVG bar chart. It uses no CSS and no script, so it works under any content security
-//! policy.
+//! policy. The report's page has a frozen chart of its own, so this one may change.
 
 use maud::{Markup, Render, html};
 use serde::{Deserialize, Serialize};
@@ -22,7 +22,7 @@ const TOP: f64 = 30.0;
 const BOTTOM: f64 = 150.0;
 const HEIGHT: f64 = 174.0;
 
-/// Consecutive intervals of equal length.
+/// Consecutive intervals of equal length. The fields are part of a report's format.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Buckets {

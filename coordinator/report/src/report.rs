@@ -10,10 +10,8 @@ use crate::answers::Answers;
 use crate::attestation::{Attestation, AttestationBody, ChainError};
 use crate::criteria::{Criterion, Status, judge};
 use crate::facts::Facts;
+use crate::page::v1::FORMAT;
 use crate::party::Party;
-
-/// The name of the file format, and the domain tag of a report's digest.
-pub(crate) const FORMAT: &str = "warifu-report-v1";
 
 /// The judged criteria and their facts.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

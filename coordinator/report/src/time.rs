@@ -1,4 +1,4 @@
-//! Periods, and times and durations as pages show them.
+//! Periods, and times and durations as the console, the commands and new findings show them.
 
 use jiff::Timestamp;
 use jiff::tz::Offset;

@@ -45,7 +45,7 @@ pub fn cluster_changes(
     described.collect()
 }
 
-pub(crate) fn role_text(role: OfficerRole) -> Text {
+fn role_text(role: OfficerRole) -> Text {
     let japanese = match role {
         OfficerRole::SecurityOfficer => "セキュリティ責任者",
         OfficerRole::Administrator => "システム管理者",

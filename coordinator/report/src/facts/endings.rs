@@ -138,7 +138,7 @@ impl Ending {
     }
 
     /// Returns the nodes whose destruction receipts are missing.
-    pub(crate) fn erasures_missing(&self) -> Vec<NodeId> {
+    fn erasures_missing(&self) -> Vec<NodeId> {
         let is_missing = |node: &&NodeId| self.erasures.iter().all(|erasure| erasure.node != **node);
         self.erasures_owed.iter().filter(is_missing).copied().collect()
     }

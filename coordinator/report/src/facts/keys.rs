@@ -56,7 +56,7 @@ pub enum KeyOrigin {
 }
 
 impl Keys {
-    pub(crate) fn count(&self, wanted: impl Fn(&KeyGroup) -> bool) -> u64 {
+    fn count(&self, wanted: impl Fn(&KeyGroup) -> bool) -> u64 {
         total(self.groups.iter().filter(|group| wanted(group)).map(|group| &group.keys))
     }
 

@@ -8,7 +8,6 @@ mod sample;
 mod whole;
 
 pub use activity::{Activity, EventCount, Refreshes, RefusalCount, RefusalOf};
-pub(crate) use changes::role_text;
 pub use changes::{ClusterChange, cluster_changes};
 pub use endings::{Ending, EndingKind, Erasure, SiteReceipt};
 pub use keys::{KeyCensus, KeyGroup, KeyOrigin, Keys};

@@ -1,10 +1,3 @@
-//! The report as one HTML page. It has no script and loads nothing.
+//! The report as one HTML page, in a module for each format.
 
-mod bits;
-mod criteria;
-mod custody;
-mod layout;
-mod operation;
-mod signing;
-
-pub(crate) use layout::{DATA_END, DATA_START, render};
+pub(crate) mod v1;

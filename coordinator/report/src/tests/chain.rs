@@ -11,23 +11,10 @@ use crate::{
     answers_template, is_report, verify,
 };
 
-const SAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/sample.html");
-
 fn refuted_by(file: impl AsRef<[u8]>) -> String {
     let verification = verify(file.as_ref(), &genesis());
     assert_eq!(verification.verdict, Verdict::Refuted, "{:#?}", verification.lines());
     verification.checks.last().expect("a check").name.clone()
-}
-
-/// A failure means that reports which are already signed no longer verify. `WRITE_SAMPLE=1` rewrites the file, which is
-/// allowed only while its format is unreleased.
-#[test]
-fn a_report_that_was_signed_earlier_still_verifies() {
-    if std::env::var_os("WRITE_SAMPLE").is_some() {
-        std::fs::write(SAMPLE, fully_signed(facts()).to_html()).expect("writes");
-    }
-    let verification = verify(&std::fs::read(SAMPLE).expect("reads"), &genesis());
-    assert_eq!(verification.verdict, Verdict::Proved, "{:#?}", verification.lines());
 }
 
 #[test]

@@ -1,4 +1,5 @@
 mod chain;
 mod facts;
 mod fixture;
+mod frozen;
 mod judging;

@@ -2,17 +2,15 @@
 
 use maud::{Markup, html};
 
-use super::bits::{both, plain, remark, table};
-use crate::answers::{Answer, Opinion};
-use crate::criteria::{Criterion, Outcome, Part, Status};
-use crate::party::Party;
-use crate::report::SignedReport;
+use super::bits::{both, remark, table, text};
+use super::formats::plain;
+use crate::{Answer, Criterion, Opinion, Outcome, Part, Party, SignedReport, Status};
 
 pub(super) fn summary(signed: &SignedReport) -> Markup {
     let rows = signed.report.criteria.iter().map(|criterion| {
         html! {
             td { a href={ "#" (plain(&criterion.id)) } { (plain(&criterion.id)) } }
-            td { (criterion.requirement) }
+            td { (text(&criterion.requirement)) }
             td { (status(criterion)) }
             @for party in [Party::Custodian, Party::Ca] {
                 td {
@@ -46,9 +44,9 @@ pub(super) fn details(signed: &SignedReport, part: Part) -> Markup {
         @for criterion in signed.report.criteria.iter().filter(|criterion| criterion.part == part) {
             "\n"
             article id=(plain(&criterion.id)) {
-                header { b { (plain(&criterion.id)) } h3 { (criterion.requirement) } (status(criterion)) }
+                header { b { (plain(&criterion.id)) } h3 { (text(&criterion.requirement)) } (status(criterion)) }
                 @for finding in &criterion.findings {
-                    "\n" div.finding { (outcome(finding.outcome)) p { (finding.text) } }
+                    "\n" div.finding { (outcome(finding.outcome)) p { (text(&finding.text)) } }
                 }
                 @for party in [Party::Custodian, Party::Ca] {
                     @if let Some(given) = answer(signed, party, criterion) {

@@ -4,10 +4,10 @@ use maud::{Markup, html};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{NodeId, UnixMillis};
 
-use super::bits::{both, heading, holder, list, number, plain, plot, remark, table, time};
+use super::bits::{both, heading, holder, list, names, nodes, number, remark, table, time};
+use super::formats::{duration, plain, total};
+use super::plot::{BLUE, plot};
 use crate::facts::{Ending, EndingKind, Facts, KeyOrigin, Keys};
-use crate::plot::{Tone, total};
-use crate::time::duration;
 
 pub(super) fn tables(facts: &Facts) -> Markup {
     let of_kind = |kind| facts.endings.iter().filter(move |ending| ending.kind == kind);
@@ -50,39 +50,49 @@ fn keys(keys: &Keys) -> Markup {
             KeyOrigin::Imported => both("インポート", "imported"),
         };
         let state = match group.state {
-            CredentialState::Generating => "生成中",
-            CredentialState::Generated => "生成済み",
-            CredentialState::Certified => "証明書登録済み",
-            CredentialState::Active => "有効",
-            CredentialState::Suspended => "一時停止",
-            CredentialState::Revoked => "失効",
-            CredentialState::Destroyed => "廃棄済み",
+            CredentialState::Generating => both("生成中", "generating"),
+            CredentialState::Generated => both("生成済み", "generated"),
+            CredentialState::Certified => both("証明書登録済み", "certified"),
+            CredentialState::Active => both("有効", "active"),
+            CredentialState::Suspended => both("一時停止", "suspended"),
+            CredentialState::Revoked => both("失効", "revoked"),
+            CredentialState::Destroyed => both("廃棄済み", "destroyed"),
         };
         html! {
             td.inline { (origin) }
             td { (list(group.suite.as_deref().map(plain))) }
-            td.inline { (both(state, &group.state.to_string())) }
+            td.inline { (state) }
             (number(group.keys))
         }
     });
-    let sum = html! { td.inline colspan="3" { (both("合計", "Total")) } (number(keys.count(|_| true))) };
+    let all = total(keys.groups.iter().map(|group| group.keys));
+    let sum = html! { td.inline colspan="3" { (both("合計", "Total")) } (number(all)) };
     table(&[["由来", "Origin"], ["署名方式", "Suite"], ["状態", "State"], ["件数", "Keys"]], rows.chain([sum]))
 }
 
 fn ending(ending: &Ending) -> Markup {
     let receipt = |node: NodeId, at: UnixMillis, position: u64, mark: &str| {
-        let after = duration(at.0.saturating_sub(ending.at.0)).en;
-        html! { span.receipt { b { (node) (mark) ":" } " +" (after) " #" (position) } " " }
+        let [_, after] = duration(at.0.saturating_sub(ending.at.0));
+        html! { span.receipt { b { (node.get()) (mark) ":" } " +" (after) " #" (position) } " " }
     };
     let (count, needed) = match ending.kind {
         EndingKind::Revocation => (ending.receipts.len(), ending.receipts_needed),
         EndingKind::Destruction => (ending.erasures.len(), ending.erasures_owed.len()),
     };
-    let (missing, late) = (ending.erasures_missing(), ending.late_signatures);
+    let is_missing = |node: &&NodeId| ending.erasures.iter().all(|erasure| erasure.node != **node);
+    let missing: Vec<_> = ending.erasures_owed.iter().filter(is_missing).collect();
+    let end = match ending.kind {
+        EndingKind::Revocation => needed.checked_sub(1).and_then(|last| ending.receipts.get(last)).map(|last| last.at),
+        EndingKind::Destruction => {
+            let owed = ending.erasures.iter().filter(|erasure| ending.erasures_owed.contains(&erasure.node));
+            owed.map(|erasure| erasure.at).max().filter(|_| missing.is_empty())
+        }
+    };
+    let late = ending.late_signatures;
     html! {
         td { (time(ending.at)) }
         td { (holder(&ending.holder)) }
-        td { (list(&ending.officers)) }
+        td { (names(&ending.officers)) }
         td {
             div.inline { (both(&format!("{count} 拠点（必要 {needed}）"), &format!("{count} sites ({needed} needed)"))) }
             @match ending.kind {
@@ -91,12 +101,12 @@ fn ending(ending: &Ending) -> Markup {
                     (receipt(given.node, given.at, given.position, if given.proved { "" } else { "*" }))
                 },
             }
-            @if !missing.is_empty() { div.inline.not-met { (both("未提出の拠点", "Missing sites")) ": " (list(missing)) } }
+            @if !missing.is_empty() { div.inline.not-met { (both("未提出の拠点", "Missing sites")) ": " (nodes(missing)) } }
             @if late > 0 { div.inline.not-met { (both("受領後の部分署名", "Partial signatures afterwards")) ": " (late) } }
         }
         td.word {
-            @match ending.took_millis() {
-                Some(millis) => (duration(millis)),
+            @match end.map(|end| duration(end.0.saturating_sub(ending.at.0))) {
+                Some([japanese, english]) => (both(&japanese, &english)),
                 None => span.not-met { (both("未完了", "Unfinished")) },
             }
         }
@@ -105,7 +115,7 @@ fn ending(ending: &Ending) -> Markup {
 
 fn refreshes(facts: &Facts) -> Markup {
     let refreshes = &facts.activity.refreshes;
-    let rounds = total(&refreshes.rounds);
+    let rounds = total(refreshes.rounds.iter().copied());
     let counts = [
         (both("担当者による更新命令", "Refresh orders by officers"), Some(refreshes.ordered)),
         (
@@ -127,10 +137,10 @@ fn refreshes(facts: &Facts) -> Markup {
     let schedule = match facts.cluster.policy.refresh_after_millis {
         0 => remark("ポリシーは定期的な更新を定めていない。", "The policy does not refresh shares by age."),
         millis => {
-            let age = duration(millis);
+            let [japanese, english] = duration(millis);
             remark(
-                &format!("ポリシーは {}ごとの更新を定めている。", age.ja),
-                &format!("The policy refreshes shares after {}.", age.en),
+                &format!("ポリシーは {japanese}ごとの更新を定めている。"),
+                &format!("The policy refreshes shares after {english}."),
             )
         }
     };
@@ -140,6 +150,6 @@ fn refreshes(facts: &Facts) -> Markup {
             (schedule)
             (table(&[["事象", "Event"], ["件数", "Count"]], rows))
         }
-        @if rounds > 0 { (plot(["更新", "Refresh rounds"], Tone::Good, facts.activity.buckets, &refreshes.rounds)) }
+        @if rounds > 0 { (plot(["更新", "Refresh rounds"], BLUE, &facts.activity, &refreshes.rounds)) }
     }
 }

@@ -3,15 +3,18 @@
 use maud::{Markup, html};
 use warifu_protocol::{AnchorKind, OfficerRole};
 
-use super::bits::{both, heading, list, number, plain, table, time};
-use crate::facts::{Facts, IncidentKind, Site, role_text};
-use crate::time::duration;
+use super::bits::{both, heading, names, nodes, number, role, table, text, time};
+use super::formats::{duration, hex, plain};
+use crate::facts::{Facts, IncidentKind, Site};
+
+const ALARMS: [IncidentKind; 4] =
+    [IncidentKind::Alarm, IncidentKind::LogBroken, IncidentKind::SnapshotForged, IncidentKind::ShareDamaged];
 
 pub(super) fn tables(facts: &Facts) -> Markup {
     let roles = [OfficerRole::SecurityOfficer, OfficerRole::Operator, OfficerRole::Auditor, OfficerRole::Administrator];
-    let officers = roles.map(|role| {
-        let officers = facts.cluster.officers.iter().filter(|officer| officer.role == role);
-        html! { td.inline { (role_text(role)) } td { (list(officers.map(|officer| &officer.id))) } }
+    let officers = roles.map(|listed| {
+        let officers = facts.cluster.officers.iter().filter(|officer| officer.role == listed);
+        html! { td.inline { (role(listed)) } td { (names(officers.map(|officer| &officer.id))) } }
     });
     let anchors = facts.anchors.iter().map(|anchor| {
         let purpose = match anchor.kind {
@@ -24,9 +27,9 @@ pub(super) fn tables(facts: &Facts) -> Markup {
     let changes = facts.changes.iter().map(|change| {
         html! {
             td { @match change.at { Some(at) => (time(at)), None => (both("記録なし", "Not recorded")) } }
-            td.long { @for difference in &change.differences { p { (difference) } } code.id { (change.order) } }
-            td { (list(&change.officers)) }
-            td { (list(&change.consents)) }
+            td.long { @for difference in &change.differences { p { (text(difference)) } } code.id { (hex(change.order)) } }
+            td { (names(&change.officers)) }
+            td { (nodes(&change.consents)) }
         }
     });
     let site_columns = [
@@ -58,7 +61,7 @@ fn site(facts: &Facts, site: &Site) -> Markup {
     let address = facts.cluster.node(site.node).map(|node| plain(&node.address));
     html! {
         td {
-            b { (site.node) } " " (address.unwrap_or_default())
+            b { (site.node.get()) } " " (address.unwrap_or_default())
             @for problem in site.status.iter().flat_map(|status| status.alarm.iter().chain(&status.archive_problems)) {
                 p.long.not-met { (plain(problem)) }
             }
@@ -68,7 +71,7 @@ fn site(facts: &Facts, site: &Site) -> Markup {
             td.word { @if status.kek_in_token { "PKCS#11" } @else { (both("ファイル", "file")) } }
             td.number {
                 @if status.clock_offset_millis < 0 { "−" }
-                (duration(status.clock_offset_millis.unsigned_abs()).en)
+                (duration(status.clock_offset_millis.unsigned_abs())[1])
             }
             (number(status.entries))
             @match status.cosigned {
@@ -83,7 +86,7 @@ fn site(facts: &Facts, site: &Site) -> Markup {
 }
 
 fn incidents(facts: &Facts, alarms: bool) -> Markup {
-    let chosen = facts.incidents.iter().filter(|incident| IncidentKind::ALARMS.contains(&incident.kind) == alarms);
+    let chosen = facts.incidents.iter().filter(|incident| ALARMS.contains(&incident.kind) == alarms);
     let rows = chosen.map(|incident| {
         let kind = match incident.kind {
             IncidentKind::Alarm => both("アラーム", "Alarm"),
@@ -96,7 +99,7 @@ fn incidents(facts: &Facts, alarms: bool) -> Markup {
         };
         html! {
             td { (time(incident.at)) }
-            td.word { b { (incident.node) } " #" (incident.position) }
+            td.word { b { (incident.node.get()) } " #" (incident.position) }
             td.word { (kind) }
             td.long { (plain(&incident.detail)) }
         }

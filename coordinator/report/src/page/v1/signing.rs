@@ -2,9 +2,10 @@
 
 use maud::{Markup, html};
 
-use super::bits::{both, heading, holder, list, number, plain, plot, remark, table, time};
+use super::bits::{both, heading, holder, names, number, remark, table, time};
+use super::formats::{hex, plain};
+use super::plot::{BLUE, GREY, ORANGE, plot};
 use crate::facts::{DefectKind, Facts, RefusalOf};
-use crate::plot::Tone;
 
 /// The bindings that the page lists, about 20 printed pages. The JSON form has all of them.
 const BINDINGS_SHOWN_MAX: usize = 500;
@@ -23,8 +24,8 @@ pub(super) fn tables(facts: &Facts) -> Markup {
         html! {
             td { (time(binding.at)) }
             td { (holder(&binding.holder)) }
-            td { (list(&binding.officers)) }
-            td { @match binding.application { Some(hash) => code.id.half { (hash) }, None => "—" } }
+            td { (names(&binding.officers)) }
+            td { @match binding.application { Some(hash) => code.id.half { (hex(hash)) }, None => "—" } }
         }
     });
     let all = facts.bindings.len();
@@ -35,10 +36,10 @@ pub(super) fn tables(facts: &Facts) -> Markup {
                 "署名数は、各拠点の部分署名の合計をしきい値で割った値で、再試行を含む。拒否は拠点ごとに数える。コーディネーターが拒否した要求と、記録の上限を超えた拒否は含まない。",
                 "Signatures are the sites' partial signatures divided by the threshold, and include retries. Each site's refusal counts. Requests that a coordinator refused, and refusals above the logging limit, are not included.",
             ))
-            (plot(["署名", "Signatures"], Tone::Good, activity.buckets, &activity.signatures))
+            (plot(["署名", "Signatures"], BLUE, activity, &activity.signatures))
         }
-        (plot(["署名の拒否", "Refusals to sign"], Tone::Bad, activity.buckets, &activity.signatures_refused))
-        (plot(["ログイン", "Logins"], Tone::Neutral, activity.buckets, &activity.logins))
+        (plot(["署名の拒否", "Refusals to sign"], ORANGE, activity, &activity.signatures_refused))
+        (plot(["ログイン", "Logins"], GREY, activity, &activity.logins))
         (heading("拒否の理由", "Refusals by reason"))
         (table(&[["対象", "Request"], ["理由コード", "Code"], ["件数", "Count"]], refusals))
         (heading("カードの登録と申請書", "Bindings and applications"))
@@ -71,11 +72,11 @@ fn sample(facts: &Facts) -> Markup {
             DefectKind::OfficerKey => both("担当者の鍵による要求", "Request by an officer's key"),
             DefectKind::Role => both("資格のない証明書", "Certificate without the role"),
         };
-        html! { td { code.id { (defect.session) } } td.not-met { (check) } }
+        html! { td { code.id { (hex(defect.session)) } } td.not-met { (check) } }
     });
     html! {
         @if !sample.defects.is_empty() { (table(&[["セッション", "Session"], ["不合格の理由", "Failure"]], defects)) }
         @if sample.sessions.is_empty() { (table(&[], [])) }
-        div.sessions { @for session in &sample.sessions { code.id { (session) } } }
+        div.sessions { @for session in &sample.sessions { code.id { (hex(session)) } } }
     }
 }

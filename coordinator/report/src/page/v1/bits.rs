@@ -1,13 +1,11 @@
 //! Small parts of the page.
 
-use maud::{Markup, Render, html};
-use warifu_core::printable;
-use warifu_protocol::UnixMillis;
+use maud::{Markup, html};
+use warifu_protocol::{Name, NodeId, OfficerRole, UnixMillis};
 
+use super::formats::{grouped, hex, japan_time, plain};
+use crate::Text;
 use crate::facts::Holder;
-use crate::language::{Text, grouped};
-use crate::plot::{Buckets, Series, TimePlot, Tone};
-use crate::time::japan_time;
 
 /// A table with at most this many rows is printed on one page.
 const ROWS_UNBROKEN_MAX: usize = 6;
@@ -17,15 +15,8 @@ pub(super) fn both(japanese: &str, english: &str) -> Markup {
     html! { span.ja lang="ja" { (plain(japanese)) } " " span.en lang="en" { (plain(english)) } }
 }
 
-impl Render for Text {
-    fn render(&self) -> Markup {
-        both(&self.ja, &self.en)
-    }
-}
-
-/// Escapes the characters that would hide or reorder the text around them. HTML is escaped on output.
-pub(super) fn plain(text: &str) -> String {
-    printable::lines(&text.replace("\r\n", "\n").replace('\t', " "))
+pub(super) fn text(text: &Text) -> Markup {
+    both(&text.ja, &text.en)
 }
 
 pub(super) fn time(at: UnixMillis) -> Markup {
@@ -36,21 +27,38 @@ pub(super) fn number(value: u64) -> Markup {
     html! { td.number { (grouped(value)) } }
 }
 
-/// Lists names or ids, or shows a dash if there are none.
-pub(super) fn list<T: ToString>(items: impl IntoIterator<Item = T>) -> Markup {
-    let items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
+/// Lists words, or shows a dash if there are none.
+pub(super) fn list(items: impl IntoIterator<Item = String>) -> Markup {
+    let items: Vec<String> = items.into_iter().collect();
     html! {
         @if items.is_empty() { "—" }
         @for (place, item) in items.iter().enumerate() { @if place > 0 { ", " } span.word { (item) } }
     }
 }
 
+pub(super) fn names<'a>(names: impl IntoIterator<Item = &'a Name>) -> Markup {
+    list(names.into_iter().map(|name| name.as_str().to_owned()))
+}
+
+pub(super) fn nodes<'a>(nodes: impl IntoIterator<Item = &'a NodeId>) -> Markup {
+    list(nodes.into_iter().map(|node| node.get().to_string()))
+}
+
+pub(super) fn role(role: OfficerRole) -> Markup {
+    match role {
+        OfficerRole::SecurityOfficer => both("セキュリティ責任者", "security officer"),
+        OfficerRole::Administrator => both("システム管理者", "administrator"),
+        OfficerRole::Operator => both("オペレーター", "operator"),
+        OfficerRole::Auditor => both("監査担当者", "auditor"),
+    }
+}
+
 pub(super) fn holder(holder: &Holder) -> Markup {
     html! {
         @if let Some(name) = &holder.name { (plain(name)) " " }
-        @if let Some(id) = &holder.id { "(" (id) ")" }
-        @if let Some(credential) = holder.credential { code.id { (credential) } }
-        @if *holder == Holder::default() { "—" }
+        @if let Some(id) = &holder.id { "(" (id.as_str()) ")" }
+        @if let Some(credential) = holder.credential { code.id { (hex(credential)) } }
+        @if holder.name.is_none() && holder.id.is_none() && holder.credential.is_none() { "—" }
     }
 }
 
@@ -75,15 +83,4 @@ pub(super) fn heading(japanese: &str, english: &str) -> Markup {
 
 pub(super) fn remark(japanese: &str, english: &str) -> Markup {
     html! { p.remark { (both(japanese, english)) } }
-}
-
-pub(super) fn plot([japanese, english]: [&str; 2], tone: Tone, buckets: Buckets, values: &[u64]) -> Markup {
-    let (label, step) = (format!("{japanese} / {english}"), buckets.step_text());
-    html! {
-        "\n"
-        figure {
-            (TimePlot { title: &label, buckets, series: &[Series { label: &label, tone, values }] })
-            figcaption.inline { (both(&format!("棒 1 本は {}、日本時間", step.ja), &format!("One bar is {}; JST", step.en))) }
-        }
-    }
 }

@@ -1,15 +1,15 @@
 //! The page as a whole: its cover, its three parts and its attestations.
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
-use warifu_protocol::Sha256;
 
-use super::bits::{both, heading, list, plain, remark, table, time};
+use super::bits::{both, heading, nodes, remark, role, table, time};
+use super::formats::{hex, japan_time, plain};
 use super::{criteria, custody, operation, signing};
-use crate::criteria::Part;
-use crate::facts::{Facts, Source, role_text};
-use crate::party::Party;
-use crate::report::{FORMAT, SignedReport};
-use crate::time::japan_time;
+use crate::facts::{Facts, Source};
+use crate::{Part, Party, SignedReport};
+
+/// The name of the file format, and the domain tag of a report's digest.
+pub(crate) const FORMAT: &str = "warifu-report-v1";
 
 pub(crate) const DATA_START: &str = "<script type=\"application/json\" id=\"report\">";
 pub(crate) const DATA_END: &str = "</script>";
@@ -17,7 +17,7 @@ pub(crate) const DATA_END: &str = "</script>";
 const STYLE: &str = include_str!("style.css");
 
 pub(crate) fn render(signed: &SignedReport) -> String {
-    let (facts, digest) = (&signed.report.facts, signed.report.digest());
+    let (facts, digest) = (&signed.report.facts, hex(signed.report.digest()));
     // In JSON, `<` occurs only inside strings, where its escape keeps a name from ending the element.
     let data = serde_json::to_string(signed).expect("a report serializes to JSON").replace('<', "\\u003c");
     let footer = format!("@page {{ @bottom-left {{ content: \"Warifu report {digest}\"; }} }}\n");
@@ -39,7 +39,7 @@ pub(crate) fn render(signed: &SignedReport) -> String {
                     label { input #ja type="radio" name="language"; "日本語" }
                     label { input #en type="radio" name="language"; "English" }
                 }
-                (cover(signed, digest))
+                (cover(signed, &digest))
                 (part(both("判定の一覧", "Summary"), criteria::summary(signed)))
                 (part(both("第 1 部　鍵預かり", "Part 1: Key custody"), html! {
                     (criteria::details(signed, Part::Custody))
@@ -66,7 +66,7 @@ fn part(title: Markup, content: Markup) -> Markup {
     html! { "\n" section.part { h2 { (title) } (content) } }
 }
 
-fn cover(signed: &SignedReport, digest: Sha256) -> Markup {
+fn cover(signed: &SignedReport, digest: &str) -> Markup {
     let (report, facts) = (&signed.report, &signed.report.facts);
     let (cluster, tally) = (&facts.cluster, report.tally());
     let (sites, threshold) = (cluster.nodes.len(), cluster.threshold.0);
@@ -83,7 +83,7 @@ fn cover(signed: &SignedReport, digest: Sha256) -> Markup {
             (row("作成日時", "Prepared", html! { (time(facts.prepared_at)) ", Warifu " (plain(&report.program)) }))
             (row("クラスター", "Cluster", html! {
                 (both(&format!("{sites} 拠点のうち {threshold} 拠点で署名"), &format!("{threshold} of {sites} sites sign")))
-                code.id { (cluster.cluster) }
+                code.id { (hex(cluster.cluster)) }
             }))
             (row("情報源", "Source", match facts.source {
                 Source::Cluster => both(
@@ -99,7 +99,7 @@ fn cover(signed: &SignedReport, digest: Sha256) -> Markup {
             @for party in [Party::Preparer, Party::Custodian, Party::Ca] {
                 @let [japanese, english] = criteria::party_name(party);
                 (row(japanese, english, match signed.signed_by(party) {
-                    Some(body) => html! { p { (plain(&body.answers.organization)) } (body.officer) ", " (time(body.at)) },
+                    Some(body) => html! { p { (plain(&body.answers.organization)) } (body.officer.as_str()) ", " (time(body.at)) },
                     None => html! { span.missing { (both("未署名", "Not signed")) } },
                 }))
             }
@@ -118,7 +118,7 @@ fn cover(signed: &SignedReport, digest: Sha256) -> Markup {
 }
 
 fn gaps(facts: &Facts) -> Markup {
-    let rows = facts.gaps.iter().map(|gap| html! { td { (list(gap.node)) } td.long { (plain(&gap.reason)) } });
+    let rows = facts.gaps.iter().map(|gap| html! { td { (nodes(&gap.node)) } td.long { (plain(&gap.reason)) } });
     html! {
         @if !facts.gaps.is_empty() {
             div.warning {
@@ -143,15 +143,15 @@ fn attestations(signed: &SignedReport) -> Markup {
             @let [japanese, english] = criteria::party_name(party);
             (heading(japanese, english))
             @if let Some(body) = signed.signed_by(party) {
-                @let role = signed.report.facts.cluster.officer(&body.officer).map(|officer| role_text(officer.role));
+                @let officer = signed.report.facts.cluster.officer(&body.officer);
                 table.facts {
                     @if party != Party::Preparer {
                         tr { th { (both("組織（署名者の申告）", "Organization, as stated")) } td { (plain(&body.answers.organization)) } }
                     }
-                    tr { th { (both("署名者", "Signer")) } td.inline { (body.officer) " " @if let Some(role) = role { (role) } } }
+                    tr { th { (both("署名者", "Signer")) } td.inline { (body.officer.as_str()) " " @if let Some(officer) = officer { (role(officer.role)) } } }
                     tr { th { (both("署名日時", "Signed")) } td { (time(body.at)) } }
-                    tr { th { (both("署名の対象", "Covers digest")) } td { code.id { (body.previous) } } }
-                    tr { th { (both("この確認のダイジェスト", "Own digest")) } td { code.id { (body.digest()) } } }
+                    tr { th { (both("署名の対象", "Covers digest")) } td { code.id { (hex(body.previous)) } } }
+                    tr { th { (both("この確認のダイジェスト", "Own digest")) } td { code.id { (hex(body.digest())) } } }
                 }
                 @if !body.answers.criteria.is_empty() {
                     (table(
