@@ -16,6 +16,7 @@ use warifu_trial::cluster::{COORDINATOR_COMMAND, NODE_COMMAND};
 
 const FIRST: &str = "d61ce2c";
 const SECOND: &str = "49a755f";
+const THIRD: &str = "87c1f2b";
 const TODAY: &str = env!("CARGO_BIN_EXE_warifu");
 
 /// The stored clusters have their ports in their configurations. A program that one test has just written also cannot
@@ -58,13 +59,14 @@ fn must_open(commit: &str, released: &Released<'_>) {
     let site = |id: u8| {
         format!("*node-{id}*) exec {} {NODE_COMMAND} \"$@\";;", program(released.sites.contains(&id)).display())
     };
-    script("warifu-node", format!("case \"$*\" in {} esac", (1..=5).map(site).collect::<String>()));
+    let sites: String = (1..=5).map(site).collect();
+    script("warifu-node", format!("case \"$*\" in {sites} *) echo \"no site is named in: $*\"; exit 2;; esac"));
     let coordinator = program(released.coordinator);
     script("warifu-coordinator", format!("exec {} {COORDINATOR_COMMAND} \"$@\"", coordinator.display()));
     let mut open = Command::new(format!("{}/tests/released/open-{commit}.sh", env!("CARGO_MANIFEST_DIR")));
-    if released.sites.is_empty() && !released.coordinator && !released.client {
-        open.env("AUDIT", "1");
-    }
+    let is_mixed = !released.sites.is_empty() || released.coordinator;
+    let switch = |is_on| if is_on { "1" } else { "" };
+    open.env("MIXED", switch(is_mixed)).env("AUDIT", switch(!is_mixed && !released.client));
     let output = open.env("BIN", directory.path()).env("WARIFU", program(released.client)).output().unwrap();
     let said = String::from_utf8_lossy(&output.stdout);
     assert!(
@@ -87,9 +89,15 @@ fn todays_programs_go_on_with_all_that_the_second_release_stored() {
 }
 
 #[test]
+#[ignore = "needs bash, xz, curl and libfaketime"]
+fn todays_programs_go_on_with_all_that_the_third_release_stored() {
+    must_open(THIRD, &Released::default());
+}
+
+#[test]
 #[ignore = "needs WARIFU_RELEASED"]
 fn the_released_commands_work_with_todays_sites_and_coordinator() {
-    for commit in [FIRST, SECOND] {
+    for commit in [FIRST, SECOND, THIRD] {
         must_open(commit, &Released { client: true, ..Released::default() });
     }
 }
@@ -108,4 +116,13 @@ fn sites_and_coordinators_of_the_second_release_work_beside_todays() {
     must_open(SECOND, &Released { sites: &[4, 5], coordinator: false, client: false });
     // Sites are upgraded first, so the cluster uses version 3 under a coordinator that knows version 2.
     must_open(SECOND, &Released { sites: &[], coordinator: true, client: true });
+}
+
+/// The script ends by signing with sites 1 to 3 alone, so those have both releases wherever the sites do.
+#[test]
+#[ignore = "needs WARIFU_RELEASED"]
+fn sites_and_coordinators_of_the_third_release_work_beside_todays() {
+    must_open(THIRD, &Released { sites: &[1, 3, 5], coordinator: true, client: false });
+    must_open(THIRD, &Released { sites: &[2, 4], coordinator: false, client: true });
+    must_open(THIRD, &Released { sites: &[], coordinator: true, client: true });
 }

@@ -5,7 +5,7 @@
 #   BIN=$PWD/target/debug ./open-COMMIT.sh
 #
 # BIN is a directory with warifu-node and warifu-coordinator. WARIFU is the client's command, BIN/warifu by default.
-# With AUDIT=1, the scripts also use commands of version 3, which every program must then have.
+# With AUDIT=1, the scripts of the first two releases also use commands of version 3, which every program must then have.
 # Keys, passphrases and PINs in the archives are for trials. Exit code 0: everything is there and works.
 set -uo pipefail
 bin="${BIN:?directory of the programs}"
@@ -13,8 +13,12 @@ warifu="${WARIFU:-$bin/warifu}"
 here="$(cd "$(dirname "$0")" && pwd)"
 scratch="$(mktemp -d)"
 cd "$scratch" || exit 2
+# The programs must neither use nor change the settings and the state of whoever runs this.
+unset "${!WARIFU_@}"
+export XDG_STATE_HOME="$scratch/state"
 daemons=()
 failures=0
+trust=q/signed
 operator=(--genesis q/genesis.toml --approve-with q/officers/operator-1.key --passphrase-file q/officers/passphrase --yes)
 
 end() {
@@ -30,6 +34,11 @@ fail() {
     failures=$((failures + 1))
 }
 
+give_up() {
+    echo "$*"
+    exit 2
+}
+
 # run WHAT COMMAND...: the command's output goes to the file `output`, and is shown only when it fails.
 run() {
     local what="$1"
@@ -37,26 +46,45 @@ run() {
     "$@" >output 2>&1 || fail "$what: $(tail -n 3 output)"
 }
 
+# soon WHAT COMMAND...: as `run`, for a condition that must hold within two minutes, or ten seconds after a failure.
+soon() {
+    local deadline=$((SECONDS + (failures > 0 ? 10 : 120)))
+    while [ "$SECONDS" -lt "$deadline" ]; do
+        "${@:2}" >output 2>&1 && return
+        sleep 0.3
+    done
+    run "$@"
+}
+
+# prints PATTERN COMMAND...: the command succeeds, and its output, which stays in the file `printed`, matches.
+prints() {
+    "${@:2}" 2>&1 | tee printed && grep -qE -- "$1" printed
+}
+
 # as CLIENT ARGUMENT...: the client's command, with the certificate of that client.
 as() {
     "$warifu" "${@:2}" --api "$api" --ca q/clients/ca.pem --cert "q/clients/$1.pem" --key "q/clients/$1.key"
 }
 
-# start COMMIT SITES PORT: starts the stored cluster, whose coordinator listens on that port, and renews its stale CRLs.
+unpack() { tar -xJf "$here/cluster-$1.tar.xz" || exit 2; }
+
+# serve NAME COMMAND...: runs a daemon until the script ends.
+serve() {
+    "${@:2}" >"$1.log" 2>&1 &
+    daemons+=($!)
+}
+
+# start SITES PORT: starts the unpacked cluster, whose coordinator listens on that port, and renews its stale CRLs.
 start() {
     local node kind
-    api="https://127.0.0.1:$3"
-    tar -xJf "$here/cluster-$1.tar.xz" || exit 2
-    for node in $(seq "$2"); do
-        "$bin/warifu-node" --config "q/node-$node/config.toml" >"node-$node.log" 2>&1 &
-        daemons+=($!)
-    done
-    "$bin/warifu-coordinator" --config q/coordinator/config.toml >coordinator.log 2>&1 &
-    daemons+=($!)
+    api="https://127.0.0.1:$2"
+    for node in $(seq "$1"); do serve "node-$node" "$bin/warifu-node" --config "q/node-$node/config.toml"; done
+    serve coordinator "$bin/warifu-coordinator" --config q/coordinator/config.toml
     for _ in $(seq 300); do
         as operations status >sites 2>&1
+        [ "$(jobs -rp | wc -l)" -gt "$1" ] || give_up "a daemon has ended: $(tail -n 2 ./*.log)"
         # The first release's command does not call a site ready whose CRLs are stale.
-        [ "$(grep -cE '[|┆] (ready|confirmed;)' sites)" -ge "$2" ] && break
+        [ "$(grep -cE '[|┆] (ready|confirmed;)' sites)" -ge "$1" ] && break
         sleep 0.3
     done
     for kind in hpki jpki; do
@@ -88,7 +116,7 @@ signs() {
 
 verifies() {
     local file
-    for file in "$@"; do run "verifying $file" "$warifu" verify "$file" --trust q/signed; done
+    for file in "$@"; do run "verifying $file" "$warifu" verify "$file" --trust "$trust"; done
 }
 
 verifies_receipts() {
@@ -116,6 +144,12 @@ archives() {
     grep -q '000000000000.segment is damaged' output || fail "the damaged segment is not named: $(cat output)"
 }
 
+# conclude DETAIL: ends the script, and reports success if nothing failed.
+conclude() {
+    [ "$failures" = 0 ] && echo "opened, listed, signed, verified; $1"
+    exit "$((failures > 0))"
+}
+
 # finish SITE SHARES: the audit log of that site still has so many signature shares.
 finish() {
     local shares
@@ -123,6 +157,5 @@ finish() {
     [ -z "${AUDIT:-}" ] || proves_in_part q/signed/prescription.xml
     shares="$("$bin/warifu-node" admin --socket "q/node-$1/data/admin.sock" audit --from 0 --limit 1000 | grep -ciE 'document-?share')"
     [ "$shares" -ge "$2" ] || fail "only $shares signature shares in the audit log of site $1"
-    [ "$failures" = 0 ] && echo "opened, listed, signed, verified; $shares signature shares in the audit log of site $1"
-    exit "$((failures > 0))"
+    conclude "$shares signature shares in the audit log of site $1"
 }

@@ -4,7 +4,8 @@
 # shellcheck source-path=SCRIPTDIR source=common.sh
 . "$(dirname "$0")/common.sh"
 
-start 49a755f 5 25713
+unpack 49a755f
+start 5 25713
 lists 'trial-doctor.*active.*imported' 'trial-pharmacist.*active.*generated' 'r-30 .*Kaimei.*certified.*dealt' \
     'r-31 .*suspended' 'r-32 .*revoked' 'r-33 .*destroyed' 'r-34 .*generated' 'r-35 .*active.*dealt'
 run "the history of r-30" as ca-desk credential show "$(credential_of r-30)"
@@ -16,8 +17,7 @@ run "dealing a new RSA key" as ca-desk credential enrol --suite rsa-2048 --holde
     --genesis q/genesis.toml --passphrase-file q/officers/passphrase --yes --approve-with q/officers/security-{1,2}.key
 
 # An RSA-2048 key, through the agent.
-"$warifu" terminal serve --config q/agent/agent.toml >agent.log 2>&1 &
-daemons+=($!)
+serve agent "$warifu" terminal serve --config q/agent/agent.toml
 call=(curl -sS --fail-with-body --noproxy '*' --max-time 60 --retry 30 --retry-connrefused --retry-delay 1)
 agent=("${call[@]}" -H "Authorization: Bearer $(cat q/agent/ehr.token)")
 run "login at the agent" "${agent[@]}" http://127.0.0.1:25715/v1/sessions -d '{"holder":"dr-1"}'

@@ -4,7 +4,8 @@
 # shellcheck source-path=SCRIPTDIR source=common.sh
 . "$(dirname "$0")/common.sh"
 
-start d61ce2c 3 27806
+unpack d61ce2c
+start 3 27806
 lists 'trial-doctor.*active.*generated' 'trial-pharmacist.*active' 'h-10 .*suspended' 'h-11 .*revoked' 'h-12 .*generated' \
     'h-13 .*destroyed' 'h-20 .*imported'
 signs trial-doctor q/doctor/card.json q/doctor/pin
