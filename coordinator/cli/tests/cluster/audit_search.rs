@@ -25,6 +25,8 @@ use crate::commands::{Desk, Ended};
 use crate::{READY, Running};
 
 const CALL: Duration = Duration::from_secs(15);
+/// A site that lags behind the log answers "not yet" and logs that, so a search by document may find this kind too.
+const DEFERRED: &str = "signature-deferred";
 /// A name that a spreadsheet would evaluate.
 pub(crate) const NAME: &str = "=SUM(1) <b>";
 
@@ -58,13 +60,15 @@ async fn auditors_and_holders_find_signatures_and_learn_which_sites_were_not_hea
         [NAME, "dealing-ordered", "authenticator-bound", "approved by operator-1", "session-opened", "signature"];
     ensure!(parts.iter().all(|part| table.contains(part)) && !table.contains("suzuki"), "{table}");
     let csv = search(&run, 0, &security, "--facility 1310000001 --kind signature --csv")?.out;
-    ensure!(csv.lines().count() == 4 && csv.matches(&format!("'{NAME}")).count() == 2, "{csv}");
+    ensure!(csv.lines().count() == 4 && csv.matches(",signature,").count() == 3, "{csv}");
+    ensure!(csv.matches(&format!("'{NAME}")).count() == 2, "{csv}");
     let cut = search(&run, 3, &security, "--kind signature --limit 2 --json")?;
-    ensure!(rows(&cut)?.len() == 2 && cut.json()?["complete"] == false && cut.err.contains("limit"), "{}", cut.err);
+    ensure!(signatures(&cut, &[])?.len() == 2, "{}", cut.out);
+    ensure!(cut.json()?["complete"] == false && cut.err.contains("limit"), "{}", cut.err);
     let refused = search(&run, 1, &operator, "--kind signature")?.err;
     ensure!(refused.contains("needs the role auditor or security officer"), "{refused}");
 
-    let own = rows(&by_card(&run, &doctor, &[])?)?;
+    let own = signatures(&by_card(&run, &doctor, &[])?, &[])?;
     ensure!(own.len() == 2 && own.iter().all(|row| row["holder"] == "sato"), "{own:?}");
     let refused = by_card(&run, &doctor, &["--credential", &other.credential.to_string()])?;
     ensure!(refused.code == Some(1) && refused.err.contains("not bound"), "{}", refused.err);
@@ -83,7 +87,8 @@ async fn auditors_and_holders_find_signatures_and_learn_which_sites_were_not_hea
 
     run.cluster.stop_node(node(3));
     let enough = search(&run, 0, &security, "--document signed.xml --json")?;
-    ensure!(rows(&enough)?.len() == 1 && enough.err.contains("node 3 was not heard"), "{}{}", enough.out, enough.err);
+    ensure!(signatures(&enough, &[DEFERRED])?.len() == 1, "{}", enough.out);
+    ensure!(enough.err.contains("node 3 was not heard"), "{}", enough.err);
     run.cluster.stop_node(node(2));
     let too_few = search(&run, 3, &security, "--kind call-refused,queried")?;
     ensure!(too_few.err.contains("signatures may be missing"), "{}", too_few.err);
@@ -97,7 +102,7 @@ async fn auditors_and_holders_find_signatures_and_learn_which_sites_were_not_hea
 
     run.cluster.stop_node(node(1));
     let copied = Desk { run: &run }.ends(0, &archives.iter().map(String::as_str).collect::<Vec<_>>())?;
-    let found = rows(&copied)?;
+    let found = signatures(&copied, &[DEFERRED])?;
     ensure!(found.len() == 1 && found[0]["name"] == NAME && found[0]["facility"] == LocalCluster::CLINIC, "{found:?}");
     ensure!(copied.err.contains("its copy ends at") && !copied.err.contains("no cosigned"), "{}", copied.err);
     run.cluster.stop();
@@ -116,8 +121,12 @@ pub(crate) async fn rsa_doctor(run: &Running) -> anyhow::Result<Holder> {
     Ok(holder)
 }
 
-fn rows(ended: &Ended) -> anyhow::Result<Vec<Value>> {
-    ended.json().context(ended.err.clone())?["rows"].as_array().cloned().context("no rows")
+/// Returns the signatures that a search found, and fails if any other row is not of an `allowed` kind.
+fn signatures(ended: &Ended, allowed: &[&str]) -> anyhow::Result<Vec<Value>> {
+    let rows = ended.json().context(ended.err.clone())?["rows"].as_array().cloned().context("no rows")?;
+    let (signatures, others): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row["kind"] == "signature");
+    ensure!(others.iter().all(|row| allowed.iter().any(|kind| row["kind"] == *kind)), "unexpected rows: {others:?}");
+    Ok(signatures)
 }
 
 /// Searches for signatures at the holder's terminal, with its platform's certificate.
