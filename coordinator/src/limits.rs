@@ -58,6 +58,8 @@ pub const QUICK_DOCUMENT_BYTES_MAX: usize = 32 * 1024;
 
 /// Time for a node to answer a read.
 pub const READ_CALL_DEADLINE: Duration = Duration::from_millis(1_000);
+/// Time for a node to answer a query of facts. Every one of t nodes is needed, so a busy one gets longer than for a read.
+pub const FACTS_CALL_DEADLINE: Duration = Duration::from_secs(4);
 /// Time for nodes that disagree on a read to come to one state, as they do when an entry has reached all of them.
 pub const READ_SETTLE: Duration = Duration::from_millis(500);
 /// Pause between two readings while they disagree.

@@ -77,6 +77,8 @@ pub(super) fn forge(command: &Command, people: &People, dice: &mut Dice) -> Opti
         Command::KeysReady(signed) => forge_signed(signed, dice),
         Command::DealingOverdue(signed) => forge_signed(signed, dice),
         Command::RsaRefresh(signed) => forge_signed(signed, dice),
+        Command::ConsentDemanded(signed) => forge_signed(signed, dice),
+        Command::ReplacementConsented(signed) => forge_signed(signed, dice),
         // The simulated officers submit their orders directly.
         Command::Inbox(_) => return None,
         Command::KeyDealt(dealt) => flip(&mut dealt.dealing),

@@ -121,6 +121,10 @@ fn start(trial: &mut Trial) -> anyhow::Result<()> {
         trial.testify(site, started, Command::NodeStarted)?;
         trial.testify(site, Checkpoint { size: 3, root: Sha256::new([3; 32]) }, Command::CheckpointWitnessed)?;
     }
+    // One site is too few for the rule to hold.
+    let site = *trial.site_ids().first().context("a site")?;
+    trial.testify(site, warifu_protocol::ConsentDemand {}, Command::ConsentDemanded)?;
+    trial.testify(site, warifu_protocol::Consent { order: Sha256::new([4; 32]) }, Command::ReplacementConsented)?;
     Ok(())
 }
 

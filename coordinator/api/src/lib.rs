@@ -9,6 +9,7 @@
 mod audit;
 mod client;
 mod crls;
+mod facts;
 mod holders;
 mod inbox;
 mod lenient;
@@ -30,6 +31,7 @@ pub use client::{ApiClient, ApiClientConfig, ApiError, Proxy, ProxyError};
 pub use crls::{
     ActiveCrl, CrlDetailsAnswer, CrlDetailsQuery, CrlPieceAnswer, RefusedCrl, RevocationsAnswer, RevocationsBody,
 };
+pub use facts::{FACTS_UNSUPPORTED, FactsAnswer, FactsFailure, RosterConsentsAnswer};
 pub use holders::{CardShown, HolderCredential};
 pub use inbox::InboxChanged;
 pub use messages::*;

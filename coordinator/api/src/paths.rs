@@ -55,6 +55,10 @@ pub const CSR: &str = "/v1/credentials/{credential}/csr";
 pub const OBJECT_VERSION: &str = "/v1/objects/{kind}/{id}/version";
 /// `GET` (ca, operations, auditor): orders that changed the cluster since the genesis; query `after`, a revision.
 pub const ROSTER: &str = "/v1/roster";
+/// `GET` (ca, operations, auditor): the sites' consents to the replacements among those orders; query `after`, a revision.
+pub const ROSTER_CONSENTS: &str = "/v1/roster/consents";
+/// `POST` a `FactQuery` (ca, operations, auditor): the nodes' signed answers to questions.
+pub const FACTS: &str = "/v1/facts";
 /// `GET` (ca, operations, auditor): the current officers, and the policy that sets how many approvals an order needs.
 pub const OFFICERS: &str = "/v1/officers";
 /// `GET` (ca, operations, auditor): a ceremony.

@@ -90,6 +90,8 @@ pub(crate) enum CommandError {
     #[error(transparent)]
     Cluster(#[from] ClusterFileError),
     #[error(transparent)]
+    RosterPin(#[from] warifu_protocol::PinError),
+    #[error(transparent)]
     Key(#[from] LocalKeyError),
     #[error(transparent)]
     Card(#[from] CardError),

@@ -5,7 +5,10 @@ use std::path::{Path, PathBuf};
 use serde::de::DeserializeOwned;
 use warifu_protocol::cluster::{ROSTER_FILE_BYTES_MAX, RosterFileError};
 use warifu_protocol::genesis::GENESIS_BYTES_MAX;
-use warifu_protocol::{ClusterRecord, Genesis, GenesisError, RosterFile};
+use warifu_protocol::{
+    ClusterRecord, ConsentsFile, Genesis, GenesisError, Order, PinError, RosterChain, RosterChainError, RosterFile,
+    Sha256,
+};
 
 use crate::files::{self, FileError};
 
@@ -28,6 +31,75 @@ pub enum ClusterFileError {
         #[source]
         source: RosterFileError,
     },
+}
+
+/// What an officer, an auditor or the registrar believes before asking anybody.
+#[derive(Clone, Debug)]
+pub struct Trust {
+    pub genesis: Genesis,
+    /// The chain of the local roster file, or else the genesis alone. It may be older than the pin.
+    pub roster: RosterChain,
+    /// The roster pin, which t sites have printed alike.
+    pub pin: Option<Sha256>,
+}
+
+/// A roster from somebody else is not believed.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum RosterError {
+    #[error("its orders do not verify against the genesis")]
+    Chain(#[from] RosterChainError),
+    #[error("it and the local roster file have different orders; export the roster again")]
+    Fork,
+    #[error(transparent)]
+    Pin(#[from] PinError),
+}
+
+impl Trust {
+    /// The genesis alone.
+    #[must_use]
+    pub fn founded(genesis: Genesis) -> Self {
+        Self { roster: RosterChain::founded(&genesis), genesis, pin: None }
+    }
+
+    /// Reads a genesis, and a roster file with the consents beside it.
+    pub fn load(genesis: &Path, roster: Option<&Path>, pin: Option<Sha256>) -> Result<Self, ClusterFileError> {
+        Self::of(load_genesis(genesis)?, roster, pin)
+    }
+
+    /// As [`Self::load`], with a genesis that was read before.
+    pub fn of(genesis: Genesis, roster: Option<&Path>, pin: Option<Sha256>) -> Result<Self, ClusterFileError> {
+        let Some(path) = roster else { return Ok(Self { pin, ..Self::founded(genesis) }) };
+        let invalid = |source| ClusterFileError::Roster { path: path.to_owned(), source };
+        let RosterFile { orders } =
+            RosterFile::parse(&files::read_text(path, "roster", ROSTER_FILE_BYTES_MAX)?).map_err(invalid)?;
+        let beside = ConsentsFile::beside(path);
+        let ConsentsFile { consents } = match pin {
+            Some(_) if beside.exists() => files::read_json(&beside, "consents", ROSTER_FILE_BYTES_MAX)?,
+            Some(_) | None => ConsentsFile::default(),
+        };
+        let roster = RosterChain::verify(&genesis, orders, &consents).map_err(|error| invalid(error.into()))?;
+        Ok(Self { genesis, roster, pin })
+    }
+
+    /// Returns the cluster of the local roster, if that satisfies the pin. Shares are sealed and receipts are counted only
+    /// under such a roster.
+    pub fn pinned(&self) -> Result<&ClusterRecord, PinError> {
+        self.pin.map_or(Ok(()), |pin| self.roster.check_pin(pin)).map(|()| self.roster.cluster())
+    }
+
+    /// Compares a chain from somebody else with the local one, and returns the newer if it satisfies the pin. `consents`
+    /// came with the chain.
+    pub fn newest(&self, orders: Vec<Order>, mut consents: ConsentsFile) -> Result<RosterChain, RosterError> {
+        consents.consents.extend_from_slice(self.roster.consents());
+        let other = RosterChain::verify(&self.genesis, orders, &consents.consents)?;
+        let newest = match (other.goes_through(self.roster.hash()), self.roster.goes_through(other.hash())) {
+            (true, _) => other,
+            (false, true) => self.roster.clone(),
+            (false, false) => return Err(RosterError::Fork),
+        };
+        self.pin.map_or(Ok(()), |pin| newest.check_pin(pin))?;
+        Ok(newest)
+    }
 }
 
 /// Reads and checks a genesis.

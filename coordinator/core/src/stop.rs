@@ -81,9 +81,10 @@ impl StopProgress {
     pub fn answered(&mut self, now: UnixMillis, node: NodeId, answer: StopAnswer) {
         let (reason, refusal) = match answer {
             StopAnswer::Obeyed(receipt) => return self.receipt(now, node, receipt),
-            StopAnswer::Unconfirmed => {
-                ("it blocks the object, but has not been confirmed since it started".to_owned(), None)
-            }
+            StopAnswer::Unconfirmed => (
+                "it blocks the object, but has not been confirmed since it started, or does not know it".to_owned(),
+                None,
+            ),
             StopAnswer::Refused(refusal) => (refusal.to_string(), Some(refusal)),
             StopAnswer::Failed { reason } => (reason, None),
         };

@@ -10,6 +10,7 @@ mod crls;
 mod dealings;
 mod description;
 mod directory;
+mod facts;
 mod holders;
 mod imports;
 mod inbox;

@@ -10,11 +10,11 @@ use warifu_api::{OrderAnswer, Problem, schema};
 use warifu_protocol::limits::{CRL_BYTES_MAX, CRL_CHUNK_BYTES};
 use warifu_protocol::wire::{Applied, Read, View};
 use warifu_protocol::{
-    CeremonyId, Command, Fault, Order, OrderCommand, OrderId, ParseIdError, Refusal, Sha256, StopCommand,
+    CeremonyId, Command, Fault, Order, OrderCommand, OrderDocument, OrderId, ParseIdError, Refusal, Sha256, StopCommand,
 };
 
 use super::app::App;
-use super::body::{Received, UnreadBody};
+use super::body::UnreadBody;
 use super::caller::{Authority, Caller};
 use super::problem_response::{ProblemResponse, malformed};
 use super::stops;
@@ -29,7 +29,8 @@ pub(super) async fn relay_order(
     caller: Caller<Authority>,
     body: UnreadBody,
 ) -> Result<Json<OrderAnswer>, ProblemResponse> {
-    let Received { value: order, .. } = body.json::<Order>(&app, &caller.client).await?;
+    // An order file may be posted as it is. The nodes need only the order, which commits to its holder.
+    let (order, _) = body.json::<OrderDocument>(&app, &caller.client).await?.value.into_parts();
     if order.body.cluster != app.nodes.facts.cluster {
         return Err(Problem::from(&Refusal::WrongCluster { found: order.body.cluster }).into());
     }

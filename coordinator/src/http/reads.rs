@@ -203,7 +203,7 @@ pub(super) async fn officers(State(app): State<Arc<App>>, _: Caller<Reader>) -> 
 #[derive(serde::Deserialize)]
 pub(super) struct RosterQuery {
     #[serde(default)]
-    after: u64,
+    pub(super) after: u64,
 }
 
 async fn read(app: &App, read: Read) -> Result<Option<View>, Problem> {

@@ -86,6 +86,8 @@ fn described() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(crls::crl_details))
         .routes(routes!(crls::upload_crl_piece))
         .routes(routes!(reads::roster))
+        .routes(routes!(super::facts::roster_consents))
+        .routes(routes!(super::facts::facts))
         .routes(routes!(reads::officers))
         .routes(routes!(reads::revocations))
         .routes(routes!(reads::credentials))
@@ -149,6 +151,8 @@ mod tests {
             paths::CRL_DETAILS,
             paths::CRL_PIECE,
             paths::ROSTER,
+            paths::ROSTER_CONSENTS,
+            paths::FACTS,
             paths::OFFICERS,
             paths::REVOCATIONS,
             paths::CREDENTIALS,

@@ -144,6 +144,11 @@ impl Nodes {
         self.cluster().node_ids().iter().all(takes)
     }
 
+    /// Returns true if a node is known to speak a version that does not have this call.
+    pub(super) fn is_too_old_for(&self, node: NodeId, call: &OrderCall) -> bool {
+        self.calls.version_of(node).is_some_and(|version| version < call.since())
+    }
+
     /// Returns the cluster parameters that signing needs.
     pub(crate) fn rules(&self) -> Rules {
         let cluster = self.cluster();

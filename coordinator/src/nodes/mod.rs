@@ -5,6 +5,7 @@ mod batches;
 mod call;
 mod crls;
 mod evidence;
+mod facts;
 mod fleet;
 mod imports;
 mod probe;

@@ -430,6 +430,8 @@ impl Command {
             Self::RsaRefresh(signed) => AuditSubject::of_statement(signed, None),
             Self::Inbox(crate::InboxCommand::Object(signed)) => AuditSubject::of_statement(signed, None),
             Self::Inbox(_) => AuditSubject::default(),
+            Self::ConsentDemanded(signed) => AuditSubject::of_statement(signed, None),
+            Self::ReplacementConsented(signed) => AuditSubject::of_statement(signed, None),
             Self::OneTimeKey(signed) => AuditSubject::of_statement(signed, None),
             Self::KeysReady(signed) => AuditSubject::of_statement(signed, Some(signed.body.order.into())),
             Self::DealingOverdue(signed) => AuditSubject::of_statement(signed, Some(signed.body.order.into())),
@@ -495,6 +497,8 @@ impl Command {
             Self::DealingOverdue(_) => "dealing-overdue",
             Self::RsaRefresh(signed) => signed.body.message.kind(),
             Self::Inbox(command) => command.kind(),
+            Self::ConsentDemanded(_) => "consent-demanded",
+            Self::ReplacementConsented(_) => "replacement-consented",
         }
     }
 }

@@ -118,6 +118,16 @@ pub const TAG_INBOX_BATCH: &str = "warifu-inbox-batch-v1";
 pub const TAG_INBOX_DECLINING: &str = "warifu-inbox-declining-v1";
 /// A site's refusal to consent to an order in the inbox.
 pub const TAG_INBOX_OBJECTION: &str = "warifu-inbox-objection-v1";
+/// One link of a roster chain's hash.
+pub const TAG_ROSTER_CHAIN: &str = "warifu-roster-chain-v1";
+/// A site's demand that replacements need consent.
+pub const TAG_CONSENT_DEMAND: &str = "warifu-consent-demand-v1";
+/// The holder that an order's identifier commits to.
+pub const TAG_NAMED_HOLDER: &str = "warifu-named-holder-v1";
+/// An asker's nonce and questions.
+pub const TAG_FACT_QUERY: &str = "warifu-fact-query-v1";
+/// A node's answers to them.
+pub const TAG_FACTS: &str = "warifu-facts-v1";
 /// One bucket or inner node of the state root's hash tree.
 pub const TAG_STATE_TREE: &str = "warifu-state-tree-v1";
 

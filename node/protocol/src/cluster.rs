@@ -424,16 +424,22 @@ pub enum RosterFileError {
 }
 
 impl RosterFile {
+    /// Reads JSON. The orders are not verified.
+    ///
+    /// # Errors
+    /// [`RosterFileError::TooLarge`] or [`RosterFileError::Malformed`].
+    pub fn parse(text: &str) -> Result<Self, RosterFileError> {
+        if text.len() > ROSTER_FILE_BYTES_MAX {
+            return Err(RosterFileError::TooLarge { size: text.len() });
+        }
+        serde_json::from_str(text).map_err(|error| RosterFileError::Malformed { reason: error.to_string() })
+    }
+
     /// Reads JSON and follows it from the genesis.
     ///
     /// # Errors
     /// [`RosterFileError`].
     pub fn follow(text: &str, genesis: &Genesis) -> Result<ClusterRecord, RosterFileError> {
-        if text.len() > ROSTER_FILE_BYTES_MAX {
-            return Err(RosterFileError::TooLarge { size: text.len() });
-        }
-        let file: Self =
-            serde_json::from_str(text).map_err(|error| RosterFileError::Malformed { reason: error.to_string() })?;
-        Ok(verify_roster_chain(genesis, &file.orders)?)
+        Ok(verify_roster_chain(genesis, &Self::parse(text)?.orders)?)
     }
 }

@@ -188,6 +188,10 @@ pub enum Command {
     RsaRefresh(NodeSigned<RsaRefresh>),
     /// A change to the inbox.
     Inbox(crate::InboxCommand),
+    /// A site demands that replacing a store needs the consent of t sites.
+    ConsentDemanded(NodeSigned<crate::ConsentDemand>),
+    /// A site consents to an order that replaces a store.
+    ReplacementConsented(NodeSigned<crate::Consent>),
 }
 
 /// Something that only nodes say; it has one tag.

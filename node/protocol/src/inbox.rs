@@ -313,13 +313,7 @@ impl ClusterRecord {
                     && officers.insert(&officer.id)
             })
         });
-        let mut nodes = BTreeSet::new();
-        order.consents.retain(|consent| {
-            class.needs_consent()
-                && consent.body.order == digest
-                && self.node(consent.node).is_some_and(|node| consent.verify(self.cluster, &node.identity).is_ok())
-                && nodes.insert(consent.node)
-        });
+        order.consents = if class.needs_consent() { self.valid_consents(digest, &order.consents) } else { Vec::new() };
     }
 
     /// Returns the approvals that an order still needs. Its signatures are not verified.

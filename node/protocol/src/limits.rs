@@ -78,6 +78,8 @@ pub const APPROVALS_MAX: usize = 16;
 /// Orders in one reply about the cluster's changes: each may be as large as a log entry, and together they must fit a
 /// frame of 4 MiB.
 pub const ROSTER_ORDERS_PER_REPLY_MAX: usize = 4;
+/// Replacements whose consents are in one reply, which then has at most 400 kB. A reader asks again for more.
+pub const ROSTER_CONSENTS_PER_REPLY_MAX: usize = 256;
 /// Signature that fits every allowed algorithm (RSA-4096).
 pub const SIGNATURE_BYTES_MAX: usize = 512;
 /// Longest life of an order, from its check to its not-after: an order that lies in a drawer for longer must be written

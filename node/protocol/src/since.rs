@@ -30,6 +30,17 @@ pub const DEALING_ROSTER_SINCE: u16 = 3;
 /// Version of log entries from whose use on every node knows [`crate::wire::CeremonyCall::Records`].
 pub const RECORDS_SINCE: u16 = 3;
 
+/// Version of log entries from whose use on nodes sign [facts](crate::facts).
+pub const FACTS_SINCE: u16 = 4;
+
+/// Version of log entries from whose use on nodes compare [the holder that an order names](crate::NamedHolder). It goes by
+/// the version in use, as [`DEALING_ROSTER_SINCE`] does.
+pub const NAMED_HOLDERS_SINCE: u16 = 4;
+
+/// Version of log entries from whose use on a dealer's order must still have its approvals when she deals. It goes by the
+/// version in use, too.
+pub const DEALER_APPROVALS_SINCE: u16 = 4;
+
 /// Something that applying an entry does since a later version than the entry's kind exists.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FeatureGate {
@@ -93,6 +104,7 @@ impl Command {
             | Self::KeyTested(_)
             | Self::DealingOverdue(_) => 2,
             Self::RsaRefresh(_) | Self::Inbox(_) => 3,
+            Self::ConsentDemanded(_) | Self::ReplacementConsented(_) => 4,
             Self::NodeStarted(_)
             | Self::CrlChunk { .. }
             | Self::SessionOpened(_)
@@ -153,6 +165,7 @@ impl Read {
     #[must_use]
     pub const fn since(&self) -> u8 {
         match self {
+            Self::Facts(_) | Self::RosterConsents { .. } | Self::ConsentRule => 4,
             Self::Revocations(_) | Self::Inbox(_) | Self::Directory(_) => 3,
             Self::OpenSessions(_) | Self::Dealing(_) | Self::RsaKeys | Self::CrlsAfter(_) | Self::CredentialOf(_) => 2,
             Self::Credential(_)

@@ -15,13 +15,15 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use warifu_protocol::audit_query::{CallBody, SignedCall};
 use warifu_protocol::canonical::sha256;
+use warifu_protocol::facts::{Answer, FactQuery, Question};
 use warifu_protocol::wire::{
     CeremonyCall, CeremonyReply, OrderCall, OrderReply, PacketAnswer, Read, SignAnswer, SignCall, SignItem, SignReply,
     SignWork, StopAnswer, StopReceipts, View, Workplace,
 };
 use warifu_protocol::{
     AuditEntry, AuditEvent, CeremonyId, ClusterId, Command, CredentialId, Epoch, LogEntry, LogEntryError, NodeSigned,
-    NodeStatement, ObjectVersion, Order, OrderCommand, Policy, SessionEnquiry, card_closing_message, closing_message,
+    NodeStatement, ObjectVersion, Order, OrderCommand, OrderDocument, Policy, SessionEnquiry, card_closing_message,
+    chain_hash, closing_message,
 };
 use warifu_testkit::{assert_each_variant, golden, golden_lines, node};
 
@@ -85,7 +87,7 @@ fn signed_in_entry(entry: LogEntry) -> Vec<Vec<u8>> {
         NodeStarted CheckpointWitnessed CeremonyRound1 CeremonyRound2Hash CeremonyConfirm CeremonyAbort CeremonyAccused
         CeremonyOverdue RepairStarted RepairCommitted RepairAccused RepairConfirmed RepairAborted EpochReceived
         EpochRetired RefreshStarted SharesLost SharesFound ImportConfirmed ImportAborted OneTimeKey KeysReady
-        DealingOverdue RsaRefresh
+        DealingOverdue RsaRefresh ConsentDemanded ReplacementConsented
     }
 }
 
@@ -117,7 +119,17 @@ fn what_is_logged_signed_and_sent_is_frozen() {
             "SignReply" => hashes(json, |_: SignReply| Vec::new()),
             // With the version that a peer must speak to be asked so.
             "OrderCall" => hashes(json, |call: OrderCall| vec![vec![call.since()]]),
-            "OrderReply" => hashes(json, |_: OrderReply| Vec::new()),
+            "OrderReply" => hashes(json, |reply| match reply {
+                OrderReply::View(Some(View::Facts(said))) => by_node(&said.body),
+                _ => Vec::new(),
+            }),
+            "FactQuery" => hashes(json, |query: FactQuery| vec![query.digest().as_bytes().to_vec()]),
+            // With the identifier that names its holder, and the hash of a chain of this order alone.
+            "OrderDocument" => hashes(json, |document: OrderDocument| {
+                let (order, holder) = document.into_parts();
+                let id = order.body.clone().naming(&holder.unwrap()).id;
+                vec![id.as_bytes().to_vec(), chain_hash(CLUSTER, &[order]).as_bytes().to_vec()]
+            }),
             "CeremonyCall" => hashes(json, |call| match call {
                 CeremonyCall::Round2(said) => by_node(&said.body),
                 CeremonyCall::Seeds { epoch, .. } => {
@@ -149,6 +161,10 @@ fn every_kind_of_entry_order_and_message_has_a_sample() {
     assert_each_variant::<Read>(golden::<OrderCall>(), "/Read");
     assert_each_variant::<OrderReply>(golden::<OrderReply>(), "");
     assert_each_variant::<View>(golden::<OrderReply>(), "/View");
+    assert_each_variant::<Question>(golden::<FactQuery>().into_iter().flat_map(|query| query.questions), "");
+    let answers =
+        |reply| if let OrderReply::View(Some(View::Facts(said))) = reply { said.body.answers } else { Vec::new() };
+    assert_each_variant::<Answer>(golden::<OrderReply>().into_iter().flat_map(answers), "");
     assert_each_variant::<StopAnswer>(golden::<OrderReply>(), "/Stop");
     assert_each_variant::<PacketAnswer>(golden::<OrderReply>(), "/ImportPacket");
     assert_each_variant::<CeremonyCall>(golden::<CeremonyCall>(), "");

@@ -7,6 +7,7 @@ mod ceremony;
 mod confirm;
 mod context;
 mod crls;
+mod facts;
 mod health;
 mod in_flight;
 mod order;

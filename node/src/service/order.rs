@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use warifu_core::registry::{self, CrlRecord, Overlay, Registry as _, StateStoreError, crl_number, crls_after};
-use warifu_protocol::limits::{CRLS_MAX, CRLS_PER_REPLY_MAX, ROSTER_ORDERS_PER_REPLY_MAX};
+use warifu_protocol::limits::{
+    CRLS_MAX, CRLS_PER_REPLY_MAX, ROSTER_CONSENTS_PER_REPLY_MAX, ROSTER_ORDERS_PER_REPLY_MAX,
+};
 use warifu_protocol::transport::RpcRefusal;
 use warifu_protocol::wire::{CeremonyView, CrlDetails, CrlPlace, CrlView, OrderReply, Read, Verdict, View};
 use warifu_protocol::{
@@ -13,6 +15,7 @@ use warifu_protocol::{
 
 use super::context::NodeContext;
 use super::crls::KnownCrls;
+use super::facts::FactSigner;
 use super::refusals::Refusals;
 use crate::background::bulk::BulkThread;
 use crate::background::work::Work;
@@ -33,6 +36,7 @@ pub struct OrderService {
     pub(super) context: NodeContext,
     pub(super) raft: NodeRaft,
     refusals: Arc<Refusals>,
+    facts: FactSigner,
     /// What each coordinator may bring into the log by this node.
     budgets: Budgets<Name>,
     /// What the status says of the active CRLs.
@@ -49,6 +53,7 @@ impl OrderService {
             context,
             raft,
             refusals,
+            facts: FactSigner::default(),
             budgets: Budgets::default(),
             crls: KnownCrls::default(),
             peer_watch: Arc::default(),
@@ -212,6 +217,9 @@ impl OrderService {
         if *read == Read::RsaKeys {
             return Ok(Some(View::RsaKeys(self.context.metrics.rsa_keys_by_sites())));
         }
+        if let Read::Facts(query) = read {
+            return Ok(self.facts.sign(&self.context, query)?.map(|signed| View::Facts(Box::new(signed))));
+        }
         if let Read::Directory(query) = read {
             let answer = self.context.state.query_directory(query).map_err(|error| error.to_string())?;
             return Ok(answer.map(View::Directory));
@@ -270,7 +278,11 @@ fn answer(state: &StateView, read: &Read) -> Result<Option<View>, StateStoreErro
         }
         Read::Revocations(queries) => registry::revocation_views(state, queries)?.map(View::Revocations),
         Read::Inbox(query) => Some(View::Inbox(registry::inbox_page(state, query)?)),
-        Read::RsaKeys | Read::Directory(_) => None,
+        Read::RsaKeys | Read::Directory(_) | Read::Facts(_) => None,
+        Read::RosterConsents { after } => {
+            Some(View::RosterConsents(registry::roster_consents(state, *after, ROSTER_CONSENTS_PER_REPLY_MAX)?))
+        }
+        Read::ConsentRule => Some(View::ConsentRule(registry::consent_rule(state)?)),
         Read::OrderApplied(digest) => state.order_applied(*digest)?.then_some(View::OrderApplied(*digest)),
         Read::History(id) => Some(View::History(state.history(*id)?)),
         Read::RosterOrders { after } => {

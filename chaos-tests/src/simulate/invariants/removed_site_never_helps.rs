@@ -100,6 +100,8 @@ const fn author(command: &Command) -> Option<NodeId> {
         Command::KeysReady(signed) => signed.node,
         Command::DealingOverdue(signed) => signed.node,
         Command::RsaRefresh(signed) => signed.node,
+        Command::ConsentDemanded(signed) => signed.node,
+        Command::ReplacementConsented(signed) => signed.node,
         Command::Inbox(warifu_protocol::InboxCommand::Object(signed)) => signed.node,
         Command::Order(_)
         | Command::Inbox(_)

@@ -335,6 +335,9 @@ impl World {
             Read::Ceremony(_)
             | Read::Dealing(_)
             | Read::Directory(_)
+            | Read::Facts(_)
+            | Read::RosterConsents { .. }
+            | Read::ConsentRule
             | Read::ObjectVersion(_)
             | Read::Credentials { .. }
             | Read::Crls

@@ -5,11 +5,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::Method;
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery};
-use warifu_protocol::limits::{CRL_CHUNK_BYTES, CRL_UPLOAD_MILLIS_MAX, CRLS_MAX};
+use warifu_protocol::facts::FactQuery;
+use warifu_protocol::limits::{CRL_CHUNK_BYTES, CRL_UPLOAD_MILLIS_MAX, CRLS_MAX, ROSTER_CONSENTS_PER_REPLY_MAX};
 use warifu_protocol::wire::{CeremonyView, ObjectRef, SessionView};
 use warifu_protocol::{
-    CardClosing, CeremonyId, CredentialId, DealingView, ImportPacket, Name, ObjectVersion, OpenSession, Order, OrderId,
-    SessionClosing, SessionId, SessionOpening, SignedEnquiry, StopId,
+    CardClosing, CeremonyId, Consent, CredentialId, DealingView, ImportPacket, Name, NodeId, NodeSigned, ObjectVersion,
+    OpenSession, Order, OrderId, SessionClosing, SessionId, SessionOpening, SignedEnquiry, StopId,
 };
 
 use super::error::ApiError;
@@ -22,8 +23,8 @@ use crate::messages::{
     VersionAnswer,
 };
 use crate::{
-    ActiveCrl, CardShown, CredentialEvent, CredentialView, CrlDetailsAnswer, CrlPieceAnswer, HolderCredential,
-    OfficersAnswer, RevocationsAnswer, RevocationsBody, paths,
+    ActiveCrl, CardShown, CredentialEvent, CredentialView, CrlDetailsAnswer, CrlPieceAnswer, FactsAnswer,
+    HolderCredential, OfficersAnswer, RevocationsAnswer, RevocationsBody, RosterConsentsAnswer, paths,
 };
 
 /// # Errors
@@ -176,6 +177,25 @@ impl ApiClient {
             }
             orders.extend(answer.orders);
         }
+    }
+
+    /// Reads the sites' consents to the replacements of stores. The caller must verify them with
+    /// `warifu_protocol::RosterChain`. Coordinators before version 4 respond with status 404.
+    pub async fn roster_consents(&self) -> Result<Vec<NodeSigned<Consent>>, ApiError> {
+        let (mut consents, mut after) = (Vec::new(), 0);
+        for _ in 0..ROSTER_ORDERS_MAX.div_ceil(ROSTER_CONSENTS_PER_REPLY_MAX) {
+            let answer: RosterConsentsAnswer = self.get(&format!("{}?after={after}", paths::ROSTER_CONSENTS)).await?;
+            consents.extend(answer.consents.into_iter().take(ROSTER_CONSENTS_PER_REPLY_MAX * usize::from(NodeId::MAX)));
+            let Some(next) = answer.next else { break };
+            after = next;
+        }
+        Ok(consents)
+    }
+
+    /// Relays questions to the nodes. The caller must count their answers with [`FactQuery::tally`]. Coordinators before
+    /// version 4 respond with status 404.
+    pub async fn facts(&self, query: &FactQuery) -> Result<FactsAnswer, ApiError> {
+        self.post(paths::FACTS, query).await
     }
 
     /// Looks certificates up in the active CRLs. Coordinators and nodes before version 3 do not support this.

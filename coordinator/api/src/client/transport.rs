@@ -118,6 +118,29 @@ impl ApiClient {
         })
     }
 
+    /// Returns the URL of the coordinator that is tried first.
+    #[must_use]
+    pub fn url(&self) -> &str {
+        &self.bases[self.first.load(Ordering::Relaxed)]
+    }
+
+    /// Returns one client for each coordinator, in the sequence in which they are tried. This is for a caller who verifies
+    /// responses, and must go on to the next coordinator after a false one.
+    #[must_use]
+    pub fn each(&self) -> Vec<Self> {
+        let (first, count) = (self.first.load(Ordering::Relaxed), self.bases.len());
+        let only =
+            |index: usize| Self { bases: [self.bases[index].clone()].into(), first: Arc::default(), ..self.clone() };
+        (0..count).map(|step| only((first + step) % count)).collect()
+    }
+
+    /// Tries the coordinator of one of the clients from [`Self::each`] first from now on.
+    pub fn prefer(&self, one: &Self) {
+        if let Some(index) = self.bases.iter().position(|base| base == one.url()) {
+            self.first.store(index, Ordering::Relaxed);
+        }
+    }
+
     /// Returns the same client with its deadline multiplied by `steps`, up to `longest`.
     pub(super) fn for_steps(&self, steps: usize, longest: Duration) -> Self {
         let deadline = self.deadline.saturating_mul(u32::try_from(steps).unwrap_or(u32::MAX));

@@ -8,6 +8,7 @@ mod key_files;
 mod order;
 mod passphrase;
 mod registrar;
+mod roster_pin;
 mod rows;
 mod stop;
 
@@ -19,5 +20,6 @@ pub(crate) use key_files::{RsaKeyArgs, key_passphrase};
 pub(crate) use order::{OrderArgs, applied_text, approval_question, print_outcomes, print_review};
 pub(crate) use passphrase::PassphraseArgs;
 pub(crate) use registrar::RegistrarArgs;
+pub(crate) use roster_pin::RosterPinArg;
 pub(crate) use rows::RowsArgs;
 pub(crate) use stop::StopArgs;

@@ -50,6 +50,9 @@ impl Hint for CommandError {
             Self::Setup(warifu_setup::SetupError::Field { .. } | warifu_setup::SetupError::Syntax { .. }) => {
                 Some("`warifu setup --example` prints a set-up file that explains every field")
             }
+            Self::RosterPin(_) => Some(
+                "pass the current roster from `warifu roster export` with `--roster`, and keep its consents file beside it",
+            ),
             Self::Terminal(error) => error.hint(),
             Self::TrialCard(error) => error.hint(),
             _ => None,

@@ -1,12 +1,14 @@
 //! The directory: searches and lists over applied state. Equal states give equal answers, so that a coordinator can
 //! compare those of several nodes.
 
+mod facts;
 mod folding;
 mod index;
 mod queries;
 mod rows;
 mod slots;
 
+pub use facts::answer_all;
 pub use folding::fold;
 pub use index::{HolderIndex, changed_credentials};
 pub use queries::{answer, needs_index};

@@ -94,7 +94,7 @@ fn search_page(
 }
 
 /// Returns `None` if the key needs the index, and that is not complete.
-fn look_up(
+pub(super) fn look_up(
     state: &impl StateStore,
     index: &HolderIndex,
     lookup: &Lookup,

@@ -12,7 +12,7 @@ use super::state_root;
 use super::store::{Changes, Overlay, StateStore, StateStoreError};
 use super::verified_card::VerifiedCard;
 use super::versions::{self, ByVersion, ProgramOutdated};
-use super::{due, history, inbox, nodes, orders, plan, sessions};
+use super::{due, history, inbox, nodes, orders, plan, replacements, sessions};
 
 /// The result of applying one entry.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -165,6 +165,8 @@ fn apply_command<S: StateStore>(
         Command::DealingOverdue(message) => dealings::overdue(&mut trial, &context, message),
         Command::RsaRefresh(message) => rsa_refresh::apply(&mut trial, &context, message),
         Command::Inbox(command) => inbox::apply(&mut trial, &context, command),
+        Command::ConsentDemanded(message) => replacements::demand(&mut trial, &context, message),
+        Command::ReplacementConsented(message) => replacements::consent(&mut trial, &context, message),
     };
     match outcome {
         Ok(applied) => {

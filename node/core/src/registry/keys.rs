@@ -145,6 +145,13 @@ pub mod table {
     pub const INBOX_USAGE: u8 = 0x75;
     /// The number of changes to the inbox.
     pub const INBOX_REVISION: u8 = 0x76;
+    /// The identity keys of the sites that demand consent to replacements; without a node, the log index since which
+    /// that rule holds.
+    pub const CONSENT_DEMAND: u8 = 0x78;
+    /// Each site's latest consents to replacements.
+    pub const CONSENT_GIVEN: u8 = 0x79;
+    /// The consents to applied replacements, by revision.
+    pub const ROSTER_CONSENTS: u8 = 0x7a;
     /// Credential by public key, of every key that the cluster has ever had.
     pub const GROUP_KEY: u8 = 0x3f;
 }

@@ -19,6 +19,7 @@ mod orders;
 mod plan;
 mod reader;
 mod records;
+mod replacements;
 mod roster;
 mod sessions;
 pub mod state_root;
@@ -40,7 +41,7 @@ pub use due::DESTROYED_PER_ENTRY_MAX;
 pub use evidence::{login, retention};
 pub use history::{HISTORY_BEGINNING, HISTORY_MAX, NOTES_MAX};
 pub use holder_card::check_holder_card;
-pub use inbox::{inbox_page, inbox_revision, next_to_submit};
+pub use inbox::{inbox_page, inbox_progress, inbox_revision, next_to_submit};
 pub use names::{HolderNames, facility_name, holder_names, terminal_name};
 pub use plan::membership_applied;
 pub use reader::{
@@ -48,8 +49,9 @@ pub use reader::{
     repair_message_key, table,
 };
 pub use records::*;
+pub use replacements::{consent_rule, replacement_consents, roster_consents};
 pub use roster::{check_rsa_fits, rsa_misfit};
-pub use stops::{StopStanding, check_stop, is_stop_logged, is_stop_object_known};
+pub use stops::{StopStanding, check_stop, is_stop_logged, is_stop_misnamed, is_stop_object_known};
 pub use store::{Changes, MemoryStore, Overlay, Pairs, StateStore, StateStoreError};
 pub use verified_card::VerifiedCard;
 pub use versions::{ProgramOutdated, log_version};

@@ -1,7 +1,10 @@
 //! Orders: the checks of their approvals and validity, and their execution.
 
+use warifu_protocol::since::NAMED_HOLDERS_SINCE;
 use warifu_protocol::wire::{Applied, ObjectRef};
-use warifu_protocol::{Name, ObjectVersion, Order, OrderCommand, OrderObject, PublicKey, Refusal, TerminalId};
+use warifu_protocol::{
+    Name, ObjectVersion, Order, OrderBody, OrderCommand, OrderObject, PublicKey, Refusal, TerminalId,
+};
 
 use super::bindings::{self, BindingEvidence};
 use super::ceremony::{dealings, imports, refreshes, refreshes_due};
@@ -12,6 +15,7 @@ use super::crl::uploads::Announced;
 use super::reader::{Registry, encode, key, read, table};
 use super::records::{FacilityRecord, TerminalRecord};
 use super::store::{Overlay, StateStore};
+use super::versions::log_version;
 use super::{credentials, evidence, inbox, names, roster, sessions};
 
 /// Ended orders that one order clears away: more than one, so that they cannot pile up.
@@ -38,6 +42,7 @@ pub(super) fn apply<S: StateStore>(
     if !body.command.is_stopping() && body.object_version != version {
         return Err(Refusal::ObjectVersionMoved { written: body.object_version, current: version }.into());
     }
+    check_holder(state, body)?;
     let applied = carry_out(state, context, order)?;
     inbox::note_applied(state, context.now, order, digest)?;
     clear_ended(state, context)?;
@@ -52,6 +57,25 @@ pub(super) fn check_authority(context: &Context<'_>, order: &Order) -> Result<()
     let class = order.body.command.class();
     context.cluster.check_approvals(order, class)?;
     context.cluster.check_consents(order, class)
+}
+
+/// Refuses an order that names a holder, if the state knows its credential as anything but that holder's newest.
+pub(super) fn check_holder<S: StateStore>(state: &S, body: &OrderBody) -> Result<(), ApplyAbort> {
+    let Some(credential) = body.command.credential().filter(|_| body.names_holder()) else { return Ok(()) };
+    let Some(record) = state.credential(credential)? else { return Ok(()) };
+    if log_version(state)? < NAMED_HOLDERS_SINCE {
+        return Ok(());
+    }
+    let found = if !body.names(&body.holder_to_name(&record.holder, &record.subject)) {
+        "another holder's"
+    } else if state.credential_of(&record.holder)?.is_some_and(|newest| newest != credential) {
+        "an earlier one of its holder"
+    } else {
+        return Ok(());
+    };
+    // Released programs read this refusal in the audit logs, and would fail on a new one.
+    let needs = "the newest credential of the holder that the order names; report the coordinator that looked it up";
+    Err(Refusal::CredentialState { state: found.to_owned(), needs: needs.to_owned() }.into())
 }
 
 pub(super) fn check_cluster(context: &Context<'_>, order: &Order) -> Result<(), Refusal> {

@@ -15,7 +15,7 @@ use super::context::{ApplyAbort, Context};
 use super::reader::{Registry, encode, key, table};
 use super::records::{CredentialRecord, NodeRecord, StoreNumbers};
 use super::store::{Overlay, StateStore, StateStoreError};
-use super::{nodes, plan, versions};
+use super::{nodes, plan, replacements, versions};
 use warifu_pki::TrustAnchor;
 
 /// Credentials that are looked at in one read: bounds memory, since there may be hundreds of thousands.
@@ -63,6 +63,8 @@ pub(super) fn revise<S: StateStore>(
             plan::follow(state, &revised, order.body.digest(), Some(node.id))??;
             check_shares(state, &revised, node.id)?;
             leave(state, &Context { cluster: &revised, ..*context }, node.id)?;
+            // It comes last, so that sites are asked for consent only to an order that nothing else refuses.
+            replacements::admit(state, context, order.body.digest(), revised.revision())?;
             nodes::write(state, node.id, &admitted(*store, revised.store_number(node.id), context.index));
             refreshes_due::store_replaced(state, context, node.id);
         }

@@ -25,12 +25,15 @@ pub enum StopStanding {
         /// Whether the state knows the object.
         known: bool,
     },
+    /// The stop names a holder, and the state does not know its credential. It is held without a receipt, because a
+    /// coordinator may have invented the credential.
+    HolderUnknown,
     /// The state refuses the object by itself, until an order that comes after this stop says otherwise.
     Applied,
 }
 
 /// Judges a stop as the log will: cluster, officers and their signatures or the session key's, and time. What the state
-/// says of the object does not matter, since this node may be behind.
+/// says of the object matters only if the stop names its holder, since this node may be behind.
 ///
 /// # Errors
 /// The inner one is the refusal; the outer one means that the store failed.
@@ -73,6 +76,17 @@ pub fn is_stop_logged<S: StateStore>(state: &S, stop: &StopCommand) -> Result<bo
     })
 }
 
+/// Returns true if the state knows the credential of a stop as anything but the newest of the holder that it names.
+///
+/// # Errors
+/// When the store fails.
+pub fn is_stop_misnamed<S: StateStore>(state: &S, order: &Order) -> Result<bool, StateStoreError> {
+    match orders::check_holder(state, &order.body) {
+        Err(ApplyAbort::Store(error)) => Err(error),
+        checked => Ok(checked.is_err()),
+    }
+}
+
 fn check_order<S: StateStore>(state: &S, now: UnixMillis, order: &Order) -> Result<StopStanding, ApplyAbort> {
     let body = &order.body;
     let (object, kind) = body.command.stops().ok_or(Refusal::NotStopping)?;
@@ -90,11 +104,17 @@ fn check_order<S: StateStore>(state: &S, now: UnixMillis, order: &Order) -> Resu
             Err(Refusal::OrderReplayed.into())
         };
     }
+    orders::check_holder(state, body)?;
     if is_final(state, object, kind)? {
         return Ok(StopStanding::Applied);
     }
     orders::check_time(&context, order)?;
-    Ok(StopStanding::Hold { known: is_stop_object_known(state, object)? })
+    match body.command.credential() {
+        Some(credential) if body.names_holder() && state.credential(credential)?.is_none() => {
+            Ok(StopStanding::HolderUnknown)
+        }
+        Some(_) | None => Ok(StopStanding::Hold { known: is_stop_object_known(state, object)? }),
+    }
 }
 
 fn check_closing<S: StateStore>(

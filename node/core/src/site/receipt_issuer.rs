@@ -10,7 +10,8 @@ use super::hold_record::{HoldEnd, HoldRecord};
 use super::holds::Holds;
 use crate::identity::NodeIdentity;
 use crate::registry::{
-    Registry as _, StateStore, StateStoreError, StopStanding, check_stop, is_stop_logged, is_stop_object_known,
+    Registry as _, StateStore, StateStoreError, StopStanding, check_stop, is_stop_logged, is_stop_misnamed,
+    is_stop_object_known,
 };
 use crate::signer::MonotonicMillis;
 
@@ -53,7 +54,8 @@ impl ReceiptIssuer<'_> {
         let (state, applied) = open().map_err(|reason| StopAnswer::Failed { reason })?;
         let checked =
             check_stop(&state, now(), stop).map_err(|error| StopAnswer::Failed { reason: error.to_string() })?;
-        let (known, ended) = match (checked.map_err(StopAnswer::Refused)?, given, ended_before) {
+        let standing = checked.map_err(StopAnswer::Refused)?;
+        let (known, ended) = match (standing, given, ended_before) {
             (StopStanding::Applied, Some(receipt), Some(HoldEnd::Logged(_))) => {
                 return Err(StopAnswer::Obeyed(receipt));
             }
@@ -63,10 +65,13 @@ impl ReceiptIssuer<'_> {
                 self.holds.note(object, boot_now);
                 (true, Some(HoldEnd::Logged(applied)))
             }
-            (StopStanding::Hold { known: false }, ..) if self.holds.counts().1 >= HOLDS_UNKNOWN_MAX => {
+            (StopStanding::Hold { known: false } | StopStanding::HolderUnknown, ..)
+                if self.holds.counts().1 >= HOLDS_UNKNOWN_MAX =>
+            {
                 return Err(StopAnswer::Refused(Refusal::HoldsTooMany { limit: HOLDS_UNKNOWN_MAX as u64 }));
             }
-            (StopStanding::Hold { known }, ..) => {
+            (StopStanding::Hold { .. } | StopStanding::HolderUnknown, ..) => {
+                let known = standing == StopStanding::Hold { known: true };
                 self.holds.hold(stop.clone(), known, boot_now);
                 (known, None)
             }
@@ -74,8 +79,14 @@ impl ReceiptIssuer<'_> {
         let held_since = now();
         // A receipt is only worth something if the node has been confirmed in this start all the while.
         let is_confirmed = self.gate.is_open() && self.gate.boot() == boot;
-        let receipt =
-            is_confirmed.then(|| Receipt { stop: stop.id(), object, kind, held_since, store: self.store, boot });
+        let receipt = (is_confirmed && standing != StopStanding::HolderUnknown).then(|| Receipt {
+            stop: stop.id(),
+            object,
+            kind,
+            held_since,
+            store: self.store,
+            boot,
+        });
         let receipt = receipt.map(|receipt| self.identity.sign(receipt));
         Ok(HoldRecord { stop: stop.clone(), held_since, known, receipt, ended })
     }
@@ -102,6 +113,10 @@ impl ReceiptIssuer<'_> {
                 continue;
             }
             let StopCommand::Order(order) = stop else { continue };
+            if is_stop_misnamed(state, order)? {
+                ended.push((*id, HoldEnd::Refused(applied)));
+                continue;
+            }
             let known =
                 order.body.command.stops().map(|(object, _)| is_stop_object_known(state, object)).transpose()?;
             if known == Some(false) && order.body.not_after < time {

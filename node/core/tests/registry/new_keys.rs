@@ -4,8 +4,8 @@ use warifu_core::registry::Registry as _;
 use warifu_protocol::limits::{DEALING_KEYS_MAX, DEALING_MILLIS_MAX};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    Command, DealingOverdue, Enrolment, InboxState, KeyMaking, KeyToDeal, ObjectVersion, OfficerRole, Order, OrderBody,
-    OrderCommand, OrderId, Origin, Sha256,
+    ClusterRecord, Command, DealingOverdue, Enrolment, InboxState, KeyMaking, KeyToDeal, ObjectVersion, OfficerRole,
+    Order, OrderBody, OrderCommand, OrderId, Origin, Sha256,
 };
 use warifu_testkit::{HOUR, World, identity, name};
 
@@ -139,4 +139,18 @@ fn an_interrupted_dealing_is_resumed_and_no_holder_gets_two_keys() {
     let another = deal(&mut world, &order, 1);
     world.refuses("after it is in use", "credential-exists", another);
     world.refuses("declined when it is done", "order-replayed", decline(&world, &order, "so-1"));
+}
+
+#[test]
+fn dealer_cannot_deal_once_an_approver_has_left() {
+    let (mut world, order) = ordered();
+    let ClusterRecord { nodes, coordinators, mut officers, .. } = world.store.cluster().unwrap();
+    let leaving = officers.iter_mut().find(|officer| officer.id == order.approvals[0].officer).unwrap();
+    (leaving.id, leaving.key) = (name("successor"), warifu_testkit::Signer::ed25519(0x77).public());
+    world.must_order(OrderCommand::UpdateRoster { nodes, coordinators, officers });
+    let mut body = dealing(&mut world, &order, 1, &[], |_| {}).body;
+    body.id = OrderId::of_dealing(ObjectVersion(2), [1; 8]);
+    let dealing = Command::Order(world.approve(body, &["op-1"]));
+    let refusal = world.refuses("an approver has left", "dealing-refused", dealing);
+    assert!(refusal.to_string().contains("lacks approvals"), "{refusal}");
 }

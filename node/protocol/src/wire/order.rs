@@ -34,7 +34,7 @@ pub enum OrderCall {
     Audit(Box<crate::audit_query::SignedCall>),
 }
 
-/// Reads of applied state; the answer is the node's word, not a proof.
+/// Reads of applied state. Except for [`Self::Facts`], the answer is the node's word and not a proof.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Read {
     /// One credential.
@@ -80,6 +80,15 @@ pub enum Read {
     Inbox(crate::InboxQuery),
     /// A search for holders, or a page of a list.
     Directory(crate::directory::DirectoryQuery),
+    /// Signed answers to questions. A node whose log has no facts yet has no view.
+    Facts(crate::facts::FactQuery),
+    /// The consents to applied replacements of stores.
+    RosterConsents {
+        /// Those after this revision; a reply has at most [`crate::limits::ROSTER_CONSENTS_PER_REPLY_MAX`] replacements.
+        after: u64,
+    },
+    /// Whether replacing a store needs consent.
+    ConsentRule,
 }
 
 /// By what a credential is looked for.
@@ -97,6 +106,7 @@ pub type CrlPlace = (crate::SpkiHash, Sha256);
 
 /// An object with a version.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub enum ObjectRef {
     /// A credential.
     Credential(CredentialId),
@@ -153,7 +163,7 @@ pub enum PacketAnswer {
 pub enum StopAnswer {
     /// It obeys, durably.
     Obeyed(NodeSigned<Receipt>),
-    /// It holds the object, but is not confirmed: it gives no receipt, and signs nothing either.
+    /// It holds the object but gives no receipt: it is not confirmed, or does not know whose credential it is.
     Unconfirmed,
     /// It does not obey.
     Refused(Refusal),
@@ -255,4 +265,10 @@ pub enum View {
     Inbox(crate::InboxPage),
     /// The answer of the directory.
     Directory(crate::directory::DirectoryAnswer),
+    /// The node's signed answers.
+    Facts(Box<NodeSigned<crate::facts::Answers>>),
+    /// The consents to each replacement that has some, with the revision that it led to, ascending.
+    RosterConsents(Vec<(u64, Vec<NodeSigned<crate::Consent>>)>),
+    /// The rule for replacements.
+    ConsentRule(crate::ConsentRule),
 }

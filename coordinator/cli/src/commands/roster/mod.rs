@@ -5,7 +5,7 @@ mod show;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use warifu_client::cluster::{load_cluster, load_genesis, read_toml};
+use warifu_client::cluster::{Trust, load_genesis, read_toml};
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_core::officer_reserve;
 use warifu_desk::Desk;
@@ -14,7 +14,7 @@ use warifu_protocol::{
     CoordinatorEntry, Name, NodeEntry, NodeId, OfficerEntry, OrderCommand, PublicKey, RosterFile, StoreId,
 };
 
-use crate::args::{ConnectionArgs, OrderArgs};
+use crate::args::{ConnectionArgs, OrderArgs, RosterPinArg};
 use crate::console::Console;
 use crate::error::CommandError;
 
@@ -44,6 +44,8 @@ pub(crate) enum RosterCommand {
         /// Roster file from `warifu roster export` [default: show the genesis]
         #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
         roster: Option<PathBuf>,
+        #[command(flatten)]
+        pin: RosterPinArg,
     },
     /// Add a node to the cluster
     #[command(after_help = "Once the order is applied, start the new node with `--found` and a newly exported \
@@ -166,9 +168,10 @@ struct Replacement {
 pub(crate) async fn run(command: RosterCommand, console: Console) -> Result<(), CommandError> {
     match command {
         RosterCommand::Export { genesis, out, connection } => export(&genesis, &out, &connection, console).await,
-        RosterCommand::Show { genesis, roster } => {
-            let cluster = load_cluster(&load_genesis(&genesis)?, roster.as_deref())?;
-            console.data(&cluster, || show::cluster(&cluster));
+        RosterCommand::Show { genesis, roster, pin } => {
+            let trust = Trust::load(&genesis, roster.as_deref(), pin.roster_pin)?;
+            let cluster = trust.pinned()?;
+            console.data(cluster, || show::cluster(cluster));
             officer_reserve::warnings(&cluster.policy, &cluster.officers)
                 .iter()
                 .for_each(|warning| console.warn(warning));

@@ -9,4 +9,4 @@ pub(super) use changes::{apply, note_applied};
 pub(super) use entries::clear_ended;
 pub use entries::inbox_revision;
 pub(super) use new_keys::{deal_new_keys, order_new_keys};
-pub use reads::{inbox_page, next_to_submit};
+pub use reads::{inbox_page, inbox_progress, next_to_submit};

@@ -5,6 +5,7 @@
 //! each holder gets one key however often the dealer starts again.
 
 use warifu_protocol::limits::DEALING_KEYS_MAX;
+use warifu_protocol::since::DEALER_APPROVALS_SINCE;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{
     Enrolment, InboxEntry, InboxState, KeyMaking, KeyToDeal, Name, OfficerRole, Order, OrderCommand, Origin, Refusal,
@@ -19,6 +20,7 @@ use crate::registry::credentials;
 use crate::registry::orders::check_time;
 use crate::registry::reader::Registry as _;
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
+use crate::registry::versions::log_version;
 
 /// Checks that the keys could be dealt now.
 pub(in crate::registry) fn order_new_keys<S: StateStore>(
@@ -58,6 +60,14 @@ pub(in crate::registry) fn deal_new_keys<S: StateStore>(
     let OrderCommand::NewRsaKeys { enrolments, bits, dealer } = &order.body.command else { return Err(not_ordered()) };
     check_time(context, order)?;
     check_dealer(context, dealer)?;
+    if log_version(state)? >= DEALER_APPROVALS_SINCE {
+        let mut current = order.clone();
+        context.cluster.retain_valid(&mut current);
+        if !context.cluster.is_complete(&current) {
+            let reason = "its order lacks approvals under the current roster and policy; order the keys again";
+            return Err(refused(reason.to_owned()));
+        }
+    }
     if !dealing.approvals.iter().map(|approval| &approval.officer).eq([dealer]) {
         return Err(refused(format!("officer {dealer} alone may deal these keys")));
     }

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use warifu_protocol::facts::OrderProgress;
 use warifu_protocol::limits::{DUE_REFRESHES_OPEN_MAX, INBOX_COMMAND_ORDERS_MAX, LOG_ENTRY_BYTES_MAX};
 use warifu_protocol::{
     ClusterRecord, Command, InboxEntry, InboxPage, InboxQuery, InboxSelection, InboxState, LogEntry, Order,
-    OrderCommand, UnixMillis,
+    OrderCommand, Sha256, UnixMillis,
 };
 
 use super::{entries, new_keys};
@@ -58,6 +59,21 @@ pub fn inbox_page<S: StateStore>(state: &S, query: &InboxQuery) -> Result<InboxP
         }
     }
     Ok(page)
+}
+
+/// Returns what the inbox has recorded of the order with this digest.
+///
+/// # Errors
+/// When the store fails.
+pub fn inbox_progress<S: StateStore>(state: &S, digest: Sha256) -> Result<OrderProgress, StateStoreError> {
+    let progress = |(_, entry): (u64, InboxEntry)| OrderProgress {
+        is_applied: matches!(entry.state, InboxState::Done { .. } | InboxState::Dealing { .. }),
+        is_in_inbox: true,
+        is_declined: matches!(entry.state, InboxState::Declined { .. }),
+        approved_by: entry.approved_by,
+        consented_by: Vec::new(),
+    };
+    Ok(entries::find(state, digest)?.map(progress).unwrap_or_default())
 }
 
 /// Returns the first order at or after the place `from` that the nodes would apply now, with its place.

@@ -1,0 +1,75 @@
+//! Gathers the nodes' signed answers to a query of facts. The asker verifies them; they are counted here only to know
+//! when there are enough.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use tokio::time::{Instant, sleep, timeout_at};
+use warifu_api::{FactsAnswer, FactsFailure};
+use warifu_protocol::facts::FactQuery;
+use warifu_protocol::wire::{OrderCall, OrderReply, Read, View};
+
+use super::fleet::Nodes;
+use crate::limits::{FACTS_CALL_DEADLINE, READ_SETTLE, READ_SETTLE_PAUSE, READ_TRANSFER_DEADLINE};
+
+/// The result of asking every node once.
+enum Round {
+    /// t nodes agree on every answer.
+    Agreed(FactsAnswer),
+    Short(FactsAnswer),
+    /// No node signed, and one said that it or the log is too old.
+    TooOld,
+}
+
+impl Nodes {
+    /// Asks until t nodes agree, or for a short while. Returns `None` if the cluster is too old for facts.
+    pub(crate) async fn gather_facts(self: &Arc<Self>, query: &FactQuery) -> Option<FactsAnswer> {
+        let until = Instant::now() + READ_SETTLE;
+        loop {
+            match self.facts_round(query).await {
+                Round::TooOld => return None,
+                Round::Short(_) if Instant::now() < until => sleep(READ_SETTLE_PAUSE).await,
+                Round::Agreed(answer) | Round::Short(answer) => return Some(answer),
+            }
+        }
+    }
+
+    async fn facts_round(self: &Arc<Self>, query: &FactQuery) -> Round {
+        let (cluster, call) = (self.cluster(), &OrderCall::Read(Read::Facts(query.clone())));
+        let ask = |node| async move { (node, self.ask(node, call, FACTS_CALL_DEADLINE).await) };
+        let mut asked: FuturesUnordered<_> = cluster.node_ids().into_iter().map(ask).collect();
+        let (mut answer, mut is_old) = (FactsAnswer { signed: Vec::new(), failures: Vec::new() }, false);
+        let mut until = Instant::now() + READ_TRANSFER_DEADLINE;
+        while let Ok(Some((node, reply))) = timeout_at(until, asked.next()).await {
+            let reason = match reply {
+                Ok(OrderReply::View(Some(View::Facts(signed)))) if signed.node == node => {
+                    answer.signed.push(*signed);
+                    // Only the asker knows which roster chain is the right one.
+                    let chains = BTreeSet::from_iter(answer.signed.iter().map(|signed| signed.body.chain));
+                    if chains.into_iter().any(|chain| query.tally(&cluster, chain, &answer.signed).is_ok()) {
+                        return Round::Agreed(answer);
+                    }
+                    continue;
+                }
+                Ok(OrderReply::View(None)) => {
+                    is_old = true;
+                    "its log has no facts yet".to_owned()
+                }
+                Ok(OrderReply::Unknown { reason }) => reason,
+                Ok(_) => "it sent an unexpected response".to_owned(),
+                Err(failure) => {
+                    is_old |= self.is_too_old_for(node, call);
+                    failure.reason
+                }
+            };
+            answer.failures.push(FactsFailure { node, reason });
+            // A node that is down is not waited for if the others cannot make facts with it.
+            if is_old && answer.failures.len() + usize::from(cluster.threshold.0) > cluster.nodes.len() {
+                until = Instant::now();
+            }
+        }
+        if is_old && answer.signed.is_empty() { Round::TooOld } else { Round::Short(answer) }
+    }
+}

@@ -1,0 +1,62 @@
+//! A node's answers to questions of fact. They depend on nothing but the state, so that nodes agree.
+
+use std::collections::BTreeMap;
+
+use warifu_protocol::facts::{Answer, CrlIssue, Question};
+use warifu_protocol::limits::CRLS_MAX;
+use warifu_protocol::{CredentialChange, Sha256};
+
+use super::index::HolderIndex;
+use super::{queries, rows};
+use crate::registry::{
+    Registry as _, StateStore, StateStoreError, crl_number, crls_after, inbox_progress, replacement_consents,
+};
+
+/// Answers questions, or returns `None` if one needs the index and that is not complete. The index must have all changes
+/// up to `state`.
+pub fn answer_all(
+    state: &impl StateStore,
+    index: &HolderIndex,
+    questions: &[Question],
+) -> Result<Option<Vec<Answer>>, StateStoreError> {
+    let (cluster, stores) = (state.cluster()?, state.store_numbers()?);
+    let asks_for_crls = questions.iter().any(|question| matches!(question, Question::Crls(_)));
+    let crls = if asks_for_crls { crls_by_series(state)? } else { BTreeMap::new() };
+    let answer = |question: &Question| {
+        Ok(Some(match question {
+            Question::Credentials(key) => return Ok(queries::look_up(state, index, key)?.map(Answer::Credentials)),
+            Question::Shares(id) => {
+                let record = state.credential(*id)?.filter(|record| record.key.is_some());
+                Answer::Shares(record.map(|record| stores.share_nodes(&record.share_nodes)).unwrap_or_default())
+            }
+            Question::Note(annotation) => {
+                let noted = CredentialChange::Annotated { note: annotation.note.clone() };
+                Answer::Note(state.history(annotation.credential)?.iter().any(|event| event.change == noted))
+            }
+            Question::Facility(id) => Answer::Facility(rows::facility(state, id)?),
+            Question::Terminal(id) => Answer::Terminal(rows::terminal(state, *id, None)?),
+            Question::Version(object) => Answer::Version(state.object_version(object)?),
+            Question::Order(digest) => {
+                let mut progress = inbox_progress(state, *digest)?;
+                progress.is_applied |= state.order_applied(*digest)?;
+                if !progress.is_applied {
+                    let consents = replacement_consents(state, &cluster, *digest)?;
+                    progress.consented_by = consents.iter().map(|consent| consent.node).collect();
+                }
+                Answer::Order(progress)
+            }
+            Question::Crls(series) => Answer::Crls(crls.get(series).cloned().unwrap_or_default()),
+        }))
+    };
+    questions.iter().map(answer).collect()
+}
+
+/// CRLs are stored by their CA's key, which an asker who has only the CRL does not know.
+fn crls_by_series(state: &impl StateStore) -> Result<BTreeMap<Sha256, Vec<CrlIssue>>, StateStoreError> {
+    let mut all = BTreeMap::<_, Vec<_>>::new();
+    for ((_, series), crl) in crls_after(state, None, CRLS_MAX as usize)? {
+        let number = crl_number(state, series, &crl)?.to_string();
+        all.entry(series).or_default().push(CrlIssue { number, this_update: crl.this_update });
+    }
+    Ok(all)
+}

@@ -1,0 +1,117 @@
+//! The rule that replacing a store needs the consent of t sites, and those consents.
+//!
+//! Released programs refuse a consent in that order, so each site puts its consent into the log before the order is
+//! submitted. The rule goes by the state and not by an entry's version, which a Byzantine leader chooses.
+
+use warifu_protocol::wire::Applied;
+use warifu_protocol::{
+    ClusterRecord, Consent, ConsentDemand, ConsentRule, NodeId, NodeSigned, PublicKey, Refusal, Sha256,
+};
+
+use super::context::{ApplyAbort, Context};
+use super::nodes::check_signature;
+use super::reader::{Registry as _, decode, encode, key, read, table};
+use super::store::{Overlay, StateStore, StateStoreError};
+
+/// Consents that the state keeps of one site, which is more than a cluster has stores. A further one replaces the oldest.
+const CONSENTS_KEPT: usize = 16;
+
+/// Returns the rule as it stands.
+///
+/// # Errors
+/// When the store fails.
+pub fn consent_rule<S: StateStore>(state: &S) -> Result<ConsentRule, StateStoreError> {
+    let mut demanded_by = Vec::new();
+    for node in state.cluster()?.nodes {
+        let identity: Option<PublicKey> = read(state, &key(table::CONSENT_DEMAND, &[&[node.id.get()]]))?;
+        demanded_by.extend((identity == Some(node.identity)).then_some(node.id));
+    }
+    demanded_by.sort_unstable();
+    Ok(ConsentRule { holds: state.get(&key(table::CONSENT_DEMAND, &[]))?.is_some(), demanded_by })
+}
+
+/// Returns the valid consents that sites of the roster have logged for the order with this digest.
+///
+/// # Errors
+/// When the store fails.
+pub fn replacement_consents<S: StateStore>(
+    state: &S,
+    cluster: &ClusterRecord,
+    order: Sha256,
+) -> Result<Vec<NodeSigned<Consent>>, StateStoreError> {
+    let mut all = Vec::new();
+    for node in cluster.node_ids() {
+        all.extend(given_by(state, node)?);
+    }
+    Ok(cluster.valid_consents(order, &all))
+}
+
+/// Returns the consents of at most `limit` applied replacements after a revision, each with the revision that it led to.
+///
+/// # Errors
+/// When the store fails.
+pub fn roster_consents<S: StateStore>(
+    state: &S,
+    after: u64,
+    limit: usize,
+) -> Result<Vec<(u64, Vec<NodeSigned<Consent>>)>, StateStoreError> {
+    let from = key(table::ROSTER_CONSENTS, &[&after.saturating_add(1).to_be_bytes()]);
+    state.scan(&from, &[table::ROSTER_CONSENTS + 1], limit)?.iter().map(|(_, value)| decode(value)).collect()
+}
+
+/// Records a site's demand. One that changes nothing is refused as a replay, which keeps it out of the log.
+pub(super) fn demand<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    signed: &NodeSigned<ConsentDemand>,
+) -> Result<Applied, ApplyAbort> {
+    check_signature(context, signed)?;
+    let (rule, node) = (consent_rule(state)?, signed.node);
+    if rule.holds || rule.demanded_by.contains(&node) {
+        return Err(Refusal::OrderReplayed.into());
+    }
+    let identity = context.cluster.node(node).ok_or(Refusal::NodeUnknown { node })?.identity;
+    state.put(key(table::CONSENT_DEMAND, &[&[node.get()]]), encode(&identity));
+    if rule.demanded_by.len() + 1 >= usize::from(context.cluster.threshold.0) {
+        state.put(key(table::CONSENT_DEMAND, &[]), encode(&context.index));
+    }
+    Ok(Applied::Done)
+}
+
+/// Records a site's consent to a replacement.
+pub(super) fn consent<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    signed: &NodeSigned<Consent>,
+) -> Result<Applied, ApplyAbort> {
+    check_signature(context, signed)?;
+    let mut given = given_by(state, signed.node)?;
+    if given.contains(signed) {
+        return Err(Refusal::OrderReplayed.into());
+    }
+    given.insert(0, signed.clone());
+    given.truncate(CONSENTS_KEPT);
+    state.put(key(table::CONSENT_GIVEN, &[&[signed.node.get()]]), encode(&given));
+    Ok(Applied::Done)
+}
+
+/// Checks the consents to a replacement that leads to `revision`, and keeps them for askers with a roster pin.
+pub(super) fn admit<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    order: Sha256,
+    revision: u64,
+) -> Result<(), ApplyAbort> {
+    let (consents, needed) = (replacement_consents(state, context.cluster, order)?, context.cluster.threshold.0);
+    if consents.len() < usize::from(needed) && consent_rule(state)?.holds {
+        return Err(Refusal::ConsentsMissing { needed, present: consents.len() as u8 }.into());
+    }
+    if !consents.is_empty() {
+        state.put(key(table::ROSTER_CONSENTS, &[&revision.to_be_bytes()]), encode(&(revision, consents)));
+    }
+    Ok(())
+}
+
+fn given_by<S: StateStore>(state: &S, node: NodeId) -> Result<Vec<NodeSigned<Consent>>, StateStoreError> {
+    Ok(read(state, &key(table::CONSENT_GIVEN, &[&[node.get()]]))?.unwrap_or_default())
+}

@@ -1,0 +1,98 @@
+//! Orders that name their holder, which every node compares with its record.
+
+use warifu_core::registry::{StopStanding, check_stop, is_stop_misnamed};
+use warifu_protocol::{
+    Command, CredentialId, Enrolment, Name, NamedHolder, Order, OrderCommand, StopCommand, SubjectFields,
+};
+use warifu_testkit::{World, name};
+
+use crate::inbox::upgraded;
+
+fn naming(world: &mut World, command: OrderCommand, holder: &Name, subject: &SubjectFields) -> Order {
+    let body = world.order_body(command);
+    let named = body.holder_to_name(holder, subject);
+    world.officers.approve(body.naming(&named), &[])
+}
+
+fn standing(world: &World, order: &Order) -> Result<StopStanding, String> {
+    check_stop(&world.store, world.now, &StopCommand::Order(order.clone()))
+        .unwrap()
+        .map_err(|refusal| refusal.to_string())
+}
+
+#[test]
+fn order_for_another_holder_or_subject_is_refused() {
+    let (world, [physician, pharmacist]) = World::certified();
+    let mut world = upgraded(world);
+    let (own, other) = (world.credential(physician.credential), world.credential(pharmacist.credential));
+    let bind = world.binding(physician.credential, &physician.card, None);
+    let renamed = SubjectFields::new("JP", None, "Goro Madoguchi", "77").unwrap();
+    for (case, holder, subject) in [("holder", &other.holder, &own.subject), ("subject", &own.holder, &renamed)] {
+        let order = naming(&mut world, bind.clone(), holder, subject);
+        world.refuses(case, "credential-state", Command::Order(order));
+    }
+    let order = naming(&mut world, bind, &own.holder, &own.subject);
+    world.must(Command::Order(order));
+}
+
+#[test]
+fn leader_cannot_skip_the_comparison_by_an_old_entry_version() {
+    let (world, [physician, _]) = World::ready();
+    let (mut world, credential) = (upgraded(world), physician.credential);
+    let subject = world.credential(credential).subject;
+    let order = naming(&mut world, OrderCommand::Revoke { credential }, &name("somebody-else"), &subject);
+    let entry = warifu_protocol::LogEntry::new(world.now, Command::Order(order));
+    assert_eq!(entry.version, 1);
+    world.refuses_bytes("version 1", "credential-state", entry.encode().unwrap(), true);
+}
+
+#[test]
+fn older_log_applies_a_named_order_as_released_nodes_do() {
+    let (mut world, [physician, _]) = World::ready();
+    let (credential, subject) = (physician.credential, world.credential(physician.credential).subject);
+    let order = naming(&mut world, OrderCommand::Suspend { credential }, &name("somebody-else"), &subject);
+    world.must(Command::Order(order));
+}
+
+#[test]
+fn stop_gets_a_receipt_only_for_the_holders_newest_credential() {
+    let (world, [physician, pharmacist]) = World::ready();
+    let mut world = upgraded(world);
+    let record = world.credential(physician.credential);
+    let revoke = |world: &mut World, credential| {
+        naming(world, OrderCommand::Revoke { credential }, &record.holder, &record.subject)
+    };
+
+    let own = revoke(&mut world, physician.credential);
+    assert_eq!(standing(&world, &own), Ok(StopStanding::Hold { known: true }));
+    assert!(!is_stop_misnamed(&world.store, &own).unwrap());
+
+    let anothers = revoke(&mut world, pharmacist.credential);
+    assert!(standing(&world, &anothers).unwrap_err().contains("another holder's"));
+    assert!(is_stop_misnamed(&world.store, &anothers).unwrap());
+
+    let invented = revoke(&mut world, CredentialId::new([9; 16]));
+    assert_eq!(standing(&world, &invented), Ok(StopStanding::HolderUnknown));
+
+    world.must_order(OrderCommand::Destroy { credential: physician.credential });
+    assert_eq!(standing(&world, &own), Ok(StopStanding::Applied), "the holder has no newer one");
+    let newer = Enrolment {
+        credential: CredentialId::new([8; 16]),
+        holder: record.holder.clone(),
+        subject: record.subject.clone(),
+    };
+    world.must_order(OrderCommand::Enrol { enrolments: vec![newer] });
+    assert!(standing(&world, &own).unwrap_err().contains("an earlier one"));
+}
+
+#[test]
+fn stop_does_not_lose_to_a_rename() {
+    let (world, [physician, _]) = World::ready();
+    let (mut world, credential) = (upgraded(world), physician.credential);
+    let record = world.credential(credential);
+    let stop = naming(&mut world, OrderCommand::Suspend { credential }, &record.holder, &record.subject);
+    assert!(stop.body.names(&NamedHolder { holder: record.holder, subject: None }));
+    let subject = SubjectFields::new("JP", None, "Hanako Kaimei", "1").unwrap();
+    world.must_order(OrderCommand::Rename { credential, subject });
+    world.must(Command::Order(stop));
+}

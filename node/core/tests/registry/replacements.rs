@@ -1,0 +1,117 @@
+//! The consent of sites to replacements of stores, in the registry and in a chain that an asker verifies.
+
+use warifu_core::registry::{Registry as _, consent_rule, roster_consents};
+use warifu_protocol::{
+    Command, Consent, ConsentDemand, LogEntry, NodeSigned, Order, PinError, Refusal, RosterChain, Threshold, chain_hash,
+};
+use warifu_testkit::{World, identity, node};
+
+use crate::inbox::upgraded;
+use crate::roster::{reach, replacement};
+
+/// Clusters of 2 of 3 and 3 of 5, with their thresholds.
+fn clusters() -> [(World, u8); 2] {
+    let small = World::founded_with(|body| {
+        body.nodes.truncate(3);
+        (body.threshold, body.liars) = (Threshold(2), 0);
+    });
+    [(upgraded(small), 2), (upgraded(World::founded()), 3)]
+}
+
+fn demand(world: &World, site: u8) -> Command {
+    Command::ConsentDemanded(identity(world.cluster(), site).sign(ConsentDemand {}))
+}
+
+fn consent(order: &Order, site: u8) -> NodeSigned<Consent> {
+    identity(order.body.cluster, site).sign(Consent { order: order.body.digest() })
+}
+
+fn consent_all(world: &mut World, order: &Order, sites: impl IntoIterator<Item = u8>) {
+    for site in sites {
+        world.must(Command::ReplacementConsented(consent(order, site)));
+    }
+}
+
+fn chain_of(world: &World) -> RosterChain {
+    let kept = roster_consents(&world.store, 0, 100).unwrap();
+    let consents = Vec::from_iter(kept.into_iter().flat_map(|(_, consents)| consents));
+    RosterChain::verify(&world.genesis, world.store.roster_orders(0, 100).unwrap(), &consents).unwrap()
+}
+
+#[test]
+fn rule_holds_once_t_sites_demand_it() {
+    for (mut world, threshold) in clusters() {
+        let mut forged = identity(world.cluster(), 1).sign(ConsentDemand {});
+        forged.node = node(2);
+        world.refuses("in another's name", "signature-invalid", Command::ConsentDemanded(forged));
+        for site in 1..=threshold {
+            assert!(!consent_rule(&world.store).unwrap().holds);
+            world.must(demand(&world, site));
+            world.refuses("again", "order-replayed", demand(&world, site));
+        }
+        assert!(consent_rule(&world.store).unwrap().holds);
+    }
+}
+
+#[test]
+fn demand_of_a_replaced_store_does_not_count() {
+    for (mut world, threshold) in clusters() {
+        world.must(demand(&world, 1));
+        world.must_order(replacement(1, 1));
+        for site in 2..=threshold {
+            world.must(demand(&world, site));
+        }
+        let rule = consent_rule(&world.store).unwrap();
+        assert_eq!((rule.holds, rule.demanded_by), (false, (2..=threshold).map(node).collect()));
+    }
+}
+
+#[test]
+fn replacement_needs_t_consents_to_that_very_order() {
+    for (mut world, threshold) in clusters() {
+        for site in 1..=threshold {
+            world.must(demand(&world, site));
+        }
+        let (order, other) = (world.order(replacement(3, 1)), world.order(replacement(3, 2)));
+        consent_all(&mut world, &other, 1..=threshold);
+        consent_all(&mut world, &order, 1..threshold);
+        let refusal = world.refuses("one short", "consents-missing", Command::Order(order.clone()));
+        assert_eq!(refusal, Refusal::ConsentsMissing { needed: threshold, present: threshold - 1 });
+        let oldest_version = LogEntry::new(world.now, Command::Order(order.clone())).encode().unwrap();
+        world.refuses_bytes("in an entry of version 1", "consents-missing", oldest_version, true);
+        let forged = NodeSigned { node: node(threshold), ..consent(&order, 1) };
+        world.refuses("in another's name", "signature-invalid", Command::ReplacementConsented(forged));
+        world.refuses("twice", "order-replayed", Command::ReplacementConsented(consent(&order, 1)));
+
+        consent_all(&mut world, &order, [threshold]);
+        world.must(Command::Order(order));
+        assert_eq!(chain_of(&world).check_pin(chain_hash(world.cluster(), &[])), Ok(()));
+        assert!(consent_rule(&world.store).unwrap().holds, "a site that demanded it is gone, and it still holds");
+    }
+}
+
+#[test]
+fn pin_refuses_a_later_replacement_without_consents() {
+    let mut world = upgraded(World::founded());
+    let genesis_pin = chain_of(&world).hash();
+    world.must_order(replacement(5, 1));
+    reach(&mut world);
+    let before = chain_of(&world);
+    assert!(matches!(before.check_pin(genesis_pin), Err(PinError::Unconsented { present: 0, needed: 3, .. })));
+    let pin = before.hash();
+    assert_eq!((before.check_pin(pin), pin), (Ok(()), chain_hash(world.cluster(), before.orders())));
+    assert_eq!(RosterChain::founded(&world.genesis).check_pin(pin), Err(PinError::NotReached { pin }));
+
+    let next = world.order(replacement(4, 2));
+    let served = |consents: &[NodeSigned<Consent>]| {
+        let orders = [before.orders(), std::slice::from_ref(&next)].concat();
+        RosterChain::verify(&world.genesis, orders, consents).unwrap().check_pin(pin).is_ok()
+    };
+    let [one, two, three, retired] = [1, 2, 3, 5].map(|site| consent(&next, site));
+    let foreign = consent(&before.orders()[0], 3);
+    let forged = NodeSigned { node: node(3), ..one.clone() };
+    for (case, third) in [("twice", two.clone()), ("retired", retired), ("foreign", foreign), ("forged", forged)] {
+        assert!(!served(&[one.clone(), two.clone(), third]), "{case}");
+    }
+    assert!(served(&[one, two, three]));
+}

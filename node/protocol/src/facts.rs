@@ -1,0 +1,196 @@
+//! Facts: answers about the replicated state that t confirmed nodes have signed for an asker's fresh nonce.
+//!
+//! Nodes sign their answers and the hash of their roster chain, but not their position in the log, so they agree under
+//! load. Each question is counted by itself, so a change to one credential does not spoil a batch.
+//!
+//! # Security
+//! A fact shows what one honest node has applied, and may be old: a node that is cut off stays confirmed. An asker may
+//! rely on it for what has happened, but not for what has not, or for what is still so.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::canonical::{TAG_FACT_QUERY, TAG_FACTS, postcard_message, sha256};
+use crate::directory::{Annotation, FacilityRow, HolderRow, Lookup, SEARCH_BYTES_MAX, TerminalRow};
+use crate::wire::ObjectRef;
+use crate::{
+    Challenge, ClusterRecord, CredentialId, Name, NodeId, NodeSigned, NodeStatement, ObjectVersion, Sha256, TerminalId,
+    UnixMillis,
+};
+
+/// Questions in one query. An asker with more sends several.
+pub const QUESTIONS_MAX: usize = 256;
+
+/// Questions for every node.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct FactQuery {
+    /// Random, so that no earlier answer fits.
+    pub nonce: Challenge,
+    /// At most 256. Without any, the nodes sign only their roster chain.
+    pub questions: Vec<Question>,
+}
+
+/// A question. Its answer is the variant of `Answer` with the same name.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum Question {
+    /// Which credentials have this key?
+    Credentials(Lookup),
+    /// Which nodes took shares of this credential's key?
+    Shares(CredentialId),
+    /// Does the credential's history have this note?
+    Note(Annotation),
+    /// How is this facility enrolled?
+    Facility(Name),
+    /// How is this terminal enrolled?
+    Terminal(TerminalId),
+    /// Which version does this object have?
+    Version(ObjectRef),
+    /// What has become of the order with this digest?
+    Order(Sha256),
+    /// Which CRLs of this series are active?
+    Crls(Sha256),
+}
+
+/// A node's answer to a question.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum Answer {
+    /// As in a lookup of the directory.
+    Credentials(Vec<HolderRow>),
+    /// The nodes whose present store took a share, ascending.
+    Shares(Vec<NodeId>),
+    /// True if the history has the note.
+    Note(bool),
+    /// Absent if the facility was never enrolled.
+    Facility(Option<FacilityRow>),
+    /// Absent if the terminal was never enrolled.
+    Terminal(Option<TerminalRow>),
+    /// The version; 0 for an object that does not exist.
+    Version(ObjectVersion),
+    /// The progress of the order.
+    Order(OrderProgress),
+    /// One CRL for each CA key that has issued the series.
+    Crls(Vec<CrlIssue>),
+}
+
+/// The progress of an order.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct OrderProgress {
+    /// True if it was applied. Nodes remember that at least until the order expires.
+    pub is_applied: bool,
+    /// True if the inbox has it.
+    pub is_in_inbox: bool,
+    /// True if an officer declined it there.
+    pub is_declined: bool,
+    /// The officers who approved it there.
+    pub approved_by: Vec<Name>,
+    /// The sites that have consented to it, if it replaces a store and is not applied yet.
+    pub consented_by: Vec<NodeId>,
+}
+
+/// One issue of a series of CRLs.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct CrlIssue {
+    /// CRLNumber, decimal.
+    pub number: String,
+    /// thisUpdate.
+    pub this_update: UnixMillis,
+}
+
+/// One node's answers to a query.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct Answers {
+    /// The digest of the query, with its nonce.
+    pub query: Sha256,
+    /// The hash of the roster chain that the node has applied.
+    pub chain: Sha256,
+    /// One for each question, in sequence.
+    pub answers: Vec<Answer>,
+}
+
+impl NodeStatement for Answers {
+    const TAG: &'static str = TAG_FACTS;
+}
+
+/// Signed answers make no facts.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum TallyError {
+    #[error("{signed} of {needed} nodes signed the answer{}", .faults.iter().map(|fault| format!("; {fault}")).collect::<String>())]
+    TooFew {
+        signed: usize,
+        needed: usize,
+        /// The reasons why other answers do not count.
+        faults: Vec<AnswerFault>,
+    },
+    #[error("no {needed} nodes agree on the answer")]
+    Disagreement { needed: usize },
+}
+
+/// One node's answers do not count.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum AnswerFault {
+    #[error("the answer in the name of node {0} is not signed by a node of this cluster's roster")]
+    Signature(NodeId),
+    #[error("node {0} answered another query")]
+    OtherQuery(NodeId),
+    #[error("node {0} has applied another roster")]
+    OtherChain(NodeId),
+}
+
+impl FactQuery {
+    /// The hash that the nodes sign with their answers.
+    #[must_use]
+    pub fn digest(&self) -> Sha256 {
+        Sha256::new(sha256(&postcard_message(TAG_FACT_QUERY, self)))
+    }
+
+    /// Returns true if the query is small enough to be answered.
+    #[must_use]
+    pub fn is_within_limits(&self) -> bool {
+        let is_long = |question: &Question| matches!(question, Question::Credentials(Lookup::SerialNumber(text)) if text.len() > SEARCH_BYTES_MAX);
+        self.questions.len() <= QUESTIONS_MAX && !self.questions.iter().any(is_long)
+    }
+
+    /// Returns the answer that t nodes of `cluster` have signed for each question. `chain` is the hash of the roster
+    /// chain that leads to `cluster`. Each node counts once.
+    pub fn tally(
+        &self,
+        cluster: &ClusterRecord,
+        chain: Sha256,
+        all: &[NodeSigned<Answers>],
+    ) -> Result<Vec<Answer>, TallyError> {
+        let (query, needed) = (self.digest(), usize::from(cluster.threshold.0));
+        let (mut valid, mut faults, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
+        for signed in all.iter().filter(|signed| seen.insert(signed.node)) {
+            let (node, body) = (signed.node, &signed.body);
+            if cluster.node(node).is_none_or(|entry| signed.verify(cluster.cluster, &entry.identity).is_err()) {
+                faults.push(AnswerFault::Signature(node));
+            } else if body.query != query || body.answers.len() != self.questions.len() {
+                faults.push(AnswerFault::OtherQuery(node));
+            } else if body.chain != chain {
+                faults.push(AnswerFault::OtherChain(node));
+            } else {
+                valid.push(&body.answers);
+            }
+        }
+        if valid.len() < needed {
+            return Err(TallyError::TooFew { signed: valid.len(), needed, faults });
+        }
+        let agreed = |place: usize| {
+            let given = || valid.iter().map(|answers| &answers[place]);
+            let votes = given().map(|answer| (given().filter(|other| *other == answer).count(), answer));
+            let (count, answer) = votes.max_by_key(|(count, _)| *count)?;
+            (count >= needed).then(|| answer.clone())
+        };
+        (0..self.questions.len()).map(agreed).collect::<Option<_>>().ok_or(TallyError::Disagreement { needed })
+    }
+}

@@ -1,0 +1,56 @@
+//! Signed answers to questions of fact.
+
+use parking_lot::Mutex;
+use warifu_core::directory::answer_all;
+use warifu_core::registry::{Registry as _, StateStoreError, log_version};
+use warifu_protocol::facts::{Answers, FactQuery};
+use warifu_protocol::since::FACTS_SINCE;
+use warifu_protocol::{NodeSigned, Sha256, chain_hash};
+
+use super::context::NodeContext;
+use crate::state::StateView;
+
+/// Signs facts. It keeps the hash of the roster chain, which changes a few times a year.
+#[derive(Default)]
+pub(super) struct FactSigner {
+    chain: Mutex<Option<(u64, Sha256)>>,
+}
+
+impl FactSigner {
+    /// Answers a query from one view of the state. Returns `None` while the log's version has no facts.
+    pub(super) fn sign(&self, context: &NodeContext, query: &FactQuery) -> Result<Option<NodeSigned<Answers>>, String> {
+        if !query.is_within_limits() {
+            return Err("the query exceeds the limits".to_owned());
+        }
+        let boot = context.gate.boot();
+        // A snapshot that is installed meanwhile closes the gate, and confirming it takes a new boot id.
+        let check_confirmed = || {
+            let is_confirmed = context.gate.is_open() && context.gate.boot() == boot;
+            is_confirmed.then_some(()).ok_or_else(|| "it has not been confirmed since it started".to_owned())
+        };
+        check_confirmed()?;
+        let read = context.state.with_index(|view, index| {
+            if log_version(view)? < FACTS_SINCE {
+                return Ok(None);
+            }
+            Ok::<_, StateStoreError>(Some((self.chain(view)?, answer_all(view, index, &query.questions)?)))
+        });
+        let Some((chain, answers)) = read.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?
+        else {
+            return Ok(None);
+        };
+        let answers = answers.ok_or("it is still building its search index")?;
+        check_confirmed()?;
+        Ok(Some(context.identity.sign(Answers { query: query.digest(), chain, answers })))
+    }
+
+    fn chain(&self, view: &StateView) -> Result<Sha256, StateStoreError> {
+        let (cluster, mut known) = (view.cluster()?, self.chain.lock());
+        if let Some((_, hash)) = known.filter(|(revision, _)| *revision == cluster.revision()) {
+            return Ok(hash);
+        }
+        let hash = chain_hash(cluster.cluster, &view.roster_orders(0, usize::MAX)?);
+        *known = Some((cluster.revision(), hash));
+        Ok(hash)
+    }
+}
