@@ -23,8 +23,9 @@ use crate::kek::manager::KekManager;
 pub use crate::kek::manager::{CustodyStatus, RotationOutcome};
 use crate::local::{BackupSummary, LocalStore};
 use crate::replicated::NodeRaft;
-use crate::service::{OrderService, SignService, WitnessService};
+use crate::service::{OrderService, SignService, SnapshotOffer, SnapshotOffers, WitnessService};
 use crate::site_inbox::{self, InboxRequest, SiteItem};
+use crate::state::StateDatabase;
 
 /// A request from the administrator.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,6 +82,12 @@ pub enum AdminRequest {
     SendBackup,
     /// Acts on the audit archive, and reports its condition.
     Archive(ArchiveRequest),
+    /// The snapshots that too few other nodes vouch for.
+    WaitingSnapshots,
+    /// The hash of this node's state right after an entry, for the administrator of another site.
+    StateHash { index: u64 },
+    /// Accepts a waiting snapshot by the hash that the other sites have given.
+    AcceptSnapshot { index: u64, hash: Sha256 },
 }
 
 /// A request about the audit archive.
@@ -134,6 +141,10 @@ pub enum AdminReply {
     BackupFollows,
     /// The condition of the audit archive.
     Archive(Box<ArchiveStatus>),
+    /// The snapshots that too few other nodes vouch for.
+    WaitingSnapshots(Vec<SnapshotOffer>),
+    /// The hash of the state right after an entry.
+    StateHash { index: u64, hash: Sha256 },
 }
 
 /// Entries of the audit log in one reply.
@@ -169,6 +180,10 @@ pub struct AdminService {
     pub witness: Arc<WitnessService>,
     /// The audit archive.
     pub archiver: Arc<Archiver>,
+    /// The registry.
+    pub state: StateDatabase,
+    /// Snapshots that wait for vouchers.
+    pub snapshots: Arc<SnapshotOffers>,
     /// Consent of this site.
     pub consent: ConsentService,
 }
@@ -314,6 +329,15 @@ impl AdminService {
                 self.raft.snapshot_now().await;
                 AdminReply::Done
             }
+            AdminRequest::WaitingSnapshots => AdminReply::WaitingSnapshots(self.snapshots.waiting()),
+            AdminRequest::StateHash { index } => {
+                let state = self.state.clone();
+                look(move || state_hash(&state, index)).await
+            }
+            AdminRequest::AcceptSnapshot { index, hash } => {
+                let accepted = self.snapshots.accept(&self.local, index, hash).await;
+                accepted.map_or_else(|error| AdminReply::Error(error_chain(&error)), |()| AdminReply::Done)
+            }
             AdminRequest::DropNonces => {
                 self.signing.drop_nonces();
                 AdminReply::Done
@@ -394,6 +418,16 @@ impl std::io::Write for Chunks {
 /// Reads stores for an answer.
 async fn look(read: impl FnOnce() -> AdminReply + Send + 'static) -> AdminReply {
     crate::blocking::run(read).await.unwrap_or_else(|error| AdminReply::Error(error.to_string()))
+}
+
+fn state_hash(state: &StateDatabase, index: u64) -> AdminReply {
+    match state.mark_at(index) {
+        Ok(Some(hash)) => AdminReply::StateHash { index, hash },
+        Ok(None) => AdminReply::Error(format!(
+            "this node does not know its state at index {index}: it has not come so far, or that is too long ago; have the leader's site take a new snapshot"
+        )),
+        Err(error) => AdminReply::Error(error_chain(&error)),
+    }
 }
 
 fn refused(error: ConsentError) -> AdminReply {

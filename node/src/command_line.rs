@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use clap::{CommandFactory as _, Parser, Subcommand};
 use warifu_core::printable;
-use warifu_protocol::{NodeId, probe};
+use warifu_protocol::{NodeId, Sha256, probe};
 
 use crate::admin::{self, AUDIT_PAGE_MAX, AdminReply, AdminRequest, ArchiveRequest, RotationOutcome};
 use crate::cluster::replacement;
@@ -169,6 +169,26 @@ enum AdminCommand {
     Archive(ArchiveRequest),
     /// Take a Raft snapshot now.
     Snapshot,
+    /// List the snapshots that this node has refused because too few other nodes vouch for them.
+    WaitingSnapshots,
+    /// Show the hash of this node's state at a log index, for a site that must accept a snapshot.
+    StateHash {
+        /// The index of the waiting snapshot.
+        #[arg(long, value_name = "N")]
+        index: u64,
+    },
+    /// Accept a waiting snapshot, if fewer than t other nodes are left to vouch for it.
+    ///
+    /// Ask every remaining site for its `state-hash` first. If all of them lie, they can sign for any holder with this
+    /// node's help. The acceptance is written to the audit log.
+    AcceptSnapshot {
+        /// The index of the waiting snapshot.
+        #[arg(long, value_name = "N")]
+        index: u64,
+        /// The hash that the other sites have given.
+        #[arg(long)]
+        hash: Sha256,
+    },
     /// Drop all unused nonces.
     DropNonces,
     /// Show the status of the key-encryption key (KEK).
@@ -295,6 +315,9 @@ async fn ask(socket: PathBuf, request: AdminCommand) -> anyhow::Result<()> {
         AdminCommand::Audit { from, limit } => AdminRequest::Audit { from, limit },
         AdminCommand::Archive(request) => AdminRequest::Archive(request),
         AdminCommand::Snapshot => AdminRequest::Snapshot,
+        AdminCommand::WaitingSnapshots => AdminRequest::WaitingSnapshots,
+        AdminCommand::StateHash { index } => AdminRequest::StateHash { index },
+        AdminCommand::AcceptSnapshot { index, hash } => AdminRequest::AcceptSnapshot { index, hash },
         AdminCommand::DropNonces => AdminRequest::DropNonces,
         AdminCommand::Kek => AdminRequest::Kek,
         AdminCommand::RotateKek => return rotate_kek(&socket).await,

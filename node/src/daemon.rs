@@ -36,7 +36,7 @@ use crate::raft::{RaftConfig, RaftHandle};
 use crate::replicated::{Inspector, NodeRaft, NodeState, members};
 use crate::service::{
     AuditService, CeremonyService, ConfirmService, NodeContext, NodeRpc, OrderService, Refusals, SignService,
-    SnapshotVerifier, StopService, WitnessService,
+    SnapshotOffers, SnapshotVerifier, StopService, WitnessService,
 };
 use crate::start_files::{StartFiles, check_entry};
 use crate::state::StateDatabase;
@@ -80,6 +80,7 @@ struct Node {
     archiver: Arc<Archiver>,
     backfill: Arc<Backfill>,
     searched: Arc<SearchedLogs>,
+    snapshots: Arc<SnapshotOffers>,
     confirm: parking_lot::Mutex<Option<ConfirmService>>,
     generation: parking_lot::Mutex<Option<VmCloneWatch>>,
     replicated: Arc<NodeState>,
@@ -161,7 +162,8 @@ impl Node {
         let holds = Arc::new(Holds::new(held, rank, started));
         let context = NodeContext { identity, current, state, local, gate, holds, peers, metrics };
         let NodeContext { current, state, local, gate, holds, peers, metrics, .. } = context.clone();
-        let judge = SnapshotVerifier::new(context.clone(), &data);
+        let snapshots = Arc::new(SnapshotOffers::default());
+        let judge = SnapshotVerifier::new(context.clone(), &data, Arc::clone(&snapshots));
         let replicated = NodeState::new(
             id,
             state.clone(),
@@ -248,6 +250,7 @@ impl Node {
             archiver: Arc::new(archiver),
             backfill,
             searched,
+            snapshots,
             confirm: parking_lot::Mutex::new(Some(confirm)),
             generation: parking_lot::Mutex::new(Some(generation)),
             replicated,
@@ -277,6 +280,8 @@ impl Node {
             custodian: Arc::clone(&self.custodian),
             witness: Arc::clone(&self.witness),
             archiver: Arc::clone(&self.archiver),
+            state: self.context.state.clone(),
+            snapshots: Arc::clone(&self.snapshots),
             consent: ConsentService::new(
                 self.context.identity.clone(),
                 self.context.state.clone(),

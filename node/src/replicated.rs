@@ -22,6 +22,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
+use warifu_core::printable::error_chain;
 use warifu_core::registry::EntryOutcome;
 use warifu_core::site::{OwnStart, Watcher};
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
@@ -312,7 +313,7 @@ impl ReplicatedState for NodeState {
         judge
             .judge(from, Announced { index, position, members }, content)
             .await
-            .map_err(|error| InspectRefusal::new(error.to_string()))
+            .map_err(|error| InspectRefusal::new(error_chain(&error)))
     }
 
     async fn install(&self, applied: AppliedState, content: Box<dyn Read + Send>) -> Result<(), StateError> {

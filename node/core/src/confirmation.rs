@@ -72,13 +72,17 @@ pub const VOUCH_MILLIS: u64 = 5_000;
 pub const FORGER_PAUSE_MILLIS: u64 = 600_000;
 
 /// Other nodes' signed attestations of the state at the position of a snapshot. A node counts once, and only under its
-/// key in the snapshot's cluster, which the caller has found to follow from the one that it knows.
+/// key in the newest cluster that the caller has verified.
+///
+/// t of them must vouch, not f + 1: a forged state can hold a forged session, and one deceived node completes t − 1
+/// liars.
 #[derive(Clone, Debug)]
 pub struct MarkTally {
     cluster: ClusterRecord,
     own: NodeId,
     index: u64,
     found: Sha256,
+    needed: usize,
     same: BTreeSet<NodeId>,
     other: BTreeSet<NodeId>,
 }
@@ -86,7 +90,7 @@ pub struct MarkTally {
 /// The verdict on the responses.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum MarkVerdict {
-    /// More others than may lie had this state there, and no more than may lie another: it may be installed.
+    /// Enough others had this state there, and no more than may lie another: it may be installed.
     Vouched,
     /// More others than may lie had another: it is forged.
     Contradicted {
@@ -98,8 +102,15 @@ pub enum MarkVerdict {
 impl MarkTally {
     /// For node `own`, which was sent a snapshot whose last entry is `index` and whose content has the mark `found`.
     #[must_use]
-    pub const fn new(cluster: ClusterRecord, own: NodeId, index: u64, found: Sha256) -> Self {
-        Self { cluster, own, index, found, same: BTreeSet::new(), other: BTreeSet::new() }
+    pub fn new(cluster: ClusterRecord, own: NodeId, index: u64, found: Sha256) -> Self {
+        let needed = usize::from(cluster.threshold.0);
+        Self { cluster, own, index, found, needed, same: BTreeSet::new(), other: BTreeSet::new() }
+    }
+
+    /// The same for a snapshot that the administrator has accepted: nobody need vouch, but others can still contradict.
+    #[must_use]
+    pub fn accepted(self) -> Self {
+        Self { needed: 0, ..self }
     }
 
     /// The nodes that are to be asked, or asked again.
@@ -130,7 +141,7 @@ impl MarkTally {
     #[must_use]
     pub fn verdict(&self, waiting: usize) -> Option<MarkVerdict> {
         let liars = usize::from(self.cluster.liars);
-        if self.same.len() > liars && self.other.len() + waiting <= liars {
+        if self.same.len() >= self.needed && self.other.len() + waiting <= liars {
             return Some(MarkVerdict::Vouched);
         }
         if waiting > 0 {
@@ -144,8 +155,8 @@ impl MarkTally {
 
     /// Nodes that had this state there, and how many of them are needed.
     #[must_use]
-    pub fn vouching(&self) -> (usize, usize) {
-        (self.same.len(), usize::from(self.cluster.liars) + 1)
+    pub fn vouching(&self) -> (Vec<NodeId>, usize) {
+        (self.same.iter().copied().collect(), self.needed)
     }
 }
 
@@ -190,11 +201,11 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_snapshot_is_vouched_for_by_one_more_than_may_lie_and_forged_when_so_many_contradict_it() {
+    fn a_snapshot_is_vouched_for_by_t_others_and_forged_when_more_than_may_lie_contradict_it() {
         let (cluster, other) = (cluster(), Sha256::new([2; 32]));
         let mark = |number: u8, index, mark| identity(number).sign(StateMark { index, mark });
         let id = |number| NodeId::new(number).unwrap();
-        let mut tally = MarkTally::new(cluster, id(1), 4, ROOT);
+        let mut tally = MarkTally::new(cluster.clone(), id(1), 4, ROOT);
         assert_eq!(tally.silent().len(), 4);
         tally.hear(id(2), &mark(2, 4, ROOT));
         assert_eq!(tally.verdict(0), None, "one may lie");
@@ -206,15 +217,20 @@ pub(crate) mod tests {
         }
         assert_eq!(
             (tally.vouching(), tally.silent().len()),
-            ((1, 2), 3),
+            ((vec![id(2)], 3), 3),
             "what is of another entry or node counts for nothing"
         );
         tally.hear(id(3), &mark(3, 4, ROOT));
-        assert_eq!(tally.verdict(2), None, "two that are still to answer could contradict it");
+        assert_eq!(tally.verdict(0), None, "t - 1 may lie");
+        tally.hear(id(4), &mark(4, 4, ROOT));
         assert_eq!(tally.verdict(1), Some(MarkVerdict::Vouched));
-        tally.hear(id(4), &mark(4, 4, other));
-        assert_eq!(tally.verdict(1), None);
+        tally.hear(id(5), &mark(5, 4, other));
         assert_eq!(tally.verdict(0), Some(MarkVerdict::Vouched), "one may lie");
+
+        let mut tally = MarkTally::new(cluster, id(1), 4, ROOT).accepted();
+        assert_eq!(tally.verdict(2), None, "two that are still to answer could contradict it");
+        tally.hear(id(4), &mark(4, 4, other));
+        assert_eq!((tally.verdict(1), tally.verdict(0)), (None, Some(MarkVerdict::Vouched)));
         tally.hear(id(5), &mark(5, 4, other));
         assert_eq!(tally.verdict(0), Some(MarkVerdict::Contradicted { by: vec![id(4), id(5)] }));
     }

@@ -276,6 +276,17 @@ pub enum AuditEvent {
         /// The coordinator that relayed it.
         coordinator: crate::Name,
     },
+    /// The site's administrator accepts a snapshot that fewer than t other nodes vouch for.
+    SnapshotAccepted {
+        /// Who sent it.
+        from: NodeId,
+        /// Of which log index.
+        index: u64,
+        /// The mark that its content has, and that she was given by other sites.
+        mark: Sha256,
+        /// Nodes that signed the same one.
+        vouched_by: Vec<NodeId>,
+    },
 }
 
 /// The facts about a login that are not restricted. They can be searched without an archive key, and after erasure.

@@ -17,6 +17,7 @@ use super::liveness::LeaderLiveness;
 use super::log_store::RaftLog;
 use super::network::Network;
 use super::propose::{self, ProposeError, Proposed};
+use super::renewal::{self, Renewal};
 use super::service::RaftService;
 use super::slow_leader::{self, SlowAppends};
 use super::snapshot::SnapshotDirectory;
@@ -135,7 +136,13 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
         let log = log.counted_in(config.writes.clone());
         let machine = StateMachine { state: Arc::clone(&state), snapshots: Arc::clone(&snapshots) };
         let slow_appends = Arc::new(SlowAppends::default());
-        let network = Network { me: config.node, client: client.clone(), slow_appends: Arc::clone(&slow_appends) };
+        let renewal = Arc::new(Renewal::default());
+        let network = Network {
+            me: config.node,
+            client: client.clone(),
+            slow_appends: Arc::clone(&slow_appends),
+            renewal: Arc::clone(&renewal),
+        };
         let me = u64::from(config.node.get());
         let (silence_max, liveness) =
             (config.silence_max(), Arc::new(LeaderLiveness::new(config.silence_max(), config.probe())));
@@ -144,6 +151,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
             .map_err(|error| raft_error(&error))?;
         let mut background = JoinSet::new();
         background.spawn(slow_leader::hand_over_when_slow(raft.clone(), slow_appends));
+        background.spawn(renewal::renew_when_refused(raft.clone(), renewal));
         let handle = Self {
             inner: Arc::new(Inner {
                 me: config.node,

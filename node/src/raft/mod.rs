@@ -17,6 +17,7 @@ mod messages;
 mod network;
 mod on_disk;
 mod propose;
+mod renewal;
 mod reread;
 mod service;
 mod slow_leader;

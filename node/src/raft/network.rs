@@ -9,12 +9,13 @@ use openraft::network::RPCOption;
 use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest};
 use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 use serde::de::DeserializeOwned;
-use warifu_protocol::transport::{CallError, PeerClient, Role};
+use warifu_protocol::transport::{CallError, PeerClient, Role, RpcRefusal};
 use warifu_protocol::{NodeId, SpkiHash};
 
 use super::config::{APPEND_DEADLINE, SNAPSHOT_DEADLINE, TERM_LEAD_MAX};
 use super::heartbeats::Heartbeats;
 use super::messages::{self, AppendReply, RaftRequest, SnapshotHead, SnapshotReply, TransferLeaderReply, VoteReply};
+use super::renewal::Renewal;
 use super::slow_leader::SlowAppends;
 use super::snapshot::SnapshotFile;
 use super::state::node_id;
@@ -26,6 +27,7 @@ pub(super) struct Network {
     pub(super) me: NodeId,
     pub(super) client: PeerClient,
     pub(super) slow_appends: Arc<SlowAppends>,
+    pub(super) renewal: Arc<Renewal>,
 }
 
 /// Calls one node.
@@ -36,6 +38,7 @@ pub(super) struct PeerCaller {
     client: PeerClient,
     heartbeats: Heartbeats<(Vote, Option<LogId>), Result<Vec<u8>, CallError>>,
     slow_appends: Arc<SlowAppends>,
+    renewal: Arc<Renewal>,
 }
 
 impl RaftNetworkFactory<TypeConfig> for Network {
@@ -49,6 +52,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
             client: self.client.clone(),
             heartbeats: Heartbeats::default(),
             slow_appends: Arc::clone(&self.slow_appends),
+            renewal: Arc::clone(&self.renewal),
         }
     }
 }
@@ -182,6 +186,9 @@ impl RaftNetworkV2<TypeConfig> for PeerCaller {
             let head = messages::encode(&SnapshotHead { vote, meta: snapshot.meta.clone(), bytes });
             let deadline = option.hard_ttl().max(SNAPSHOT_DEADLINE);
             let reply = self.client.call_streaming(target, Role::Raft, &head, &mut file, deadline).await;
+            if matches!(reply, Err(CallError::Refused { refusal: RpcRefusal::Denied { .. }, .. })) {
+                self.renewal.refused(&vote, &snapshot.meta);
+            }
             let reply: SnapshotReply =
                 self.read(reply.map_err(|error| self.translate(RPCTypes::InstallSnapshot, &error))?)?;
             self.check_vote(&vote, &reply.vote).map(|()| reply)

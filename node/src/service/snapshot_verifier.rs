@@ -7,12 +7,13 @@
 //! goes into a scratch store that is never committed. The orders in it that changed the cluster since the applied
 //! revision are followed, each under the officers and sites before it; they must lead to the cluster and the membership
 //! plan in it. The nodes of that cluster are asked for the root that they noted at that position. Only a snapshot that
-//! f + 1 vouch for reaches raft and replaces the registry, in one transaction. *A crash before that leaves the old
-//! state, and files that the next start removes.*
+//! t others vouch for, or that the administrator has [accepted](SnapshotOffers::accept), reaches raft and replaces the
+//! registry, in one transaction. *A crash before that leaves the old state, and files that the next start removes.*
 
 use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::stream::{FuturesUnordered, StreamExt as _};
@@ -28,6 +29,7 @@ use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEntry, AuditEvent, NodeId, Sha256};
 
 use super::context::NodeContext;
+use super::snapshot_offers::{SnapshotOffer, SnapshotOffers};
 use crate::clock;
 use crate::cluster::membership::plan_members;
 use crate::local::AuditWrite;
@@ -59,13 +61,15 @@ pub enum SnapshotRefused {
         against: Vec<NodeId>,
     },
     /// Too few nodes know a state of that position, or not yet.
-    #[error("the snapshot at index {index} is vouched for by {vouching} other nodes, and needs {needed}")]
+    #[error(
+        "the snapshot at index {index} is vouched for by {vouching} other nodes, and needs {needed}; if this lasts, the administrator must follow runbooks/snapshot-unvouched.md"
+    )]
     NotVouchedFor {
         /// Its position.
         index: u64,
         /// How many said that they had that state.
         vouching: usize,
-        /// How many must: one more than may lie.
+        /// How many must: t.
         needed: usize,
     },
     /// This node could not find out.
@@ -102,6 +106,7 @@ pub struct Announced {
 pub struct SnapshotVerifier {
     context: NodeContext,
     scratch: PathBuf,
+    offers: Arc<SnapshotOffers>,
     turn: Semaphore,
     forgers: Mutex<BTreeMap<NodeId, Instant>>,
 }
@@ -109,21 +114,22 @@ pub struct SnapshotVerifier {
 impl SnapshotVerifier {
     /// Puts the parts together. `directory` takes the state that is computed, as long as that takes.
     #[must_use]
-    pub fn new(context: NodeContext, directory: &Path) -> Self {
+    pub fn new(context: NodeContext, directory: &Path, offers: Arc<SnapshotOffers>) -> Self {
         let scratch = directory.join("snapshot-examined.redb");
         // What a crash left. If it cannot be removed now, the next examination says so.
         let _ = std::fs::remove_file(&scratch);
-        Self { context, scratch, turn: Semaphore::new(1), forgers: Mutex::default() }
+        Self { context, scratch, offers, turn: Semaphore::new(1), forgers: Mutex::default() }
     }
 
     /// Judges the content of a snapshot.
     ///
     /// This node may have been away while the cluster was changed. The orders that changed it are in the snapshot: they
     /// are followed from the cluster that this node has applied, each under the officers and sites before it, and must
-    /// lead to the cluster and the members that the snapshot names. Those of that cluster are asked.
+    /// lead to the cluster and the members that the snapshot names. Those of that cluster are asked, or of a newer one
+    /// that this node knows.
     ///
-    /// It may be installed when more other nodes than may lie sign that their state was this one at that position, and
-    /// no more than may lie sign that it was another one.
+    /// It may be installed when t other nodes sign that their state was this one at that position, or the administrator
+    /// has accepted it, and no more than f sign that it was another one.
     ///
     /// # Errors
     /// [`SnapshotRefused`]; a forged one is written to the audit log with the name of its sender.
@@ -171,9 +177,16 @@ impl SnapshotVerifier {
         let (known, examined) = examined.await.map_err(|error| unable(&error))??;
         let cluster = explain(known, &examined, &members)?;
         let found = mark(&position, examined.root);
-        let against = match self.ask(&cluster, index, found).await {
-            Asked::Vouched => return Ok(()),
-            Asked::NotYet { vouching, needed } => {
+        let current = self.context.current.cluster();
+        let newest = if current.revision() > cluster.revision() { &*current } else { &cluster };
+        let against = match self.ask(newest, index, found).await {
+            Asked::Vouched => {
+                self.offers.clear();
+                return Ok(());
+            }
+            Asked::NotYet { vouched_by, needed } => {
+                let vouching = vouched_by.len();
+                self.offers.note(SnapshotOffer { from, index, vouched_by, needed }, found);
                 return Err(SnapshotRefused::NotVouchedFor { index, vouching, needed });
             }
             Asked::Contradicted { by } => by,
@@ -195,6 +208,9 @@ impl SnapshotVerifier {
         let mut tally = MarkTally::new(cluster.clone(), self.context.identity.node(), index, found);
         let request = postcard::to_stdvec(&CeremonyCall::StateMark { index }).unwrap_or_default();
         loop {
+            if self.offers.is_accepted(index, found) {
+                tally = tally.accepted();
+            }
             let mut answers: FuturesUnordered<_> = tally
                 .silent()
                 .into_iter()
@@ -224,8 +240,8 @@ impl SnapshotVerifier {
                 }
             }
             if Instant::now() >= end {
-                let (vouching, needed) = tally.vouching();
-                return Asked::NotYet { vouching, needed };
+                let (vouched_by, needed) = tally.vouching();
+                return Asked::NotYet { vouched_by, needed };
             }
             tokio::time::sleep(Duration::from_millis(RETRY_MILLIS)).await;
         }
@@ -255,5 +271,5 @@ pub fn explain(
 enum Asked {
     Vouched,
     Contradicted { by: Vec<NodeId> },
-    NotYet { vouching: usize, needed: usize },
+    NotYet { vouched_by: Vec<NodeId>, needed: usize },
 }

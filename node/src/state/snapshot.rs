@@ -32,7 +32,7 @@ const VALUE_BYTES_MAX: usize = 1 << 20;
 const _: () = assert!(LOG_ENTRY_BYTES_MAX <= VALUE_BYTES_MAX);
 
 /// The tables that [`SnapshotSummary`] is read from. All others are only hashed.
-const EXAMINED: [u8; 3] = [table::CLUSTER, table::MEMBERSHIP_PLAN, table::ROSTER_ORDER];
+const EXAMINED: [u8; 4] = [table::CLUSTER, table::LOG_VERSION, table::MEMBERSHIP_PLAN, table::ROSTER_ORDER];
 /// Memory for cached pages while a snapshot is examined: all that an honest one has in [`EXAMINED`].
 const SCRATCH_CACHE_BYTES: usize = 32 * 1024 * 1024;
 /// Memory for entries of the tree's buckets, which are written in sorted runs. As they come, each would fall on another
@@ -116,7 +116,7 @@ impl StateDatabase {
 
     /// Summarizes a snapshot's content, using the temporary file `scratch`, which is created and removed; the registry
     /// is not touched. Blocks. Orders are read from the revision `after` on. The cluster must be this one, with the
-    /// same t and f, which never change.
+    /// same t and f, which never change, and neither its revision nor the log version may be below the applied ones.
     ///
     /// # Errors
     /// When the snapshot is malformed or of another cluster, or a store fails.
@@ -165,7 +165,20 @@ impl StateDatabase {
         let found = view.cluster().map_err(corrupt)?;
         let ours =
             found.cluster == self.genesis.cluster() && found.threshold == body.threshold && found.liars == body.liars;
-        if ours { Ok(()) } else { Err(SnapshotError::Malformed { reason: "it belongs to another cluster" }) }
+        if !ours {
+            return Err(SnapshotError::Malformed { reason: "it belongs to another cluster" });
+        }
+        // Applied state is this node's memory of both, so that nobody can bring back retired keys, or ceremonies in the
+        // form of an older version.
+        let applied = self.view()?;
+        if found.revision() < applied.cluster().map_err(corrupt)?.revision()
+            || registry::log_version(view).map_err(corrupt)? < registry::log_version(&applied).map_err(corrupt)?
+        {
+            return Err(SnapshotError::Malformed {
+                reason: "it has an older roster or log version than this node has applied",
+            });
+        }
+        Ok(())
     }
 
     /// Replaces the registry by a snapshot's, in one transaction. Blocks. The cluster must be this one. Whether the

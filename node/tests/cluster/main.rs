@@ -27,5 +27,6 @@ mod support;
 #[expect(dead_code, reason = "known bytes are looked for elsewhere")]
 mod thief;
 mod vm_clone;
+mod vouching;
 mod witnessing;
 mod wrong_starts;

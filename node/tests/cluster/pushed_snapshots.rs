@@ -6,12 +6,16 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
-use warifu_core::registry::{AuthenticatorRecord, ClusterRecord, CredentialRecord, decode, encode, key, table};
+use warifu_core::registry::{
+    AuthenticatorRecord, ClusterRecord, CredentialRecord, MemoryStore, decode, encode, key, table,
+};
 use warifu_node::keys::NodeKeys;
+use warifu_node::raft::{AppliedState, LogPosition};
+use warifu_node::state::mark;
 use warifu_protocol::transport::{CallError, Role};
 use warifu_protocol::wire::{NotYet, OrderCall, OrderReply, Read, SignAnswer, View};
 use warifu_protocol::{AuthenticatorKind, CertificateHash, NodeId, OrderCommand, Policy, Sha256, SpkiHash};
-use warifu_testkit::until;
+use warifu_testkit::{rebuilt_root, until};
 
 use crate::corrupt_members::{changed, client};
 use crate::roster::{must, must_in_time, roster};
@@ -19,9 +23,9 @@ use crate::signing::{CREDENTIAL, answer, csr_item, enrol, until_generated_at};
 use crate::support::{CALL, TestCluster, node_id};
 
 /// Entries after which these nodes make a snapshot.
-const SNAPSHOT_ENTRIES: u64 = 12;
+pub(crate) const SNAPSHOT_ENTRIES: u64 = 12;
 
-async fn cluster(nodes: u8, threshold: u8) -> anyhow::Result<TestCluster> {
+pub(crate) async fn cluster(nodes: u8, threshold: u8) -> anyhow::Result<TestCluster> {
     let mut cluster = TestCluster::found(nodes, threshold, Policy::default())?;
     cluster.configure(|config| config.raft.snapshot_entries = SNAPSHOT_ENTRIES);
     cluster.keep_leader();
@@ -42,7 +46,12 @@ pub(crate) fn newest_snapshot(cluster: &TestCluster, node: NodeId) -> Option<(u6
 }
 
 /// Enrols facilities until the nodes have made snapshots of this index or a later one.
-async fn log_until_snapshot(cluster: &TestCluster, at: &[NodeId], beyond: u64, first: u8) -> anyhow::Result<u64> {
+pub(crate) async fn log_until_snapshot(
+    cluster: &TestCluster,
+    at: &[NodeId],
+    beyond: u64,
+    first: u8,
+) -> anyhow::Result<u64> {
     for number in first..first + 60 {
         let last = cluster.write(at[0], number).await?;
         if at.iter().all(|node| newest_snapshot(cluster, *node).is_some_and(|(index, _)| index > beyond)) {
@@ -55,7 +64,7 @@ async fn log_until_snapshot(cluster: &TestCluster, at: &[NodeId], beyond: u64, f
 /// A snapshot file in its parts: where its leader stood, the rest of its meta data, its content.
 pub(crate) struct Parts {
     start: Vec<u8>,
-    position: (u64, u64, u64),
+    pub(crate) position: (u64, u64, u64),
     members: Vec<u8>,
     pub(crate) content: Vec<u8>,
 }
@@ -84,8 +93,19 @@ impl Parts {
         Ok([self.start.clone(), u32::try_from(meta.len())?.to_be_bytes().to_vec(), meta, self.content.clone()].concat())
     }
 
+    /// The mark that a node signs if this was its state.
+    pub(crate) fn mark(&self) -> anyhow::Result<Sha256> {
+        let (term, leader, index) = self.position;
+        // The meta data ends with an empty identifier.
+        let membership = self.members.strip_suffix(&[0]).context("a membership")?.to_vec();
+        let applied = AppliedState { position: Some(LogPosition { term, leader, index }), membership };
+        let mut content = MemoryStore::default();
+        changed(&self.content, |pairs| content.0.clone_from(pairs));
+        Ok(mark(&postcard::to_stdvec(&applied)?, rebuilt_root(&content)))
+    }
+
     /// Streams it with a node's own keys, as the leader that this node is or says that it is.
-    async fn push(
+    pub(crate) async fn push(
         &self,
         cluster: &TestCluster,
         from: NodeId,
@@ -185,7 +205,7 @@ async fn a_forged_snapshot_that_a_running_leader_streams_costs_its_victim_nothin
     let (stop, shares) = (AtomicBool::new(false), AtomicU64::new(0));
     let attack = async {
         let rows = [
-            (leader, &ahead, "vouched for by 0 other nodes, and needs 2"),
+            (leader, &ahead, "vouched for by 0 other nodes, and needs 3"),
             (leader, &usurped, "not explained by orders"),
             (leader, &forged, "is forged"),
             (leader, &forged, "its snapshots are refused for ten minutes"),

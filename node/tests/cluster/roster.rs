@@ -84,7 +84,9 @@ pub(crate) async fn replace(
     version: u64,
     fill: impl FnOnce(&NodeConfig) -> anyhow::Result<()> + Send + 'static,
 ) -> anyhow::Result<PathBuf> {
-    cluster.stop_node(victim).await?;
+    if cluster.is_running(victim) {
+        cluster.stop_node(victim).await?;
+    }
     let old = cluster.config(victim).clone();
     let lost = cluster.directory.path().join(format!("lost-{version}"));
     std::fs::rename(&old.node.data, &lost)?;

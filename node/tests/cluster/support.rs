@@ -152,6 +152,10 @@ impl TestCluster {
         self.until_free(id).await
     }
 
+    pub(crate) fn is_running(&self, id: NodeId) -> bool {
+        self.running.contains_key(&id)
+    }
+
     /// Waits until a node ends by itself.
     pub(crate) async fn ended_node(&mut self, id: NodeId) -> anyhow::Result<()> {
         let (_stop, task) = self.running.remove(&id).context("not running")?;

@@ -30,6 +30,7 @@ pub fn kind_of(event: &AuditEvent) -> &str {
         AuditEvent::HoldEnded { .. } => "hold-ended",
         AuditEvent::SharesDeleted { .. } => "shares-deleted",
         AuditEvent::SnapshotForged { .. } => "snapshot-forged",
+        AuditEvent::SnapshotAccepted { .. } => "snapshot-accepted",
         AuditEvent::BackedUp { .. } => "backed-up",
         AuditEvent::Restored { .. } => "restored",
         AuditEvent::CommandRefused { .. } => "command-refused",

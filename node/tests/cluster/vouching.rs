@@ -1,0 +1,202 @@
+//! A snapshot needs the word of t other nodes, and there is a way on when fewer can give it.
+
+use std::sync::Arc;
+
+use anyhow::{Context as _, bail, ensure};
+use bytes::Bytes;
+use warifu_core::identity::NodeIdentity;
+use warifu_core::registry::{encode, key, table};
+use warifu_node::admin::{self, AdminReply, AdminRequest};
+use warifu_node::keys::NodeKeys;
+use warifu_node::state::StateDatabase;
+use warifu_node::store::DatabaseOptions;
+use warifu_protocol::transport::{CallError, PeerId, PeerRoster, Role, RpcHandler, RpcRefusal, Server};
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
+use warifu_protocol::{AuditEvent, NodeId, Sha256, StateMark};
+use warifu_testkit::until_some;
+
+use crate::corrupt_members::changed;
+use crate::pushed_snapshots::{Parts, SNAPSHOT_ENTRIES, cluster, log_until_snapshot, newest_snapshot};
+use crate::roster::lose_and_replace;
+use crate::support::{TestCluster, node_id, peer_entries};
+
+/// A site that signs this mark for whatever position it is asked about.
+struct FalseWitness(NodeIdentity, Sha256);
+
+impl RpcHandler for FalseWitness {
+    async fn handle(&self, _: PeerId, role: Role, _: u8, request: Bytes) -> Result<Vec<u8>, RpcRefusal> {
+        let (Role::Ceremony, Ok(CeremonyCall::StateMark { index })) = (role, postcard::from_bytes(&request)) else {
+            return Err(RpcRefusal::failed("it only vouches"));
+        };
+        Ok(encode(&CeremonyReply::StateMark(self.0.sign(StateMark { index, mark: self.1 }))))
+    }
+}
+
+/// Runs a [`FalseWitness`] with a node's keys, in that node's place.
+async fn vouch_falsely(cluster: &mut TestCluster, node: NodeId, mark: Sha256) -> anyhow::Result<Server> {
+    cluster.stop_node(node).await?;
+    let (config, id) = (cluster.config(node), cluster.genesis.cluster());
+    let keys = NodeKeys::load(&config.node.keys)?;
+    let roster = Arc::new(PeerRoster::new(id, peer_entries(&cluster.genesis.body().nodes)));
+    let witness = Arc::new(FalseWitness(keys.identity(node, id), mark));
+    Ok(Server::start(config.listen.quic, &keys.tls, roster, &Role::ALL, witness)?)
+}
+
+async fn refusal_of(cluster: &TestCluster, snapshot: &Parts, from: NodeId, to: NodeId) -> anyhow::Result<String> {
+    match snapshot.push(cluster, from, to, snapshot.position.0).await? {
+        Err(CallError::Refused { refusal, .. }) => Ok(refusal.to_string()),
+        other => bail!("node {to} does not refuse the snapshot: {other:?}"),
+    }
+}
+
+async fn liars_cannot_vouch_for_a_forgery(nodes: u8, threshold: u8) -> anyhow::Result<()> {
+    let mut cluster = cluster(nodes, threshold).await?;
+    let (running, restarted, sender) = (node_id(1), node_id(2), node_id(nodes));
+    let started = cluster.write(sender, 9).await?;
+    log_until_snapshot(&cluster, &[sender], started, 10).await?;
+    let (_, path) = newest_snapshot(&cluster, sender).context("a snapshot")?;
+    let forge = |place: Vec<u8>, value: Vec<u8>| -> anyhow::Result<Parts> {
+        let mut forged = Parts::read(&path)?;
+        forged.content = changed(&forged.content, |pairs| drop(pairs.insert(place, value)));
+        // No honest node has come so far, so none contradicts it.
+        forged.position = (forged.position.0 + 100, u64::from(sender.get()), forged.position.2 + 1_000);
+        Ok(forged)
+    };
+    let forged = forge(key(table::SESSION, &[&[0x5e; 32]]), vec![1])?;
+    let downgraded = forge(key(table::LOG_VERSION, &[]), encode(&3_u16))?;
+    let mut liars = Vec::new();
+    for liar in (nodes + 2 - threshold..=nodes).map(node_id) {
+        liars.push(vouch_falsely(&mut cluster, liar, forged.mark()?).await?);
+    }
+    cluster.stop_node(restarted).await?;
+    cluster.start_node(restarted, false);
+    cluster.until(restarted, "up", |_| true).await?;
+
+    let refusals = tokio::try_join!(
+        refusal_of(&cluster, &forged, sender, running),
+        refusal_of(&cluster, &forged, sender, restarted)
+    )?;
+    let reason = format!("vouched for by {} other nodes, and needs {threshold}", threshold - 1);
+    ensure!(refusals.0.contains(&reason) && refusals.1.contains(&reason), "{refusals:?}");
+    let refusal = refusal_of(&cluster, &downgraded, sender, restarted).await?;
+    ensure!(refusal.contains("older roster or log version"), "{refusal}");
+    // A restart on its own store needs only f + 1, which the honest nodes are.
+    cluster.until_confirmed(&[restarted]).await?;
+    ensure!(cluster.write(running, 100).await? < forged.position.2);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_liar_of_three_gets_no_forged_snapshot_installed_before_or_after_a_restart() -> anyhow::Result<()> {
+    liars_cannot_vouch_for_a_forgery(3, 2).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_liars_of_five_get_no_forged_snapshot_installed_before_or_after_a_restart() -> anyhow::Result<()> {
+    liars_cannot_vouch_for_a_forgery(5, 3).await
+}
+
+/// Stops a node, and has these others purge the entries that it misses.
+async fn leave_behind(cluster: &mut TestCluster, away: NodeId, others: &[NodeId]) -> anyhow::Result<()> {
+    cluster.stop_node(away).await?;
+    let missed = cluster.write(others[0], 9).await?;
+    log_until_snapshot(cluster, others, missed + SNAPSHOT_ENTRIES / 2, 10).await?;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_leader_makes_a_new_snapshot_if_too_few_know_the_position_of_its_last() -> anyhow::Result<()> {
+    let mut cluster = cluster(3, 2).await?;
+    let [first, second, away] = [1, 2, 3].map(node_id);
+    leave_behind(&mut cluster, away, &[first, second]).await?;
+    let last = cluster.write(second, 100).await?;
+    cluster.stop_node(second).await?;
+    cluster.stop_node(first).await?;
+    // As if an earlier leader had sent it a later snapshot: it knows no position before that.
+    let (path, genesis) = (cluster.config(second).node.data.join("state.redb"), Arc::clone(&cluster.genesis));
+    let forget = move || -> anyhow::Result<()> {
+        let state = StateDatabase::open(&path, DatabaseOptions { cache_bytes: 1 << 20 }, genesis)?;
+        let mut content = Vec::new();
+        state.freeze()?.write_to(&mut content)?;
+        Ok(state.install_snapshot(move || Ok(std::io::Cursor::new(content.clone())), last, state.position()?)?)
+    };
+    tokio::task::spawn_blocking(forget).await??;
+    cluster.configure(|config| config.raft.snapshot_entries = 1_000);
+    [first, second, away].into_iter().for_each(|node| cluster.start_node(node, false));
+    cluster.until_confirmed(&[away]).await?;
+    ensure!(newest_snapshot(&cluster, away).is_some_and(|(index, _)| index > last));
+    Ok(())
+}
+
+async fn ask(cluster: &TestCluster, node: NodeId, request: AdminRequest) -> anyhow::Result<AdminReply> {
+    match admin::ask(&cluster.config(node).admin_socket(), &request).await? {
+        AdminReply::Error(error) => bail!(error),
+        reply => Ok(reply),
+    }
+}
+
+/// Nodes 1 to t survive, and the last of them needs a snapshot.
+async fn a_survivor_accepts_a_snapshot_and_a_lost_store_is_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()> {
+    let mut cluster = cluster(nodes, threshold).await?;
+    let (behind, ahead) = (node_id(threshold), Vec::from_iter((1..threshold).map(node_id)));
+    leave_behind(&mut cluster, behind, &ahead).await?;
+    for lost in (threshold + 1..=nodes).map(node_id) {
+        cluster.stop_node(lost).await?;
+    }
+    cluster.start_node(behind, false);
+    cluster.until(behind, "up", |_| true).await?;
+
+    let waiting = async || match ask(&cluster, behind, AdminRequest::WaitingSnapshots).await? {
+        AdminReply::WaitingSnapshots(offers) => Ok(offers),
+        other => bail!("no snapshots: {other:?}"),
+    };
+    let accept = async |index, hash| ask(&cluster, behind, AdminRequest::AcceptSnapshot { index, hash }).await;
+    let refusal =
+        async |index, hash| accept(index, hash).await.err().map(|error| error.to_string()).unwrap_or_default();
+    // A leader may renew its snapshot once, and then the administrator begins again.
+    let mut accepted = Vec::new();
+    let follow_runbook = async || {
+        let offers = waiting().await?;
+        for offer in &offers {
+            let index = offer.index;
+            let AdminReply::StateHash { hash, .. } =
+                ask(&cluster, offer.from, AdminRequest::StateHash { index }).await?
+            else {
+                bail!("no hash")
+            };
+            if !accepted.contains(&(index, hash)) {
+                ensure!(offer.needed == usize::from(threshold) && offer.vouched_by.contains(&offer.from), "{offer:?}");
+                ensure!(refusal(index + 1_000, hash).await.contains("is waiting"));
+                ensure!(refusal(index, Sha256::new([1; 32])).await.contains("different hash"));
+                accept(index, hash).await?;
+                accepted.push((index, hash));
+            }
+        }
+        Ok((offers.is_empty() && !accepted.is_empty()).then_some(()))
+    };
+    until_some("a snapshot is accepted and has passed", follow_runbook).await?;
+    cluster.until_confirmed(&[behind]).await?;
+    let AdminReply::Audit(entries) = ask(&cluster, behind, AdminRequest::Audit { from: 0, limit: 1_000 }).await? else {
+        bail!("no entries")
+    };
+    let audited = entries.iter().filter_map(|(_, entry)| match entry.event {
+        AuditEvent::SnapshotAccepted { index, mark, .. } => Some((index, mark)),
+        _ => None,
+    });
+    ensure!(audited.eq(accepted), "{entries:?}");
+
+    // The t survivors vouch for the snapshot of a new store.
+    lose_and_replace(&mut cluster, node_id(nodes), 1).await?;
+    ensure!(newest_snapshot(&cluster, node_id(nodes)).is_some());
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn there_is_a_way_on_when_one_of_three_disks_is_lost_and_a_survivor_needs_a_snapshot() -> anyhow::Result<()> {
+    a_survivor_accepts_a_snapshot_and_a_lost_store_is_replaced(3, 2).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn there_is_a_way_on_when_two_of_five_disks_are_lost_and_a_survivor_needs_a_snapshot() -> anyhow::Result<()> {
+    a_survivor_accepts_a_snapshot_and_a_lost_store_is_replaced(5, 3).await
+}
