@@ -24,7 +24,7 @@ const COMMIT_RETRY_MILLIS: u64 = 100;
 /// Nodes hear of the log so often.
 const REPLICATE_MILLIS: u64 = 40;
 /// Chance in a thousand, each time that a node hears of the log, that a lying leader sends it a forged snapshot
-/// instead.
+/// instead; and the same that the corrupt nodes do.
 const FORGED_SNAPSHOTS: u32 = 4;
 /// For how long followers refuse a leader's entries for their time before one of them begins a new term.
 const REFUSED_MILLIS_MAX: u64 = 3_000;
@@ -390,6 +390,9 @@ impl World {
         // Whoever leads can send one to anybody.
         if place != leader && self.faults.leader_forges > 0 && self.dice.permille(FORGED_SNAPSHOTS) {
             self.send_snapshot(leader, place, true);
+        }
+        if self.faults.leader_forges > 0 && self.dice.permille(FORGED_SNAPSHOTS) {
+            self.send_joint_forgery(place);
         }
         self.hear_of_log(place, last);
     }

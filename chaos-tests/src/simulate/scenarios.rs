@@ -16,7 +16,7 @@ use super::attack::Stolen;
 use super::event::{Event, Party, Place, Proposal, Request as Ask, Then};
 use super::knowledge::state_of;
 use super::people::sign;
-use super::plan::{Faults, Plan, SAFETY_MILLIS};
+use super::plan::{Faults, Misbehaviour, Plan, SAFETY_MILLIS};
 use super::world::World;
 
 /// So many honest nodes, and no faults.
@@ -76,6 +76,22 @@ fn a_start_whose_root_others_lost_to_a_snapshot_is_logged_again_and_confirmed() 
     assert!(!is_open(&world), "nobody has the root at {index}");
     world.run_for(30_000);
     assert!(is_open(&world), "{}", world.why_not_well());
+}
+
+#[test]
+fn a_snapshot_that_all_corrupt_sites_vouch_for_is_not_installed() {
+    let mut world = quiet();
+    let places = world.places();
+    let (honest, corrupt) = places.split_at(3);
+    for place in corrupt {
+        world.sites.get_mut(place).expect("a site").mischief = Some(Misbehaviour::FalseReceipts);
+    }
+    for _ in 0..20 {
+        honest.iter().for_each(|place| world.send_joint_forgery(*place));
+        world.run_for(100);
+    }
+    assert!(world.counters.faults.contains_key("snapshot forged by all corrupt sites"));
+    assert!(world.violations.is_empty(), "{:?}", world.violations);
 }
 
 #[test]

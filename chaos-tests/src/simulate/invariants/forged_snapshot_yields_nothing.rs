@@ -1,5 +1,5 @@
-//! A snapshot that differs from the state that the log produces is never installed, whoever sends it, while at most f
-//! nodes are Byzantine.
+//! A snapshot that differs from the state that the log produces is never installed, whoever sends it, although up to
+//! t − 1 nodes vouch for it.
 
 use std::collections::BTreeMap;
 
@@ -13,14 +13,13 @@ pub(super) struct Promise {
 }
 
 impl Invariant for Promise {
-    fn check(&mut self, fact: &Fact, ground: &Ground<'_>) -> Result<(), String> {
+    fn check(&mut self, fact: &Fact, _: &Ground<'_>) -> Result<(), String> {
         match fact {
             Fact::Committed { index, root, .. } => {
                 self.roots.insert(*index, *root);
             }
             Fact::SnapshotInstalled { site, index, root, forged }
-                if ground.suspects.len() <= usize::from(ground.liars)
-                    && (*forged || self.roots.get(index).is_some_and(|known| known != root)) =>
+                if *forged || self.roots.get(index).is_some_and(|known| known != root) =>
             {
                 return Err(format!(
                     "node {site} installed a snapshot of entry {index} that differs from the state that the log \

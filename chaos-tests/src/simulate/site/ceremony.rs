@@ -192,8 +192,7 @@ impl World {
         let Some(process) = &site.process else { return };
         let state = &site.disk.state;
         let mark_at = |index| {
-            // Corrupt nodes say what the adversary wants, as far as so many may lie.
-            let lie = self.adversary.forged_mark(index).filter(|_| site.mischief.is_some() && self.plan.within_liars());
+            let lie = self.false_mark(index).filter(|_| site.mischief.is_some());
             lie.or_else(|| state.marks.get(&index).map(|root| mark(&index.to_be_bytes(), *root)))
         };
         let (stores, now) = ((&state.registry, &site.disk.local), self.boot_clock());

@@ -15,12 +15,15 @@ use warifu_node::state::{SnapshotSummary, mark};
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CredentialState};
 use warifu_protocol::{AuthenticatorKind, NodeId, Sha256};
 
+use super::Site;
 use crate::simulate::event::{Party, Place, Reply, Request, Then};
 use crate::simulate::fact::Fact;
 use crate::simulate::world::World;
 
 /// Orders that are read from a snapshot, as the daemon's.
 const CHANGES_MAX: usize = 64;
+/// So far beyond the log's end a position is that no run reaches.
+const UNREACHED: u64 = 1 << 32;
 
 pub(super) struct Judging {
     from: NodeId,
@@ -49,6 +52,24 @@ impl World {
             self.counters.injected("forged snapshot", 1);
         }
         self.judge_snapshot(to, leader.node, index, &registry, forged);
+    }
+
+    /// The corrupt nodes forge a snapshot together. One sends it as if it led, for a position that no honest node can
+    /// contradict, and all vouch for it.
+    pub(in crate::simulate) fn send_joint_forgery(&mut self, to: Place) {
+        let is_sender = |(node, site): &(NodeId, &Site)| *node != to.node && site.mischief.is_some();
+        let Some((from, sender)) = self.reached_sites().find(is_sender) else { return };
+        let (index, mut registry) = (UNREACHED + self.now, sender.disk.state.registry.clone());
+        if self.takes_snapshot(to, from, index) && self.forge_state(&mut registry) {
+            self.counters.injected("snapshot forged by all corrupt sites", 1);
+            self.judge_snapshot(to, from, index, &registry, true);
+        }
+    }
+
+    /// What a corrupt node says of a position, if it lies. Where an honest leader's snapshot may come to be, more than f
+    /// of them would only have that leader taken for a forger.
+    pub(super) fn false_mark(&self, index: u64) -> Option<Sha256> {
+        self.adversary.forged_mark(index).filter(|_| index >= UNREACHED || self.plan.within_liars())
     }
 
     /// One binding more: a card that the adversary has, for a credential that signs.
