@@ -9,6 +9,7 @@ use clap::Parser;
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep};
 use warifu_client::clock::now;
+use warifu_client::cluster::Trust;
 use warifu_desk::Silent;
 use warifu_desk::audit::{Auditor, Coverage, SearchResult};
 use warifu_protocol::audit_query::{Filter, Gap, KIND_SIGNATURE, Records};
@@ -200,7 +201,7 @@ async fn start(cluster: &mut LocalCluster) -> anyhow::Result<f64> {
 async fn open_auditor(cluster: &LocalCluster) -> anyhow::Result<Auditor> {
     let (genesis, client) = (cluster.genesis(), cluster.client(LocalCluster::CLIENT_OPERATIONS, CALL_DEADLINE)?);
     let officer = cluster.officers.of_role(OfficerRole::SecurityOfficer, 1).next().context("no security officer")?;
-    Ok(Auditor::of_officer(genesis, &ClusterRecord::founded(genesis), client, officer).await?)
+    Ok(Auditor::of_officer(&Trust::founded(genesis.clone()), client, officer).await?)
 }
 
 /// Adds up the files with this extension in a directory and below it.

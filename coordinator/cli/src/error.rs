@@ -91,6 +91,10 @@ pub(crate) enum CommandError {
     Cluster(#[from] ClusterFileError),
     #[error(transparent)]
     RosterPin(#[from] warifu_protocol::PinError),
+    #[error("the report's roster is refused")]
+    ReportRoster(#[source] warifu_client::cluster::RosterError),
+    #[error(transparent)]
+    Facts(#[from] warifu_desk::facts::FactsError),
     #[error(transparent)]
     Key(#[from] LocalKeyError),
     #[error(transparent)]
@@ -198,6 +202,7 @@ impl CommandError {
             Self::Credential(error) => error.kind(),
             Self::Directory(error) => error.kind(),
             Self::Batch(error) => error.kind(),
+            Self::Facts(error) => error.kind(),
             Self::LinesNotDone { kind, .. } => *kind,
             Self::Order(error) => error.kind(),
             Self::Terminal(error) => error.kind(),

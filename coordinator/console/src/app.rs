@@ -11,6 +11,7 @@ use warifu_application::RegistrarClient;
 use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::Desk;
 use warifu_desk::audit::Auditor;
+use warifu_desk::facts::Sites;
 use warifu_desk::inbox::{Inbox, Item, Scope};
 use warifu_protocol::OfficerEntry;
 use warifu_report::Text;
@@ -26,7 +27,9 @@ use crate::page::Tab;
 pub(crate) struct App {
     pub(crate) officer: OfficerEntry,
     pub(crate) key_file: OfficerKeyFile,
+    /// For answers that are only shown.
     pub(crate) client: ApiClient,
+    pub(crate) sites: Sites,
     pub(crate) registrar: Option<RegistrarClient>,
     pub(crate) access: Access,
     pub(crate) offers: Offers,
@@ -45,6 +48,7 @@ impl App {
             officer: key_file.officer.clone(),
             key_file,
             client: config.desk.connection.client()?,
+            sites: config.desk.sites()?.clone(),
             registrar: config.registrar,
             access,
             offers: Offers::default(),

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use maud::{Markup, html};
-use warifu_client::connection::Connection;
 use warifu_client::keys::OfficerKey;
 use warifu_desk::directory::{self, HolderRow, Lookup};
 use warifu_desk::inbox::{Inbox, Item, Submission};
@@ -28,8 +27,8 @@ pub(crate) struct ShownOrder {
     pub(crate) rules: Vec<ApprovalRule>,
     /// Sites that must consent.
     pub(crate) sites: u8,
-    /// The credential that it is about, with its holder according to the coordinator.
-    pub(crate) holder: Option<(CredentialId, Option<HolderRow>)>,
+    /// The credential that it is about, with its holder and whether the sites have signed that.
+    pub(crate) holder: Option<(CredentialId, Option<(HolderRow, bool)>)>,
 }
 
 impl Offer {
@@ -39,33 +38,37 @@ impl Offer {
             matches!(order.0.body.command, OrderCommand::Revoke { .. } | OrderCommand::Destroy { .. })
         };
         self.is_dangerous |= orders.iter().any(is_final);
-        let shown = ShownOrder::of(desk, orders).await?;
+        let mut lookup = HolderLookup::ask(desk, orders, &[]).await?;
+        if let Some(error) = lookup.take_failure() {
+            let text = Text::new(
+                "指示の対象者をサイトの署名で確認できないため、承認できません。何も署名していません。",
+                "The sites' signatures do not show whom the orders affect, so they cannot be approved. Nothing was signed.",
+            );
+            return Err(Failure { text, ..error.into() });
+        }
+        let shown = ShownOrder::of(desk, orders, &lookup);
         Ok(self.details(move |page| view(page, &shown, true)))
     }
 
     /// Shows orders that the key will not approve.
     pub(crate) async fn orders_to_read(self, desk: &Desk, orders: &[OrderFile]) -> Result<Self, Failure> {
-        let shown = ShownOrder::of(desk, orders).await?;
+        let shown = ShownOrder::of(desk, orders, &HolderLookup::ask(desk, orders, &[]).await?);
         Ok(if shown.is_empty() { self } else { self.details(move |page| view(page, &shown, false)) })
     }
 }
 
 impl ShownOrder {
-    async fn of(desk: &Desk, orders: &[OrderFile]) -> Result<Vec<Self>, Failure> {
-        let credentials: Vec<CredentialId> =
-            orders.iter().filter_map(|order| order.0.body.command.credential()).collect();
-        let holders = holders_of(desk, &credentials).await;
-        let online = HolderLookup::new(&desk.connection, &[])?;
-        let offline = HolderLookup::new(&Connection { url: None, ..desk.connection.clone() }, &[])?;
+    fn of(desk: &Desk, orders: &[OrderFile], lookup: &HolderLookup) -> Vec<Self> {
         let mut shown = Vec::with_capacity(orders.len());
         for order in orders {
             let command = &order.0.body.command;
-            let holder = command.credential().map(|credential| (credential, holders.get(&credential).cloned()));
-            // One request has named the holders of all these orders.
-            let review = match holder {
-                Some(_) => Review { holders: Vec::new(), ..desk.review(order, &offline).await },
-                None => desk.review(order, &online).await,
-            };
+            let holder =
+                command.credential().map(|id| (id, lookup.row(id).map(|(row, is_signed)| (row.clone(), is_signed))));
+            let mut review = desk.review(order, lookup);
+            // The heading names the holder.
+            if matches!(holder, Some((_, Some((_, true))))) {
+                review.holders.clear();
+            }
             let sites = if command.class().needs_consent() { desk.cluster.threshold.0 } else { 0 };
             let rules = desk.cluster.policy.rules_for(command.class());
             shown.push(Self {
@@ -77,11 +80,11 @@ impl ShownOrder {
                 holder,
             });
         }
-        Ok(shown)
+        shown
     }
 }
 
-/// Looks holders up. Those that cannot be found are left out, and their pages say so.
+/// Looks holders up for a listing. Those that cannot be found are left out, and their pages say so.
 pub(crate) async fn holders_of(desk: &Desk, credentials: &[CredentialId]) -> BTreeMap<CredentialId, HolderRow> {
     let keys: Vec<Lookup> = credentials.iter().copied().map(Lookup::Credential).collect();
     let found = match desk.connection.client() {
@@ -119,12 +122,15 @@ fn one_order(page: &Page, ShownOrder { kind, review, japanese, holder, .. }: &Sh
             h3 {
                 (page.say(&words::kind(kind)))
                 @match holder {
-                    Some((credential, Some(row))) => {
+                    Some((credential, Some((row, is_signed)))) => {
                         ": " a href={ "/holders/" (credential) } { (plain(row.name())) } " "
                         span.quiet {
                             // One operator can record a name in kanji, whereas the subject needs two.
                             (row.subject.common_name()) " · " (row.holder) " · " (row.subject.serial_number()) " · "
-                            (page.t("氏名はコーディネーターの回答で、署名対象ではありません", "named by the coordinator, not by the order"))
+                            @if *is_signed { (page.t("氏名はサイトの署名で確認済みです", "name signed by the sites")) }
+                        }
+                        @if !is_signed {
+                            (badge(Tone::Warning, page.t("氏名はコーディネーターの回答で、未確認です", "Name not verified: only the coordinator says so")))
                         }
                     }
                     Some((_, None)) => {
@@ -136,6 +142,9 @@ fn one_order(page: &Page, ShownOrder { kind, review, japanese, holder, .. }: &Sh
             @if page.language == Language::Japanese { p.summary { (plain(japanese)) } }
             @if !review.changes.is_empty() {
                 (banner(Tone::Info, &html! { strong { (page.t("変更点", "Changes")) } (lines(&review.changes)) }))
+            }
+            @if !review.departures.is_empty() {
+                (banner(Tone::Warning, &html! { strong { (page.t("ノードの番号、稼働状況、アドレスを確認してください", "Check the node's number, state and address")) } (lines(&review.departures)) }))
             }
             @if !review.warnings.is_empty() { (banner(Tone::Warning, &lines(&review.warnings))) }
             div.text lang="en" { (lines(review.description.iter().chain(&review.holders))) }
@@ -166,7 +175,7 @@ pub(crate) async fn with_plan(offer: Offer, inbox: Inbox, mut plan: Plan) -> Res
             return send(&inbox, (submission, plan.orders()), key, &job).await;
         }
         drop(key);
-        plan.submit(&inbox.desk().connection.client()?, StopWait::UntilDone, &job).await?;
+        plan.submit(inbox.sites(), StopWait::UntilDone, &job).await?;
         Ok(applied(&plan))
     }))
 }

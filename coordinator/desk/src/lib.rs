@@ -16,14 +16,15 @@
 //! # ) -> Result<(), Box<dyn std::error::Error>> {
 //! let mut plan = desk.plan(Request::order(warifu_protocol::OrderCommand::Suspend { credential }), &Silent).await?;
 //! desk.approve(&mut plan, &operator)?;
-//! let outcomes = plan.submit(&desk.connection.client()?, StopWait::UntilDone, &Silent).await?;
+//! let outcomes = plan.submit(desk.sites()?, StopWait::UntilDone, &Silent).await?;
 //! # Ok(())
 //! # }
 //! ```
 //!
 //! Results are returned as values, and a long step reports through [`Progress`]. The other modules prepare requests:
 //! [`credential`], [`crl`] and [`roster`], from the files that [`holders`] and [`rsa_keys`] read.
-//! [`directory`] finds holders, and [`batch`] makes one change for each line of a list.
+//! [`directory`] finds holders, and [`batch`] makes one change for each line of a list. All of them act on
+//! [`facts`], and not on what a coordinator says.
 
 pub mod applications;
 pub mod audit;
@@ -31,6 +32,7 @@ pub mod batch;
 pub mod credential;
 pub mod crl;
 pub mod directory;
+pub mod facts;
 pub mod genesis;
 pub mod holders;
 pub mod inbox;

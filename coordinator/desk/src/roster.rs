@@ -6,8 +6,8 @@ use warifu_core::registry::rsa_misfit;
 use warifu_core::{describe, officer_reserve};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{
-    AnchorEntry, ClusterRecord, CoordinatorEntry, Genesis, Name, NodeEntry, NodeId, ObjectVersion, OfficerEntry, Order,
-    OrderCommand, Sha256, verify_roster_chain,
+    AnchorEntry, ClusterRecord, CoordinatorEntry, Name, NodeEntry, NodeId, ObjectVersion, OfficerEntry, OrderCommand,
+    Sha256,
 };
 
 use crate::orders::{Desk, OrderError, OrderFile};
@@ -77,15 +77,6 @@ pub fn anchors(cluster: &ClusterRecord, add: Vec<AnchorEntry>, drop: &[Sha256]) 
     }
     anchors.extend(add);
     Ok(OrderCommand::UpdateAnchors { anchors })
-}
-
-/// Fetches the orders that changed the cluster, and verifies them from the genesis.
-pub async fn fetch(genesis: &Genesis, connection: &Connection) -> Result<(Vec<Order>, ClusterRecord), OrderError> {
-    let orders = connection.client()?.roster().await?;
-    let cluster = verify_roster_chain(genesis, &orders).map_err(|error| {
-        unfit(format!("the coordinator's roster orders do not verify against the genesis: {error}"))
-    })?;
-    Ok((orders, cluster))
 }
 
 /// The effect of a change, line by line.

@@ -78,7 +78,7 @@ impl BatchArgs {
         let planned = Report::of(batch.lines.clone());
         console.print_lines(rows_table(planned.lines.iter(), &planned.summary()));
         if !order.submits() {
-            order.write(&desk.cluster, batch.plan.orders(), console)?;
+            order.write(desk, batch.plan.orders(), console)?;
             self.write_report(&planned)?;
             return verdict(&planned);
         }

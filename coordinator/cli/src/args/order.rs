@@ -3,8 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use warifu_api::{ApiClient, OrderAnswer};
-use warifu_client::cluster::{load_cluster, load_genesis};
+use warifu_api::OrderAnswer;
 use warifu_client::error::chain;
 use warifu_client::files;
 use warifu_desk::directory::CredentialRef;
@@ -17,6 +16,7 @@ use super::connection::ConnectionArgs;
 use super::inbox::post_to_inbox;
 use super::passphrase::PassphraseArgs;
 use super::stop::StopArgs;
+use super::trust::RosterPinArg;
 use crate::console::Console;
 use crate::error::{CommandError, Exit};
 
@@ -33,6 +33,9 @@ pub(crate) struct OrderArgs {
     #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
     pub(crate) roster: Option<PathBuf>,
 
+    #[command(flatten)]
+    pin: RosterPinArg,
+
     /// Write the order to this file for officers to approve; the default is `order-<id>.json`
     #[arg(long, value_name = "FILE", conflicts_with = "approve_with")]
     pub(crate) order_out: Option<PathBuf>,
@@ -41,7 +44,7 @@ pub(crate) struct OrderArgs {
     #[arg(long, value_name = "HOURS", default_value_t = VALID_HOURS, value_parser = clap::value_parser!(u64).range(1..=VALID_HOURS_MAX))]
     pub(crate) valid_hours: u64,
 
-    /// Current version of the object that the order changes [default: ask the coordinator]
+    /// Current version of the object that the order changes [default: ask the sites]
     #[arg(long, value_name = "NUMBER")]
     pub(crate) object_version: Option<u64>,
 
@@ -86,7 +89,7 @@ pub(super) struct NewCredential {
 }
 
 impl NewCredential {
-    pub(super) fn all_of(OrderFile(order): &OrderFile) -> Vec<Self> {
+    pub(super) fn all_of(OrderFile(order, _): &OrderFile) -> Vec<Self> {
         let enrolments: Vec<&Enrolment> = match &order.body.command {
             OrderCommand::Enrol { enrolments } | OrderCommand::NewRsaKeys { enrolments, .. } => {
                 enrolments.iter().collect()
@@ -102,19 +105,27 @@ impl NewCredential {
 impl OrderArgs {
     /// Reads the genesis and the roster.
     pub(crate) fn desk(&self) -> Result<Desk, CommandError> {
-        let genesis = load_genesis(&self.genesis)?;
-        let cluster = load_cluster(&genesis, self.roster.as_deref())?;
-        Ok(Desk {
-            genesis,
-            cluster,
-            connection: self.connection.connection(),
-            order_life_millis: self.valid_hours * HOUR_MILLIS,
-        })
+        let mut desk = self.pin.desk(&self.genesis, self.roster.as_deref(), &self.connection)?;
+        desk.order_life_millis = self.valid_hours * HOUR_MILLIS;
+        Ok(desk)
     }
 
-    /// Returns the credential that an argument names.
-    pub(crate) async fn credential(&self, named: &CredentialRef) -> Result<CredentialId, CommandError> {
-        Ok(named.id(&self.connection.connection()).await?)
+    /// As [`Self::run`], for one order about the credential that an argument names.
+    pub(crate) async fn order_for(
+        &self,
+        named: &CredentialRef,
+        command: impl Fn(CredentialId) -> OrderCommand,
+        console: Console,
+    ) -> Result<(), CommandError> {
+        let desk = self.desk()?;
+        let is_stop = command(CredentialId::new([0; CredentialId::LEN])).is_stopping();
+        let request = match named {
+            CredentialRef::Holder(holder) if is_stop => {
+                Request::StopOfHolder { command: command(named.id(&desk.connection).await?), holder: holder.clone() }
+            }
+            _ => self.request(command(desk.credential(named).await?)),
+        };
+        self.run(&desk, request, console).await
     }
 
     /// The request for one order, with the object's version if the arguments give it.
@@ -160,7 +171,7 @@ impl OrderArgs {
         console: Console,
     ) -> Result<(), CommandError> {
         if !self.submits() {
-            return self.write(&desk.cluster, plan.orders(), console);
+            return self.write(desk, plan.orders(), console);
         }
         if let Some(inbox) = inbox {
             return self.submit_or_post(inbox, plan, console).await;
@@ -170,12 +181,12 @@ impl OrderArgs {
                 --approve-with and follow the printed steps";
             return Err(CommandError::Usage(reason.to_owned()));
         }
-        let client = desk.connection.client()?;
+        desk.sites()?;
         console.confirm(&approval_question(plan.orders().len()), self.yes)?;
         for path in &self.approve_with {
             desk.approve(&mut plan, &self.passphrase.open_key(path)?)?;
         }
-        self.submit(&client, &plan, console).await
+        self.submit(desk, &plan, console).await
     }
 
     async fn submit_or_post(&self, inbox: &Inbox, mut plan: Plan, console: Console) -> Result<(), CommandError> {
@@ -198,7 +209,7 @@ impl OrderArgs {
         };
         if plan.orders().iter().all(is_ready) {
             drop(keys);
-            return self.submit(&desk.connection.client()?, &plan, console).await;
+            return self.submit(desk, &plan, console).await;
         }
         if self.stop.receipts.is_some() {
             console.warn("there are no receipts yet: get them later with `warifu officer submit --inbox REFERENCE --receipts FILE`");
@@ -206,8 +217,8 @@ impl OrderArgs {
         post_to_inbox(inbox, &plan, &keys, console).await
     }
 
-    async fn submit(&self, client: &ApiClient, plan: &Plan, console: Console) -> Result<(), CommandError> {
-        let outcomes = self.stop.submit(client, plan, console).await;
+    async fn submit(&self, desk: &Desk, plan: &Plan, console: Console) -> Result<(), CommandError> {
+        let outcomes = self.stop.submit(desk.sites()?, plan, console).await;
         if outcomes.as_ref().is_err_and(|error| error.exit() == Exit::Unknown) {
             keep(plan, console);
         }
@@ -217,10 +228,11 @@ impl OrderArgs {
 
     /// Shows the orders of a plan, and the holders that they affect.
     pub(crate) async fn show(&self, desk: &Desk, plan: &Plan, console: Console) -> Result<(), CommandError> {
-        let lookup = HolderLookup::new(&desk.connection, &[])?;
-        for order in plan.orders() {
-            let Review { description, holders, .. } = desk.review(order, &lookup).await;
+        for Review { description, holders, departures, .. } in
+            reviews(desk, plan.orders(), &[], !self.submits()).await?
+        {
             description.iter().chain(&holders).for_each(|line| console.print(line));
+            departures.iter().for_each(|line| console.warn(line));
         }
         Ok(())
     }
@@ -238,12 +250,7 @@ impl OrderArgs {
     }
 
     /// Writes each order to its file. Writes nothing if any of the files exists.
-    pub(super) fn write(
-        &self,
-        cluster: &ClusterRecord,
-        orders: &[OrderFile],
-        console: Console,
-    ) -> Result<(), CommandError> {
+    pub(super) fn write(&self, desk: &Desk, orders: &[OrderFile], console: Console) -> Result<(), CommandError> {
         let numbered = |place: usize, path: &Path| match orders.len() {
             1 => path.to_owned(),
             count => {
@@ -262,10 +269,11 @@ impl OrderArgs {
             return Err(files::exists(path).into());
         }
         for (order, path) in orders.iter().zip(&paths) {
-            order.save_new(path)?;
+            // The officers of an older cluster may have programs that refuse a file with a holder.
+            OrderFile(order.0.clone(), order.1.clone().filter(|_| !desk.is_unverified())).save_new(path)?;
         }
         if let Some(order) = orders.first() {
-            console.print_lines(next_steps(cluster, order, &paths));
+            console.print_lines(next_steps(&desk.cluster, order, &paths));
         }
         let written = orders.iter().zip(paths).map(|(order, path)| Written {
             order: order.0.body.id,
@@ -278,14 +286,34 @@ impl OrderArgs {
     }
 }
 
+/// Describes orders for an officer who may approve them next.
+///
+/// # Errors
+/// If the sites do not sign whom the orders affect, unless `may_be_offline` and no coordinator responds.
+pub(crate) async fn reviews(
+    desk: &Desk,
+    orders: &[OrderFile],
+    about: &[PathBuf],
+    may_be_offline: bool,
+) -> Result<Vec<Review>, CommandError> {
+    let mut lookup = HolderLookup::ask(desk, orders, about).await?;
+    match lookup.take_failure() {
+        Some(error) if !(may_be_offline && error.is_offline()) => Err(error.into()),
+        Some(_) | None => Ok(orders.iter().map(|order| desk.review(order, &lookup)).collect()),
+    }
+}
+
 /// Shows everything that an officer reads before the key is used.
-pub(crate) fn print_review(Review { description, changes, warnings, holders, digest }: Review, console: Console) {
+pub(crate) fn print_review(
+    Review { description, changes, warnings, departures, holders, digest }: Review,
+    console: Console,
+) {
     description.iter().for_each(|line| console.print(line));
     if !changes.is_empty() {
         console.print("changes to the cluster, according to the local genesis and roster:");
         changes.iter().for_each(|line| console.print(format!("  {line}")));
     }
-    warnings.iter().for_each(|warning| console.warn(warning));
+    warnings.iter().chain(&departures).for_each(|warning| console.warn(warning));
     holders.iter().for_each(|line| console.print(line));
     console.print(format!("SHA-256 of the order: {digest}"));
 }

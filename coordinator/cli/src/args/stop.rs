@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use warifu_api::ApiClient;
 use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_desk::facts::Sites;
 use warifu_desk::orders::{OrderError, SubmitError};
 use warifu_desk::receipts::ReceiptsFile;
 use warifu_desk::{Outcome, Plan, StopWait};
@@ -34,7 +34,7 @@ impl StopArgs {
     /// Submits a plan, and writes the receipts of its stop, even of an incomplete one.
     pub(crate) async fn submit(
         &self,
-        client: &ApiClient,
+        sites: &Sites,
         plan: &Plan,
         console: Console,
     ) -> Result<Vec<Outcome>, CommandError> {
@@ -44,7 +44,7 @@ impl StopArgs {
                 "--receipts works with a single order only: submit that order separately".to_owned(),
             ));
         }
-        let result = plan.submit(client, self.wait(), &console).await;
+        let result = plan.submit(sites, self.wait(), &console).await;
         let report = match &result {
             Ok(outcomes) => outcomes.first().and_then(|outcome| outcome.answer.stop.as_ref()),
             Err(SubmitError { error: OrderError::StopIncomplete { answer, .. }, .. }) => answer.stop.as_ref(),
@@ -60,7 +60,7 @@ impl StopArgs {
             if count > 1 {
                 let applied = applied.len();
                 console.print(format!(
-                    "{applied} of {count} orders were applied; order {order} was not, and those after it were not sent"
+                    "{applied} of {count} orders were applied; order {order} failed, and the others may not have been sent"
                 ));
             }
             error.into()

@@ -2,14 +2,12 @@
 
 use std::path::PathBuf;
 
-use warifu_client::cluster::{load_cluster, load_genesis};
 use warifu_client::hardening::harden_for_keys;
 use warifu_client::interrupt::interrupted;
 use warifu_console::{ConsoleConfig, start};
-use warifu_desk::Desk;
 use warifu_protocol::limits;
 
-use crate::args::{ConnectionArgs, RegistrarArgs};
+use crate::args::{ConnectionArgs, RegistrarArgs, RosterPinArg};
 use crate::console::Console;
 use crate::error::CommandError;
 use crate::invitations::invite_on_enter;
@@ -33,6 +31,9 @@ pub(crate) struct ConsoleArgs {
     #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
     roster: Option<PathBuf>,
 
+    #[command(flatten)]
+    pin: RosterPinArg,
+
     /// Port on 127.0.0.1 [default: any free port]
     #[arg(long, value_name = "PORT")]
     port: Option<u16>,
@@ -50,10 +51,8 @@ pub(crate) struct ConsoleArgs {
 
 /// Serves the console until the process is interrupted.
 pub(crate) async fn run(args: ConsoleArgs, console: Console) -> Result<(), CommandError> {
-    let genesis = load_genesis(&args.genesis)?;
-    let cluster = load_cluster(&genesis, args.roster.as_deref())?;
-    let (connection, order_life_millis) = (args.connection.connection(), args.valid_hours * HOUR_MILLIS);
-    let desk = Desk { genesis, cluster, connection, order_life_millis };
+    let mut desk = args.pin.desk(&args.genesis, args.roster.as_deref(), &args.connection)?;
+    desk.order_life_millis = args.valid_hours * HOUR_MILLIS;
     let registrar = args.registrar.optional(&args.connection)?;
     // The console may be asked to generate and deal holders' keys.
     harden_for_keys(|warning| console.warn(warning));

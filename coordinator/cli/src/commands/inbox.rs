@@ -3,16 +3,15 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use warifu_client::cluster::{load_cluster, load_genesis};
 use warifu_client::keys::{OfficerKey, OfficerKeyFile};
 use warifu_desk::inbox::{Inbox, InboxState, Item, Reference, Scope, is_shown_in_full, is_whole_batch};
-use warifu_desk::orders::{Attachment, HolderLookup, OrderError, OrderFile};
-use warifu_desk::{Desk, Plan, StopWait};
-use warifu_protocol::{Note, OfficerEntry, limits};
+use warifu_desk::orders::{Attachment, OrderError, OrderFile};
+use warifu_desk::{Plan, StopWait};
+use warifu_protocol::{Note, OfficerEntry};
 
 use crate::args::{
-    ConnectionArgs, OfficerConnectionArgs, PassphraseArgs, approval_question, conclude, post_to_inbox, print_items,
-    print_review,
+    OfficerConnectionArgs, PassphraseArgs, RosterPinArg, approval_question, conclude, post_to_inbox, print_items,
+    print_review, required_genesis, reviews,
 };
 use crate::console::Console;
 use crate::error::CommandError;
@@ -33,6 +32,8 @@ pub(crate) struct InboxArgs {
     /// Roster file from `warifu roster export`, which counts if the coordinator's roster is older
     #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER", global = true)]
     roster: Option<PathBuf>,
+    #[command(flatten)]
+    pin: RosterPinArg,
     #[command(flatten)]
     connection: OfficerConnectionArgs,
 }
@@ -90,16 +91,17 @@ enum InboxAction {
 }
 
 pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), CommandError> {
-    let InboxArgs { action, all, key, genesis, roster, connection } = args;
+    let InboxArgs { action, all, key, genesis, roster, pin, connection } = args;
     let officer = key.as_deref().map(OfficerKeyFile::read).transpose()?.map(|file| file.officer);
     let signer = key.as_deref().zip(officer.as_ref());
     let signer = || signer.ok_or_else(|| CommandError::Usage("pass the officer's key file with --key".to_owned()));
-    let inbox = open(genesis.as_deref(), roster.as_deref(), &connection.connection()).await?;
+    let desk = pin.desk(required_genesis(genesis.as_deref())?, roster.as_deref(), &connection.connection())?;
+    let inbox = Inbox::open(&desk).await?;
     match action {
         None => print_items(&inbox.list(if all { Scope::All } else { Scope::Open }).await?, officer.as_ref(), console),
         Some(InboxAction::Show { reference }) => {
             let items = inbox.select(&reference).await?;
-            review(&inbox, items.iter().filter_map(|item| item.order.as_ref()).collect(), console).await?;
+            review(&inbox, items.iter().filter_map(|item| item.order.clone()).collect(), console).await?;
             print_items(&items, officer.as_ref(), console);
             // A coordinator could hide an order now, and return it for `approve --yes`.
             if items.iter().any(|item| item.state.is_open()) && !is_shown_in_full(&reference, &items) {
@@ -118,6 +120,14 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
         }
         Some(InboxAction::Decline { reference, reason, passphrase }) => {
             let (items, key) = (selected(&inbox, &reference, false).await?, passphrase.open_key(signer()?.0)?);
+            // A coordinator could hide a part of a batch, which then stays open.
+            for one in reference.iter().filter(|one| !items.iter().any(|item| one.matches(item.digest))) {
+                if !is_whole_batch(&Vec::from_iter(items.iter().filter(|item| one.matches(item.batch)).cloned())) {
+                    console.warn(format!(
+                        "the inbox does not show all orders of batch {one}: the others are NOT DECLINED"
+                    ));
+                }
+            }
             let items = inbox.decline(&items, &key, &reason).await?;
             print_items(&items, None, console);
             if items.iter().all(|item| matches!(item.state, InboxState::Done { .. })) {
@@ -135,23 +145,12 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
             let (path, _) = signer()?;
             let orders = order.iter().map(|file| OrderFile::load(file)).collect::<Result<_, _>>()?;
             let plan = Plan::new(orders, Attachment::None);
-            review(&inbox, plan.orders().iter().collect(), console).await?;
+            review(&inbox, plan.orders().to_vec(), console).await?;
             console.confirm(&approval_question(plan.orders().len()), yes)?;
             post_to_inbox(&inbox, &plan, &[passphrase.open_key(path)?], console).await?;
         }
     }
     Ok(())
-}
-
-pub(super) async fn open(
-    genesis: Option<&Path>,
-    roster: Option<&Path>,
-    connection: &ConnectionArgs,
-) -> Result<Inbox, CommandError> {
-    let missing = || CommandError::Usage("pass the genesis with --genesis, or set WARIFU_GENESIS".to_owned());
-    let genesis = load_genesis(genesis.ok_or_else(missing)?)?;
-    let (cluster, connection) = (load_cluster(&genesis, roster)?, connection.connection());
-    Ok(Inbox::open(&Desk { genesis, cluster, connection, order_life_millis: limits::ORDER_MILLIS_MAX }).await?)
 }
 
 /// Returns the orders for `warifu officer submit`. Those that were applied are included, so that an upload resumes.
@@ -216,7 +215,7 @@ async fn agree(
         print_items(items, None, console);
         return Ok(None);
     };
-    review(inbox, items.iter().filter_map(|item| item.order.as_ref()).collect(), console).await?;
+    review(inbox, items.iter().filter_map(|item| item.order.clone()).collect(), console).await?;
     for site in items.iter().flat_map(|item| &item.objections) {
         console.warn(format!("node {} does not consent: {}", site.node, site.reason));
     }
@@ -228,10 +227,7 @@ async fn agree(
     passphrase.open_key(key).map(Some)
 }
 
-async fn review(inbox: &Inbox, orders: Vec<&OrderFile>, console: Console) -> Result<(), CommandError> {
-    let lookup = HolderLookup::new(&inbox.desk().connection, &[])?;
-    for order in orders {
-        print_review(inbox.desk().review(order, &lookup).await, console);
-    }
+async fn review(inbox: &Inbox, orders: Vec<OrderFile>, console: Console) -> Result<(), CommandError> {
+    reviews(inbox.desk(), &orders, &[], false).await?.into_iter().for_each(|review| print_review(review, console));
     Ok(())
 }

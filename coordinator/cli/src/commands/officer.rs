@@ -4,21 +4,21 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use serde::Serialize;
-use warifu_client::cluster::{load_cluster, load_genesis};
 use warifu_client::files;
 use warifu_client::hardening::harden_for_keys;
 use warifu_client::keys::OfficerKeyFile;
+use warifu_desk::Plan;
 use warifu_desk::credential::ImportedFile;
-use warifu_desk::orders::{Attachment, HolderLookup, OrderError, OrderFile, RsaKeys, approvals_text, read_packets};
+use warifu_desk::inbox::Inbox;
+use warifu_desk::orders::{Attachment, OrderError, OrderFile, RsaKeys, approvals_text, read_packets};
 use warifu_desk::rsa_keys::KeyStore;
-use warifu_desk::{Desk, Plan};
-use warifu_protocol::{KeyToDeal, Name, OfficerEntry, OfficerRole, Reference, Sha256, limits};
+use warifu_protocol::{KeyToDeal, Name, OfficerEntry, OfficerRole, Reference, Sha256};
 
 use super::credential::report_import;
 use super::inbox::{self, InboxArgs};
 use crate::args::{
-    ConnectionArgs, OfficerConnectionArgs, PassphraseArgs, StopArgs, applied_text, approval_question, key_passphrase,
-    print_review,
+    ConnectionArgs, OfficerConnectionArgs, PassphraseArgs, RosterPinArg, StopArgs, TrustArgs, applied_text,
+    approval_question, key_passphrase, print_review, reviews,
 };
 use crate::console::Console;
 use crate::error::CommandError;
@@ -61,9 +61,8 @@ pub(crate) enum OfficerCommand {
         key: PathBuf,
     },
     /// Review an order and approve it with an officer key
-    #[command(
-        after_help = "An order names a credential ID, not a person. To see the holder, connect to a coordinator \
-        or pass --about. You can also approve offline without either.\n\n\
+    #[command(after_help = "If the order does not name its holder, connect to a coordinator or pass --about to see \
+        who it is. You can also approve offline without either.\n\n\
         Examples:\n  \
         warifu officer approve --order order.json --key op-1.key --genesis genesis.toml\n  \
         # Look up the holder at a coordinator\n  \
@@ -72,8 +71,7 @@ pub(crate) enum OfficerCommand {
         # Export the holder's details online, then approve offline\n  \
         warifu credential show 6f1e... --json > about.json\n  \
         warifu officer approve --order order.json --key op-1.key --genesis genesis.toml \\\n    \
-        --about about.json"
-    )]
+        --about about.json")]
     Approve {
         /// Order files to approve together; the approval is added to each file
         #[arg(long, value_name = "FILE", required = true, num_args = 1..)]
@@ -87,6 +85,8 @@ pub(crate) enum OfficerCommand {
         /// Roster file from `warifu roster export`, with the changes since the genesis
         #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
         roster: Option<PathBuf>,
+        #[command(flatten)]
+        pin: RosterPinArg,
         /// Skip the confirmation prompt
         #[arg(long)]
         yes: bool,
@@ -129,12 +129,8 @@ pub(crate) enum OfficerCommand {
         /// Holder list with a passphrase for each RSA key, as for `credential import`
         #[arg(long, value_name = "FILE", requires = "rsa_key")]
         key_list: Option<PathBuf>,
-        /// With --rsa-key or --inbox: signed genesis file of the cluster
-        #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
-        genesis: Option<PathBuf>,
-        /// With --rsa-key: roster file from `warifu roster export`
-        #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
-        roster: Option<PathBuf>,
+        #[command(flatten)]
+        trust: TrustArgs,
         #[command(flatten)]
         stop: StopArgs,
         #[command(flatten)]
@@ -193,23 +189,20 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
             print_entry(console, OfficerKeyFile::create(&out, id, role.into(), &passphrase)?.officer());
         }
         OfficerCommand::Show { key } => print_entry(console, &OfficerKeyFile::read(&key)?.officer),
-        OfficerCommand::Approve { order: paths, key, genesis, roster, yes, passphrase, lookup } => {
-            let genesis = load_genesis(&genesis)?;
-            let (cluster, connection) =
-                (load_cluster(&genesis, roster.as_deref())?, lookup.connection.connection().connection());
-            let desk = Desk { genesis, cluster, connection, order_life_millis: limits::ORDER_MILLIS_MAX };
+        OfficerCommand::Approve { order: paths, key, genesis, roster, pin, yes, passphrase, lookup } => {
+            let desk = pin.desk(&genesis, roster.as_deref(), &lookup.connection.connection())?;
             let mut plan = Plan::new(load_orders(&paths)?, Attachment::None);
-            let lookup = HolderLookup::new(&desk.connection, &lookup.about)?;
-            for order in plan.orders() {
-                print_review(desk.review(order, &lookup).await, console);
-            }
+            reviews(&desk, plan.orders(), &lookup.about, true)
+                .await?
+                .into_iter()
+                .for_each(|review| print_review(review, console));
             console.confirm(&approval_question(plan.orders().len()), yes)?;
             desk.approve(&mut plan, &passphrase.open_key(&key)?)?;
             let orders = plan.orders();
             for (order, path) in orders.iter().zip(&paths) {
                 order.save(path)?;
             }
-            let approved = orders.iter().map(|OrderFile(order)| Approved {
+            let approved = orders.iter().map(|OrderFile(order, _)| Approved {
                 order: order.body.id.to_string(),
                 hash: order.body.digest(),
                 approvals: order.approvals.len(),
@@ -228,17 +221,16 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
             rsa_key,
             key_passphrase_file,
             key_list,
-            genesis,
-            roster,
+            trust,
             stop,
             connection,
         } => {
-            let (orders, current) = match reference {
+            let (orders, desk) = match reference {
                 Some(reference) => {
-                    let opened = inbox::open(genesis.as_deref(), roster.as_deref(), &connection).await?;
-                    (inbox::to_submit(&opened, reference).await?, Some(opened.desk().cluster.clone()))
+                    let opened = Inbox::open(&trust.desk(&connection)?).await?;
+                    (inbox::to_submit(&opened, reference).await?, Some(opened.desk().clone()))
                 }
-                None => (load_orders(&paths)?, None),
+                None => (load_orders(&paths)?, (!rsa_key.is_empty()).then(|| trust.desk(&connection)).transpose()?),
             };
             let wanted: Vec<&KeyToDeal> = orders.iter().flat_map(OrderFile::keys_to_deal).collect();
             let mut imported = None;
@@ -248,27 +240,26 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
                 )
             } else if let Some(path) = packets {
                 Attachment::Packets(read_packets(&path)?)
-            } else if let Some(genesis) = genesis.filter(|_| !rsa_key.is_empty()) {
-                let cluster = match current {
-                    Some(cluster) => cluster,
-                    None => load_cluster(&load_genesis(&genesis)?, roster.as_deref())?,
-                };
+            } else if let Some(desk) = desk.as_ref().filter(|_| !rsa_key.is_empty()) {
                 harden_for_keys(|warning| console.warn(warning));
                 let passphrase = key_passphrase(key_passphrase_file.as_deref());
                 let store = KeyStore::find(&rsa_key, key_list.as_deref(), passphrase, &wanted, &console)
                     .map_err(OrderError::from)?;
                 imported = Some(wanted.iter().filter_map(|key| ImportedFile::of(key, &store)).collect::<Vec<_>>());
-                Attachment::RsaKeys { source: RsaKeys::Files(store), cluster }
+                Attachment::RsaKeys { source: RsaKeys::Files(store), cluster: desk.cluster.clone() }
             } else {
                 Attachment::None
             };
-            let client = connection.client()?;
-            let result = stop.submit(&client, &Plan::new(orders, attachment), console).await.map(|outcomes| {
+            let sites = match &desk {
+                Some(desk) => desk.sites()?.clone(),
+                None => trust.sites(&connection)?,
+            };
+            let result = stop.submit(&sites, &Plan::new(orders, attachment), console).await.map(|outcomes| {
                 let answers: Vec<_> = outcomes.iter().map(|outcome| &outcome.answer).collect();
                 console.data_all(&answers, outcomes.iter().map(applied_text));
             });
-            let Some(files) = imported else { return result };
-            report_import(result, &client, &files, &BTreeSet::new(), console).await?;
+            let Some((files, desk)) = imported.zip(desk) else { return result };
+            report_import(result, &desk, &files, &BTreeSet::new(), console).await?;
         }
     }
     Ok(())

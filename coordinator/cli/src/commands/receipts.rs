@@ -2,14 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
-use warifu_client::cluster::{ClusterFileError, load_genesis};
+use warifu_client::cluster::{ClusterFileError, Trust, load_genesis};
 use warifu_client::files::{self, MODE_PUBLIC};
-use warifu_desk::orders::stop_text;
+use warifu_desk::orders::{stop_report, stop_text};
 use warifu_desk::receipts::{ProofLevel, ReceiptsFile, prove};
 use warifu_protocol::cluster::ROSTER_FILE_BYTES_MAX;
 use warifu_protocol::{ClusterRecord, Genesis, RosterFile, verify_roster_chain};
 
-use crate::args::ConnectionArgs;
+use crate::args::{ConnectionArgs, RosterPinArg, TrustArgs};
 use crate::console::Console;
 use crate::error::CommandError;
 
@@ -34,6 +34,8 @@ pub(crate) enum ReceiptsCommand {
         /// Apply only this many of the roster's orders, for receipts that predate the later ones
         #[arg(long, value_name = "NUMBER", requires = "roster")]
         revision: Option<u64>,
+        #[command(flatten)]
+        pin: RosterPinArg,
     },
     /// Fetch newer receipts from the cluster and add them to a receipts file
     #[command(after_help = "Use this command to collect the receipts of nodes that were down, or of a key that the \
@@ -45,6 +47,8 @@ pub(crate) enum ReceiptsCommand {
         #[arg(value_name = "FILE")]
         file: PathBuf,
         #[command(flatten)]
+        trust: TrustArgs,
+        #[command(flatten)]
         connection: ConnectionArgs,
     },
 }
@@ -52,15 +56,18 @@ pub(crate) enum ReceiptsCommand {
 /// Runs a subcommand. Returns false if the receipts prove nothing.
 pub(crate) async fn run(command: ReceiptsCommand, console: Console) -> Result<bool, CommandError> {
     match command {
-        ReceiptsCommand::Verify { file, genesis, roster, revision } => {
+        ReceiptsCommand::Verify { file, genesis, roster, revision, pin } => {
+            if pin.roster_pin.is_some() {
+                Trust::load(&genesis, roster.as_deref(), pin.roster_pin)?.pinned()?;
+            }
             let cluster = load_revision(&load_genesis(&genesis)?, roster.as_deref(), revision)?;
             let proof = prove(&cluster, &read(&file)?)?;
             console.data(&proof, || proof.words());
             Ok(proof.level > ProofLevel::Nothing)
         }
-        ReceiptsCommand::Update { file: path, connection } => {
+        ReceiptsCommand::Update { file: path, trust, connection } => {
             let file = read(&path)?;
-            let report = connection.client()?.stop(file.stop.id()).await?;
+            let report = stop_report(&trust.sites(&connection)?, &file.stop).await?;
             let updated = file.with(&report);
             files::replace(&path, &files::json_bytes(&updated), MODE_PUBLIC)?;
             console.print(stop_text(&report));

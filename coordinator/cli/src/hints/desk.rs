@@ -5,6 +5,7 @@ use warifu_desk::batch::BatchError;
 use warifu_desk::credential::CredentialError;
 use warifu_desk::crl::FetchError;
 use warifu_desk::directory::DirectoryError;
+use warifu_desk::facts::FactsError;
 use warifu_desk::orders::{AttachmentKind, OrderError};
 use warifu_desk::rsa_keys::RsaKeyError;
 
@@ -16,6 +17,7 @@ impl Hint for CredentialError {
             Self::Card(error) => error.hint(),
             Self::Connection(error) => error.hint(),
             Self::Lines { faults, .. } => faults.iter().find_map(|fault| fault.remedy)?.hint(),
+            Self::Facts(error) => error.hint(),
             Self::Order(error) => error.hint(),
             Self::RsaKeys(error) => error.hint(),
             _ => None,
@@ -33,11 +35,23 @@ impl Hint for DirectoryError {
     }
 }
 
+impl Hint for FactsError {
+    fn hint(&self) -> Option<&'static str> {
+        match self {
+            Self::Connection(error) => error.hint(),
+            Self::Directory(error) => error.hint(),
+            Self::NoGenesis | Self::Memory(_) => Some("pass the genesis with `--genesis`, or set WARIFU_GENESIS"),
+            _ => None,
+        }
+    }
+}
+
 impl Hint for BatchError {
     fn hint(&self) -> Option<&'static str> {
         match self {
             Self::Connection(error) => error.hint(),
             Self::Directory(error) => error.hint(),
+            Self::Facts(error) => error.hint(),
             Self::Order(error) => error.hint(),
             _ => None,
         }
@@ -48,6 +62,7 @@ impl Hint for OrderError {
     fn hint(&self) -> Option<&'static str> {
         Some(match self {
             Self::Connection(error) => return error.hint(),
+            Self::Facts(error) => return error.hint(),
             Self::RsaKeys(error) => return error.hint(),
             Self::Api(error) if error.problem().is_some_and(|problem| problem.code() == "approvals-missing") => {
                 "to let the order wait in the cluster for the other officers, write it with `--approve-with KEY --inbox`"

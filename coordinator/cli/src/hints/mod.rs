@@ -40,6 +40,7 @@ impl Hint for CommandError {
             Self::Credential(error) => error.hint(),
             Self::Directory(error) => error.hint(),
             Self::Batch(error) => error.hint(),
+            Self::Facts(error) => error.hint(),
             Self::InvalidLines { valid: 1.., .. } => {
                 Some("correct these lines, or pass `--skip-invalid` to process the others")
             }

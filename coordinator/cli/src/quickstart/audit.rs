@@ -4,12 +4,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use warifu_client::clock::now;
+use warifu_client::cluster::Trust;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_desk::Silent;
 use warifu_desk::audit::evidence::{Verdict, prove, verify};
 use warifu_desk::audit::{Auditor, report};
 use warifu_document::DOCUMENT_FILE_BYTES_MAX;
-use warifu_protocol::{ClusterRecord, OfficerRole};
+use warifu_protocol::OfficerRole;
 use warifu_report::{Period, Tally};
 use warifu_trial::cluster::LocalCluster;
 
@@ -47,7 +48,7 @@ async fn auditor(cluster: &LocalCluster) -> Result<Auditor, QuickstartError> {
     let officer = cluster.officers.of_role(OfficerRole::Auditor, 1).next();
     let (genesis, client) = (cluster.genesis(), cluster.client(LocalCluster::CLIENT_CA, CALL_DEADLINE)?);
     let officer = officer.expect("the quickstart's cluster has an auditor");
-    Ok(Auditor::of_officer(genesis, &ClusterRecord::founded(genesis), client, officer).await?)
+    Ok(Auditor::of_officer(&Trust::founded(genesis.clone()), client, officer).await?)
 }
 
 /// Returns the lines of the verification.

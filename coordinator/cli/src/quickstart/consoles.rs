@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use warifu_application::RegistrarClient;
 use warifu_console::{ConsoleConfig, ConsoleError, Serving, start};
-use warifu_desk::Desk;
 use warifu_trial::cluster::LocalCluster;
 
 /// Starts one console for each officer, so that one person can try both sides of an approval.
@@ -14,7 +13,8 @@ pub(super) async fn start_consoles(
 ) -> Result<Vec<Serving>, ConsoleError> {
     let mut consoles = Vec::new();
     for officer_key in cluster.officers.files.iter().cloned() {
-        let desk = Desk { order_life_millis: ORDER_LIFE_MILLIS, ..cluster.desk(TIMEOUT) };
+        let mut desk = cluster.desk(TIMEOUT);
+        desk.order_life_millis = ORDER_LIFE_MILLIS;
         consoles.push(start(ConsoleConfig { port: 0, desk, officer_key, registrar: Some(registrar.clone()) }).await?);
     }
     Ok(consoles)

@@ -8,6 +8,7 @@ use serde_json::Value;
 use warifu_api::AuditBody;
 use warifu_client::card::CardAlgorithm;
 use warifu_client::clock::now;
+use warifu_client::cluster::Trust;
 use warifu_client::keys::{KeyKind, LocalKey, TerminalKey};
 use warifu_desk::Silent;
 use warifu_desk::audit::Auditor;
@@ -16,7 +17,7 @@ use warifu_protocol::audit_query::{
     Asker, AuditCall, AuditRefusal, AuditReply, CallBody, Filter, Grant, Record, Records, SignedCall, SignedGrant,
 };
 use warifu_protocol::canonical::sha256;
-use warifu_protocol::{AuditEvent, Blob, Challenge, ClusterRecord, DocumentKind, SubjectFields};
+use warifu_protocol::{AuditEvent, Blob, Challenge, DocumentKind, SubjectFields};
 use warifu_testkit::node;
 use warifu_threshold::rsa::{KeySize, SecretKey};
 use warifu_trial::cluster::{Holder, LocalCluster, NODE_COMMAND, NewHolder, document_id};
@@ -139,8 +140,7 @@ fn by_card(run: &Running, holder: &Holder, more: &[&str]) -> anyhow::Result<Ende
 
 async fn evidence_and_counts_are_served(run: &Running) -> anyhow::Result<()> {
     let (genesis, client) = (run.cluster.genesis(), run.cluster.client(LocalCluster::CLIENT_OPERATIONS, CALL)?);
-    let auditor =
-        Auditor::of_officer(genesis, &ClusterRecord::founded(genesis), client, &run.cluster.officers.keys[2]).await?;
+    let auditor = Auditor::of_officer(&Trust::founded(genesis.clone()), client, &run.cluster.officers.keys[2]).await?;
     let logins = Filter { kinds: vec!["session-opened".to_owned(), "login".to_owned()], ..Filter::default() };
     let found = auditor.entries(&logins, Records::Include, 2, &Silent).await?.entries;
     let opening = found.iter().find(|found| matches!(found.record, Record::Kept(_))).context("no opening")?;

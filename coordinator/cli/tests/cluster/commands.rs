@@ -52,6 +52,7 @@ impl Desk<'_> {
             .env("WARIFU_CERT", &identity.files.certificate)
             .env("WARIFU_KEY", &identity.files.key)
             .env("WARIFU_GENESIS", cluster.genesis_file())
+            .env("XDG_STATE_HOME", self.path("state"))
             .args(arguments);
         command
     }

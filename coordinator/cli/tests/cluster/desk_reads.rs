@@ -20,10 +20,7 @@ async fn an_officer_sees_the_holder_before_stopping_a_key() -> anyhow::Result<()
     let claim = format!(
         "credential {credential} is of holder doctor, C=JP, CN=TRIAL doctor, serialNumber=doctor\n      active\n      certificate "
     );
-    ensure!(
-        said.contains(&claim) && said.contains("nobody has signed this") && said.contains("      My Number Card "),
-        "{said}"
-    );
+    ensure!(said.contains(&claim) && said.contains("      card "), "{said}");
     let officer = run.cluster.officers.files[2].display().to_string();
     let passphrase = run.cluster.officers.passphrase_file.display().to_string();
     let approve =

@@ -65,7 +65,7 @@ async fn unlock(State(app): State<Arc<App>>, page: Page, form: Submission) -> Re
         }
     });
     Ok(app.offer(offer.button(Text::new("許可する", "Unlock")).run(move |key, _| async move {
-        own.set_auditor(Some(Auditor::of_officer(&desk.genesis, &desk.cluster, own.client.clone(), &key).await?));
+        own.set_auditor(Some(Auditor::of_officer(&desk.trust, own.client.clone(), &key).await?));
         Ok(Done::forward(back))
     })))
 }

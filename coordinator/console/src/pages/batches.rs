@@ -255,7 +255,7 @@ pub(super) fn prepare(app: &Arc<App>, tab: Tab, title: Text, request: BatchReque
 async fn enrol(app: Arc<App>, list: List, size: Option<KeySize>, dealer: Name, job: Job) -> Result<Done, Failure> {
     let inbox = app.inbox().await?;
     let EnrolmentPlan { lines, enrolments, names, reading } =
-        batch::plan_enrolment(&app.client, &list, size.is_some()).await?;
+        batch::plan_enrolment(&app.sites, &list, size.is_some()).await?;
     if let Some(result) = batch_lines::obstacle(&lines) {
         return Ok(result);
     }
@@ -282,7 +282,7 @@ fn preview(job: &Job, all: Vec<batch::Line>, reading: Option<String>) -> Offer {
 }
 
 async fn export_requests(app: Arc<App>, holders: Holders, job: Job) -> Result<Done, Failure> {
-    let planned = batch::plan_csrs(&app.client, holders, &[]).await?;
+    let planned = batch::plan_csrs(&app.sites, holders, &[]).await?;
     if let Some(result) = batch_lines::obstacle(&planned) {
         return Ok(result);
     }
@@ -291,7 +291,7 @@ async fn export_requests(app: Arc<App>, holders: Holders, job: Job) -> Result<Do
         files.lock().push(file);
         Ok(())
     };
-    let report = batch::fetch_csrs(&app.client, planned, &save, &job).await;
+    let report = batch::fetch_csrs(&app.sites, planned, &save, &job).await?;
     let is_empty = report.count(Status::Done) == 0;
     let mut done = batch_lines::finished(report.lines);
     if !is_empty {

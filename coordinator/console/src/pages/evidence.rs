@@ -6,7 +6,7 @@ use axum::Router;
 use axum::extract::State;
 use axum::routing::{get, post};
 use maud::html;
-use warifu_desk::audit::evidence;
+use warifu_desk::audit::{add_pin_check, evidence};
 use warifu_report::{Text, Verdict, Verification, is_report};
 
 use super::audit::{reader, show};
@@ -61,10 +61,18 @@ async fn verify(State(app): State<Arc<App>>, form: Submission) -> Reply {
     let (desk, file) = (app.known_desk(), form.file("file")?.bytes.clone());
     let document = if is_report(&file) { None } else { Some(form.file("document")?.bytes.clone()) };
     app.start(Tab::Audit, Text::new("検証", "Verification"), move |_| async move {
-        Ok(verdict(match document {
-            Some(document) => evidence::verify(&file, &document, &desk.genesis),
-            None => warifu_report::verify_with_roster(&file, &desk.genesis, Some(&desk.cluster)),
-        }))
+        let mut verification = match document {
+            Some(document) => evidence::verify(&file, &document, &desk.trust.genesis),
+            None => warifu_report::verify_with_roster(&file, &desk.trust.genesis, Some(&desk.cluster)),
+        };
+        let mut trust = desk.trust.clone();
+        if trust.pin.is_some()
+            && let Ok(roster) = desk.sites()?.served_roster().await
+        {
+            trust.roster = roster;
+        }
+        add_pin_check(&mut verification, &file, &trust);
+        Ok(verdict(verification))
     })
 }
 

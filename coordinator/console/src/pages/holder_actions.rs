@@ -48,8 +48,8 @@ async fn act(
             );
         }
         "csr" => {
-            let holder = app.client.credential(credential).await?.holder;
-            let bytes = app.client.csr(credential).await?.pem.into();
+            let row = app.sites.credential(&CredentialRef::Credential(credential)).await?;
+            let (holder, bytes) = (&row.holder, app.sites.csr(&row).await?.pem.into());
             return Ok(download(Download { name: format!("{holder}.csr"), bytes }));
         }
         "resume" => OrderCommand::Resume { credential },

@@ -364,7 +364,16 @@ fn cluster() -> ClusterRecord {
 
 fn page(language: Language, query: &str) -> Page {
     let (officer, query) = (cluster().officers[0].clone(), Fields::parse(query.as_bytes()));
-    Page { language, officer, form_token: String::new(), path: "/".to_owned(), query, waiting: 0, now: NOW }
+    Page {
+        language,
+        officer,
+        form_token: String::new(),
+        path: "/".to_owned(),
+        query,
+        waiting: 0,
+        is_unverified: false,
+        now: NOW,
+    }
 }
 
 #[tokio::test]

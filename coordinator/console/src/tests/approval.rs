@@ -26,7 +26,7 @@ async fn the_key_signs_exactly_what_the_page_showed_whatever_the_coordinator_say
     assert!(!page.body.contains("Add note"), "the coordinator's label of the order is not used");
 
     assert!(fixture.get(&format!("{}?lang=ja", page.review())).await.body.contains("一時停止を解除します"));
-    fixture.get("/inbox?lang=en").await;
+    assert!(fixture.get("/inbox?lang=en").await.body.contains("Unverified: "), "this coordinator relays no facts");
 
     // The batch now has another order in its place, and a second tab shows that one.
     let swapped = fixture.entry(2, resume(2), Some(read.batch));

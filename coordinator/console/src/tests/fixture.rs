@@ -16,13 +16,14 @@ use rustls::pki_types::PrivateKeyDer;
 use tower::ServiceExt as _;
 use warifu_api::{InboxChanged, Proxy, RosterAnswer, paths};
 use warifu_client::clock::now;
+use warifu_client::cluster::Trust;
 use warifu_client::connection::Connection;
 use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::keys::{OfficerKeyFile, Passphrase};
 use warifu_desk::Desk;
+use warifu_desk::facts::Fallback;
 use warifu_protocol::{
-    ClusterRecord, InboxCommand, InboxEntry, InboxPage, InboxState, OfficerRole, OfficerSignature, OrderCommand,
-    Posting, Sha256,
+    InboxCommand, InboxEntry, InboxPage, InboxState, OfficerRole, OfficerSignature, OrderCommand, Posting, Sha256,
 };
 use warifu_testkit::{Officers, name, order_body, unapproved};
 
@@ -68,11 +69,11 @@ impl Fixture {
         let key =
             OfficerKeyFile::create(&officer_key, name("desk-1"), OfficerRole::Operator, &passphrase.expect("valid"));
         let genesis = Officers::default().found(|_| {});
-        let mut cluster = ClusterRecord::founded(&genesis);
-        cluster.officers.push(key.expect("a key").officer().clone());
         let script = Arc::default();
         let connection = start_coordinator(directory.path(), Arc::clone(&script));
-        let desk = Desk { genesis, cluster, connection, order_life_millis: 3_600_000 };
+        let mut desk =
+            Desk::new(Trust::founded(genesis), connection, Fallback::Warn { memory: None, warn: |_| {} }, 3_600_000);
+        desk.cluster.officers.push(key.expect("a key").officer().clone());
         let access = Access::new(HERE.parse().expect("an address"));
         let app =
             Arc::new(App::open(ConsoleConfig { port: 0, desk, officer_key, registrar: None }, access).expect("opens"));

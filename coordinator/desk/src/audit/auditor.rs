@@ -7,6 +7,7 @@ use std::sync::Arc;
 use warifu_api::ApiClient;
 use warifu_client::card::{Card, Pin};
 use warifu_client::clock::now;
+use warifu_client::cluster::Trust;
 use warifu_client::keys::{KeyKind, LocalKey, OfficerKey};
 use warifu_protocol::audit_query::{
     Asker, AuditCall, AuditReply, BUCKET_MILLIS_MIN, CARD_GRANT_MILLIS_MAX, Count, Gap, Grant, KIND_SIGNATURE,
@@ -22,6 +23,7 @@ use super::coverage::{Answers, Coverage, Tally};
 use super::error::AuditError;
 use super::remote::{Remote, gather};
 use super::revisions::Revisions;
+use crate::facts::served_roster;
 use crate::progress::Progress;
 
 /// A reader of audit logs. It holds a temporary key, and neither the officer's key nor the card.
@@ -61,22 +63,13 @@ impl Counted {
 }
 
 impl Auditor {
-    /// Has an officer sign a grant for an hour. `cluster` is the local roster, which is used if the coordinator's is
-    /// older.
-    pub async fn of_officer(
-        genesis: &Genesis,
-        cluster: &ClusterRecord,
-        client: ApiClient,
-        officer: &OfficerKey,
-    ) -> Result<Self, AuditError> {
-        let revisions = Revisions::follow(genesis, client.roster().await?)?;
+    /// Has an officer sign a grant for an hour. The local roster is used if the coordinator's is older.
+    pub async fn of_officer(trust: &Trust, client: ApiClient, officer: &OfficerKey) -> Result<Self, AuditError> {
+        let genesis = &trust.genesis;
+        let revisions = Revisions::follow(genesis, served_roster(&client, trust).await?.orders().to_vec())?;
         let (grant, key) = draft(genesis, Asker::Officer(officer.officer().id.clone()), OFFICER_GRANT_MILLIS_MAX)?;
         let grant = SignedGrant { signature: officer.sign_grant(&grant)?, grant, certificates: Vec::new() };
-        let mut auditor = Self::new(genesis, revisions, Backend::Cluster(Remote::new(client, grant, key)));
-        if cluster.revision() > auditor.cluster.revision() {
-            auditor.cluster = cluster.clone();
-        }
-        Ok(auditor)
+        Ok(Self::new(genesis, revisions, Backend::Cluster(Remote::new(client, grant, key))))
     }
 
     /// Has a holder's card sign a grant for ten minutes, which shows only the entries in her name. `cluster` is the
@@ -110,6 +103,11 @@ impl Auditor {
     ) -> Result<Self, AuditError> {
         let (copies, revisions) = Copies::open(genesis, copies, progress).await?;
         Ok(Self::new(genesis, revisions, Backend::Copies(Arc::new(copies))))
+    }
+
+    /// Refuses a roster that the pin does not allow. Copies of archives bring their own.
+    pub fn check_pin(&self, trust: &Trust) -> Result<(), AuditError> {
+        Ok(trust.check_recorded(&self.revisions.orders)?)
     }
 
     fn new(genesis: &Genesis, revisions: Revisions, backend: Backend) -> Self {

@@ -6,10 +6,13 @@ use warifu_api::ApiError;
 use warifu_archive::ArchiveError;
 use warifu_archive::index::IndexError;
 use warifu_client::card::CardError;
+use warifu_client::cluster::RosterError;
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::LocalKeyError;
 use warifu_protocol::audit_query::AuditRefusal;
 use warifu_protocol::{LogId, NodeId, RosterChainError};
+
+use crate::facts::FactsError;
 
 /// An error in querying audit logs.
 #[derive(Debug, thiserror::Error)]
@@ -24,6 +27,10 @@ pub enum AuditError {
     CoordinatorOutdated,
     #[error("the roster orders do not verify against the genesis")]
     Roster(#[from] RosterChainError),
+    #[error(transparent)]
+    ServedRoster(#[from] FactsError),
+    #[error("the roster in the archives is refused")]
+    ArchivedRoster(#[from] RosterError),
     /// The call needs the registry or a running node.
     #[error("this needs a running cluster, not a copy of an archive")]
     NeedsCluster,
@@ -53,8 +60,10 @@ impl AuditError {
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
-            Self::Api(error) => ErrorKind::of_api(error),
-            Self::NobodyHeard(_) | Self::CoordinatorOutdated => ErrorKind::Unknown,
+            Self::Api(error) | Self::ServedRoster(FactsError::Api(error)) => ErrorKind::of_api(error),
+            Self::ServedRoster(FactsError::Unsigned { kind: ErrorKind::Unknown, .. })
+            | Self::NobodyHeard(_)
+            | Self::CoordinatorOutdated => ErrorKind::Unknown,
             Self::NeedsCluster | Self::EmptyPeriod => ErrorKind::Usage,
             _ => ErrorKind::Refused,
         }

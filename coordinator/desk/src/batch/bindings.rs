@@ -2,29 +2,29 @@
 
 use std::collections::BTreeMap;
 
-use warifu_api::ApiClient;
 use warifu_client::clock::now;
-use warifu_client::files;
 use warifu_pki::{Certificate, verify_card_signature};
 use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{Binding, Blob, Order, OrderCommand};
+use warifu_protocol::{Binding, Blob, OrderCommand};
 
 use super::draft::{Changes, Draft};
 use super::error::BatchError;
 use super::input::Input;
 use super::line::Line;
-use crate::directory::{card_kind, look_up};
+use crate::directory::card_kind;
+use crate::facts::Sites;
 use crate::orders::OrderFile;
 
 /// An order that ends sooner may expire while officers read the batch, so it is written again.
 pub(super) const REMAINING_MILLIS_MIN: u64 = 10 * 60 * 1000;
 
-pub(super) async fn plan(draft: &mut Draft<'_>, client: &ApiClient, inputs: &[Input]) -> Result<(), BatchError> {
-    let orders: Vec<Result<(Order, Binding), String>> = inputs.iter().map(|input| read(draft, &input.bytes)).collect();
+pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, inputs: &[Input]) -> Result<(), BatchError> {
+    let orders: Vec<Result<(OrderFile, Binding), String>> =
+        inputs.iter().map(|input| read(draft, &input.bytes)).collect();
     let keys: Vec<Lookup> =
         orders.iter().flatten().map(|(_, binding)| Lookup::Credential(binding.credential)).collect();
-    let mut rows = look_up(client, &keys).await?.into_iter();
+    let mut rows = sites.look_up(&keys).await?.into_iter();
     let (mut by_credential, mut by_card) = (BTreeMap::new(), BTreeMap::new());
     for (input, order) in inputs.iter().zip(orders) {
         let mut line = Line::of(&input.name);
@@ -37,7 +37,7 @@ pub(super) async fn plan(draft: &mut Draft<'_>, client: &ApiClient, inputs: &[In
                 line.name = format!("{} ({})", row.name(), row.subject.common_name());
             }
             let notice =
-                if matches!(order.body.command, OrderCommand::BindWithNotice { .. }) { " WITH NOTICE" } else { "" };
+                if matches!(order.0.body.command, OrderCommand::BindWithNotice { .. }) { " WITH NOTICE" } else { "" };
             line.action = format!("bind the {}{notice}", card_kind(kind));
             if [&row.cards, &row.suspended_cards, &row.pending_cards].iter().any(|cards| cards.contains(&card)) {
                 return Ok(Changes::default());
@@ -63,14 +63,14 @@ pub(super) async fn plan(draft: &mut Draft<'_>, client: &ApiClient, inputs: &[In
 }
 
 /// Reads an order that binds a card, and verifies the card's signature.
-pub(super) fn read(draft: &Draft<'_>, bytes: &[u8]) -> Result<(Order, Binding), String> {
-    let order: Order = files::from_json(bytes).map_err(|reason| format!("it is not an order file: {reason}"))?;
+pub(super) fn read(draft: &Draft<'_>, bytes: &[u8]) -> Result<(OrderFile, Binding), String> {
+    let order = OrderFile::parse(bytes).map_err(|reason| format!("it is not an order file: {reason}"))?;
     let (OrderCommand::BindAuthenticator { binding, certificate, card_signature, .. }
-    | OrderCommand::BindWithNotice { binding, certificate, card_signature, .. }) = &order.body.command
+    | OrderCommand::BindWithNotice { binding, certificate, card_signature, .. }) = &order.0.body.command
     else {
         return Err("the order does not bind a card".to_owned());
     };
-    if binding.cluster != draft.desk.cluster.cluster || order.body.cluster != binding.cluster {
+    if binding.cluster != draft.desk.cluster.cluster || order.0.body.cluster != binding.cluster {
         return Err("the binding is for another cluster".to_owned());
     }
     if !is_signed(binding, certificate, card_signature) {
@@ -89,15 +89,21 @@ fn is_signed(binding: &Binding, certificate: &Blob, signature: &Blob) -> bool {
 
 /// Returns an order that the nodes can apply now. The card signed only the binding, so an order that has expired or
 /// whose credential has changed is written again, without its approvals.
-pub(super) fn current(draft: &Draft<'_>, order: Order, row: &HolderRow) -> Result<OrderFile, String> {
+pub(super) fn current(draft: &Draft<'_>, order: OrderFile, row: &HolderRow) -> Result<OrderFile, String> {
     if !matches!(row.state, CredentialState::Certified | CredentialState::Active) {
         return Err(format!("the credential is {}; it must be certified or active", row.state));
     }
+    if let Some(named) = order.1.as_ref().filter(|named| named.holder != row.holder) {
+        return Err(format!(
+            "the card was collected from holder {}, but signed for another's credential: collect it again",
+            named.holder
+        ));
+    }
     let has_cards = !row.cards.is_empty() || !row.suspended_cards.is_empty();
-    if has_cards && matches!(order.body.command, OrderCommand::BindAuthenticator { bound_card: None, .. }) {
+    if has_cards && matches!(order.0.body.command, OrderCommand::BindAuthenticator { bound_card: None, .. }) {
         return Err("the holder has a card already, which must agree to this one".to_owned());
     }
     let is_current =
-        order.body.object_version == row.version && order.body.not_after > now().plus(REMAINING_MILLIS_MIN);
-    Ok(if is_current { OrderFile(order) } else { draft.order(order.body.command, row.version) })
+        order.0.body.object_version == row.version && order.0.body.not_after > now().plus(REMAINING_MILLIS_MIN);
+    Ok(if is_current { order } else { draft.order(order.0.body.command, row.version).for_row(row) })
 }

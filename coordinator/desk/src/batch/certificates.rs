@@ -2,24 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use warifu_api::ApiClient;
 use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::files::parse_certificates;
-use warifu_pki::{
-    Certificate, CertificateKey, PathError, SigningCertificateError, TrustAnchor, check_signing_certificate,
-};
+use warifu_pki::{Certificate, PathError, SigningCertificateError, TrustAnchor, check_signing_certificate};
 use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{AnchorKind, Blob, CertificateHash, CredentialId, OrderCommand, Sha256};
 use warifu_report::japan_time;
-use warifu_threshold::rsa::PublicKey;
 
 use super::draft::{Changes, Draft};
 use super::error::BatchError;
 use super::input::Input;
 use super::line::Line;
-use crate::directory::look_up;
+use crate::facts::{Sites, key_id};
 
 /// The CAs that a certificate may chain to.
 pub(super) struct Issuers {
@@ -29,7 +25,7 @@ pub(super) struct Issuers {
 
 pub(super) async fn plan(
     draft: &mut Draft<'_>,
-    client: &ApiClient,
+    sites: &Sites,
     files: &[Input],
     intermediates: &[Blob],
 ) -> Result<(), BatchError> {
@@ -60,7 +56,7 @@ pub(super) async fn plan(
 
     let ids: Vec<Option<Sha256>> = found.iter().map(|(_, one)| key_id(one.as_ref().ok()?.key())).collect();
     let keys: Vec<Lookup> = ids.iter().flatten().copied().map(Lookup::Key).collect();
-    let mut rows = look_up(client, &keys).await?.into_iter();
+    let mut rows = sites.look_up(&keys).await?.into_iter();
     let mut first: BTreeMap<CredentialId, (String, CertificateHash)> = BTreeMap::new();
     for ((mut line, certificate), id) in found.into_iter().zip(ids) {
         let row = id.and_then(|_| rows.next()?.pop());
@@ -131,13 +127,5 @@ pub(super) fn changes(
         certificate: certificate.der().into(),
         intermediates: checked.path.intermediate().map(|authority| Blob::from(authority.der())).into_iter().collect(),
     };
-    Ok(Changes { order: Some(draft.order(command, row.version)), ..Changes::default() })
-}
-
-/// Returns the identifier under which the cluster knows a key, if it can have such a key.
-pub(super) fn key_id(key: &CertificateKey) -> Option<Sha256> {
-    match key {
-        CertificateKey::Ed25519(key) => Some(Sha256::new(*key)),
-        other => Some(Sha256::new(PublicKey::from_modulus(&other.rsa_modulus()?).ok()?.id().0)),
-    }
+    Ok(Changes { order: Some(draft.order(command, row.version).for_row(row)), ..Changes::default() })
 }

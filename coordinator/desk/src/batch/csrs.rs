@@ -5,30 +5,28 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use futures::stream::{self, StreamExt as _};
-use warifu_api::{ApiClient, ApiError};
 use warifu_client::error::{ErrorKind, chain};
 use warifu_client::files::pem;
-use warifu_pki::verify_csr;
 use warifu_protocol::CredentialId;
-use warifu_protocol::directory::HolderRow;
+use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::wire::CredentialState;
 
-use super::certificates::key_id;
+use crate::facts::{Fact, FactsError, Sites, is_csr_of};
+
 use super::error::BatchError;
 use super::input::Input;
 use super::line::{Line, Report, Status};
 use super::run::{AT_ONCE, Counter};
-use super::selection::{Holders, ONLY_HOLDER, Selected};
+use super::selection::{Holders, ONLY_HOLDER, Selected, Source};
 use crate::Progress;
-use crate::retry::patiently;
 
 /// The time for which a batch waits for keys that the nodes are still generating.
 const KEYS_DEADLINE: Duration = Duration::from_secs(60);
 const KEYS_PAUSE: Duration = Duration::from_millis(500);
 
 /// Decides which holders need a CSR. `existing` has the files that an earlier run may have written.
-pub async fn plan_csrs(client: &ApiClient, holders: Holders, existing: &[Input]) -> Result<Vec<Line>, BatchError> {
-    let (selected, _) = holders.select(client, ONLY_HOLDER).await?;
+pub async fn plan_csrs(sites: &Sites, holders: Holders, existing: &[Input]) -> Result<Vec<Line>, BatchError> {
+    let (selected, _) = holders.select(sites, Source::Facts, ONLY_HOLDER).await?;
     let file_name =
         |input: &Input| Path::new(&input.name).file_name().unwrap_or_default().to_string_lossy().into_owned();
     let existing: BTreeMap<String, &Input> = existing.iter().map(|input| (file_name(input), input)).collect();
@@ -40,7 +38,7 @@ pub async fn plan_csrs(client: &ApiClient, holders: Holders, existing: &[Input])
                 _ if matches!(row.state, CredentialState::Revoked | CredentialState::Destroyed) => {
                     line.refuse(format!("the credential is {}", row.state));
                 }
-                Some(file) if is_csr_of(&file.bytes, &row) => line.skip(""),
+                Some(file) if holds_csr_of(&file.bytes, &row) => line.skip(""),
                 Some(_) => line.refuse(format!("{name} exists, and is not this holder's current CSR: remove it")),
                 None => {}
             }
@@ -52,26 +50,27 @@ pub async fn plan_csrs(client: &ApiClient, holders: Holders, existing: &[Input])
 
 /// Has the cluster sign the CSR of each planned line, and passes it to `save` as `<holder>.csr`, in PEM.
 pub async fn fetch_csrs(
-    client: &ApiClient,
+    sites: &Sites,
     mut lines: Vec<Line>,
     save: &(dyn Fn(Input) -> Result<(), String> + Sync),
     progress: &dyn Progress,
-) -> Report {
-    let until = Instant::now() + KEYS_DEADLINE;
-    let mut calls = Vec::new();
+) -> Result<Report, BatchError> {
+    let planned = lines.iter().filter(|line| line.status == Status::Planned);
+    let credentials: Vec<CredentialId> = planned.filter_map(|line| line.credential).collect();
+    let (rows, mut calls) = (await_keys(sites, credentials).await?, Vec::new());
     for (place, line) in lines.iter_mut().enumerate().filter(|(_, line)| line.status == Status::Planned) {
         line.status = Status::NotSent;
-        calls.extend(line.credential.map(|credential| fetch(client, place, credential, until)));
+        calls.extend(line.credential.map(|credential| fetch(sites, place, credential, rows.get(&credential))));
     }
     let mut counter = Counter::start(progress, "CSRs signed", calls.len());
     let mut answers = stream::iter(calls).buffer_unordered(AT_ONCE);
     while let Some((place, answer)) = answers.next().await {
         let line = &mut lines[place];
-        let is_unreachable = matches!(answer, Err(ApiError::Unreachable { .. } | ApiError::Deadline { .. }));
+        let is_unreachable = answer.as_ref().is_err_and(FactsError::is_offline);
         (line.status, line.detail) = match answer.map(|pem| save(Input { name: file_of(line), bytes: pem.into() })) {
             Ok(Ok(())) => (Status::Done, String::new()),
             Ok(Err(reason)) => (Status::Failed, reason),
-            Err(error) if ErrorKind::of_api(&error) == ErrorKind::Unknown => (Status::Unknown, chain(&error)),
+            Err(error) if error.kind() == ErrorKind::Unknown => (Status::Unknown, chain(&error)),
             Err(error) => (Status::Failed, chain(&error)),
         };
         counter.add(1);
@@ -79,23 +78,42 @@ pub async fn fetch_csrs(
             break;
         }
     }
-    Report::of(lines)
+    Ok(Report::of(lines))
+}
+
+/// Returns the credentials whose keys are ready by the deadline.
+async fn await_keys(
+    sites: &Sites,
+    mut waiting: Vec<CredentialId>,
+) -> Result<BTreeMap<CredentialId, Fact<HolderRow>>, FactsError> {
+    let (until, mut ready) = (Instant::now() + KEYS_DEADLINE, BTreeMap::new());
+    loop {
+        let keys: Vec<Lookup> = waiting.drain(..).map(Lookup::Credential).collect();
+        for row in sites.look_up(&keys).await?.into_iter().flatten() {
+            if row.state == CredentialState::Generating {
+                waiting.push(row.credential);
+            } else {
+                ready.insert(row.credential, row);
+            }
+        }
+        if waiting.is_empty() || Instant::now() >= until {
+            return Ok(ready);
+        }
+        tokio::time::sleep(KEYS_PAUSE).await;
+    }
 }
 
 async fn fetch(
-    client: &ApiClient,
+    sites: &Sites,
     place: usize,
     id: CredentialId,
-    until: Instant,
-) -> (usize, Result<String, ApiError>) {
-    loop {
-        match patiently(|| client.csr(id)).await {
-            Err(ApiError::Problem(problem)) if problem.code() == "credential-state" && Instant::now() < until => {
-                tokio::time::sleep(KEYS_PAUSE).await;
-            }
-            answer => return (place, answer.map(|answer| answer.pem)),
-        }
-    }
+    row: Option<&Fact<HolderRow>>,
+) -> (usize, Result<String, FactsError>) {
+    let answer = match row {
+        Some(row) => sites.csr(row).await,
+        None => sites.csr_of(id).await,
+    };
+    (place, answer.map(|answer| answer.pem))
 }
 
 /// A holder's identifier has no path separator. A leading dot would hide the file from the next run.
@@ -103,8 +121,6 @@ fn file_of(line: &Line) -> String {
     if line.id.starts_with('.') { format!("_{}.csr", line.id) } else { format!("{}.csr", line.id) }
 }
 
-fn is_csr_of(bytes: &[u8], row: &HolderRow) -> bool {
-    let blocks = pem::blocks(bytes).unwrap_or_default();
-    let request = blocks.first().and_then(|block| verify_csr(&block.der).ok());
-    request.is_some_and(|(subject, key)| subject == row.subject && key_id(&key) == row.key)
+fn holds_csr_of(bytes: &[u8], row: &HolderRow) -> bool {
+    matches!(&pem::blocks(bytes).unwrap_or_default()[..], [block] if is_csr_of(&block.der, row))
 }

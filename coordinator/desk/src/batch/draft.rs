@@ -12,11 +12,21 @@ use crate::orders::OrderFile;
 pub(super) struct Draft<'a> {
     pub(super) desk: &'a Desk,
     pub(super) reading: Option<String>,
+    pub(super) repeats: Vec<Repeat>,
     lines: Vec<Line>,
     orders: Vec<OrderFile>,
     /// Names and notes with the index of their line. Many share one order.
     names: Vec<(usize, Naming)>,
     notes: Vec<(usize, Annotation)>,
+}
+
+/// A line whose stop the coordinator reports as made before. The stop is sent again, because only receipts prove it.
+#[derive(Debug)]
+pub(super) struct Repeat {
+    /// The index of the line, whose first order is the stop.
+    pub(super) line: usize,
+    /// The reason, if the coordinator reports that as recorded too.
+    pub(super) recorded: Option<Annotation>,
 }
 
 /// The changes that one valid line needs. A line that needs none is done already.
@@ -29,7 +39,15 @@ pub(super) struct Changes {
 
 impl<'a> Draft<'a> {
     pub(super) const fn new(desk: &'a Desk) -> Self {
-        Self { desk, reading: None, lines: Vec::new(), orders: Vec::new(), names: Vec::new(), notes: Vec::new() }
+        Self {
+            desk,
+            reading: None,
+            repeats: Vec::new(),
+            lines: Vec::new(),
+            orders: Vec::new(),
+            names: Vec::new(),
+            notes: Vec::new(),
+        }
     }
 
     pub(super) fn order(&self, command: OrderCommand, version: ObjectVersion) -> OrderFile {

@@ -14,6 +14,7 @@ use super::input::List;
 use super::line::Line;
 use super::names::naming;
 use crate::directory::{DirectoryError, look_up};
+use crate::facts::Sites;
 use crate::holders::{ListedHolder, read_holders};
 
 /// The holders of a list who are to be enrolled.
@@ -29,7 +30,7 @@ pub struct EnrolmentPlan {
 }
 
 /// Compares a holder list with the cluster. A holder who has a credential with the same subject is done already.
-pub async fn plan_enrolment(client: &ApiClient, list: &List, is_rsa: bool) -> Result<EnrolmentPlan, BatchError> {
+pub async fn plan_enrolment(sites: &Sites, list: &List, is_rsa: bool) -> Result<EnrolmentPlan, BatchError> {
     let name = &list.input.name;
     let read = read_holders(&list.input.bytes, list.as_written)
         .map_err(|source| BatchError::List { name: name.clone(), source })?;
@@ -37,7 +38,7 @@ pub async fn plan_enrolment(client: &ApiClient, list: &List, is_rsa: bool) -> Re
         return Err(BatchError::Empty { name: name.clone(), what: "rows".to_owned() });
     }
     let keys: Vec<Lookup> = read.holders.iter().map(|one| Lookup::Holder(one.holder.clone())).collect();
-    let (known, warnings) = (look_up(client, &keys).await?, namesakes(client, &read.holders).await?);
+    let (known, warnings) = (sites.look_up(&keys).await?, namesakes(sites.client(), &read.holders).await?);
     let (mut lines, mut enrolments) = (Vec::new(), Vec::new());
     for fault in &read.faults {
         let mut line = Line { line: Some(fault.line), ..Line::of(name) };

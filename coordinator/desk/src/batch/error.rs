@@ -6,6 +6,7 @@ use warifu_client::error::ErrorKind;
 use warifu_client::files::FileError;
 
 use crate::directory::DirectoryError;
+use crate::facts::FactsError;
 use crate::holders::ListError;
 use crate::orders::OrderError;
 
@@ -29,6 +30,8 @@ pub enum BatchError {
     #[error(transparent)]
     Directory(#[from] DirectoryError),
     #[error(transparent)]
+    Facts(#[from] FactsError),
+    #[error(transparent)]
     Order(#[from] OrderError),
     #[error(transparent)]
     Connection(#[from] ConnectionError),
@@ -42,6 +45,7 @@ impl BatchError {
     pub const fn kind(&self) -> ErrorKind {
         match self {
             Self::Directory(error) => error.kind(),
+            Self::Facts(error) => error.kind(),
             Self::Order(error) => error.kind(),
             Self::Connection(error) => error.kind(),
             Self::Api(error) => ErrorKind::of_api(error),

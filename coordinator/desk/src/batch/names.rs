@@ -1,6 +1,5 @@
 //! Holders' names in kanji and kana.
 
-use warifu_api::ApiClient;
 use warifu_core::directory::fold;
 use warifu_protocol::CredentialId;
 use warifu_protocol::directory::Naming;
@@ -9,12 +8,13 @@ use super::columns::{HOLDER, KANA, KANJI};
 use super::draft::{Changes, Draft, optional_text};
 use super::error::BatchError;
 use super::input::List;
-use super::selection::{Holders, Selected};
+use super::selection::{Holders, Selected, Source};
+use crate::facts::Sites;
 
-pub(super) async fn plan(draft: &mut Draft<'_>, client: &ApiClient, list: List) -> Result<(), BatchError> {
-    let (selected, reading) = Holders::List(list).select(client, [&HOLDER, &KANJI, &KANA]).await?;
+pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, list: List) -> Result<(), BatchError> {
+    let (selected, reading) = Holders::List(list).select(sites, Source::Facts, [&HOLDER, &KANJI, &KANA]).await?;
     draft.reading = reading;
-    for Selected { mut line, row, values: [_, kanji, kana] } in selected {
+    for Selected { mut line, row, values: [_, kanji, kana], .. } in selected {
         let Some(row) = row else {
             draft.add_settled(line);
             continue;

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::str::FromStr;
 
-use warifu_api::ApiClient;
 use warifu_protocol::directory::{FacilityRow, Naming, TerminalRow};
 use warifu_protocol::{Name, Note, ObjectVersion, OrderCommand, PublicKey, TerminalId};
 
@@ -13,16 +12,16 @@ use super::draft::{Changes, Draft, optional_text};
 use super::error::BatchError;
 use super::input::List;
 use super::line::Line;
-use crate::directory::{facilities_by_id, terminals_by_id};
+use crate::facts::Sites;
 use crate::holders::SheetRow;
 
-pub(super) async fn plan_facilities(draft: &mut Draft<'_>, client: &ApiClient, list: &List) -> Result<(), BatchError> {
+pub(super) async fn plan_facilities(draft: &mut Draft<'_>, sites: &Sites, list: &List) -> Result<(), BatchError> {
     let sheet = list.sheet([&FACILITY, &FACILITY_NAME])?;
     draft.reading = Some(sheet.reading);
     // Nothing else shows that a facility's identifier is wrong, so a header with unknown names must not pass for one.
     let has_digit = |row: &SheetRow<2>| row.values[0].contains(|character: char| character.is_ascii_digit());
     let has_codes = !sheet.has_header && sheet.rows.iter().any(has_digit);
-    let known = facilities(client, &sheet.rows, 0).await?;
+    let known = facilities(sites, &sheet.rows, 0).await?;
     for (mut line, row) in distinct(list, &sheet.rows) {
         let Some(row) = row else {
             draft.add_settled(line);
@@ -58,12 +57,12 @@ fn facility_changes(
     })
 }
 
-pub(super) async fn plan_terminals(draft: &mut Draft<'_>, client: &ApiClient, list: &List) -> Result<(), BatchError> {
+pub(super) async fn plan_terminals(draft: &mut Draft<'_>, sites: &Sites, list: &List) -> Result<(), BatchError> {
     let sheet = list.sheet([&TERMINAL, &TERMINAL_KEY, &TERMINAL_FACILITY, &TERMINAL_NAME])?;
     draft.reading = Some(sheet.reading);
     let ids: Vec<TerminalId> = sheet.rows.iter().filter_map(|row| parse("", &row.values[0]).ok()).collect();
-    let known = terminals_by_id(client, &ids).await?.into_iter().map(|row| (row.terminal, row)).collect();
-    let facilities = facilities(client, &sheet.rows, 2).await?;
+    let known = sites.terminals(&ids).await?.into_iter().map(|row| (row.terminal, row.into_inner())).collect();
+    let facilities = facilities(sites, &sheet.rows, 2).await?;
     let mut keys = BTreeMap::new();
     for (mut line, row) in distinct(list, &sheet.rows) {
         let Some(SheetRow { values, .. }) = row else {
@@ -116,11 +115,11 @@ pub(super) fn terminal_changes(
     })
 }
 
-pub(super) async fn plan_end(draft: &mut Draft<'_>, client: &ApiClient, facility: Name) -> Result<(), BatchError> {
+pub(super) async fn plan_end(draft: &mut Draft<'_>, sites: &Sites, facility: Name) -> Result<(), BatchError> {
     let mut line = Line { id: facility.to_string(), action: "END the facility".to_owned(), ..Line::of("") };
-    let found = facilities_by_id(client, std::slice::from_ref(&facility)).await?.pop();
+    let found = sites.facilities(std::slice::from_ref(&facility)).await?.pop();
     let changes = found.ok_or_else(|| format!("facility {facility} is not enrolled")).map(|row| {
-        line.name = row.name.unwrap_or_default();
+        line.name = row.name.clone().unwrap_or_default();
         let order = row.ended_at.is_none().then(|| draft.order(OrderCommand::EndFacility { facility }, row.version));
         Changes { order, ..Changes::default() }
     });
@@ -148,13 +147,13 @@ fn distinct<'a, const N: usize>(list: &List, rows: &'a [SheetRow<N>]) -> Vec<(Li
 
 /// Reads the facilities that one column names.
 async fn facilities<const N: usize>(
-    client: &ApiClient,
+    sites: &Sites,
     rows: &[SheetRow<N>],
     column: usize,
 ) -> Result<BTreeMap<Name, FacilityRow>, BatchError> {
     let ids: BTreeSet<Name> = rows.iter().filter_map(|row| parse("", &row.values[column]).ok()).collect();
-    let found = facilities_by_id(client, &Vec::from_iter(ids)).await?;
-    Ok(found.into_iter().map(|row| (row.facility.clone(), row)).collect())
+    let found = sites.facilities(&Vec::from_iter(ids)).await?;
+    Ok(found.into_iter().map(|row| (row.facility.clone(), row.into_inner())).collect())
 }
 
 fn new_name(cell: &str, known: Option<&str>) -> Result<Option<Note>, String> {

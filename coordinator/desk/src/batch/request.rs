@@ -41,29 +41,29 @@ impl Desk {
     /// change. Invalid lines get no order, so the caller decides whether the others go ahead.
     pub async fn plan_batch(&self, request: BatchRequest, progress: &dyn Progress) -> Result<Batch, BatchError> {
         let _activity = Activity::start(progress, "comparing the batch with the cluster");
-        let (client, mut draft) = (self.connection.client()?, Draft::new(self));
+        let (sites, mut draft) = (self.sites()?, Draft::new(self));
         match request {
             BatchRequest::Certificates { files, .. } | BatchRequest::Bindings { files } if files.len() > LINES_MAX => {
                 return Err(BatchError::TooLong { max: LINES_MAX });
             }
             BatchRequest::Certificates { files, intermediates } => {
-                certificates::plan(&mut draft, &client, &files, &intermediates).await?;
+                certificates::plan(&mut draft, sites, &files, &intermediates).await?;
             }
-            BatchRequest::Bindings { files } => bindings::plan(&mut draft, &client, &files).await?,
+            BatchRequest::Bindings { files } => bindings::plan(&mut draft, sites, &files).await?,
             BatchRequest::Suspend { holders, reason } => {
-                stops::plan(&mut draft, &client, Stop::Suspend, &holders, reason.as_ref()).await?;
+                stops::plan(&mut draft, sites, Stop::Suspend, &holders, reason.as_ref()).await?;
             }
             BatchRequest::Revoke { holders, reason } => {
-                stops::plan(&mut draft, &client, Stop::Revoke, &holders, reason.as_ref()).await?;
+                stops::plan(&mut draft, sites, Stop::Revoke, &holders, reason.as_ref()).await?;
             }
-            BatchRequest::Terminals(list) => places::plan_terminals(&mut draft, &client, &list).await?,
-            BatchRequest::Facilities(list) => places::plan_facilities(&mut draft, &client, &list).await?,
-            BatchRequest::Names(list) => names::plan(&mut draft, &client, list).await?,
-            BatchRequest::EndFacility(facility) => places::plan_end(&mut draft, &client, facility).await?,
+            BatchRequest::Terminals(list) => places::plan_terminals(&mut draft, sites, &list).await?,
+            BatchRequest::Facilities(list) => places::plan_facilities(&mut draft, sites, &list).await?,
+            BatchRequest::Names(list) => names::plan(&mut draft, sites, list).await?,
+            BatchRequest::EndFacility(facility) => places::plan_end(&mut draft, sites, facility).await?,
         }
-        let reading = draft.reading.take();
+        let (reading, repeats) = (draft.reading.take(), std::mem::take(&mut draft.repeats));
         let (mut lines, mut orders) = draft.finish();
         waiting::adopt(self, &mut lines, &mut orders).await?;
-        Ok(Batch { lines, plan: Plan::new(orders, Attachment::None), reading, results: BTreeMap::new() })
+        Ok(Batch { lines, plan: Plan::new(orders, Attachment::None), reading, repeats, results: BTreeMap::new() })
     }
 }

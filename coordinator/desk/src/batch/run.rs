@@ -1,6 +1,6 @@
 //! The approval and submission of a batch.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use futures::future::join_all;
@@ -10,18 +10,23 @@ use warifu_client::keys::OfficerKey;
 use warifu_core::describe;
 use warifu_protocol::{OrderId, StopCommand};
 
+use super::draft::Repeat;
 use super::error::BatchError;
 use super::line::{Line, Report, Status};
+use crate::facts::{Claim, Sites};
 use crate::orders::{
-    Attachment, OrderError, OrderFile, REPLAYED, STOP_DEADLINE, STOP_PAUSE, approvals_text, await_stop, stop_text,
+    Attachment, OrderError, OrderFile, REPLAYED, STOP_DEADLINE, STOP_PAUSE, SentStop, StopVerifier, approvals_text,
+    stop_text,
 };
 use crate::progress::Activity;
 use crate::receipts::ReceiptsFile;
-use crate::retry::until_known;
+use crate::retry::{patiently, until_known};
 use crate::{Desk, Plan, Progress, StopWait};
 
 /// Requests in flight at once: enough to share the nodes' disk writes, and few beside signing.
 pub(super) const AT_ONCE: usize = 8;
+
+const NOT_RECORDED: &str = "the change was made, but its name or reason is not recorded yet";
 
 /// A planned batch.
 #[derive(Debug)]
@@ -31,6 +36,7 @@ pub struct Batch {
     pub plan: Plan,
     /// A description of the list's format, if the batch has a list.
     pub reading: Option<String>,
+    pub(super) repeats: Vec<Repeat>,
     /// The status of each order that is settled, with the reason.
     pub(super) results: BTreeMap<OrderId, (Status, String)>,
 }
@@ -73,8 +79,8 @@ impl Batch {
     /// # Errors
     /// Only if nothing was sent. Every later failure is in the report.
     pub async fn run(self, desk: &Desk, wait: StopWait, progress: &dyn Progress) -> Result<Report, BatchError> {
-        let client = desk.connection.client()?;
-        let Self { mut lines, plan, mut results, .. } = self;
+        let sites = desk.sites()?;
+        let Self { mut lines, plan, mut results, repeats, .. } = self;
         let mut ready = Vec::new();
         for order in plan.orders() {
             let id = order.0.body.id;
@@ -91,12 +97,13 @@ impl Batch {
                 }
             }
         }
-        let mut stops = send_all(&client, &ready, &mut results, progress).await;
+        let repeated = repeats.iter().filter_map(|repeat| lines[repeat.line].orders.first().copied()).collect();
+        let mut stops = send_all(sites, &ready, &repeated, &mut results, progress).await;
         if wait == StopWait::UntilDone {
-            await_stops(&client, &mut stops, progress).await;
+            await_stops(sites, &mut stops, progress).await;
         }
         let mut receipts = Vec::new();
-        for (order, report) in stops {
+        for (order, SentStop { report, .. }) in stops {
             let result = match (report.state, wait) {
                 (StopReportState::Done, _) => (Status::Done, String::new()),
                 (StopReportState::Draining, StopWait::No) => (Status::Done, stop_text(&report)),
@@ -109,8 +116,37 @@ impl Batch {
                 gone: report.gone,
             });
         }
+        confirm(sites, ready, &mut results).await;
         lines.iter_mut().for_each(|line| conclude(line, &results));
+        conclude_repeats(sites, repeats, &mut lines).await;
         Ok(Report { lines, receipts })
+    }
+}
+
+/// Has the sites confirm the orders that the coordinator reports as applied. Stops have their receipts instead.
+async fn confirm(sites: &Sites, mut orders: Vec<&OrderFile>, results: &mut BTreeMap<OrderId, (Status, String)>) {
+    orders.retain(|OrderFile(order, _)| {
+        !order.body.command.is_stopping() && matches!(results.get(&order.body.id), Some((Status::Done, _)))
+    });
+    let claims: Vec<Claim> = orders.iter().map(|order| Claim::Applied(order.0.body.digest())).collect();
+    for (place, error) in sites.unconfirmed(&claims).await {
+        results.insert(orders[place].0.body.id, (Status::Unknown, chain(&error)));
+    }
+}
+
+/// Marks the lines that only repeated a stop, once the sites have confirmed their reasons.
+async fn conclude_repeats(sites: &Sites, repeats: Vec<Repeat>, lines: &mut [Line]) {
+    let (mut places, mut claims) = (Vec::new(), Vec::new());
+    for Repeat { line, recorded } in repeats {
+        if lines[line].status == Status::Done && lines[line].orders.len() == 1 {
+            lines[line].status = Status::AlreadyDone;
+            claims.extend(recorded.map(Claim::Noted));
+            places.resize(claims.len(), line);
+        }
+    }
+    for (claim, error) in sites.unconfirmed(&claims).await {
+        let line = &mut lines[places[claim]];
+        (line.status, line.detail) = (Status::Unknown, format!("{NOT_RECORDED}: {}", chain(&error)));
     }
 }
 
@@ -121,7 +157,7 @@ pub(super) fn conclude(line: &mut Line, results: &BTreeMap<OrderId, (Status, Str
     let Some((status, reason)) = own.iter().rev().max_by_key(|(status, _)| *status) else { return };
     line.status = *status;
     if *status != Status::Done && own[0].0 == Status::Done {
-        line.detail = format!("the change was made, but its name or reason is not recorded yet: {reason}");
+        line.detail = format!("{NOT_RECORDED}: {reason}");
     } else if !reason.is_empty() {
         line.detail.clone_from(reason);
     }
@@ -129,29 +165,35 @@ pub(super) fn conclude(line: &mut Line, results: &BTreeMap<OrderId, (Status, Str
 
 /// Sends the orders, one kind after the other, and returns the reports of the stops.
 async fn send_all<'a>(
-    client: &ApiClient,
+    sites: &Sites,
     orders: &[&'a OrderFile],
+    repeated: &BTreeSet<OrderId>,
     results: &mut BTreeMap<OrderId, (Status, String)>,
     progress: &dyn Progress,
-) -> Vec<(&'a OrderFile, StopReport)> {
+) -> Vec<(&'a OrderFile, SentStop)> {
+    let mut verifier = StopVerifier::new(sites);
     let (mut counter, mut stops) = (Counter::start(progress, "orders sent", orders.len()), Vec::new());
     let kinds: Vec<&[&OrderFile]> =
         orders.chunk_by(|one, other| one.0.body.command.kind() == other.0.body.command.kind()).collect();
     let parts: Vec<&[&OrderFile]> = kinds.into_iter().flat_map(|kind| kind.chunks(AT_ONCE)).collect();
     for part in parts {
-        let calls: Vec<_> = part.iter().map(|order| send(client, order)).collect();
+        let calls: Vec<_> =
+            part.iter().map(|order| send(sites.client(), order, repeated.contains(&order.0.body.id))).collect();
         let answers = join_all(calls).await;
         let mut is_available = false;
         for (order, answer) in part.iter().zip(answers) {
-            let result = match answer {
-                Ok(report) => {
-                    stops.extend(report.map(|report| (*order, report)));
-                    (Status::Done, String::new())
+            is_available |= !answer.as_ref().is_err_and(|error| ErrorKind::of_api(error) == ErrorKind::Unknown);
+            let sent = match answer {
+                Ok(claimed) if order.0.body.command.is_stopping() => {
+                    verifier.verify(order, claimed).await.map(|stop| stops.push((*order, stop)))
                 }
-                Err(error) if ErrorKind::of_api(&error) == ErrorKind::Unknown => (Status::Unknown, chain(&error)),
+                answer => answer.map(drop).map_err(OrderError::from),
+            };
+            let result = match sent {
+                Ok(()) => (Status::Done, String::new()),
+                Err(error) if error.kind() == ErrorKind::Unknown => (Status::Unknown, chain(&error)),
                 Err(error) => (Status::Failed, chain(&error)),
             };
-            is_available |= result.0 != Status::Unknown;
             results.insert(order.0.body.id, result);
         }
         counter.add(part.len());
@@ -162,24 +204,36 @@ async fn send_all<'a>(
     stops
 }
 
-async fn send(client: &ApiClient, OrderFile(order): &OrderFile) -> Result<Option<StopReport>, ApiError> {
+async fn send(
+    client: &ApiClient,
+    OrderFile(order, _): &OrderFile,
+    is_repeat: bool,
+) -> Result<Option<StopReport>, ApiError> {
     match until_known(|| client.order(order)).await {
         // A replayed stop stays an error: the log refuses it only if the stop has been lifted since.
         Err(ApiError::Problem(problem)) if problem.code() == REPLAYED && !order.body.command.is_stopping() => Ok(None),
+        // The log refuses to stop a credential that has ended, but the nodes give receipts.
+        Err(ApiError::Problem(problem)) if is_repeat && problem.code() == "credential-state" => {
+            let stop = StopCommand::Order(order.clone()).id();
+            match patiently(|| client.stop(stop)).await {
+                Ok(report) if !report.receipts.is_empty() => Ok(Some(report)),
+                Ok(_) | Err(_) => Err(ApiError::Problem(problem)),
+            }
+        }
         answer => Ok(answer?.stop),
     }
 }
 
 /// The stops began together, so the others are complete or nearly so once the first is.
-async fn await_stops(client: &ApiClient, stops: &mut [(&OrderFile, StopReport)], progress: &dyn Progress) {
+async fn await_stops(sites: &Sites, stops: &mut [(&OrderFile, SentStop)], progress: &dyn Progress) {
     let until = Instant::now() + STOP_DEADLINE;
     let mut counter =
         Counter::start(progress, "stops complete; signatures that had begun expire within 30 s", stops.len());
-    for (_, report) in stops {
-        while let Err(error) = await_stop(client, report, until, |_| {}).await {
+    for (_, stop) in stops {
+        while let Err(error) = stop.wait(sites, until, |_| {}).await {
             match error {
-                _ if Instant::now() < until => tokio::time::sleep(STOP_PAUSE).await,
-                ApiError::Unreachable { .. } | ApiError::Deadline { .. } => return,
+                OrderError::Api(_) if Instant::now() < until => tokio::time::sleep(STOP_PAUSE).await,
+                OrderError::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. }) => return,
                 _ => break,
             }
         }

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use warifu_api::ApiClient;
-use warifu_protocol::CredentialId;
 use warifu_protocol::directory::{HolderRow, Lookup, Search};
+use warifu_protocol::{CredentialId, Name};
 
 use super::columns::{CREDENTIAL, HOLDER};
 use super::error::BatchError;
 use super::input::{LINES_MAX, List};
 use super::line::{Line, Status};
 use crate::directory::{CredentialRef, DirectoryError, find_all, look_up};
+use crate::facts::{Fact, Sites};
 use crate::holders::Column;
 
 /// The holders of a batch.
@@ -27,29 +27,46 @@ pub enum Holders {
 pub(super) struct Selected<const N: usize> {
     pub(super) line: Line,
     pub(super) row: Option<HolderRow>,
+    /// True if the credential was found by its holder's identifier.
+    pub(super) is_by_holder: bool,
     /// The values of the list's columns.
     pub(super) values: [String; N],
+}
+
+/// The source of the rows.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Source {
+    Facts,
+    /// The coordinator alone. This is for stops, which do not wait for facts and name their holders instead.
+    Coordinator,
 }
 
 impl Holders {
     /// Looks the holders up. The first of the `columns` is the holder's. Also returns how a list was read.
     pub(super) async fn select<const N: usize>(
         &self,
-        client: &ApiClient,
+        sites: &Sites,
+        source: Source,
         mut columns: [&Column; N],
     ) -> Result<(Vec<Selected<N>>, Option<String>), BatchError> {
-        let bare = |line, row| Selected { line, row, values: std::array::from_fn(|_| String::new()) };
+        let bare = |id| Selected {
+            line: Line { id, ..Line::of("") },
+            row: None,
+            is_by_holder: false,
+            values: std::array::from_fn(|_| String::new()),
+        };
         let (mut selected, mut keys, mut reading) = (Vec::new(), Vec::new(), None);
         match self {
             Self::Found(search) => {
-                let page = find_all(client, search, LINES_MAX).await?;
+                let page = find_all(sites.client(), search, LINES_MAX).await?;
                 if page.next.is_some() {
                     return Err(BatchError::TooLong { max: LINES_MAX });
                 }
-                selected.extend(page.holders.into_iter().map(|row| bare(Line::of(""), Some(row))));
+                selected.extend(page.holders.iter().map(|row| bare(row.credential.to_string())));
+                keys.extend(page.holders.iter().map(|row| Lookup::Credential(row.credential)).enumerate());
             }
             Self::Named(named) => {
-                selected.extend(named.iter().map(|one| bare(Line { id: one.to_string(), ..Line::of("") }, None)));
+                selected.extend(named.iter().map(|one| bare(one.to_string())));
                 keys.extend(named.iter().map(CredentialRef::lookup).enumerate());
             }
             Self::List(list) => {
@@ -66,14 +83,27 @@ impl Holders {
                         Err(error) if row.fault.is_none() => line.refuse(error),
                         Ok(_) | Err(_) => {}
                     }
-                    selected.push(Selected { line, row: None, values: row.values });
+                    selected.push(Selected { line, row: None, is_by_holder: false, values: row.values });
                 }
             }
         }
         let (places, keys): (Vec<usize>, Vec<Lookup>) = keys.into_iter().unzip();
-        for (place, rows) in places.into_iter().zip(look_up(client, &keys).await?) {
-            let row = &mut selected[place].row;
-            *row = row.take().or_else(|| rows.into_iter().next());
+        let found: Vec<Option<HolderRow>> = match source {
+            Source::Facts => sites
+                .look_up(&keys)
+                .await?
+                .into_iter()
+                .map(|rows| rows.into_iter().next().map(Fact::into_inner))
+                .collect(),
+            Source::Coordinator => {
+                look_up(sites.client(), &keys).await?.into_iter().map(|rows| rows.into_iter().next()).collect()
+            }
+        };
+        for ((place, key), row) in places.into_iter().zip(keys).zip(found) {
+            let one = &mut selected[place];
+            if one.row.is_none() {
+                (one.row, one.is_by_holder) = (row, matches!(key, Lookup::Holder(_)));
+            }
         }
         settle(&mut selected);
         Ok((selected, reading))
@@ -89,17 +119,19 @@ fn listed_keys(id: &str) -> Result<Vec<Lookup>, DirectoryError> {
 
 /// Refuses unknown holders, and settles the lines that repeat an earlier one.
 pub(super) fn settle<const N: usize>(selected: &mut [Selected<N>]) {
-    let mut first: BTreeMap<CredentialId, (String, Vec<String>)> = BTreeMap::new();
-    for Selected { line, row, values } in selected.iter_mut().filter(|one| one.line.status == Status::Planned) {
+    // A coordinator could give two holders one credential, so that the second line passes for a repetition.
+    let mut first: BTreeMap<(CredentialId, Name), (String, Vec<String>)> = BTreeMap::new();
+    for Selected { line, row, values, .. } in selected.iter_mut().filter(|one| one.line.status == Status::Planned) {
         let Some(found) = row else {
             line.refuse(DirectoryError::Unknown { id: line.id.clone() });
             continue;
         };
         line.identify(found);
         let others = values.get(1..).unwrap_or_default();
-        match first.get(&found.credential) {
+        let key = (found.credential, found.holder.clone());
+        match first.get(&key) {
             None => {
-                first.insert(found.credential, (line.mention(), others.to_vec()));
+                first.insert(key, (line.mention(), others.to_vec()));
                 continue;
             }
             Some((earlier, same)) if same == others => line.skip(format!("it repeats {earlier}")),

@@ -1,14 +1,16 @@
 //! Suspensions and revocations, with their reasons.
+//!
+//! The rows come from the coordinator alone. So each stop names its holder, and no row is a reason to leave a stop out.
 
-use warifu_api::ApiClient;
 use warifu_protocol::directory::{Annotation, HolderRow};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CredentialChange, Note, ObjectVersion, OrderCommand};
+use warifu_protocol::{CredentialChange, NamedHolder, Note, ObjectVersion, OrderCommand};
 
 use super::columns::{HOLDER, REASON};
-use super::draft::{Changes, Draft};
+use super::draft::{Changes, Draft, Repeat};
 use super::error::BatchError;
-use super::selection::{Holders, Selected};
+use super::selection::{Holders, Selected, Source};
+use crate::facts::Sites;
 use crate::retry::patiently;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -19,14 +21,16 @@ pub(super) enum Stop {
 
 pub(super) async fn plan(
     draft: &mut Draft<'_>,
-    client: &ApiClient,
+    sites: &Sites,
     stop: Stop,
     holders: &Holders,
     default_reason: Option<&Note>,
 ) -> Result<(), BatchError> {
-    let (selected, reading) = holders.select(client, [&HOLDER, &REASON]).await?;
+    let (selected, reading) = holders.select(sites, Source::Coordinator, [&HOLDER, &REASON]).await?;
     draft.reading = reading;
-    for Selected { mut line, row, values: [_, reason] } in selected {
+    let credentials: Vec<_> = selected.iter().filter_map(|one| one.line.credential).collect();
+    let signed = sites.by_id_at_once(&credentials).await;
+    for (place, Selected { mut line, row, is_by_holder, values: [_, reason] }) in selected.into_iter().enumerate() {
         let Some(row) = row else {
             draft.add_settled(line);
             continue;
@@ -34,45 +38,65 @@ pub(super) async fn plan(
         let reason = if reason.is_empty() { default_reason.map(Note::to_string).unwrap_or_default() } else { reason };
         let verb = if stop == Stop::Revoke { "REVOKE" } else { "suspend" };
         line.action = if reason.is_empty() { verb.to_owned() } else { format!("{verb}: {reason}") };
-        let mut changes = changes(draft, stop, &row, &reason);
-        if let Ok(Changes { order: None, note, .. }) = &mut changes {
-            line.detail = format!("the credential is {}", row.state);
+        let mut changes = changes(draft, stop, &row, is_by_holder, &reason);
+        match signed.get(&row.credential) {
+            Some(fact) if fact.holder == row.holder => line.identify(fact),
+            Some(fact) => {
+                let (url, other) = (sites.client().url(), &fact.holder);
+                changes = Err(format!(
+                    "the coordinator at {url} returns the credential of holder {other}: report it, and use another one"
+                ));
+            }
+            None => "the sites have not signed this name".clone_into(&mut line.detail),
+        }
+        if let (Ok(Changes { note, .. }), true) = (&mut changes, is_made(stop, &row)) {
+            line.detail = format!("the credential is listed as {}; the stop is repeated for its receipts", row.state);
+            let mut recorded = None;
             // An earlier run may have ended between the stop and its note.
             if let Some(Annotation { note: text, .. }) = note {
-                let history = patiently(|| client.history(row.credential)).await?;
-                let recorded = CredentialChange::Annotated { note: text.clone() };
-                if history.iter().any(|event| event.change.known() == Some(&recorded)) {
-                    *note = None;
-                } else {
-                    line.detail.push_str(", so only the reason is recorded");
-                }
+                let history = patiently(|| sites.client().history(row.credential)).await?;
+                let change = CredentialChange::Annotated { note: text.clone() };
+                recorded = note.take_if(|_| history.iter().any(|event| event.change.known() == Some(&change)));
             }
+            draft.repeats.push(Repeat { line: place, recorded });
         }
         draft.add(line, changes);
     }
     Ok(())
 }
 
-pub(super) fn changes(draft: &Draft<'_>, stop: Stop, row: &HolderRow, reason: &str) -> Result<Changes, String> {
+pub(super) fn is_made(stop: Stop, row: &HolderRow) -> bool {
+    has_ended(row) || (stop == Stop::Suspend && row.suspended_by_order)
+}
+
+const fn has_ended(row: &HolderRow) -> bool {
+    matches!(row.state, CredentialState::Revoked | CredentialState::Destroyed)
+}
+
+pub(super) fn changes(
+    draft: &Draft<'_>,
+    stop: Stop,
+    row: &HolderRow,
+    is_by_holder: bool,
+    reason: &str,
+) -> Result<Changes, String> {
     let credential = row.credential;
     let command = match (stop, row.state) {
-        (Stop::Revoke, CredentialState::Revoked | CredentialState::Destroyed) => None,
-        (Stop::Suspend, CredentialState::Revoked | CredentialState::Destroyed) => return Ok(Changes::default()),
         (_, CredentialState::Generating) => {
             return Err("the key is not ready yet: try again in a few minutes".to_owned());
         }
-        (Stop::Revoke, _) => Some(OrderCommand::Revoke { credential }),
+        (Stop::Revoke, _) => OrderCommand::Revoke { credential },
         (Stop::Suspend, CredentialState::Generated) => {
             return Err("the credential has no certificate, so it cannot sign and cannot be suspended".to_owned());
         }
-        (Stop::Suspend, _) => (!row.suspended_by_order).then_some(OrderCommand::Suspend { credential }),
+        (Stop::Suspend, _) => OrderCommand::Suspend { credential },
     };
+    let (order, holder) =
+        (draft.order(command, ObjectVersion(0)), NamedHolder { holder: row.holder.clone(), subject: None });
+    let order = if is_by_holder { order.naming(holder) } else { order.for_row(row) };
+    let has_note = !reason.is_empty() && (stop == Stop::Revoke || !has_ended(row));
     let noun = if stop == Stop::Revoke { "revocation" } else { "suspension" };
-    let note = (!reason.is_empty()).then(|| format!("{noun} ordered: {reason}").parse::<Note>());
+    let note = has_note.then(|| format!("{noun} ordered: {reason}").parse::<Note>());
     let note = note.transpose().map_err(|error| format!("the reason is refused: {error}"))?;
-    Ok(Changes {
-        order: command.map(|command| draft.order(command, ObjectVersion(0))),
-        note: note.map(|note| Annotation { credential, note }),
-        name: None,
-    })
+    Ok(Changes { order: Some(order), note: note.map(|note| Annotation { credential, note }), name: None })
 }

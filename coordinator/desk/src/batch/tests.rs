@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use warifu_client::clock::now;
+use warifu_client::cluster::Trust;
 use warifu_client::connection::Connection;
 use warifu_client::files::json_bytes;
 use warifu_core::directory::{HolderIndex, answer};
@@ -11,21 +12,23 @@ use warifu_core::registry::Registry as _;
 use warifu_pki::{Certificate, TrustAnchor};
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, HolderRow, Lookup};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{AnchorKind, CredentialId, OrderCommand, OrderId};
+use warifu_protocol::{AnchorKind, CredentialId, NamedHolder, OrderCommand, OrderId};
 use warifu_testkit::{Ca, DAY, DESK, Holder, RETIRED, Signer, World, name, set_validity};
 
-use super::certificates::{self, Issuers, key_id};
+use super::certificates::{self, Issuers};
 use super::draft::{Changes, Draft};
 use super::selection::{Selected, settle};
 use super::stops::{self, Stop};
 use super::{BatchRequest, Holders, Input, Line, List, Status, bindings, name_orders, places, run};
+use crate::facts::{Fallback, key_id};
 use crate::{Desk, Silent, StopWait};
 
 fn desk_of(world: &World) -> Desk {
     let connection =
         Connection { url: None, ca: None, certificate: None, key: None, proxy: None, timeout: Duration::ZERO };
-    let cluster = world.store.cluster().expect("a cluster");
-    Desk { genesis: world.genesis.clone(), cluster, connection, order_life_millis: DAY }
+    let mut desk = Desk::new(Trust::founded(world.genesis.clone()), connection, Fallback::Never, DAY);
+    desk.cluster = world.store.cluster().expect("a cluster");
+    desk
 }
 
 fn ask(world: &World, query: &DirectoryQuery) -> DirectoryAnswer {
@@ -53,24 +56,29 @@ fn assert_says(verdict: &str, expected: &str) {
 }
 
 #[test]
-fn a_stop_is_planned_only_where_it_changes_something() {
+fn a_stop_names_its_holder_and_is_repeated_where_it_is_listed_as_made() {
     let (world, [physician, _]) = World::ready();
     let (desk, row) = (desk_of(&world), row_of(&world, physician.credential));
     let long = "長".repeat(200);
     for (stop, state, suspended_by_order, reason, expected) in [
-        (Stop::Revoke, CredentialState::Suspended, true, "left", "credential-revoked"),
-        (Stop::Revoke, CredentialState::Destroyed, false, "", "done"),
+        (Stop::Revoke, CredentialState::Suspended, true, "left", "credential-revoked anew"),
+        (Stop::Revoke, CredentialState::Destroyed, false, "", "credential-revoked again"),
         (Stop::Revoke, CredentialState::Generating, false, "", "not ready"),
         (Stop::Revoke, CredentialState::Active, false, long.as_str(), "the reason is refused"),
         (Stop::Revoke, CredentialState::Active, false, "a\u{1b}[2J", "unprintable"),
         // A new certificate would lift a suspension that only its expiry caused.
-        (Stop::Suspend, CredentialState::Suspended, false, "", "credential-suspended"),
-        (Stop::Suspend, CredentialState::Suspended, true, "", "done"),
-        (Stop::Suspend, CredentialState::Revoked, false, "", "done"),
+        (Stop::Suspend, CredentialState::Suspended, false, "", "credential-suspended anew"),
+        (Stop::Suspend, CredentialState::Suspended, true, "", "credential-suspended again"),
+        (Stop::Suspend, CredentialState::Revoked, false, "", "credential-suspended again"),
         (Stop::Suspend, CredentialState::Generated, false, "", "no certificate"),
     ] {
         let row = HolderRow { state, suspended_by_order, ..row.clone() };
-        assert_says(&verdict(stops::changes(&Draft::new(&desk), stop, &row, reason)), expected);
+        let changes = stops::changes(&Draft::new(&desk), stop, &row, true, reason);
+        if let Ok(Changes { order: Some(order), .. }) = &changes {
+            assert!(order.0.body.names(&NamedHolder { holder: row.holder.clone(), subject: None }), "{state}");
+        }
+        let time = if stops::is_made(stop, &row) { "again" } else { "anew" };
+        assert_says(&format!("{} {time}", verdict(changes)), expected);
     }
 }
 
@@ -78,8 +86,9 @@ fn a_stop_is_planned_only_where_it_changes_something() {
 fn a_holder_who_is_listed_twice_counts_once_unless_the_lines_differ() {
     let (world, [physician, _]) = World::generated();
     let row = Some(row_of(&world, physician.credential));
-    let mut selected = [(row.clone(), "a"), (row.clone(), "a"), (row, "b"), (None, "a")]
-        .map(|(row, reason)| Selected { line: Line::of("list"), row, values: [String::new(), reason.to_owned()] });
+    let mut selected = [(row.clone(), "a"), (row.clone(), "a"), (row, "b"), (None, "a")].map(|(row, reason)| {
+        Selected { line: Line::of("list"), row, is_by_holder: true, values: [String::new(), reason.to_owned()] }
+    });
     settle(&mut selected);
     let expected =
         [(Status::Planned, true), (Status::AlreadyDone, false), (Status::Invalid, false), (Status::Invalid, false)];
@@ -120,12 +129,12 @@ fn a_collected_binding_is_verified_and_written_again_if_it_has_expired() {
     let command = world.binding(physician.credential, &physician.card, None);
     let (order, desk, row) = (world.order(command), desk_of(&world), row_of(&world, physician.credential));
     let draft = Draft::new(&desk);
-    let (mut read, _) = bindings::read(&draft, &json_bytes(&order)).expect("a binding");
+    let mut read = bindings::read(&draft, &json_bytes(&order)).expect("a binding").0.0;
     read.body.not_after = now().minus(1);
-    let again = bindings::current(&draft, read.clone(), &row).expect("an order").0;
+    let again = bindings::current(&draft, read.clone().into(), &row).expect("an order").0;
     assert!(again.body.not_after > now() && again.approvals.is_empty() && again.body.command == order.body.command);
     read.body.not_after = now().plus(DAY);
-    assert_eq!(bindings::current(&draft, read.clone(), &row).expect("an order").0, read);
+    assert_eq!(bindings::current(&draft, read.clone().into(), &row).expect("an order").0, read);
 
     let mut forged = order.clone();
     let OrderCommand::BindAuthenticator { binding, .. } = &mut forged.body.command else { panic!("a binding") };
@@ -138,7 +147,7 @@ fn a_collected_binding_is_verified_and_written_again_if_it_has_expired() {
         assert_says(&bindings::read(&draft, bytes).expect_err(expected), expected);
     }
     let has_card = HolderRow { cards: vec![card], ..row };
-    assert_says(&bindings::current(&draft, order, &has_card).expect_err("a second card"), "must agree");
+    assert_says(&bindings::current(&draft, order.into(), &has_card).expect_err("a second card"), "must agree");
 }
 
 #[test]
@@ -217,8 +226,8 @@ async fn a_batch_can_run_as_a_task_of_its_own() {
             .plan_batch(BatchRequest::Revoke { holders: Holders::Named(Vec::new()), reason: None }, &Silent)
             .await?;
         let client = desk.connection.client()?;
-        let lines = super::plan_csrs(&client, Holders::Named(Vec::new()), &[]).await?;
-        super::fetch_csrs(&client, lines, &|_| Ok(()), &Silent).await;
+        let lines = super::plan_csrs(desk.sites()?, Holders::Named(Vec::new()), &[]).await?;
+        super::fetch_csrs(desk.sites()?, lines, &|_| Ok(()), &Silent).await?;
         super::namesakes(&client, &[]).await?;
         crate::directory::sessions(&client, None).await?;
         crate::directory::terminals(&client, None).await?;

@@ -57,7 +57,12 @@ pub(super) async fn adopt(desk: &Desk, lines: &mut [Line], orders: &mut [OrderFi
     let mut waiting: BTreeMap<Sha256, OrderFile> = waiting.map(|order| (content(&order), order)).collect();
     let mut replaced = BTreeMap::new();
     for order in orders {
-        if let Some(mut equal) = waiting.remove(&content(order)) {
+        // Only the holder that a stop names keeps it from another's credential.
+        let names = |equal: &OrderFile| order.1.as_ref().is_none_or(|holder| equal.0.body.names(holder));
+        let fits =
+            |equal: &OrderFile| names(equal) || !(equal.0.body.command.is_stopping() || equal.0.body.names_holder());
+        if let Some(mut equal) = waiting.remove(&content(order)).filter(fits) {
+            equal.1 = order.1.clone().filter(|holder| equal.0.body.names(holder));
             if equal.0.body == order.0.body {
                 let mut more = std::mem::take(&mut order.0.approvals);
                 more.retain(|approval| equal.0.approvals.iter().all(|known| known.officer != approval.officer));
@@ -74,6 +79,6 @@ pub(super) async fn adopt(desk: &Desk, lines: &mut [Line], orders: &mut [OrderFi
 }
 
 /// The hash of an order without its identifier and expiry.
-fn content(OrderFile(order): &OrderFile) -> Sha256 {
+fn content(OrderFile(order, _): &OrderFile) -> Sha256 {
     OrderBody { id: OrderId::new([0; OrderId::LEN]), not_after: UnixMillis(0), ..order.body.clone() }.digest()
 }

@@ -4,12 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use warifu_api::limits::CREDENTIALS_PAGE_MAX;
-use warifu_api::{ApiClient, ApiError, CredentialView};
+use warifu_api::{ApiClient, ApiError, CredentialView, Open};
 use warifu_client::files;
+use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CredentialId, Enrolment, Name};
+use warifu_protocol::{CredentialId, Enrolment, Name, Sha256, SubjectFields};
+use warifu_threshold::rsa::PublicKey;
 
 use super::error::CredentialError;
+use super::import_checks::modulus_of;
+use crate::facts::{Fact, FactsError, Sites};
 use crate::holders::{HolderList, LineFault, ListedHolder, read_holders};
 
 /// The holders to enrol, and the lines that are skipped.
@@ -36,17 +40,40 @@ pub fn enrolments(holders: Vec<ListedHolder>) -> Vec<Enrolment> {
     holders.into_iter().map(enrolment).collect()
 }
 
-/// Returns the credentials of these holders that are not destroyed.
+/// A holder's credential.
+#[derive(Debug)]
+pub struct Enrolled {
+    pub(super) credential: CredentialId,
+    pub(super) subject: SubjectFields,
+    pub(super) state: Open<CredentialState>,
+    /// The identifier of its key, at least if that is an RSA key.
+    pub(super) key: Option<Sha256>,
+}
+
+/// Returns the credentials of these holders that are not destroyed. A holder whose key was destroyed may be enrolled again.
 pub async fn find_enrolled(
-    client: &ApiClient,
+    sites: &Sites,
     holders: impl Iterator<Item = &Name>,
-) -> Result<BTreeMap<Name, CredentialView>, ApiError> {
+) -> Result<BTreeMap<Name, Enrolled>, FactsError> {
     let wanted: BTreeSet<&Name> = holders.collect();
+    let keys: Vec<Lookup> = wanted.iter().map(|holder| Lookup::Holder((*holder).clone())).collect();
     let mut found = BTreeMap::new();
-    each_credential(client, |view| {
-        // A holder whose key was destroyed may be enrolled again.
+    if let Some(rows) = sites.signed_rows(&keys).await? {
+        for HolderRow { holder, credential, subject, state, key, .. } in
+            rows.into_iter().flatten().map(Fact::into_inner)
+        {
+            if state != CredentialState::Destroyed {
+                found.insert(holder, Enrolled { credential, subject, state: Open::Known(state), key });
+            }
+        }
+        return Ok(found);
+    }
+    each_credential(sites.client(), |view| {
         if view.state != CredentialState::Destroyed && wanted.contains(&view.holder) {
-            found.insert(view.holder.clone(), view);
+            let key =
+                modulus_of(&view).and_then(|modulus| Some(Sha256::new(PublicKey::from_modulus(&modulus).ok()?.id().0)));
+            let CredentialView { holder, credential, subject, state, .. } = view;
+            found.insert(holder, Enrolled { credential, subject, state, key });
         }
     })
     .await?;
@@ -69,7 +96,7 @@ pub(super) async fn each_credential(client: &ApiClient, mut visit: impl FnMut(Cr
 /// Selects each listed holder who has no credential, once. If any line has a fault, it returns all faults instead.
 pub fn select(
     list: HolderList,
-    known: &BTreeMap<Name, CredentialView>,
+    known: &BTreeMap<Name, Enrolled>,
     skip_existing: bool,
 ) -> Result<Selection, Vec<LineFault>> {
     let (mut chosen, mut faults) = (Selection::default(), list.faults);
@@ -82,7 +109,7 @@ pub fn select(
                 let differs = if is_same { "" } else { " with another name, number or organization" };
                 (format!("holder {holder} is already listed in line {}{differs}", earlier.line), is_same)
             }
-            (None, Some(CredentialView { credential, subject, state, .. })) => {
+            (None, Some(Enrolled { credential, subject, state, .. })) => {
                 (format!("holder {holder} has credential {credential} already: {subject}, {state}"), true)
             }
             (None, None) => {

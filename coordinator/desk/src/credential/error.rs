@@ -12,6 +12,7 @@ use warifu_core::import::{PrepareError, SeedError};
 use warifu_pki::CertificateError;
 use warifu_protocol::{CertificateHash, SubjectFieldsError};
 
+use crate::facts::FactsError;
 use crate::holders::{LineFault, ListError};
 use crate::orders::OrderError;
 use crate::rsa_keys::RsaKeyError;
@@ -21,6 +22,8 @@ use crate::rsa_keys::RsaKeyError;
 pub enum CredentialError {
     #[error(transparent)]
     File(#[from] FileError),
+    #[error(transparent)]
+    Facts(#[from] FactsError),
     /// A holder list that cannot be read.
     #[error("the holder list `{}` is refused", path.display())]
     List {
@@ -77,6 +80,7 @@ impl CredentialError {
         match self {
             Self::Api(error) => ErrorKind::of_api(error),
             Self::Connection(error) => error.kind(),
+            Self::Facts(error) => error.kind(),
             Self::Order(error) => error.kind(),
             _ => ErrorKind::Refused,
         }

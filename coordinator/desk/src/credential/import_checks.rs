@@ -33,7 +33,6 @@ struct Held {
     /// The index of its modulus, if it is an RSA key.
     modulus: Option<usize>,
     has_certificate: bool,
-    is_in_use: bool,
 }
 
 impl Known {
@@ -52,10 +51,7 @@ impl Known {
         });
         if view.state != CredentialState::Destroyed {
             let (is_pending, has_certificate) = (view.public_key_package.is_none(), view.certificate.is_some());
-            self.by_holder.insert(
-                view.holder.clone(),
-                Held { description, is_pending, modulus, has_certificate, is_in_use: is_in_use(view) },
-            );
+            self.by_holder.insert(view.holder.clone(), Held { description, is_pending, modulus, has_certificate });
         }
     }
 
@@ -73,11 +69,6 @@ impl Known {
     /// Returns true if the holder's credential has this key, and a certificate for it.
     pub(super) fn has_certified(&self, key: &KeyToImport) -> bool {
         self.has(key) && self.by_holder.get(&key.holder).is_some_and(|held| held.has_certificate)
-    }
-
-    /// Returns true if the credential of this key's holder is [in use](is_in_use).
-    pub(super) fn is_in_use(&self, key: &KeyToImport) -> bool {
-        self.by_holder.get(&key.holder).is_some_and(|held| held.is_in_use)
     }
 
     /// The fault of a key that shares a prime factor with one of [`Self::moduli`].
@@ -112,11 +103,6 @@ impl Known {
         });
         of_key.into_iter().chain(of_holder).map(|reason| KeyFault::file(&key.source, reason)).collect()
     }
-}
-
-/// Returns true if a credential signs, or will once a card is bound.
-pub(super) fn is_in_use(view: &CredentialView) -> bool {
-    view.state == CredentialState::Certified || view.state == CredentialState::Active
 }
 
 /// The modulus of a credential's key, if that is an RSA key.

@@ -1,15 +1,15 @@
-//! The report at the end of an import: the key files that are safe to destroy, according to the cluster.
+//! The report at the end of an import: the key files that are safe to destroy, as the sites have signed.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use warifu_api::{ApiClient, ApiError, CredentialView};
+use warifu_api::Open;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{KeyToDeal, Name, Sha256};
-use warifu_threshold::rsa::PublicKey;
 
-use super::enrol::find_enrolled;
-use super::import_checks::{is_in_use, modulus_of};
+use super::enrol::{Enrolled, find_enrolled};
+use crate::facts::FactsError;
+use crate::orders::Desk;
 use crate::rsa_keys::{KeyStore, KeyToImport};
 
 /// A file whose key the cluster should have now.
@@ -28,6 +28,8 @@ pub enum Standing {
     InUse,
     NotHeld,
     Uncertified,
+    /// Fewer than t nodes have a share on their present store.
+    TooFewShares,
     /// The credential is in this state, in which it does not sign.
     Stopped(String),
 }
@@ -51,32 +53,37 @@ impl ImportedFile {
         Some(Self { path, holder, key: key.key, has_certificate: key.certificate.is_some() })
     }
 
-    fn standing(&self, view: Option<&CredentialView>) -> Standing {
-        let id = |view| Some(PublicKey::from_modulus(&modulus_of(view)?).ok()?.id().0);
-        match view.filter(|view| id(view) == Some(*self.key.as_bytes())) {
+    /// Nodes record an RSA key only after all of them have reported their shares, and its test signature has verified.
+    fn standing(&self, enrolled: Option<&Enrolled>) -> Standing {
+        match enrolled.filter(|one| one.key == Some(self.key)).map(|one| &one.state) {
             None => Standing::NotHeld,
-            Some(view) if is_in_use(view) => Standing::InUse,
-            Some(view) if view.state == CredentialState::Generated => Standing::Uncertified,
-            Some(view) => Standing::Stopped(view.state.to_string()),
+            Some(Open::Known(CredentialState::Certified | CredentialState::Active)) => Standing::InUse,
+            Some(Open::Known(CredentialState::Generated)) => Standing::Uncertified,
+            Some(state) => Standing::Stopped(state.to_string()),
         }
     }
 }
 
-/// Asks the cluster for the state of each file's key. If `were_dealt`, it waits briefly for keys that are missing.
-pub async fn standings(
-    client: &ApiClient,
-    files: &[ImportedFile],
-    were_dealt: bool,
-) -> Result<Vec<Standing>, ApiError> {
-    let until = Instant::now() + CATCH_UP;
-    loop {
-        let known = find_enrolled(client, files.iter().map(|file| &file.holder)).await?;
+/// Asks the sites for the state of each file's key. If `were_dealt`, it waits briefly for keys that are missing.
+pub async fn standings(desk: &Desk, files: &[ImportedFile], were_dealt: bool) -> Result<Vec<Standing>, FactsError> {
+    let (sites, until) = (desk.sites()?, Instant::now() + CATCH_UP);
+    let (known, mut standings) = loop {
+        let known = find_enrolled(sites, files.iter().map(|file| &file.holder)).await?;
         let standings: Vec<Standing> = files.iter().map(|file| file.standing(known.get(&file.holder))).collect();
         if !were_dealt || !standings.contains(&Standing::NotHeld) || Instant::now() >= until {
-            return Ok(standings);
+            break (known, standings);
         }
         tokio::time::sleep(PAUSE).await;
+    };
+    let in_use = standings.iter_mut().zip(files).filter(|(standing, _)| **standing == Standing::InUse);
+    let (in_use, credentials): (Vec<_>, Vec<_>) =
+        in_use.map(|(standing, file)| (standing, known[&file.holder].credential)).unzip();
+    for (standing, nodes) in in_use.into_iter().zip(sites.shares(&credentials).await?.unwrap_or_default()) {
+        if nodes.len() < desk.cluster.threshold.0.into() {
+            *standing = Standing::TooFewShares;
+        }
     }
+    Ok(standings)
 }
 
 /// The nodes that serve a read may lag briefly behind the node that applied the dealing.

@@ -9,12 +9,11 @@ use warifu_api::ApiClient;
 use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_protocol::limits::DEALING_MILLIS_MAX;
-use warifu_protocol::{
-    AnchorKind, CredentialId, Enrolment, KeyMaking, KeyToDeal, Name, SubjectFields, verify_roster_chain,
-};
+use warifu_protocol::{AnchorKind, CredentialId, Enrolment, KeyMaking, KeyToDeal, Name, SubjectFields};
 
 use super::error::CredentialError;
 use super::import_checks::{Known, check_certificate, check_revocation};
+use super::import_report::{ImportedFile, Standing, standings};
 use crate::Remedy;
 use crate::orders::Desk;
 use crate::progress::{Activity, Progress};
@@ -43,8 +42,8 @@ pub struct Examination {
     pub faulty_files: BTreeSet<PathBuf>,
     /// The source of the private keys for the dealing.
     pub store: KeyStore,
-    /// The coordinator that the files were checked against, if one responded.
-    pub client: Option<ApiClient>,
+    /// True if the files were checked against the cluster.
+    pub is_online: bool,
 }
 
 /// Checks key files as the nodes would. `holder` and `subject` describe a single key that has no holder list.
@@ -78,9 +77,17 @@ pub async fn examine(
 
     let faulty_files: BTreeSet<PathBuf> = faults.iter().filter_map(|fault| fault.file.clone()).collect();
     keys.retain(|key| !faulty_files.contains(&key.source));
-    let (imported, new): (Vec<_>, Vec<_>) = keys.into_iter().partition(|key| known.has(key));
-    let imported_are_in_use = imported.iter().all(|key| known.is_in_use(key));
-    Ok(Examination { new, imported, imported_are_in_use, faults, faulty_files, store, client })
+    let (listed, mut new): (Vec<_>, Vec<_>) = keys.into_iter().partition(|key| known.has(key));
+    let (mut imported, mut imported_are_in_use) = (Vec::new(), true);
+    if !listed.is_empty() {
+        // The coordinator's listing alone is no reason to skip a key.
+        let files: Vec<ImportedFile> = listed.iter().map(ImportedFile::from).collect();
+        for (key, standing) in listed.into_iter().zip(standings(desk, &files, false).await?) {
+            imported_are_in_use &= standing == Standing::InUse;
+            if standing == Standing::NotHeld { &mut new } else { &mut imported }.push(key);
+        }
+    }
+    Ok(Examination { new, imported, imported_are_in_use, faults, faulty_files, store, is_online: client.is_some() })
 }
 
 impl KeyToImport {
@@ -126,12 +133,8 @@ async fn certificate_faults(
     knows_anchors: bool,
     progress: &dyn Progress,
 ) -> Vec<KeyFault> {
-    let orders = match client {
-        Some(client) => client.roster().await.ok(),
-        None => None,
-    };
-    let current = orders.and_then(|orders| verify_roster_chain(&desk.genesis, &orders).ok());
-    let pinned = current.as_ref().unwrap_or(&desk.cluster).anchors.iter();
+    let current = if client.is_some() { desk.refreshed().await.ok() } else { None };
+    let pinned = current.as_ref().unwrap_or(desk).cluster.anchors.iter();
     let signing = pinned.filter(|entry| entry.kind == AnchorKind::HpkiSigning);
     let anchors: Vec<_> = signing.filter_map(|entry| warifu_pki::TrustAnchor::from_entry(entry).ok()).collect();
     let (mut faults, mut lookups) = (Vec::new(), Vec::new());

@@ -9,7 +9,7 @@ mod import_rsa;
 mod seed;
 
 pub use binding::{CardPosition, agree, bind_command, card_of, with_notice};
-pub use enrol::{Selection, enrolments, find_enrolled, read_holder_list, select};
+pub use enrol::{Enrolled, Selection, enrolments, find_enrolled, read_holder_list, select};
 pub use error::CredentialError;
 #[cfg(all(test, unix))]
 pub(crate) use import_checks::check_certificate;

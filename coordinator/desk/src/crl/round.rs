@@ -13,6 +13,7 @@ use warifu_protocol::{Policy, UnixMillis};
 
 use super::fetch::{FetchError, FetchedCrl, fetch_crls, host_of};
 use super::web::Web;
+use crate::facts::{Claim, Sites};
 use crate::orders::crl_name;
 
 /// The result of a round. Each entry begins with its source.
@@ -26,9 +27,9 @@ pub struct Round<'a> {
 }
 
 /// Fetches all sources, and compares their CRLs with those of the cluster.
-pub async fn fetch_round<'a>(client: &ApiClient, sources: &'a [String], web: &Web) -> Result<Round<'a>, ApiError> {
-    let active = active(client).await?;
-    let (mut round, mut seen) = (Round::default(), BTreeSet::new());
+pub async fn fetch_round<'a>(sites: &Sites, sources: &'a [String], web: &Web) -> Result<Round<'a>, ApiError> {
+    let listed = active(sites.client()).await?;
+    let (mut round, mut seen, mut old) = (Round::default(), BTreeSet::new(), Vec::new());
     let hosts = Hosts::default();
     let mut fetched = futures::stream::iter(sources)
         .map(async |source| (source.as_str(), hosts.unless_hanging(source, fetch_crls(source, web)).await))
@@ -39,14 +40,21 @@ pub async fn fetch_round<'a>(client: &ApiClient, sources: &'a [String], web: &We
             Vec::new()
         });
         for one in crls {
-            if active.contains(&identity(&one.crl)) {
-                round.active.push((source, crl_name(&one.crl)));
-            } else if seen.insert(one.crl.hash()) {
-                // A CA may publish a CRL at more than one URL.
-                round.new.push((source, one));
-            }
+            if listed.contains(&identity(&one.crl)) { &mut old } else { &mut round.new }.push((source, one));
         }
     }
+    // A coordinator could keep a revocation out by listing its CRL as active. Without facts, such a CRL is sent again.
+    let claims: Vec<Claim> = old.iter().map(|(_, one)| Claim::crl_active(&one.crl)).collect();
+    let shown = sites.check(&claims).await.unwrap_or_else(|_| Some(vec![false; claims.len()]));
+    for (place, (source, one)) in old.into_iter().enumerate() {
+        if shown.as_ref().is_none_or(|shown| shown[place]) {
+            round.active.push((source, crl_name(&one.crl)));
+        } else {
+            round.new.push((source, one));
+        }
+    }
+    // A CA may publish a CRL at more than one URL.
+    round.new.retain(|(_, one)| seen.insert(one.crl.hash()));
     Ok(round)
 }
 

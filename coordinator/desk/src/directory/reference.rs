@@ -25,7 +25,8 @@ pub enum CredentialRef {
 }
 
 impl CredentialRef {
-    /// Returns the credential's identifier. Only a holder's identifier needs the coordinator.
+    /// Returns the credential's identifier. Only a holder's identifier needs the coordinator, whose answer is
+    /// unsigned: it serves a listing, or a stop that names the holder.
     pub async fn id(&self, connection: &Connection) -> Result<CredentialId, DirectoryError> {
         match self {
             Self::Credential(credential) => Ok(*credential),

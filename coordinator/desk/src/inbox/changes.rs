@@ -3,16 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use warifu_client::clock::now;
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::OfficerKey;
 use warifu_protocol::limits::{INBOX_COMMAND_ORDERS_MAX, LOG_ENTRY_BYTES_MAX};
 use warifu_protocol::{
-    Declining, Endorsement, InboxCommand, InboxState, Name, Note, OfficerRole, Posting, Reference, Sha256, batch_of,
+    Declining, Endorsement, InboxCommand, InboxState, Name, Note, OfficerRole, OrderCommand, Posting, Reference,
+    Sha256, batch_of,
 };
 
 use super::item::Item;
 use super::reads::{Inbox, unsupported};
-use crate::orders::{Attachment, OrderError, OrderFile, Plan, StopWait, follow};
+use crate::facts::Claim;
+use crate::orders::{Attachment, OrderError, OrderFile, Plan, StopVerifier, StopWait};
 use crate::progress::{Activity, Progress, Silent};
 use crate::retry::until_known;
 
@@ -30,8 +33,49 @@ pub struct Submission {
     commands: Vec<InboxCommand>,
     /// Complete stops, which go straight to the nodes because that needs no leader and yields receipts.
     stops: Vec<OrderFile>,
-    /// The digest of each order, with the state that shows that the change has arrived.
-    expected: Vec<(Sha256, Arrival)>,
+    expected: Vec<Expected>,
+}
+
+/// An order that a change is for.
+#[derive(Clone, Debug)]
+struct Expected {
+    digest: Sha256,
+    /// The state that shows that the change has arrived.
+    arrival: Arrival,
+    /// The order as the officer read it. A coordinator could leave it out later.
+    order: Option<OrderFile>,
+}
+
+impl Expected {
+    /// Returns what the sites must show if the coordinator's item is true. An item that reports a failure needs nothing.
+    fn claims(&self, item: &Item) -> Vec<Claim> {
+        let (order, body) = (self.digest, self.order.as_ref().map(|order| &order.0.body));
+        match (&item.state, &self.arrival) {
+            (InboxState::Done { .. }, _) => done_claims(order, self.order.as_ref()),
+            (InboxState::Expired, Arrival::Ended) if body.is_some_and(|body| body.not_after < now()) => Vec::new(),
+            (_, Arrival::Ended) => vec![Claim::Declined(order)],
+            (InboxState::Dealing { .. }, _) => vec![Claim::Applied(order)],
+            (InboxState::Waiting | InboxState::Submitting | InboxState::NeedsFiles, arrival) => {
+                let mut approved_by = item.approved_by.clone();
+                if let Arrival::ApprovedBy(officer) = arrival
+                    && !item.missing.is_empty()
+                {
+                    approved_by.push(officer.clone());
+                }
+                vec![Claim::Posted { order, approved_by }]
+            }
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// Returns what the sites must show for an item that is done.
+pub(super) fn done_claims(digest: Sha256, order: Option<&OrderFile>) -> Vec<Claim> {
+    let mut claims = vec![Claim::Applied(digest)];
+    if let Some(OrderCommand::NewRsaKeys { enrolments, .. }) = order.map(|order| &order.0.body.command) {
+        claims.extend(enrolments.iter().map(|one| Claim::HasKey { credential: one.credential, key: None }));
+    }
+    claims
 }
 
 #[derive(Clone, Debug)]
@@ -82,7 +126,10 @@ impl Inbox {
             let by = officer.sign_declining(self.desk.cluster.cluster, orders, reason)?;
             commands.push(InboxCommand::Decline(Declining { orders: orders.to_vec(), reason: reason.clone(), by }));
         }
-        let expected = digests.into_iter().map(|digest| (digest, Arrival::Ended)).collect();
+        let expected = items
+            .iter()
+            .map(|item| Expected { digest: item.digest, arrival: Arrival::Ended, order: item.order.clone() })
+            .collect();
         self.send(Submission { commands, stops: Vec::new(), expected }, StopWait::No, &Silent).await
     }
 
@@ -103,7 +150,7 @@ impl Inbox {
                 submission.stops.push(order.clone());
             }
             let arrival = if approves { Arrival::ApprovedBy(entry.id.clone()) } else { Arrival::Listed };
-            submission.expected.push((digest, arrival));
+            submission.expected.push(Expected { digest, arrival, order: Some(order.clone()) });
             let size = order.0.body.message().len();
             let posting = Posting { order: order.0, batch, by: officer.sign_posting(digest, batch)? };
             match submission.commands.last_mut() {
@@ -137,7 +184,11 @@ impl Inbox {
             };
             let order = self.approved(order, officer)?;
             let digest = order.0.body.digest();
-            expected.push((digest, Arrival::ApprovedBy(entry.id.clone())));
+            expected.push(Expected {
+                digest,
+                arrival: Arrival::ApprovedBy(entry.id.clone()),
+                order: Some(order.clone()),
+            });
             if self.is_complete_stop(&order) {
                 stops.push(order);
             } else {
@@ -149,7 +200,7 @@ impl Inbox {
         Ok(Submission { commands: commands.collect(), stops, expected })
     }
 
-    /// Sends signed changes, and waits until f + 1 nodes show them and have applied the orders that are complete. Returns
+    /// Sends signed changes, and waits until the sites confirm them and have applied the orders that are complete. Returns
     /// an item for each order. The call is safe to repeat.
     pub async fn send(
         &self,
@@ -160,26 +211,49 @@ impl Inbox {
         let activity = Activity::start(progress, "sending to the inbox");
         for (sent, command) in commands.iter().enumerate() {
             activity.update(&format!("sending part {} of {} to the inbox", sent + 1, commands.len()));
-            until_known(|| self.client.change_inbox(command)).await.map_err(unsupported)?;
+            until_known(|| self.sites.client().change_inbox(command)).await.map_err(unsupported)?;
         }
         drop(activity);
-        let mut answers = Vec::new();
-        for stop in stops {
-            // All stops begin before the first is waited for.
-            answers.push(until_known(|| self.client.order(&stop.0)).await?);
+        self.stop(&stops, wait, progress).await?;
+        let items = self.settle(&expected, progress).await?;
+        let proved: BTreeSet<Sha256> = stops.iter().map(|stop| stop.0.body.digest()).collect();
+        let (mut claims, mut late_stops) = (Vec::new(), Vec::new());
+        for (one, item) in expected.iter().zip(&items).filter(|(one, _)| !proved.contains(&one.digest)) {
+            let is_done = matches!(item.state, InboxState::Done { .. }) && !matches!(one.arrival, Arrival::Ended);
+            // Another officer's approval has completed the stop meanwhile.
+            match item
+                .order
+                .as_ref()
+                .or(one.order.as_ref())
+                .filter(|order| is_done && order.0.body.command.is_stopping())
+            {
+                Some(stop) => late_stops.push(stop.clone()),
+                None => claims.extend(one.claims(item)),
+            }
         }
-        for answer in answers {
-            follow(&self.client, answer, wait, progress).await?;
-        }
-        self.settle(&expected, progress).await
+        self.stop(&late_stops, wait, progress).await?;
+        self.sites.confirm(&claims).await?;
+        Ok(items)
     }
 
-    async fn settle(&self, expected: &[(Sha256, Arrival)], progress: &dyn Progress) -> Result<Vec<Item>, OrderError> {
+    /// Sends complete stops, and verifies their receipts. All of them begin before the first is waited for.
+    async fn stop(&self, stops: &[OrderFile], wait: StopWait, progress: &dyn Progress) -> Result<(), OrderError> {
+        let (mut verifier, mut sent) = (StopVerifier::new(&self.sites), Vec::new());
+        for stop in stops {
+            let mut answer = until_known(|| self.sites.client().order(&stop.0)).await?;
+            sent.push((verifier.verify(stop, answer.stop.take()).await, answer));
+        }
+        for (stop, answer) in sent {
+            stop?.follow(&self.sites, answer, wait, progress).await?;
+        }
+        Ok(())
+    }
+
+    async fn settle(&self, expected: &[Expected], progress: &dyn Progress) -> Result<Vec<Item>, OrderError> {
         let activity = Activity::start(progress, "waiting for the nodes");
-        let arrivals: BTreeMap<Sha256, &Arrival> =
-            expected.iter().map(|(digest, arrival)| (*digest, arrival)).collect();
+        let arrivals: BTreeMap<Sha256, &Arrival> = expected.iter().map(|one| (one.digest, &one.arrival)).collect();
         let has_arrived = |item: &Item| arrivals.get(&item.digest).is_some_and(|arrival| arrival.is_shown_by(item));
-        let mut pending: Vec<Sha256> = expected.iter().map(|(digest, _)| *digest).collect();
+        let mut pending: Vec<Sha256> = expected.iter().map(|one| one.digest).collect();
         let (mut latest, mut until) = (BTreeMap::new(), Instant::now() + PROGRESS_DEADLINE);
         // The nodes work in sequence, so only the oldest pending orders are polled.
         let mut polled = POLLED_MIN;
@@ -210,7 +284,7 @@ impl Inbox {
                 tokio::time::sleep(PAUSE).await;
             }
         }
-        let arrived = |(digest, _): &(Sha256, Arrival)| latest.get(digest).filter(|item| has_arrived(item)).cloned();
+        let arrived = |one: &Expected| latest.get(&one.digest).filter(|item| has_arrived(item)).cloned();
         expected.iter().map(arrived).collect::<Option<_>>().ok_or(OrderError::InboxUnconfirmed)
     }
 

@@ -86,7 +86,7 @@ impl Item {
         }
         item.approved_by = order.approvals.iter().map(|approval| approval.officer.clone()).collect();
         item.consented_by = order.consents.iter().map(|consent| consent.node).collect();
-        item.order = Some(OrderFile(order));
+        item.order = Some(order.into());
         Ok(item)
     }
 

@@ -1,7 +1,8 @@
 //! The inbox: orders that wait in the cluster for approvals or consents, so that nobody carries a file.
 //!
 //! A coordinator is not trusted. [`Inbox`] recomputes each order's hash and verifies its signatures against the roster,
-//! and an approval signs the order that the [`Item`] holds. Only an item's state is the coordinator's word.
+//! and an approval signs the order that the [`Item`] holds. An item's state is the coordinator's own in a listing.
+//! After a change, the sites confirm it.
 
 mod changes;
 mod item;

@@ -10,6 +10,7 @@ use warifu_protocol::limits::DEALING_MILLIS_MAX;
 use warifu_protocol::{Enrolment, InboxState, ObjectVersion, OrderCommand, OrderId, Reference};
 use warifu_threshold::rsa::KeySize;
 
+use super::changes::done_claims;
 use super::item::{Item, false_entry};
 use super::reads::Inbox;
 use crate::orders::{Attachment, OrderError, OrderFile, Plan, RsaKeys, StopWait, generate_keys};
@@ -31,11 +32,19 @@ impl Inbox {
         progress: &dyn Progress,
     ) -> Result<Vec<Item>, OrderError> {
         self.check_member(officer)?;
-        let mut dealt = Vec::with_capacity(items.len());
-        for item in items {
-            let is_own = item.may_deal(officer.officer());
-            dealt.push(if is_own { self.deal_all(item, officer, progress).await? } else { item.clone() });
+        let (mut dealt, mut claims) = (items.to_vec(), Vec::new());
+        for item in dealt.iter_mut().filter(|item| item.may_deal(officer.officer())) {
+            let after = self.deal_all(item, officer, progress).await?;
+            match after.state {
+                InboxState::Done { .. } => claims.extend(done_claims(item.digest, item.order.as_ref())),
+                InboxState::Waiting | InboxState::Submitting | InboxState::NeedsFiles => {
+                    return Err(false_entry("an order that was applied waits again"));
+                }
+                _ => {}
+            }
+            *item = after;
         }
+        self.sites.confirm(&claims).await?;
         Ok(dealt)
     }
 
@@ -91,8 +100,8 @@ impl Inbox {
         dealing.approve(officer, now())?;
         let attachment = Attachment::RsaKeys { source: RsaKeys::InMemory(secrets), cluster: cluster.clone() };
         let plan = Plan::new(vec![dealing], attachment);
-        plan.submit(&self.client, StopWait::No, progress).await.map_err(|failure| failure.error)?;
-        progress.note(&format!("{count} new key(s) of order {} are in use", item.id));
+        plan.send_all(&self.sites, StopWait::No, progress).await.map_err(|failure| failure.error)?;
+        progress.note(&format!("{count} new key(s) of order {} were dealt", item.id));
         Ok(())
     }
 }

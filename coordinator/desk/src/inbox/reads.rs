@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use warifu_api::{ApiClient, ApiError};
+use warifu_api::ApiError;
 use warifu_client::clock::now;
 use warifu_protocol::limits::{INBOX_COMMAND_ORDERS_MAX, INBOX_ORDERS_PER_OFFICER_MAX};
 use warifu_protocol::{InboxQuery, InboxSelection, Reference, Sha256};
 
 use super::item::{Item, false_entry};
+use crate::facts::Sites;
 use crate::orders::{Desk, OrderError, OrderFile};
-use crate::roster;
 
 /// Pages of one read: a page for every order of ten officers' full inboxes. A coordinator cannot make a read endless.
 const PAGES_MAX: u64 = 10 * INBOX_ORDERS_PER_OFFICER_MAX;
@@ -18,7 +18,7 @@ const PAGES_MAX: u64 = 10 * INBOX_ORDERS_PER_OFFICER_MAX;
 #[derive(Clone)]
 pub struct Inbox {
     pub(super) desk: Desk,
-    pub(super) client: ApiClient,
+    pub(super) sites: Sites,
 }
 
 /// The orders that a listing includes.
@@ -33,12 +33,12 @@ pub enum Scope {
 impl Inbox {
     /// Connects, and verifies the current roster from the genesis, so that officers need no roster file.
     pub async fn open(desk: &Desk) -> Result<Self, OrderError> {
-        let mut desk = desk.clone();
-        let (_, fetched) = roster::fetch(&desk.genesis, &desk.connection).await?;
-        if fetched.revision() > desk.cluster.revision() {
-            desk.cluster = fetched;
-        }
-        Ok(Self { client: desk.connection.client()?, desk })
+        Ok(Self { sites: desk.sites()?.clone(), desk: desk.refreshed().await? })
+    }
+
+    #[must_use]
+    pub const fn sites(&self) -> &Sites {
+        &self.sites
     }
 
     /// Returns the desk, with the roster as it was when the inbox was opened.
@@ -92,7 +92,7 @@ impl Inbox {
     async fn read(&self, select: InboxSelection) -> Result<Vec<Item>, OrderError> {
         let (mut query, mut items, mut seen) = (InboxQuery { select, from: 0 }, Vec::new(), BTreeSet::new());
         for _ in 0..PAGES_MAX {
-            let page = self.client.read_inbox(&query).await.map_err(unsupported)?;
+            let page = self.sites.client().read_inbox(&query).await.map_err(unsupported)?;
             for entry in page.entries.into_iter().filter(|entry| seen.insert(entry.digest)) {
                 items.push(Item::verify(&self.desk.cluster, entry, now())?);
             }

@@ -5,6 +5,7 @@ use warifu_client::keys::OfficerKey;
 use warifu_core::{describe, officer_reserve};
 use warifu_protocol::{Approval, ClusterRecord, OfficerRole, Sha256};
 
+use super::departures::departures;
 use super::desk::Desk;
 use super::error::OrderError;
 use super::file::OrderFile;
@@ -20,6 +21,8 @@ pub struct Review {
     pub changes: Vec<String>,
     /// Roles that it leaves without a spare officer.
     pub warnings: Vec<String>,
+    /// The nodes or stores that it takes away: whether they are running, and whether an address changes.
+    pub departures: Vec<String>,
     /// The holders that it affects, with the source of each statement.
     pub holders: Vec<String>,
     /// The hash that an approval signs.
@@ -27,14 +30,16 @@ pub struct Review {
 }
 
 impl Desk {
-    /// Describes an order for an officer. A coordinator that cannot be reached is named in the text, and is no error.
-    pub async fn review(&self, OrderFile(order): &OrderFile, lookup: &HolderLookup) -> Review {
-        let body = &order.body;
+    /// Describes one of the orders that `lookup` was made for.
+    #[must_use]
+    pub fn review(&self, order: &OrderFile, lookup: &HolderLookup) -> Review {
+        let body = &order.0.body;
         Review {
             description: describe::order(body),
             changes: describe::change(&self.cluster, body),
             warnings: officer_reserve::warnings_after(&self.cluster, &body.command),
-            holders: lookup.describe(&self.cluster, &body.command).await,
+            departures: departures(lookup.nodes.as_ref(), &self.cluster, &body.command),
+            holders: lookup.describe(&self.cluster, order),
             digest: body.digest(),
         }
     }
@@ -89,6 +94,7 @@ pub fn approvals_text(cluster: &ClusterRecord, order: &OrderFile) -> String {
 mod tests {
     use std::time::Duration;
 
+    use warifu_client::cluster::Trust;
     use warifu_client::connection::Connection;
     use warifu_client::keys::{OfficerKeyFile, Passphrase};
     use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
@@ -96,16 +102,17 @@ mod tests {
     use warifu_testkit::{Officers, name};
 
     use super::*;
+    use crate::facts::Fallback;
     use crate::{Request, Silent};
 
     /// A desk without a coordinator, whose roster has this officer.
     fn offline_desk(officer: &OfficerKey) -> Desk {
-        let genesis = Officers::default().found(|_| {});
-        let mut cluster = ClusterRecord::founded(&genesis);
-        cluster.officers.push(officer.officer().clone());
+        let trust = Trust::founded(Officers::default().found(|_| {}));
         let connection =
             Connection { url: None, ca: None, certificate: None, key: None, proxy: None, timeout: Duration::ZERO };
-        Desk { genesis, cluster, connection, order_life_millis: u64::MAX }
+        let mut desk = Desk::new(trust, connection, Fallback::Never, u64::MAX);
+        desk.cluster.officers.push(officer.officer().clone());
+        desk
     }
 
     fn operator(id: &str) -> OfficerKey {

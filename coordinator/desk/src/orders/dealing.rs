@@ -20,6 +20,7 @@ use warifu_threshold::rsa::{Members, SecretKey, SiteSet};
 use super::error::{AttachmentKind, OrderError};
 use super::file::OrderFile;
 use super::send::submit_again;
+use crate::facts::Sites;
 use crate::progress::{Activity, Progress};
 use crate::rsa_keys::KeysInMemory;
 
@@ -29,15 +30,16 @@ use crate::rsa_keys::KeysInMemory;
 /// [`OrderError::KeysMissing`] when a key of the order was not provided, [`OrderError::KeysNotDealt`] for keys that
 /// did not become usable, and [`OrderError::Api`] for a refusal.
 pub(super) async fn submit_dealing(
-    client: &ApiClient,
+    sites: &Sites,
     order: &OrderFile,
     keys: &KeysInMemory,
     cluster: &ClusterRecord,
     progress: &dyn Progress,
 ) -> Result<OrderAnswer, OrderError> {
-    let body = &order.0.body;
+    let (client, body) = (sites.client(), &order.0.body);
     let wanted = keys_of(order, keys)?;
     check_roster(order, cluster, progress)?;
+    check_recipients(sites, cluster).await?;
     let submitted = submit_again(client, order).await.map_err(|error| match error {
         OrderError::Api(ApiError::Problem(problem)) if problem.code() == ROSTER_MOVED => {
             OrderError::RosterOutdated { written: cluster.roster_version }
@@ -61,9 +63,15 @@ pub(super) async fn submit_dealing(
                 faults.push(format!("holder {holder}: {}", chain(&error)));
             }
         }
-        activity.update(&format!("{done} of {} keys are in use", wanted.len()));
+        activity.update(&format!("{done} of {} keys are dealt", wanted.len()));
     }
     if faults.is_empty() { Ok(submitted) } else { Err(OrderError::KeysNotDealt { done, faults }) }
+}
+
+/// Checks that the nodes for which shares are sealed are the cluster's. Officers alone can sign a roster with others.
+pub async fn check_recipients(sites: &Sites, cluster: &ClusterRecord) -> Result<(), OrderError> {
+    let outdated = OrderError::RosterOutdated { written: cluster.roster_version };
+    if sites.has_nodes_of(cluster).await? { Ok(()) } else { Err(outdated) }
 }
 
 /// Checks that the order names the local roster. The nodes attest to the roster that the order names, so the one-time

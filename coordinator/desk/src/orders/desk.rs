@@ -1,39 +1,49 @@
 //! The first step of an order: a request becomes a plan.
 
+use std::sync::{Arc, OnceLock};
+
 use rand_core::OsRng;
 use warifu_client::clock::now;
-use warifu_client::connection::Connection;
+use warifu_client::cluster::Trust;
+use warifu_client::connection::{Connection, ConnectionError};
 use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DEALING_KEYS_MAX};
+use warifu_protocol::wire::ObjectRef;
 use warifu_protocol::{
-    ClusterRecord, Enrolment, Genesis, ImportPacket, KeyImport, KeyMaking, KeyToDeal, Name, ObjectVersion, OfficerRole,
-    OrderCommand, OrderId,
+    ClusterRecord, CredentialId, Enrolment, ImportPacket, KeyImport, KeyMaking, KeyToDeal, Name, NamedHolder,
+    ObjectVersion, OfficerRole, OrderCommand, OrderId,
 };
 use warifu_threshold::rsa::{KeySize, SecretKey};
 
 use super::error::OrderError;
 use super::file::OrderFile;
 use super::plan::{Attachment, Plan, RsaKeys};
+use crate::directory::CredentialRef;
+use crate::facts::{FactsError, Fallback, Sites};
 use crate::progress::{Activity, Progress};
 use crate::rsa_keys::KeysInMemory;
 
 /// A desk that writes orders for one cluster.
 #[derive(Clone, Debug)]
 pub struct Desk {
-    pub genesis: Genesis,
-    /// The cluster's state according to the local roster.
+    pub trust: Trust,
+    /// The cluster's state according to the local roster, or to a newer one after [`Self::refreshed`].
     pub cluster: ClusterRecord,
     /// The connection, which is used only by steps that need a coordinator.
     pub connection: Connection,
     /// The validity of new orders; the policy may shorten it.
     pub order_life_millis: u64,
+    fallback: Fallback,
+    sites: Arc<OnceLock<Sites>>,
 }
 
 /// A change that the desk is asked for.
 #[derive(Debug)]
 pub enum Request {
-    /// One order without an attachment. If it changes an existing object and `version` is `None`, the coordinator is
-    /// asked for the object's version.
+    /// One order without an attachment. If it changes an existing object and `version` is `None`, the sites are
+    /// asked for the object's version, and an order for a credential names its holder.
     Order { command: OrderCommand, version: Option<ObjectVersion> },
+    /// A stop that was asked for by holder. It names her, so its credential may come from a coordinator alone.
+    StopOfHolder { command: OrderCommand, holder: Name },
     /// An order that announces CRLs, and their concatenated DER.
     Crls { command: OrderCommand, der: Vec<u8> },
     /// Ed25519 keys that the nodes generate together.
@@ -58,21 +68,71 @@ impl Request {
 }
 
 impl Desk {
+    #[must_use]
+    pub fn new(trust: Trust, connection: Connection, fallback: Fallback, order_life_millis: u64) -> Self {
+        let cluster = trust.roster.cluster().clone();
+        Self { trust, cluster, connection, order_life_millis, fallback, sites: Arc::default() }
+    }
+
+    /// Returns the sites. Nothing is sent.
+    pub fn sites(&self) -> Result<&Sites, ConnectionError> {
+        if let Some(sites) = self.sites.get() {
+            return Ok(sites);
+        }
+        let sites = Sites::new(&self.connection, self.trust.clone(), self.fallback.clone())?;
+        Ok(self.sites.get_or_init(|| sites))
+    }
+
+    /// See [`Sites::is_unverified`].
+    #[must_use]
+    pub fn is_unverified(&self) -> bool {
+        self.sites.get().is_some_and(Sites::is_unverified)
+    }
+
+    /// Returns the desk with [the coordinator's roster](Sites::served_roster), if that is newer.
+    pub async fn refreshed(&self) -> Result<Self, FactsError> {
+        let roster = self.sites()?.served_roster().await?;
+        let is_newer = roster.cluster().revision() > self.cluster.revision();
+        Ok(Self { cluster: if is_newer { roster.cluster() } else { &self.cluster }.clone(), ..self.clone() })
+    }
+
+    /// Returns the identifier of a credential. Only a holder's identifier needs the sites.
+    pub async fn credential(&self, named: &CredentialRef) -> Result<CredentialId, FactsError> {
+        match named {
+            CredentialRef::Credential(credential) => Ok(*credential),
+            CredentialRef::Holder(_) => Ok(self.sites()?.credential(named).await?.credential),
+        }
+    }
+
     /// Drafts the orders for a request. The cluster does not change.
     ///
     /// # Errors
-    /// [`OrderError::Connection`] or [`OrderError::Api`] if an object's version is needed and cannot be read.
+    /// If an object's version is needed, and the sites do not sign it.
     pub async fn plan(&self, request: Request, progress: &dyn Progress) -> Result<Plan, OrderError> {
         let (cluster, life) = (self.cluster.cluster, self.life_millis());
         let draft = |command, version| OrderFile::draft(cluster, command, version, now(), life);
         Ok(match request {
             Request::Order { command, version } => {
-                let version = match (command.versioned_object(), version) {
-                    (None, _) => UNVERSIONED,
-                    (Some(_), Some(version)) => version,
-                    (Some(object), None) => self.connection.client()?.object_version(&object).await?,
+                let order = match (command.versioned_object(), version) {
+                    (None, _) => draft(command, UNVERSIONED),
+                    (Some(_), Some(version)) => draft(command, version),
+                    (Some(object), None) => {
+                        let sites = self.sites()?;
+                        let row = match object {
+                            ObjectRef::Credential(id) => sites.by_id(&[id]).await?.remove(&id),
+                            _ => None,
+                        };
+                        match row {
+                            Some(row) => draft(command, row.version).for_row(&row),
+                            None => draft(command, *sites.version(&object).await?),
+                        }
+                    }
                 };
-                Plan::new(vec![draft(command, version)], Attachment::None)
+                Plan::new(vec![order], Attachment::None)
+            }
+            Request::StopOfHolder { command, holder } => {
+                let order = draft(command, UNVERSIONED).naming(NamedHolder { holder, subject: None });
+                Plan::new(vec![order], Attachment::None)
             }
             Request::Crls { command, der } => Plan::new(vec![draft(command, UNVERSIONED)], Attachment::Crls(der)),
             Request::GenerateEd25519(enrolments) => {

@@ -8,6 +8,7 @@ use warifu_client::error::ErrorKind;
 use warifu_client::keys::LocalKeyError;
 use warifu_protocol::{CeremonyId, ClusterId, Name, ObjectVersion, OfficerRole, Reference, UnixMillis};
 
+use crate::facts::FactsError;
 use crate::rsa_keys::RsaKeyError;
 
 /// An error in planning, approving or submitting an order.
@@ -93,6 +94,15 @@ pub enum OrderError {
         /// The last response, with the receipts so far.
         answer: Box<OrderAnswer>,
     },
+    /// A coordinator claims more than its receipts prove.
+    #[error(
+        "the stop is NOT PROVED, and signing may go on: the receipts from the coordinator at {url} do not verify ({}); \
+         send the stop through another coordinator at once, and report this one to the security officers",
+        faults.join("; ")
+    )]
+    StopUnproved { url: String, faults: Vec<String> },
+    #[error("the stop was sent, but is NOT PROVED: its receipts cannot be counted without the roster")]
+    StopUncounted { source: FactsError },
     /// The cluster has abandoned an import.
     #[error(
         "the import failed ({}): the cluster has removed its credential and deleted its shares; start a new import",
@@ -104,11 +114,11 @@ pub enum OrderError {
     },
     /// Some keys of a dealing did not become usable.
     #[error(
-        "{done} keys are in use; {} are not:\n  {}\nRun the same command again to continue with the remaining keys",
+        "{done} keys were dealt; {} were not:\n  {}\nRun the same command again to continue with the remaining keys",
         faults.len(), faults.join("\n  ")
     )]
     KeysNotDealt {
-        /// The number of keys that are in use.
+        /// The number of keys that were dealt.
         done: usize,
         /// The reasons for the other keys.
         faults: Vec<String>,
@@ -142,7 +152,19 @@ pub enum OrderError {
         refused: Vec<String>,
     },
     #[error(transparent)]
+    Facts(FactsError),
+    #[error(transparent)]
     Api(#[from] ApiError),
+}
+
+impl From<FactsError> for OrderError {
+    fn from(error: FactsError) -> Self {
+        match error {
+            FactsError::Api(error) => Self::Api(error),
+            FactsError::Connection(error) => Self::Connection(error),
+            other => Self::Facts(other),
+        }
+    }
 }
 
 impl OrderError {
@@ -152,7 +174,12 @@ impl OrderError {
         match self {
             Self::Api(error) => ErrorKind::of_api(error),
             Self::Connection(error) => error.kind(),
-            Self::ImportIncomplete { .. } | Self::StopIncomplete { .. } | Self::InboxUnconfirmed => ErrorKind::Unknown,
+            Self::Facts(error) => error.kind(),
+            Self::ImportIncomplete { .. }
+            | Self::StopUnproved { .. }
+            | Self::StopUncounted { .. }
+            | Self::StopIncomplete { .. }
+            | Self::InboxUnconfirmed => ErrorKind::Unknown,
             Self::Unfit { .. }
             | Self::RosterUnknown { .. }
             | Self::AttachmentMissing(_)

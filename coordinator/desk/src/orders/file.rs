@@ -4,15 +4,24 @@ use std::path::Path;
 
 use warifu_client::files::{self, FileError, MODE_PUBLIC};
 use warifu_client::keys::OfficerKey;
+use warifu_protocol::directory::HolderRow;
+use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    ClusterId, ClusterRecord, KeyToDeal, ObjectVersion, Order, OrderBody, OrderCommand, OrderId, UnixMillis, limits,
+    ClusterId, ClusterRecord, KeyToDeal, NamedHolder, ObjectVersion, Order, OrderBody, OrderCommand, OrderDocument,
+    OrderId, UnixMillis, limits,
 };
 
 use super::error::OrderError;
 
-/// An order that can be stored in a file and approved.
+/// An order that can be stored in a file and approved, with the holder that its identifier commits to if that is known.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct OrderFile(pub Order);
+pub struct OrderFile(pub Order, pub Option<NamedHolder>);
+
+impl From<Order> for OrderFile {
+    fn from(order: Order) -> Self {
+        Self(order, None)
+    }
+}
 
 impl OrderFile {
     /// Creates an order without approvals, valid for `life_millis` from `now`.
@@ -38,7 +47,21 @@ impl OrderFile {
         life_millis: u64,
     ) -> Self {
         let body = OrderBody { cluster, id, not_after: now.plus(life_millis), object_version, command };
-        Self(Order { body, approvals: Vec::new(), consents: Vec::new() })
+        Order { body, approvals: Vec::new(), consents: Vec::new() }.into()
+    }
+
+    /// Commits a draft to this holder, whom every node then compares with the credential.
+    #[must_use]
+    pub fn naming(self, holder: NamedHolder) -> Self {
+        Self(Order { body: self.0.body.naming(&holder), ..self.0 }, Some(holder))
+    }
+
+    /// Commits a draft to the holder of this credential. A destroyed one is left unnamed, because nodes refuse an order
+    /// that names a holder who has a newer credential.
+    #[must_use]
+    pub fn for_row(self, row: &HolderRow) -> Self {
+        let holder = self.0.body.holder_to_name(&row.holder, &row.subject);
+        if row.state == CredentialState::Destroyed { self } else { self.naming(holder) }
     }
 
     /// As [`Self::draft`], for an order that deals keys to the nodes of this roster.
@@ -62,7 +85,27 @@ impl OrderFile {
 
     /// Reads an order.
     pub fn load(path: &Path) -> Result<Self, FileError> {
-        files::read_json(path, "order", ORDER_FILE_BYTES_MAX).map(Self)
+        let document = files::read_json(path, "order", ORDER_FILE_BYTES_MAX)?;
+        Self::of_document(document).map_err(|reason| files::malformed(path, "order", &reason))
+    }
+
+    /// Reads the content of an order's file.
+    pub(crate) fn parse(bytes: &[u8]) -> Result<Self, String> {
+        Self::of_document(files::from_json(bytes)?)
+    }
+
+    fn of_document(document: OrderDocument) -> Result<Self, String> {
+        match document.into_parts() {
+            (order, Some(holder)) if !order.body.names(&holder) => {
+                Err("it was edited: its order was not written for the holder that it shows".to_owned())
+            }
+            (order, holder) => Ok(Self(order, holder)),
+        }
+    }
+
+    fn document(&self) -> OrderDocument {
+        let Self(Order { body, approvals, consents }, holder) = self.clone();
+        OrderDocument { body, approvals, consents, holder }
     }
 
     /// Writes a new file.
@@ -70,7 +113,7 @@ impl OrderFile {
     /// # Errors
     /// [`FileError::System`], also when the file exists.
     pub fn save_new(&self, path: &Path) -> Result<(), FileError> {
-        files::write_new(path, &files::json_bytes(&self.0), MODE_PUBLIC)
+        files::write_new(path, &files::json_bytes(&self.document()), MODE_PUBLIC)
     }
 
     /// Replaces the file that the order was read from.
@@ -78,7 +121,7 @@ impl OrderFile {
     /// # Errors
     /// [`FileError::System`].
     pub fn save(&self, path: &Path) -> Result<(), FileError> {
-        files::replace(path, &files::json_bytes(&self.0), MODE_PUBLIC)
+        files::replace(path, &files::json_bytes(&self.document()), MODE_PUBLIC)
     }
 
     /// Adds an officer's approval. The caller must first show the officer the order's description.

@@ -3,10 +3,12 @@
 mod approval;
 mod crl_set;
 mod dealing;
+mod departures;
 mod desk;
 mod error;
 mod file;
 mod holder_lookup;
+mod holder_sources;
 mod import;
 mod plan;
 mod send;
@@ -14,6 +16,7 @@ mod stop;
 
 pub use approval::{Review, approvals_text};
 pub use crl_set::crl_name;
+pub use dealing::check_recipients;
 pub(crate) use desk::generate_keys;
 pub use desk::{Desk, Request};
 pub use error::{AttachmentKind, OrderError};
@@ -22,5 +25,5 @@ pub use holder_lookup::{HolderLookup, LOOKUP_SECONDS};
 pub use import::read_packets;
 pub use plan::{Attachment, Outcome, Plan, RsaKeys, SubmitError};
 pub(crate) use send::REPLAYED;
-pub(crate) use stop::{STOP_DEADLINE, STOP_PAUSE, await_stop, follow};
-pub use stop::{StopWait, stop_text};
+pub(crate) use stop::{STOP_DEADLINE, STOP_PAUSE, SentStop, StopVerifier};
+pub use stop::{StopWait, stop_report, stop_text};

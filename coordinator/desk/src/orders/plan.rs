@@ -3,8 +3,9 @@
 use std::time::{Duration, Instant};
 
 use warifu_api::{ApiClient, ApiError, OrderAnswer, StopReportState};
+use warifu_pki::Crl;
 use warifu_protocol::wire::Applied;
-use warifu_protocol::{CeremonyId, ClusterRecord, ImportPacket, OrderCommand, OrderId};
+use warifu_protocol::{CeremonyId, ClusterRecord, CrlSet, ImportPacket, OrderCommand, OrderId, Sha256};
 
 use super::crl_set::submit_set;
 use super::dealing::submit_dealing;
@@ -12,7 +13,8 @@ use super::error::{AttachmentKind, OrderError};
 use super::file::OrderFile;
 use super::import::submit_import;
 use super::send::{REPLAYED, applied_before, submit_crl};
-use super::stop::{StopWait, follow};
+use super::stop::{StopVerifier, StopWait};
+use crate::facts::{Claim, Sites};
 use crate::progress::{Activity, Progress};
 use crate::rsa_keys::{KeyStore, KeysInMemory};
 
@@ -53,11 +55,11 @@ pub struct Outcome {
     pub answer: OrderAnswer,
 }
 
-/// An order of a plan failed. The orders after it were not sent.
+/// An order of a plan failed. The orders after it may not have been sent.
 #[derive(Debug, thiserror::Error)]
 #[error("order {order} failed")]
 pub struct SubmitError {
-    /// The orders before it.
+    /// The orders before it that the sites confirm.
     pub applied: Vec<Outcome>,
     pub order: OrderId,
     #[source]
@@ -81,16 +83,65 @@ impl Plan {
         &self.attachment
     }
 
-    /// Submits the orders in sequence, each with its attachment. The call may be repeated when the outcome is unknown:
-    /// an order that was applied counts as done, and an interrupted upload resumes.
+    /// Submits the orders in sequence, each with its attachment, and returns once the sites have signed for each: a
+    /// stop with receipts, any other order with facts. The call may be repeated when the outcome is unknown: an order
+    /// that was applied counts as done, and an interrupted upload resumes.
     pub async fn submit(
         &self,
-        client: &ApiClient,
+        sites: &Sites,
+        wait: StopWait,
+        progress: &dyn Progress,
+    ) -> Result<Vec<Outcome>, SubmitError> {
+        let (mut applied, failure) = match self.send_all(sites, wait, progress).await {
+            Ok(applied) => (applied, None),
+            Err(SubmitError { applied, order, error }) => (applied, Some((order, error))),
+        };
+        let (mut places, mut claims) = (Vec::new(), Vec::new());
+        for (place, order) in self.orders.iter().enumerate().take(applied.len()) {
+            claims.extend(self.claims(order));
+            places.resize(claims.len(), place);
+        }
+        let _activity = Activity::start(progress, "waiting for the sites to confirm");
+        let unconfirmed = sites.unconfirmed(&claims).await.into_iter().next().map(|(claim, error)| {
+            applied.truncate(places[claim]);
+            (self.orders[places[claim]].0.body.id, error.into())
+        });
+        match failure.or(unconfirmed) {
+            None => Ok(applied),
+            Some((order, error)) => Err(SubmitError { applied, order, error }),
+        }
+    }
+
+    /// Returns what the sites must show before an order is called done. A stop has its receipts instead.
+    fn claims(&self, OrderFile(order, _): &OrderFile) -> Vec<Claim> {
+        let mut claims = vec![Claim::Applied(order.body.digest())];
+        match (&order.body.command, &self.attachment) {
+            (command, _) if command.is_stopping() => claims.clear(),
+            (OrderCommand::DealKeys { keys } | OrderCommand::DealNewKeys { keys, .. }, _) => claims.extend(
+                keys.iter().map(|one| Claim::HasKey { credential: one.enrolment.credential, key: Some(one.key) }),
+            ),
+            (OrderCommand::Import { import }, _) => {
+                let key = import.group_key().map(|key| Sha256::new(*key.as_bytes()));
+                claims.push(Claim::HasKey { credential: import.enrolment.credential, key });
+            }
+            (_, Attachment::Crls(der)) => {
+                let crls = CrlSet::objects(der).unwrap_or_default().into_iter().filter_map(|der| Crl::parse(der).ok());
+                claims.extend(crls.map(|crl| Claim::crl_reached(&crl)));
+            }
+            _ => {}
+        }
+        claims
+    }
+
+    /// As [`Self::submit`], but the caller must have the sites confirm the result.
+    pub(crate) async fn send_all(
+        &self,
+        sites: &Sites,
         wait: StopWait,
         progress: &dyn Progress,
     ) -> Result<Vec<Outcome>, SubmitError> {
         let mut applied: Vec<Outcome> = Vec::new();
-        let mut draining = Vec::new();
+        let (mut verifier, mut draining) = (StopVerifier::new(sites), Vec::new());
         for (place, order) in self.orders.iter().enumerate() {
             let (id, command) = (order.0.body.id, &order.0.body.command);
             let submitted = async {
@@ -98,16 +149,21 @@ impl Plan {
                 if let (Some(Applied::CeremonyStarted(ceremony)), Attachment::None) =
                     (applied.last().map(|last| &last.answer.applied), &self.attachment)
                 {
-                    await_keys(client, *ceremony, progress).await?;
+                    await_keys(sites.client(), *ceremony, progress).await?;
                 }
-                let answer = self.send(client, order, progress).await?;
-                // Stops that follow each other are waited for together.
-                let is_draining = answer.stop.as_ref().is_some_and(|stop| stop.state == StopReportState::Draining);
-                if is_draining && self.orders.get(place + 1).is_some_and(|next| next.0.body.command.is_stopping()) {
-                    draining.push(place);
+                let mut answer = self.send(sites, order, progress).await?;
+                let claimed = answer.stop.take();
+                if !command.is_stopping() {
                     return Ok(answer);
                 }
-                follow(client, answer, wait, progress).await
+                let stop = verifier.verify(order, claimed).await?;
+                // Stops that follow each other are waited for together.
+                let is_draining = stop.report.state == StopReportState::Draining;
+                if is_draining && self.orders.get(place + 1).is_some_and(|next| next.0.body.command.is_stopping()) {
+                    draining.push((place, stop));
+                    return Ok(answer);
+                }
+                stop.follow(sites, answer, wait, progress).await
             };
             let answer = match submitted.await {
                 Ok(answer) => answer,
@@ -115,15 +171,15 @@ impl Plan {
                 Err(OrderError::Api(ApiError::Problem(problem)))
                     if problem.code() == REPLAYED && !command.is_stopping() =>
                 {
-                    progress.note(&format!("order {id} was applied before"));
+                    progress.note(&format!("the coordinator reports that order {id} was applied before"));
                     applied_before(order)
                 }
                 Err(error) => return Err(SubmitError { applied, order: id, error }),
             };
             applied.push(Outcome { order: id, answer });
         }
-        for place in draining {
-            match follow(client, applied[place].answer.clone(), wait, progress).await {
+        for (place, stop) in draining {
+            match stop.follow(sites, applied[place].answer.clone(), wait, progress).await {
                 Ok(answer) => applied[place].answer = answer,
                 Err(error) => return Err(SubmitError { order: applied[place].order, applied, error }),
             }
@@ -131,24 +187,19 @@ impl Plan {
         Ok(applied)
     }
 
-    async fn send(
-        &self,
-        client: &ApiClient,
-        order: &OrderFile,
-        progress: &dyn Progress,
-    ) -> Result<OrderAnswer, OrderError> {
+    async fn send(&self, sites: &Sites, order: &OrderFile, progress: &dyn Progress) -> Result<OrderAnswer, OrderError> {
         use AttachmentKind as Kind;
 
-        let is_shared = self.orders.len() > 1;
+        let (client, is_shared) = (sites.client(), self.orders.len() > 1);
         match (&order.0.body.command, &self.attachment) {
             (_, Attachment::Crls(_)) if is_shared => Err(OrderError::AttachmentShared(Kind::Crls)),
             (_, Attachment::Packets(_)) if is_shared => Err(OrderError::AttachmentShared(Kind::Packets)),
             (_, Attachment::Packets(packets)) => submit_import(client, order, packets, progress).await,
             (_, Attachment::RsaKeys { source: RsaKeys::InMemory(keys), cluster }) => {
-                submit_dealing(client, order, keys, cluster, progress).await
+                submit_dealing(sites, order, keys, cluster, progress).await
             }
             (_, Attachment::RsaKeys { source: RsaKeys::Files(store), cluster }) => {
-                submit_dealing(client, order, &store.load(order.keys_to_deal())?, cluster, progress).await
+                submit_dealing(sites, order, &store.load(order.keys_to_deal())?, cluster, progress).await
             }
             (OrderCommand::UpdateCrl { hash, .. }, Attachment::Crls(der)) => {
                 submit_crl(client, order, *hash, der).await

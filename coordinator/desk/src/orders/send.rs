@@ -59,7 +59,7 @@ pub(super) async fn submit_again(client: &ApiClient, order: &OrderFile) -> Resul
 }
 
 /// Reconstructs the response to an order that was applied before, as far as the order determines it.
-pub(super) fn applied_before(OrderFile(order): &OrderFile) -> OrderAnswer {
+pub(super) fn applied_before(OrderFile(order, _): &OrderFile) -> OrderAnswer {
     let applied = match order.body.command {
         OrderCommand::Enrol { .. } | OrderCommand::Import { .. } | OrderCommand::DealKeys { .. } => {
             Applied::CeremonyStarted(CeremonyId::new(*order.body.id.as_bytes()))

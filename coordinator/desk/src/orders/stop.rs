@@ -1,11 +1,15 @@
-//! Waiting until a stop is complete.
+//! Waiting until a stop is complete. Only receipts that verify on this machine count.
 
 use std::time::{Duration, Instant};
 
-use warifu_api::{ApiClient, ApiError, OrderAnswer, StopReport, StopReportState};
-use warifu_protocol::StopKind;
+use warifu_api::{MissingReceipt, OrderAnswer, StopReport, StopReportState};
+use warifu_client::clock::now;
+use warifu_coordinator_core::{StopProgress, StopRules, StopState};
+use warifu_protocol::{ClusterRecord, ReceiptQuorum, StopCommand, StopKind};
 
 use super::error::OrderError;
+use super::file::OrderFile;
+use crate::facts::Sites;
 use crate::progress::{Activity, Progress};
 use crate::retry::patiently;
 
@@ -18,52 +22,172 @@ pub enum StopWait {
     No,
 }
 
-/// Waits until a submitted stop is complete, and returns the response with the latest receipts.
-///
-/// # Errors
-/// [`OrderError::StopIncomplete`] when nodes are missing past the deadline, or [`OrderError::Api`].
-pub(crate) async fn follow(
-    client: &ApiClient,
-    mut answer: OrderAnswer,
-    wait: StopWait,
-    progress: &dyn Progress,
-) -> Result<OrderAnswer, OrderError> {
-    let Some(report) = answer.stop.as_mut() else { return Ok(answer) };
-    let activity = Activity::start(progress, &stop_text(report));
-    if wait == StopWait::UntilDone {
-        await_stop(client, report, Instant::now() + STOP_DEADLINE, |report| activity.update(&stop_text(report)))
-            .await?;
-    }
-    drop(activity);
-    progress.note(&stop_text(report));
-    if report.state == StopReportState::Incomplete {
-        let missing =
-            report.missing.iter().map(|missing| format!("node {}: {}", missing.node, missing.reason)).collect();
-        return Err(OrderError::StopIncomplete { missing, answer: Box::new(answer) });
-    }
-    Ok(answer)
+/// Verifies the stops that were sent. It fetches the roster once, and only after the first of them is on its way.
+pub(crate) struct StopVerifier<'a> {
+    sites: &'a Sites,
+    roster: Option<Option<ClusterRecord>>,
 }
 
-/// Updates a report until its stop is complete or `until` has passed. The first query is immediate and is made even
-/// after `until`, because a stop that was sent long before may be over already.
-pub(crate) async fn await_stop(
-    client: &ApiClient,
-    report: &mut StopReport,
-    until: Instant,
-    updated: impl Fn(&StopReport),
-) -> Result<(), ApiError> {
-    // A destruction is complete when every node has reported that its shares are gone.
-    let is_over = |report: &StopReport| {
-        let nodes = report.receipts.len() + report.missing.len();
-        report.state == StopReportState::Done && (report.kind != StopKind::Destroy || report.gone.len() == nodes)
-    };
-    let (stop, mut pause) = (report.stop, Duration::ZERO);
-    while !is_over(report) && (pause.is_zero() || Instant::now() < until) {
-        tokio::time::sleep(std::mem::replace(&mut pause, STOP_PAUSE)).await;
-        *report = patiently(|| client.stop(stop)).await?;
-        updated(report);
+/// A stop that was sent.
+pub(crate) struct SentStop {
+    /// The state that the verified receipts prove.
+    pub(crate) report: StopReport,
+    /// Absent without a genesis.
+    counted: Option<StopProgress>,
+}
+
+impl<'a> StopVerifier<'a> {
+    pub(crate) const fn new(sites: &'a Sites) -> Self {
+        Self { sites, roster: None }
     }
-    Ok(())
+
+    /// Verifies a coordinator's report. If that proves too little, an order is sent to the other coordinators too.
+    ///
+    /// # Errors
+    /// [`OrderError::StopUnproved`] if the coordinator claims more than all receipts prove.
+    pub(crate) async fn verify(
+        &mut self,
+        OrderFile(order, _): &OrderFile,
+        claimed: Option<StopReport>,
+    ) -> Result<SentStop, OrderError> {
+        let (client, mut counted) = (self.sites.client(), self.counter(StopCommand::Order(order.clone())).await?);
+        let is_admitted = claimed.as_ref().is_some_and(|report| report.state == StopReportState::Incomplete);
+        let mut report = claimed.map(|claimed| recount(counted.as_mut(), claimed));
+        let holds = |report: &StopReport| report.state != StopReportState::Incomplete;
+        for other in client.each().into_iter().skip(1) {
+            if !report.as_ref().is_some_and(holds)
+                && let Ok(OrderAnswer { stop: Some(claimed), .. }) = patiently(|| other.order(order)).await
+                && holds(report.insert(recount(counted.as_mut(), claimed)))
+            {
+                client.prefer(&other);
+            }
+        }
+        match report {
+            Some(report) if is_admitted || holds(&report) => Ok(SentStop { report, counted }),
+            report => Err(unproved(self.sites, report.as_ref())),
+        }
+    }
+
+    async fn counter(&mut self, stop: StopCommand) -> Result<Option<StopProgress>, OrderError> {
+        if self.roster.is_none() {
+            let roster = self.sites.roster_for_receipts().await;
+            self.roster = Some(roster.map_err(|source| OrderError::StopUncounted { source })?);
+        }
+        let Some(Some(cluster)) = &self.roster else { return Ok(None) };
+        let no_stop = || OrderError::Unfit { reason: "the order is no stop, so it has no receipts".to_owned() };
+        StopProgress::new(rules(cluster), stop).map(Some).ok_or_else(no_stop)
+    }
+}
+
+/// Fetches the report of an earlier stop, with the receipts that verify.
+pub async fn stop_report(sites: &Sites, stop: &StopCommand) -> Result<StopReport, OrderError> {
+    let claimed = sites.client().stop(stop.id()).await?;
+    let mut sent = SentStop { report: claimed.clone(), counted: StopVerifier::new(sites).counter(stop.clone()).await? };
+    sent.update(sites, claimed)?;
+    Ok(sent.report)
+}
+
+impl SentStop {
+    /// Waits until the stop is complete, and returns `answer` with the latest receipts.
+    ///
+    /// # Errors
+    /// [`OrderError::StopIncomplete`] when nodes are missing past the deadline, and those of [`Self::wait`].
+    pub(crate) async fn follow(
+        mut self,
+        sites: &Sites,
+        answer: OrderAnswer,
+        wait: StopWait,
+        progress: &dyn Progress,
+    ) -> Result<OrderAnswer, OrderError> {
+        let activity = Activity::start(progress, &stop_text(&self.report));
+        if wait == StopWait::UntilDone {
+            self.wait(sites, Instant::now() + STOP_DEADLINE, |report| activity.update(&stop_text(report))).await?;
+        }
+        drop(activity);
+        progress.note(&stop_text(&self.report));
+        let (state, missing) = (self.report.state, reasons(&self.report));
+        let answer = OrderAnswer { stop: Some(self.report), ..answer };
+        if state == StopReportState::Incomplete {
+            return Err(OrderError::StopIncomplete { missing, answer: Box::new(answer) });
+        }
+        Ok(answer)
+    }
+
+    /// Updates the report until the stop is complete or `until` has passed. The first query is immediate and is made even
+    /// after `until`, because a stop that was sent long before may be over already.
+    pub(crate) async fn wait(
+        &mut self,
+        sites: &Sites,
+        until: Instant,
+        updated: impl Fn(&StopReport),
+    ) -> Result<(), OrderError> {
+        // A destruction is complete when every node has reported that its shares are gone.
+        let is_over = |report: &StopReport| {
+            let nodes = report.receipts.len() + report.missing.len();
+            report.state == StopReportState::Done && (report.kind != StopKind::Destroy || report.gone.len() == nodes)
+        };
+        let (stop, mut pause) = (self.report.stop, Duration::ZERO);
+        while !is_over(&self.report) && (pause.is_zero() || Instant::now() < until) {
+            tokio::time::sleep(std::mem::replace(&mut pause, STOP_PAUSE)).await;
+            self.update(sites, patiently(|| sites.client().stop(stop)).await?)?;
+            updated(&self.report);
+        }
+        Ok(())
+    }
+
+    fn update(&mut self, sites: &Sites, claimed: StopReport) -> Result<(), OrderError> {
+        let is_admitted = claimed.state == StopReportState::Incomplete;
+        self.report = recount(self.counted.as_mut(), claimed);
+        let is_true = is_admitted || self.report.state != StopReportState::Incomplete;
+        if is_true { Ok(()) } else { Err(unproved(sites, Some(&self.report))) }
+    }
+}
+
+fn rules(cluster: &ClusterRecord) -> StopRules {
+    StopRules {
+        cluster: cluster.cluster,
+        nodes: cluster.nodes.clone(),
+        quorum: ReceiptQuorum { nodes: cluster.nodes.len(), threshold: cluster.threshold, liars: cluster.liars },
+        clock_skew_millis_max: cluster.policy.clock_skew_millis_max,
+    }
+}
+
+/// Adds the valid receipts of a coordinator's report, and returns the report that all receipts so far prove.
+fn recount(counted: Option<&mut StopProgress>, claimed: StopReport) -> StopReport {
+    let Some(counted) = counted else { return claimed };
+    claimed.missing.into_iter().for_each(|missing| counted.failed(missing.node, missing.reason));
+    claimed.receipts.into_iter().for_each(|receipt| counted.receipt(now(), receipt.node, receipt));
+    claimed.gone.into_iter().for_each(|gone| counted.gone(gone.node, gone));
+    let (state, until) = match counted.state(now()) {
+        StopState::Incomplete => (StopReportState::Incomplete, None),
+        // This machine's clock may be ahead, so the coordinator's must agree.
+        StopState::Done { since } if claimed.state == StopReportState::Done => (StopReportState::Done, Some(since)),
+        StopState::Draining { until } | StopState::Done { since: until } => (StopReportState::Draining, Some(until)),
+    };
+    let ((object, kind), quorum) = (counted.target(), counted.quorum());
+    StopReport {
+        stop: counted.stop().id(),
+        object,
+        kind,
+        state,
+        until,
+        needed: quorum.needed() as u64,
+        liars: quorum.liars,
+        receipts: counted.receipts(),
+        missing: counted.missing().into_iter().map(|(node, reason)| MissingReceipt { node, reason }).collect(),
+        logged: claimed.logged,
+        gone: counted.all_gone(),
+    }
+}
+
+fn unproved(sites: &Sites, report: Option<&StopReport>) -> OrderError {
+    let mut faults = report.map_or_else(|| vec!["it returned no receipts".to_owned()], reasons);
+    faults.extend(sites.recalled().map(|path| format!("the genesis is the one remembered in `{}`", path.display())));
+    OrderError::StopUnproved { url: sites.client().url().to_owned(), faults }
+}
+
+fn reasons(report: &StopReport) -> Vec<String> {
+    report.missing.iter().map(|missing| format!("node {}: {}", missing.node, missing.reason)).collect()
 }
 
 /// Describes the state of a stop in one line.

@@ -6,16 +6,18 @@ use std::time::{Duration, Instant};
 use warifu_api::OrderAnswer;
 use warifu_client::card::{Card, Pin};
 use warifu_client::clock::now;
+use warifu_client::cluster::Trust;
 use warifu_client::connection::Connection;
 use warifu_desk::credential::bind_command;
 use warifu_desk::crl::crl_command;
+use warifu_desk::facts::Fallback;
 use warifu_desk::orders::{OrderError, RsaKeys};
 use warifu_desk::rsa_keys::KeysInMemory;
 use warifu_desk::{Desk, Request, Silent, StopWait};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    AuthenticatorKind, Blob, ClusterRecord, CredentialId, Enrolment, KeyMaking, Name, OrderCommand, PublicKey,
-    SubjectFields, TerminalId,
+    AuthenticatorKind, Blob, CredentialId, Enrolment, KeyMaking, Name, OrderCommand, PublicKey, SubjectFields,
+    TerminalId,
 };
 use warifu_threshold::rsa::SecretKey;
 
@@ -70,12 +72,9 @@ impl LocalCluster {
             proxy: None,
             timeout,
         };
-        Desk {
-            genesis: genesis.clone(),
-            cluster: ClusterRecord::founded(genesis),
-            connection,
-            order_life_millis: ORDER_LIFE_MILLIS,
-        }
+        // Benchmarks also run the daemons of earlier releases, and this process has started the coordinator itself.
+        let fallback = Fallback::Warn { memory: None, warn: |_| {} };
+        Desk::new(Trust::founded(genesis.clone()), connection, fallback, ORDER_LIFE_MILLIS)
     }
 
     /// Plans, approves and submits one order. It does not wait for a stop, and returns an incomplete one.
@@ -87,8 +86,8 @@ impl LocalCluster {
                 desk.approve(&mut plan, officer)?;
             }
         }
-        let client = desk.connection.client().map_err(OrderError::from)?;
-        match plan.submit(&client, StopWait::No, &Silent).await.map_err(|failure| failure.error) {
+        let sites = desk.sites().map_err(OrderError::from)?;
+        match plan.submit(sites, StopWait::No, &Silent).await.map_err(|failure| failure.error) {
             Ok(mut outcomes) => Ok(outcomes.remove(0).answer),
             Err(OrderError::StopIncomplete { answer, .. }) => Ok(*answer),
             Err(error) => Err(error.into()),
@@ -168,8 +167,8 @@ impl LocalCluster {
     /// Has the nodes sign the credential's CSR, has the trial CA certify it with these hcRoles, and installs the
     /// certificate.
     pub async fn certify(&self, credential: CredentialId, roles: &[&str]) -> Result<(), LocalClusterError> {
-        let client = self.client(Self::CLIENT_CA, ORDER_DEADLINE)?;
-        let csr = client.csr(credential).await?.der;
+        let desk = self.desk(ORDER_DEADLINE);
+        let csr = async { desk.sites()?.csr_of(credential).await }.await.map_err(OrderError::from)?.der;
         let certificate = Blob(self.hpki.issue_signing_certificate(csr.as_slice(), roles, signing_validity(now()))?);
         self.order(OrderCommand::InstallCertificate { credential, certificate, intermediates: Vec::new() }, None)
             .await?;

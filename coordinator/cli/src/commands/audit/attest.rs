@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
-use warifu_client::cluster::{load_cluster, load_genesis};
+use warifu_client::cluster::{Trust, load_genesis};
 use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::OfficerKeyFile;
@@ -13,7 +13,7 @@ use warifu_report::{
 };
 
 use super::report::{check_new, content, summary};
-use crate::args::PassphraseArgs;
+use crate::args::{PassphraseArgs, RosterPinArg};
 use crate::console::Console;
 use crate::error::{CommandError, Exit};
 
@@ -54,6 +54,8 @@ pub(crate) struct AttestArgs {
     /// Current roster from `warifu roster export`, to check that the report's signers are still officers
     #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
     roster: Option<PathBuf>,
+    #[command(flatten)]
+    pin: RosterPinArg,
     /// Sign without asking for confirmation
     #[arg(long)]
     yes: bool,
@@ -94,7 +96,9 @@ pub(super) fn run(args: &AttestArgs, console: Console) -> Result<Exit, CommandEr
     let officer = OfficerKeyFile::read(key)?.officer;
     signed.draft(party, &officer, answers.clone(), signed.report.facts.prepared_at).map_err(ReportError::from)?;
     args.out.as_deref().map_or_else(|| Ok(files::check_place(&args.report)?), check_new)?;
-    let current = args.roster.as_deref().map(|path| load_cluster(&genesis, Some(path))).transpose()?;
+    let trust = Trust::of(genesis, args.roster.as_deref(), args.pin.roster_pin)?;
+    trust.check_recorded(&signed.report.roster_orders).map_err(CommandError::ReportRoster)?;
+    let current = args.roster.is_some().then(|| trust.roster.cluster());
 
     show(&signed, party, &answers, console);
     if let Some(current) = current {

@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 
 use warifu_client::clock::now;
-use warifu_client::cluster::{load_cluster, load_genesis};
+use warifu_client::cluster::Trust;
 use warifu_client::keys::OfficerKey;
 use warifu_client::terminal::show;
 use warifu_desk::audit::{ArchiveCopy, Auditor, TimeError, parse_end, parse_start};
 use warifu_protocol::{CredentialId, UnixMillis};
 
-use crate::args::{CardArgs, ConnectionArgs, PassphraseArgs};
+use crate::args::{CardArgs, ConnectionArgs, PassphraseArgs, RosterPinArg};
 use crate::console::Console;
 use crate::error::CommandError;
 
@@ -24,6 +24,9 @@ pub(crate) struct AuditSource {
     /// Roster file from `warifu roster export`; a holder needs it once the nodes have changed
     #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
     pub(crate) roster: Option<PathBuf>,
+
+    #[command(flatten)]
+    pin: RosterPinArg,
 
     /// Query the cluster with this key file of an auditor or security officer
     #[arg(long, value_name = "KEY")]
@@ -52,20 +55,22 @@ impl AuditSource {
 
     /// Opens the logs, and also returns the officer's key if one is given.
     pub(crate) async fn open_with_key(&self, console: Console) -> Result<(Auditor, Option<OfficerKey>), CommandError> {
-        let genesis = load_genesis(&self.genesis)?;
+        let trust = Trust::load(&self.genesis, self.roster.as_deref(), self.pin.roster_pin)?;
         if !self.archive.is_empty() {
             let copies = self.copies()?;
             let key = self.officer.as_deref().map(|path| self.passphrase.open_key(path)).transpose()?;
-            return Ok((Auditor::of_archives(&genesis, &copies, &console).await?, key));
+            let auditor = Auditor::of_archives(&trust.genesis, &copies, &console).await?;
+            auditor.check_pin(&trust)?;
+            return Ok((auditor, key));
         }
         let Some(path) = &self.officer else {
             let reason =
                 "pass --officer with the key of an auditor or security officer, or --archive with a copy of an archive";
             return Err(CommandError::Usage(reason.to_owned()));
         };
-        let (cluster, client) = (load_cluster(&genesis, self.roster.as_deref())?, self.connection.client()?);
+        let client = self.connection.client()?;
         let key = self.passphrase.open_key(path)?;
-        Ok((Auditor::of_officer(&genesis, &cluster, client, &key).await?, Some(key)))
+        Ok((Auditor::of_officer(&trust, client, &key).await?, Some(key)))
     }
 
     /// Opens the entries in a holder's name with her card. Without `credential`, the coordinator looks it up.
@@ -74,9 +79,9 @@ impl AuditSource {
         args: &CardArgs,
         credential: Option<CredentialId>,
     ) -> Result<Auditor, CommandError> {
-        let genesis = load_genesis(&self.genesis)?;
-        let (cluster, client) = (load_cluster(&genesis, self.roster.as_deref())?, self.connection.client()?);
-        let mut card = args.open()?;
+        let trust = Trust::load(&self.genesis, self.roster.as_deref(), self.pin.roster_pin)?;
+        let client = self.connection.client()?;
+        let (cluster, mut card) = (trust.pinned()?, args.open()?);
         let credential = match credential {
             Some(credential) => credential,
             None => client.credential_by_card(&show(card.as_mut(), Vec::new())?).await?.credential,
@@ -84,7 +89,7 @@ impl AuditSource {
         // Standard output may carry CSV.
         Console::new(true).print("The card signs a request for the audit entries in its holder's name.");
         let pin = args.pin(card.as_ref())?;
-        Ok(Auditor::of_holder(&genesis, &cluster, client, credential, card.as_mut(), &pin, Vec::new())?)
+        Ok(Auditor::of_holder(&trust.genesis, cluster, client, credential, card.as_mut(), &pin, Vec::new())?)
     }
 
     fn copies(&self) -> Result<Vec<ArchiveCopy>, CommandError> {

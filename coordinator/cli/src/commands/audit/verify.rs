@@ -2,11 +2,13 @@
 
 use std::path::PathBuf;
 
-use warifu_client::cluster::{load_cluster, load_genesis};
+use warifu_client::cluster::{Trust, load_cluster, load_genesis};
 use warifu_client::files;
+use warifu_desk::audit::add_pin_check;
 use warifu_desk::audit::evidence::{self, EVIDENCE_BYTES_MAX, Verdict, Verification};
 use warifu_document::DOCUMENT_FILE_BYTES_MAX;
 
+use crate::args::RosterPinArg;
 use crate::console::Console;
 use crate::error::{CommandError, Exit};
 
@@ -32,16 +34,19 @@ pub(crate) struct VerifyArgs {
     /// Signed genesis file of the cluster
     #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
     genesis: PathBuf,
-    /// Current roster from `warifu roster export`, to check that a report's signers are still officers
+    /// Current roster from `warifu roster export`, to check that a report's signers are still officers; a roster
+    /// pin needs it too
     #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
     roster: Option<PathBuf>,
+    #[command(flatten)]
+    pin: RosterPinArg,
 }
 
 pub(super) fn run(args: &VerifyArgs, console: Console) -> Result<Exit, CommandError> {
     let genesis = load_genesis(&args.genesis)?;
     let file = files::read(&args.file, "evidence or report", EVIDENCE_BYTES_MAX.max(warifu_report::REPORT_BYTES_MAX))?;
     let usage = |reason: &str| Err(CommandError::Usage(reason.to_owned()));
-    let verification = match (&args.document, warifu_report::is_report(&file)) {
+    let mut verification = match (&args.document, warifu_report::is_report(&file)) {
         (None, true) => {
             let current = args.roster.as_deref().map(|path| load_cluster(&genesis, Some(path))).transpose()?;
             warifu_report::verify_with_roster(&file, &genesis, current.as_ref())
@@ -54,6 +59,9 @@ pub(super) fn run(args: &VerifyArgs, console: Console) -> Result<Exit, CommandEr
             evidence::verify(&file, &files::read(document, "document", DOCUMENT_FILE_BYTES_MAX)?, &genesis)
         }
     };
+    if args.pin.roster_pin.is_some() {
+        add_pin_check(&mut verification, &file, &Trust::of(genesis, args.roster.as_deref(), args.pin.roster_pin)?);
+    }
     Ok(show(&verification, console))
 }
 

@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 
-use warifu_api::ApiClient;
 use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_desk::batch::{
@@ -10,6 +9,7 @@ use warifu_desk::batch::{
 };
 use warifu_desk::credential::CredentialError;
 use warifu_desk::directory::CredentialRef;
+use warifu_desk::facts::Sites;
 use warifu_protocol::{Blob, Note, OrderCommand};
 
 use crate::args::{BatchArgs, ListArgs, OrderArgs};
@@ -60,15 +60,17 @@ pub(super) async fn install(args: &InstallArgs, console: Console) -> Result<(), 
         return args.batch.run(BatchRequest::Certificates { files, intermediates }, &args.order, console).await;
     };
     let certificate = Blob::from(files::read_holders_certificate(certificate)?.der());
-    let credential = args.order.credential(credential).await?;
-    args.order.order(OrderCommand::InstallCertificate { credential, certificate, intermediates }, console).await
+    let command = |credential| OrderCommand::InstallCertificate {
+        credential,
+        certificate: certificate.clone(),
+        intermediates: intermediates.clone(),
+    };
+    args.order.order_for(credential, command, console).await
 }
 
 pub(super) async fn suspend(args: &StopCredentialsArgs, console: Console) -> Result<(), CommandError> {
     match args.single() {
-        Some(one) => {
-            args.order.order(OrderCommand::Suspend { credential: args.order.credential(one).await? }, console).await
-        }
+        Some(one) => args.order.order_for(one, |credential| OrderCommand::Suspend { credential }, console).await,
         None => {
             let request = BatchRequest::Suspend { holders: args.holders()?, reason: args.reason.clone() };
             args.batch.run(request, &args.order, console).await
@@ -78,9 +80,7 @@ pub(super) async fn suspend(args: &StopCredentialsArgs, console: Console) -> Res
 
 pub(super) async fn revoke(args: &StopCredentialsArgs, console: Console) -> Result<(), CommandError> {
     match args.single() {
-        Some(one) => {
-            args.order.order(OrderCommand::Revoke { credential: args.order.credential(one).await? }, console).await
-        }
+        Some(one) => args.order.order_for(one, |credential| OrderCommand::Revoke { credential }, console).await,
         None => {
             let request = BatchRequest::Revoke { holders: args.holders()?, reason: args.reason.clone() };
             args.batch.run(request, &args.order, console).await
@@ -103,7 +103,7 @@ impl StopCredentialsArgs {
 
 /// Writes the CSR of each holder into a directory.
 pub(super) async fn write_csrs(
-    client: &ApiClient,
+    sites: &Sites,
     holders: Holders,
     directory: &Path,
     batch: &BatchArgs,
@@ -114,7 +114,7 @@ pub(super) async fn write_csrs(
         None | Some(Err(BatchError::Empty { .. })) => Vec::new(),
         Some(existing) => existing?,
     };
-    let lines = plan_csrs(client, holders, &existing).await?;
+    let lines = plan_csrs(sites, holders, &existing).await?;
     if batch.ends_with_plan(&lines) {
         return batch.conclude_plan(lines, console);
     }
@@ -122,7 +122,7 @@ pub(super) async fn write_csrs(
     let save = |csr: Input| {
         files::write_new(&directory.join(csr.name), &csr.bytes, MODE_PUBLIC).map_err(|error| chain(&error))
     };
-    batch.conclude(&fetch_csrs(client, lines, &save, &console).await, console)
+    batch.conclude(&fetch_csrs(sites, lines, &save, &console).await?, console)
 }
 
 /// Reads CA certificates. A file may contain several.

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use serde::Serialize;
-use warifu_api::CredentialView;
 use warifu_client::error::chain;
 use warifu_client::hardening::harden_for_keys;
 use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::batch::{List, name_orders, namesakes};
-use warifu_desk::credential::{CredentialError, Selection, enrolments, find_enrolled, read_holder_list, select};
+use warifu_desk::credential::{
+    CredentialError, Enrolled, Selection, enrolments, find_enrolled, read_holder_list, select,
+};
 use warifu_desk::directory::DirectoryError;
 use warifu_desk::holders::{COUNTRY, LineFault, ListedHolder};
 use warifu_desk::orders::{Attachment, LOOKUP_SECONDS, OrderFile};
@@ -81,11 +82,12 @@ struct PreviewLine<'a> {
 }
 
 pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), CommandError> {
+    let desk = args.order.desk()?;
     let Selection { holders, left_out } = match &args.csv {
         Some(path) => {
             let list = read_holder_list(path, args.as_written)?;
             console.print(format!("{}: {}", path.display(), list.reading));
-            let known = enrolled(args, &list.holders, console).await?;
+            let known = enrolled(args, &desk, &list.holders, console).await?;
             select(list, &known, args.skip_existing)
                 .map_err(|faults| CredentialError::Lines { path: path.clone(), faults })?
         }
@@ -120,7 +122,7 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
     if suite != Suite::Ed25519 && !args.order.submits() && dealer.is_none() {
         return Err(CommandError::KeysNotKept);
     }
-    let (desk, enrolments) = (args.order.desk()?, enrolments(holders));
+    let enrolments = enrolments(holders);
     if !console.is_json() {
         for one in &enrolments {
             console.print(format!("holder {} gets credential {}", one.holder, one.credential));
@@ -156,7 +158,7 @@ async fn enrol_rsa(
     names: Vec<OrderFile>,
     console: Console,
 ) -> Result<(), CommandError> {
-    let client = desk.connection.client()?;
+    let sites = desk.sites()?;
     harden_for_keys(|warning| console.warn(warning));
     let mut names = Plan::new(names, Attachment::None);
     let (mut officers, mut orders, mut outcomes) = (Vec::new(), Vec::new(), Vec::new());
@@ -176,12 +178,12 @@ async fn enrol_rsa(
         for officer in &officers {
             desk.approve(&mut plan, officer)?;
         }
-        outcomes.extend(plan.submit(&client, order.stop.wait(), &console).await.map_err(|failure| failure.error)?);
+        outcomes.extend(plan.submit(sites, order.stop.wait(), &console).await.map_err(|failure| failure.error)?);
         orders.extend_from_slice(plan.orders());
         // The names follow the first keys, so that they are recorded also if a later order fails.
         if orders.len() == plan.orders().len() {
             officers.iter().try_for_each(|officer| desk.approve(&mut names, officer))?;
-            if let Err(failure) = names.submit(&client, order.stop.wait(), &console).await {
+            if let Err(failure) = names.submit(sites, order.stop.wait(), &console).await {
                 console.warn(format!("{NAMES_LEFT}: {}", chain(&failure.error)));
             }
         }
@@ -242,15 +244,15 @@ fn one(args: &EnrolArgs) -> Result<Vec<ListedHolder>, CredentialError> {
 /// reported and ignored.
 async fn enrolled(
     args: &EnrolArgs,
+    desk: &Desk,
     listed: &[ListedHolder],
     console: Console,
-) -> Result<BTreeMap<Name, CredentialView>, CredentialError> {
+) -> Result<BTreeMap<Name, Enrolled>, CredentialError> {
     if listed.is_empty() {
         return Ok(BTreeMap::new());
     }
     console.activity(Some("checking for existing credentials"));
-    let found =
-        async { Ok(find_enrolled(&args.order.connection.client()?, listed.iter().map(|one| &one.holder)).await?) };
+    let found = async { Ok(find_enrolled(desk.sites()?, listed.iter().map(|one| &one.holder)).await?) };
     let found = found.await;
     console.activity(None);
     match found {

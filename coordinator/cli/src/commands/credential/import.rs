@@ -8,6 +8,7 @@ use warifu_client::hardening::harden_for_keys;
 use warifu_desk::Request;
 use warifu_desk::credential::{SEED_FILE_BYTES_MAX, SplitKey, split_seed};
 use warifu_desk::holders::COUNTRY;
+use warifu_desk::orders::check_recipients;
 use warifu_protocol::{CredentialId, Enrolment, Name, SubjectFields};
 use zeroize::Zeroizing;
 
@@ -63,7 +64,11 @@ pub(super) async fn import(args: &ImportArgs, console: Console) -> Result<(), Co
     };
     let (desk, credential) = (args.order.desk()?, CredentialId::new(rand::random()));
     let enrolment = Enrolment { credential, holder: holder.clone(), subject: subject.clone() };
-    let SplitKey { id, import, packets } = split_seed(&desk.cluster, enrolment, read_seed(args.seed.as_deref())?)?;
+    let cluster = desk.trust.pinned()?;
+    if args.order.submits() {
+        check_recipients(desk.sites()?, cluster).await?;
+    }
+    let SplitKey { id, import, packets } = split_seed(cluster, enrolment, read_seed(args.seed.as_deref())?)?;
     let public_key = import.group_key().expect("a split key has a public key");
     console.print(format!("holder {holder} gets credential {credential} with the imported key ed25519:{public_key}"));
     let is_kept = args.packets_out.is_some() || args.order.may_wait();

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use warifu_api::ApiClient;
+use warifu_desk::Desk;
 use warifu_desk::credential::{ImportedFile, Standing, standings};
 use warifu_desk::orders::OrderError;
 
@@ -16,23 +16,28 @@ use crate::error::CommandError;
 /// The dealing's own, or [`CommandError::NotInUse`] if a key or its certificate is not in the cluster.
 pub(crate) async fn report_import(
     dealing: Result<(), CommandError>,
-    client: &ApiClient,
+    desk: &Desk,
     files: &[ImportedFile],
     skipped: &BTreeSet<PathBuf>,
     console: Console,
 ) -> Result<(), CommandError> {
-    use OrderError::{Api, KeysNotDealt, OneTimeKeysRefused, RosterOutdated, RsaKeys};
+    use OrderError::{Api, Facts, KeysNotDealt, OneTimeKeysRefused, RosterOutdated, RsaKeys};
     // Any other failure comes before the first order is sent.
     if !matches!(
         dealing,
         Ok(())
             | Err(CommandError::Order(
-                Api(_) | KeysNotDealt { .. } | OneTimeKeysRefused { .. } | RosterOutdated { .. } | RsaKeys(_)
+                Api(_)
+                    | Facts(_)
+                    | KeysNotDealt { .. }
+                    | OneTimeKeysRefused { .. }
+                    | RosterOutdated { .. }
+                    | RsaKeys(_)
             ))
     ) {
         return dealing;
     }
-    let standings = match standings(client, files, dealing.is_ok()).await {
+    let standings = match standings(desk, files, dealing.is_ok()).await {
         Ok(standings) => standings,
         Err(error) => {
             console.print(
@@ -45,9 +50,17 @@ pub(crate) async fn report_import(
     for (file, standing) in files.iter().zip(standings) {
         let (place, holder) = (format!("`{}`", file.path.display()), &file.holder);
         safe += usize::from(standing == Standing::InUse);
-        failed +=
-            usize::from(standing == Standing::NotHeld || (standing == Standing::Uncertified && file.has_certificate));
+        failed += usize::from(
+            matches!(standing, Standing::NotHeld | Standing::TooFewShares)
+                || (standing == Standing::Uncertified && file.has_certificate),
+        );
         console.print(match standing {
+            Standing::InUse if desk.is_unverified() => {
+                format!("safe to destroy: {place} (holder {holder}), UNVERIFIED: only the coordinator says so")
+            }
+            Standing::TooFewShares => {
+                format!("KEEP {place}: too few nodes have a share of this key; see `warifu status`")
+            }
             Standing::InUse => format!("safe to destroy: {place} (holder {holder})"),
             Standing::NotHeld => format!("KEEP {place}: the cluster does not have this key"),
             Standing::Uncertified => format!(

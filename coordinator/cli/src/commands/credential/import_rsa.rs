@@ -52,7 +52,7 @@ pub(super) async fn import_rsa(
     // An order that is written without a coordinator may be for CAs that were pinned after the genesis.
     let roster_is_current = order.roster.is_some() || mode.dry_run;
     let check = if deals { ClusterCheck::Required } else { ClusterCheck::Optional { roster_is_current } };
-    let Examination { new, imported: before, imported_are_in_use, faults, faulty_files, store, client } =
+    let Examination { new, imported: before, imported_are_in_use, faults, faulty_files, store, is_online } =
         examine(&desk, &files.files(), owner, check, &console).await?;
     let keys: Vec<&KeyToImport> = before.iter().chain(&new).collect();
     if mode.dry_run {
@@ -90,13 +90,13 @@ pub(super) async fn import_rsa(
         }
         order.run(&desk, Request::ImportRsa { keys: to_deal, source: RsaKeys::Files(store) }, console).await
     };
-    let Some(client) = client.filter(|_| deals || new.is_empty()) else {
+    if !(is_online && (deals || new.is_empty())) {
         dealing?;
         console.print("KEEP every key file: `warifu officer submit` needs them, and reports which are safe to destroy");
         return Ok(());
-    };
+    }
     let imported: Vec<ImportedFile> = keys.into_iter().map(ImportedFile::from).collect();
-    report_import(dealing, &client, &imported, &faulty_files, console).await
+    report_import(dealing, &desk, &imported, &faulty_files, console).await
 }
 
 fn preview(new: &[KeyToImport], before: &[KeyToImport], faults: &[KeyFault], console: Console) {

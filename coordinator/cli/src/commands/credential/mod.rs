@@ -314,8 +314,9 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
         CredentialCommand::Csr(args) => csr(&args, console).await,
         CredentialCommand::Rename(args) => rename(&args, console).await,
         CredentialCommand::Note { credential, note, order } => {
-            let credential = order.credential(&credential).await?;
-            order.order(OrderCommand::Annotate { credential, note }, console).await
+            order
+                .order_for(&credential, |credential| OrderCommand::Annotate { credential, note: note.clone() }, console)
+                .await
         }
         CredentialCommand::Install(args) => install(&args, console).await,
         CredentialCommand::BindCollected { from, batch, order } => {
@@ -329,8 +330,8 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
             rows.print(&pending_bindings(&connection.client()?).await?, console)
         }
         CredentialCommand::Bind { credential, kind, intermediates, with_notice, card, order } => {
-            let credential = order.credential(&credential).await?;
             let desk = order.desk()?;
+            let credential = desk.credential(&credential).await?;
             let intermediates = read_authorities(&intermediates)?;
             let mut opened = card.open()?;
             let new = card_of(&opened.certificate()?)?;
@@ -341,7 +342,7 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
                 &order,
                 console,
             )?;
-            let cluster = desk.genesis.cluster();
+            let cluster = desk.cluster.cluster;
             console.print(format!("The card signs its binding to credential {credential} in cluster {cluster}."));
             let pin = card.pin(opened.as_ref())?;
             let command = bind_command(cluster, credential, kind.into(), intermediates, opened.as_mut(), &pin)?;
@@ -363,33 +364,40 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
             Ok(())
         }
         CredentialCommand::Unbind { credential, bound, order } => {
-            let credential = order.credential(&credential).await?;
-            order.order(OrderCommand::UnbindAuthenticator { credential, card: bound }, console).await
+            order
+                .order_for(
+                    &credential,
+                    |credential| OrderCommand::UnbindAuthenticator { credential, card: bound },
+                    console,
+                )
+                .await
         }
         CredentialCommand::SuspendCard { credential, bound, order } => {
-            let credential = order.credential(&credential).await?;
-            order.order(OrderCommand::SuspendBinding { credential, card: bound }, console).await
+            order
+                .order_for(&credential, |credential| OrderCommand::SuspendBinding { credential, card: bound }, console)
+                .await
         }
         CredentialCommand::ResumeCard { credential, bound, order } => {
-            let credential = order.credential(&credential).await?;
-            order.order(OrderCommand::ResumeBinding { credential, card: bound }, console).await
+            order
+                .order_for(&credential, |credential| OrderCommand::ResumeBinding { credential, card: bound }, console)
+                .await
         }
         CredentialCommand::Suspend(args) => suspend(&args, console).await,
         CredentialCommand::Resume(args) => {
-            order_for(&args, console, |credential| OrderCommand::Resume { credential }).await
+            args.order.order_for(&args.credential, |credential| OrderCommand::Resume { credential }, console).await
         }
         CredentialCommand::Destroy(args) => {
-            order_for(&args, console, |credential| OrderCommand::Destroy { credential }).await
+            args.order.order_for(&args.credential, |credential| OrderCommand::Destroy { credential }, console).await
         }
         CredentialCommand::Revoke(args) => revoke(&args, console).await,
         CredentialCommand::Refresh { credentials: named, order } => {
-            let mut credentials = Vec::new();
+            let (desk, mut credentials) = (order.desk()?, Vec::new());
             for one in &named {
-                credentials.push(order.credential(one).await?);
+                credentials.push(desk.credential(one).await?);
             }
             credentials.sort_unstable();
             credentials.dedup();
-            order.order(OrderCommand::Refresh { credentials }, console).await
+            order.run(&desk, order.request(OrderCommand::Refresh { credentials }), console).await
         }
         CredentialCommand::RefreshAll { held_by, order } => {
             order.order(OrderCommand::RefreshAll { held_by }, console).await
@@ -451,12 +459,4 @@ fn needs_notice(
 
 fn node_id(text: &str) -> Result<NodeId, String> {
     text.parse().ok().and_then(NodeId::new).ok_or_else(|| format!("a node id must be 1 to {}", NodeId::MAX))
-}
-
-async fn order_for(
-    args: &CredentialOrderArgs,
-    console: Console,
-    command: impl FnOnce(CredentialId) -> OrderCommand,
-) -> Result<(), CommandError> {
-    args.order.order(command(args.order.credential(&args.credential).await?), console).await
 }

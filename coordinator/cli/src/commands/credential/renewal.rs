@@ -10,7 +10,7 @@ use warifu_desk::directory::{CredentialRef, Search, parse_date};
 use warifu_protocol::{CredentialId, OrderCommand, SubjectFields, UnixMillis};
 
 use super::batches::write_csrs;
-use crate::args::{BatchArgs, ConnectionArgs, ListArgs, OrderArgs};
+use crate::args::{BatchArgs, ConnectionArgs, ListArgs, OrderArgs, TrustArgs};
 use crate::console::Console;
 use crate::error::CommandError;
 
@@ -25,6 +25,8 @@ pub(crate) struct CsrArgs {
     /// Write the CSR (PEM) to this file, or one file per credential to this directory [default: print it]
     #[arg(long, value_name = "PATH")]
     out: Option<PathBuf>,
+    #[command(flatten)]
+    trust: TrustArgs,
     #[command(flatten)]
     list: ListArgs,
     #[command(flatten)]
@@ -58,19 +60,22 @@ pub(crate) struct RenameArgs {
 
 /// Requests a CSR for each credential. Continues after a failure, and returns the first error.
 pub(super) async fn csr(args: &CsrArgs, console: Console) -> Result<(), CommandError> {
-    let client = args.connection.client()?;
+    let sites = args.trust.sites(&args.connection)?;
     let is_one = args.credentials.len() == 1;
     if let Some(holders) = args.holders()? {
         let usage = || CommandError::Usage("pass the directory for the CSRs with --out".to_owned());
-        return write_csrs(&client, holders, args.out.as_deref().ok_or_else(usage)?, &args.batch, console).await;
+        return write_csrs(&sites, holders, args.out.as_deref().ok_or_else(usage)?, &args.batch, console).await;
     }
     let (mut answers, mut failed) = (Vec::new(), None);
     for named in &args.credentials {
-        let credential = &named.id(&args.connection.connection()).await?;
+        let credential = &match named {
+            CredentialRef::Credential(credential) => *credential,
+            CredentialRef::Holder(_) => sites.credential(named).await?.credential,
+        };
         let signed = async {
             // Checked first, so that no signature is wasted.
             let path = args.out.as_deref().map(|out| place(out, *credential, is_one)).transpose()?;
-            let answer = client.csr(*credential).await?;
+            let answer = sites.csr_of(*credential).await?;
             if let Some(path) = &path {
                 files::write_new(path, answer.pem.as_bytes(), MODE_PUBLIC)?;
             }
@@ -131,14 +136,13 @@ fn place(out: &Path, credential: CredentialId, is_one: bool) -> Result<PathBuf, 
 /// Creates the order that changes a holder's subject.
 pub(super) async fn rename(args: &RenameArgs, console: Console) -> Result<(), CommandError> {
     let desk = args.order.desk()?;
-    let credential = args.order.credential(&args.credential).await?;
+    let credential = desk.credential(&args.credential).await?;
     let is_complete = (args.organization.is_some() || args.without_organization)
         && args.common_name.is_some()
         && args.serial_number.is_some()
         && args.country.is_some();
     // With every field given, the order can be written offline.
-    let before =
-        if is_complete { None } else { Some(args.order.connection.client()?.credential(credential).await?.subject) };
+    let before = if is_complete { None } else { Some(desk.sites()?.subject(credential).await?.into_inner()) };
     let subject = args.subject(before.as_ref())?;
     if let Some(before) = before {
         if before == subject {

@@ -52,8 +52,8 @@ pub(super) async fn fetch(args: &SourceArgs, order: &OrderArgs, console: Console
     let issuers =
         args.issuers.iter().map(|path| files::read_certificates(path)).collect::<Result<Vec<_>, _>>()?.concat();
     let upload = Upload { order, desk: order.desk()?, issuers, directory: &args.dir, console };
-    let client = order.connection.client()?;
-    let Round { mut new, active, failed } = fetch_round(&client, &sources, &web).await?;
+    let sites = upload.desk.sites()?;
+    let Round { mut new, active, failed } = fetch_round(sites, &sources, &web).await?;
 
     let (mut first_error, sources_failed) = (None, failed.len());
     let mut report = |what: &str, error: CommandError| {
@@ -94,7 +94,7 @@ pub(super) async fn fetch(args: &SourceArgs, order: &OrderArgs, console: Console
         }
     }
     if order.submits()
-        && let Ok(stale) = stale_crls(&client, &upload.desk.cluster.policy).await
+        && let Ok(stale) = stale_crls(sites.client(), &upload.desk.cluster.policy).await
         && !stale.is_empty()
     {
         let (count, named) = (stale.len(), stale[..stale.len().min(SEPARATE_ORDERS_MAX)].join("; "));

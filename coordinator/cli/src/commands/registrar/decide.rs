@@ -5,16 +5,14 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 use warifu_application::{Dossier, RegistrarClient, Stage};
-use warifu_client::cluster::load_genesis;
 use warifu_client::hardening::harden_for_keys;
 use warifu_client::keys::OfficerKeyFile;
-use warifu_desk::Desk;
 use warifu_desk::applications::Sitting;
 use warifu_desk::inbox::{Inbox, InboxState, Item};
-use warifu_protocol::{ClusterRecord, Note, OfficerEntry, Sha256};
+use warifu_protocol::{Note, OfficerEntry, Sha256};
 
 use super::{Place, view};
-use crate::args::PassphraseArgs;
+use crate::args::{PassphraseArgs, RosterPinArg};
 use crate::console::Console;
 use crate::error::CommandError;
 
@@ -26,6 +24,8 @@ pub(crate) struct OfficerArgs {
     /// Signed genesis file of the cluster
     #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
     genesis: PathBuf,
+    #[command(flatten)]
+    pin: RosterPinArg,
     /// Show what would be signed, and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -101,10 +101,9 @@ impl OfficerArgs {
     }
 
     async fn open(&self) -> Result<(Inbox, RegistrarClient, OfficerEntry), CommandError> {
-        let (genesis, registrar) = (load_genesis(&self.genesis)?, self.at.client()?);
+        let (mut desk, registrar) = (self.pin.desk(&self.genesis, None, &self.at.connection)?, self.at.client()?);
         let officer = OfficerKeyFile::read(&self.approve_with)?.officer;
-        let (cluster, connection) = (ClusterRecord::founded(&genesis), self.at.connection.connection());
-        let desk = Desk { genesis, cluster, connection, order_life_millis: ORDER_LIFE_MILLIS };
+        desk.order_life_millis = ORDER_LIFE_MILLIS;
         Ok((Inbox::open(&desk).await?, registrar, officer))
     }
 

@@ -5,13 +5,14 @@ mod show;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use warifu_client::cluster::{Trust, load_genesis, read_toml};
+use warifu_client::cluster::{Trust, read_toml};
+use warifu_client::error::{ErrorKind, chain};
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_core::officer_reserve;
 use warifu_desk::Desk;
 use warifu_desk::roster::{self, Change, Preview};
 use warifu_protocol::{
-    CoordinatorEntry, Name, NodeEntry, NodeId, OfficerEntry, OrderCommand, PublicKey, RosterFile, StoreId,
+    ConsentsFile, CoordinatorEntry, Name, NodeEntry, NodeId, OfficerEntry, OrderCommand, PublicKey, RosterFile, StoreId,
 };
 
 use crate::args::{ConnectionArgs, OrderArgs, RosterPinArg};
@@ -32,6 +33,8 @@ pub(crate) enum RosterCommand {
         /// Write the roster to this file, replacing it if it exists
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
+        #[command(flatten)]
+        pin: RosterPinArg,
         #[command(flatten)]
         connection: ConnectionArgs,
     },
@@ -167,7 +170,9 @@ struct Replacement {
 /// Runs a command on the roster.
 pub(crate) async fn run(command: RosterCommand, console: Console) -> Result<(), CommandError> {
     match command {
-        RosterCommand::Export { genesis, out, connection } => export(&genesis, &out, &connection, console).await,
+        RosterCommand::Export { genesis, out, pin, connection } => {
+            export(&pin.desk(&genesis, None, &connection)?, &out, console).await
+        }
         RosterCommand::Show { genesis, roster, pin } => {
             let trust = Trust::load(&genesis, roster.as_deref(), pin.roster_pin)?;
             let cluster = trust.pinned()?;
@@ -243,15 +248,30 @@ pub(super) async fn order_change(
 pub(super) async fn current_desk(order: &OrderArgs) -> Result<Desk, CommandError> {
     let mut desk = order.desk()?;
     if order.roster.is_none() || order.inbox {
-        (_, desk.cluster) = roster::fetch(&desk.genesis, &desk.connection).await?;
+        // An order holds the whole new state, so one that is derived from an old roster would undo later changes.
+        desk.cluster = desk.sites()?.applied_roster().await?.cluster().clone();
     }
     Ok(desk)
 }
 
-async fn export(genesis: &Path, out: &Path, connection: &ConnectionArgs, console: Console) -> Result<(), CommandError> {
-    let (orders, cluster) = roster::fetch(&load_genesis(genesis)?, &connection.connection()).await?;
-    files::replace(out, &files::json_bytes(&RosterFile { orders }), MODE_PUBLIC)?;
+async fn export(desk: &Desk, out: &Path, console: Console) -> Result<(), CommandError> {
+    let roster = match desk.sites()?.applied_roster().await {
+        // A node may need the file to come back while too few others are up.
+        Err(error) if error.kind() == ErrorKind::Unknown && !error.is_offline() => {
+            console.warn(format!("NOT CHECKED whether this roster is the current one: {}", chain(&error)));
+            desk.sites()?.served_roster().await?
+        }
+        roster => roster?,
+    };
+    // The consents come first, because a node may read the roster file at once.
+    if !roster.consents().is_empty() {
+        let (path, consents) = (ConsentsFile::beside(out), roster.consents().to_vec());
+        files::replace(&path, &files::json_bytes(&ConsentsFile { consents }), MODE_PUBLIC)?;
+        console.print(format!("the sites' consents are in {}: keep that file beside the roster", path.display()));
+    }
+    files::replace(out, &files::json_bytes(&RosterFile { orders: roster.orders().to_vec() }), MODE_PUBLIC)?;
+    let cluster = roster.cluster();
     let revision = cluster.revision();
-    console.data(&cluster, || format!("written to {}: {revision} orders since the genesis", out.display()));
+    console.data(cluster, || format!("written to {}: {revision} orders since the genesis", out.display()));
     Ok(())
 }

@@ -66,7 +66,7 @@ impl Evidence {
     }
 
     /// Parses a file, or returns the reason why it is not evidence.
-    pub(super) fn parse(bytes: &[u8]) -> Result<Self, String> {
+    pub(in crate::audit) fn parse(bytes: &[u8]) -> Result<Self, String> {
         if bytes.len() > EVIDENCE_BYTES_MAX {
             return Err(format!("the file is larger than {} MiB", EVIDENCE_BYTES_MAX >> 20));
         }
