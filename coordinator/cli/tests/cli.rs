@@ -332,6 +332,43 @@ fn an_officer_sees_the_holder_of_a_stopped_credential_or_a_warning() {
 }
 
 #[test]
+fn an_offline_officer_reads_the_holder_from_the_order_or_from_an_rsa_import() {
+    use warifu_desk::orders::OrderFile;
+    use warifu_protocol::{Enrolment, KeyMaking, KeyToDeal, NamedHolder, OrderCommand, Sha256, SubjectFields};
+
+    let desk = Desk::founded();
+    desk.must(&format!("credential suspend {} --genesis genesis.toml --order-out stop.json", "ab".repeat(16)));
+    let stop = OrderFile::load(&desk.path("stop.json")).unwrap();
+    let (credential, holder) = (stop.0.body.command.credential().unwrap(), "dr-1".parse().unwrap());
+    let enrolment = Enrolment { credential, holder, subject: SubjectFields::new("JP", None, "Ishi", "77").unwrap() };
+
+    let named = stop.clone().naming(NamedHolder { holder: enrolment.holder.clone(), subject: None });
+    named.save_new(&desk.path("named.json")).unwrap();
+    desk.write("edited.json", fs::read_to_string(desk.path("named.json")).unwrap().replace("dr-1", "dr-2"));
+    desk.refuses(&approval("edited.json", "op-1"), 1, "was not written for the holder that it shows");
+    for officer in ["op-1", "op-2"] {
+        let said = desk.must(&approval("named.json", officer));
+        assert!(said.contains("is of holder dr-1") && !said.contains("NOT CHECKED"), "{said}");
+    }
+
+    let (mut import, key) = (stop, Sha256::new([1; 32]));
+    let keys = vec![KeyToDeal {
+        enrolment,
+        key,
+        bits: 2048,
+        made: KeyMaking::Imported,
+        certificate: None,
+        intermediates: Vec::new(),
+    }];
+    import.0.body.command = OrderCommand::DealKeys { keys };
+    import.save_new(&desk.path("import.json")).unwrap();
+    desk.must(&approval("import.json", "so-1"));
+    desk.must(&approval("import.json", "so-2"));
+    let said = desk.must(&format!("{} --about import.json", approval("stop.json", "op-1")));
+    assert!(said.contains("is of holder dr-1, C=JP, CN=Ishi") && !said.contains("NOT CHECKED"), "{said}");
+}
+
+#[test]
 fn a_list_of_holders_is_shown_before_anybody_approves_and_split_where_it_is_long() {
     let desk = Desk::founded();
     let lines =

@@ -87,8 +87,8 @@ impl ShownOrder {
 /// Looks holders up for a listing. Those that cannot be found are left out, and their pages say so.
 pub(crate) async fn holders_of(desk: &Desk, credentials: &[CredentialId]) -> BTreeMap<CredentialId, HolderRow> {
     let keys: Vec<Lookup> = credentials.iter().copied().map(Lookup::Credential).collect();
-    let found = match desk.connection.client() {
-        Ok(client) if !keys.is_empty() => directory::look_up(&client, &keys).await.unwrap_or_default(),
+    let found = match desk.sites() {
+        Ok(sites) if !keys.is_empty() => directory::look_up(sites.client(), &keys).await.unwrap_or_default(),
         _ => Vec::new(),
     };
     found.into_iter().flatten().map(|row| (row.credential, row)).collect()

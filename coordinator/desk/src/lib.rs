@@ -44,6 +44,7 @@ mod retry;
 pub mod roster;
 pub mod rsa_keys;
 pub mod spreadsheet;
+mod time;
 
 pub use orders::{Desk, Outcome, Plan, Request, StopWait};
 pub use progress::{Progress, Silent};

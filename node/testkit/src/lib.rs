@@ -7,6 +7,7 @@
 //! | a roster, a genesis, approved orders | [`cluster_record`], [`Officers`] |
 //! | a registry with holders, cards and sessions | [`World`] |
 //! | a token over PKCS#11 | [`with_softhsm`] |
+//! | an HTTPS server with scripted answers | [`MockTls`] |
 //! | a message of each kind | [`golden`] |
 //! | the value of a metric | [`metric_value`] |
 //! | to wait for real processes | [`until`], [`eventually`] |
@@ -23,6 +24,7 @@ mod ca;
 mod card;
 pub mod deploy;
 mod metrics;
+mod mock_server;
 mod officers;
 mod outside;
 mod roster;
@@ -38,6 +40,7 @@ pub use ca::{
 };
 pub use card::{Card, statement};
 pub use metrics::{metric_value, must_list_metrics};
+pub use mock_server::MockTls;
 pub use officers::{Officers, order_body, unapproved};
 pub use outside::{must_signal, public_sample, released_command};
 pub use roster::{cluster_record, coordinator_entry, identity, name, node, node_entry, node_entry_of, node_key};

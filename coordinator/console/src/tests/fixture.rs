@@ -1,6 +1,5 @@
 //! A console, a browser for it, and a coordinator that says what a test tells it to.
 
-use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,24 +7,21 @@ use axum::body::{Body, to_bytes};
 use axum::extract::State;
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use axum_server::tls_rustls::RustlsConfig;
 use http::header::{COOKIE, HOST, LOCATION, ORIGIN, SET_COOKIE};
 use http::{HeaderMap, Request, StatusCode};
 use parking_lot::Mutex;
-use rustls::pki_types::PrivateKeyDer;
 use tower::ServiceExt as _;
 use warifu_api::{InboxChanged, Proxy, RosterAnswer, paths};
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_client::connection::Connection;
-use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::keys::{OfficerKeyFile, Passphrase};
 use warifu_desk::Desk;
 use warifu_desk::facts::Fallback;
 use warifu_protocol::{
     InboxCommand, InboxEntry, InboxPage, InboxState, OfficerRole, OfficerSignature, OrderCommand, Posting, Sha256,
 };
-use warifu_testkit::{Officers, name, order_body, unapproved};
+use warifu_testkit::{MockTls, Officers, name, order_body, unapproved};
 
 use crate::access::Access;
 use crate::app::App;
@@ -69,8 +65,8 @@ impl Fixture {
         let key =
             OfficerKeyFile::create(&officer_key, name("desk-1"), OfficerRole::Operator, &passphrase.expect("valid"));
         let genesis = Officers::default().found(|_| {});
-        let script = Arc::default();
-        let connection = start_coordinator(directory.path(), Arc::clone(&script));
+        let (script, tls) = (Arc::default(), MockTls::default());
+        let connection = start_coordinator(&tls, Arc::clone(&script));
         let mut desk =
             Desk::new(Trust::founded(genesis), connection, Fallback::Warn { memory: None, warn: |_| {} }, 3_600_000);
         desk.cluster.officers.push(key.expect("a key").officer().clone());
@@ -173,22 +169,9 @@ impl Answer {
 }
 
 /// Serves the roster and the inbox over TLS. It takes every change, and then shows all entries as done.
-fn start_coordinator(directory: &std::path::Path, script: Arc<Mutex<Script>>) -> Connection {
+fn start_coordinator(tls: &MockTls, script: Arc<Mutex<Script>>) -> Connection {
     type Shared = State<Arc<Mutex<Script>>>;
 
-    let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a certificate");
-    let (certificate, key) = (directory.join("tls.pem"), directory.join("tls.key"));
-    files::write_new(&certificate, identity.cert.pem().as_bytes(), MODE_SECRET).expect("writes");
-    files::write_new(&key, identity.signing_key.serialize_pem().as_bytes(), MODE_SECRET).expect("writes");
-    let tls = rustls::ServerConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
-        .with_safe_default_protocol_versions()
-        .expect("versions")
-        .with_no_client_auth()
-        .with_single_cert(
-            vec![identity.cert.der().clone()],
-            PrivateKeyDer::Pkcs8(identity.signing_key.serialize_der().into()),
-        )
-        .expect("a TLS configuration");
     let read = async |State(script): Shared| {
         Json(InboxPage { revision: 1, entries: script.lock().entries.clone(), next: None })
     };
@@ -203,11 +186,6 @@ fn start_coordinator(directory: &std::path::Path, script: Arc<Mutex<Script>>) ->
         .route(paths::INBOX_LOOKUP, post(read))
         .route(paths::INBOX, post(change))
         .with_state(script);
-    let listener = TcpListener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).expect("a free port");
-    listener.set_nonblocking(true).expect("a socket option");
-    let url = Some(format!("https://{}", listener.local_addr().expect("an address")));
-    let server = axum_server::from_tcp_rustls(listener, RustlsConfig::from_config(Arc::new(tls))).expect("a server");
-    tokio::spawn(server.serve(routes.into_make_service()));
-    let (ca, proxy) = (Some(certificate.clone()), "none".parse::<Proxy>().ok());
-    Connection { url, ca, certificate: Some(certificate), key: Some(key), proxy, timeout: Duration::from_secs(60) }
+    let (url, ca, proxy) = (Some(tls.serve(routes)), Some(tls.certificate.clone()), "none".parse::<Proxy>().ok());
+    Connection { url, certificate: ca.clone(), ca, key: Some(tls.key.clone()), proxy, timeout: Duration::from_secs(60) }
 }

@@ -14,8 +14,8 @@ mod revisions;
 mod search;
 #[cfg(test)]
 mod tests;
-mod time;
 
+pub use crate::time::{TimeError, parse_end, parse_start};
 pub use auditor::{Auditor, Counted};
 pub use copies::ArchiveCopy;
 pub use coverage::{Answers, Coverage, HeardLog, UnheardLog};
@@ -23,4 +23,3 @@ pub use entries::{Found, FoundEntry};
 pub use error::AuditError;
 pub use pinned::add_pin_check;
 pub use search::{EventRow, SearchResult, Source};
-pub use time::{TimeError, parse_end, parse_start};

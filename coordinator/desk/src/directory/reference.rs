@@ -12,7 +12,7 @@ use warifu_protocol::{CredentialId, Name, UnixMillis};
 
 use super::error::DirectoryError;
 use super::queries::look_up;
-use crate::audit::parse_start;
+use crate::time::parse_start;
 
 /// A credential, named by its own identifier or by its holder's.
 ///

@@ -16,6 +16,8 @@ use super::store::{Overlay, StateStore, StateStoreError};
 /// Consents that the state keeps of one site, which is more than a cluster has stores. A further one replaces the oldest.
 const CONSENTS_KEPT: usize = 16;
 
+type Consents = Vec<NodeSigned<Consent>>;
+
 /// Returns the rule as it stands.
 ///
 /// # Errors
@@ -38,7 +40,7 @@ pub fn replacement_consents<S: StateStore>(
     state: &S,
     cluster: &ClusterRecord,
     order: Sha256,
-) -> Result<Vec<NodeSigned<Consent>>, StateStoreError> {
+) -> Result<Consents, StateStoreError> {
     let mut all = Vec::new();
     for node in cluster.node_ids() {
         all.extend(given_by(state, node)?);
@@ -54,7 +56,7 @@ pub fn roster_consents<S: StateStore>(
     state: &S,
     after: u64,
     limit: usize,
-) -> Result<Vec<(u64, Vec<NodeSigned<Consent>>)>, StateStoreError> {
+) -> Result<Vec<(u64, Consents)>, StateStoreError> {
     let from = key(table::ROSTER_CONSENTS, &[&after.saturating_add(1).to_be_bytes()]);
     state.scan(&from, &[table::ROSTER_CONSENTS + 1], limit)?.iter().map(|(_, value)| decode(value)).collect()
 }
@@ -112,6 +114,6 @@ pub(super) fn admit<S: StateStore>(
     Ok(())
 }
 
-fn given_by<S: StateStore>(state: &S, node: NodeId) -> Result<Vec<NodeSigned<Consent>>, StateStoreError> {
+fn given_by<S: StateStore>(state: &S, node: NodeId) -> Result<Consents, StateStoreError> {
     Ok(read(state, &key(table::CONSENT_GIVEN, &[&[node.get()]]))?.unwrap_or_default())
 }

@@ -82,12 +82,16 @@ struct PreviewLine<'a> {
 }
 
 pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), CommandError> {
-    let desk = args.order.desk()?;
+    // A dry run works without a genesis.
+    let desk = args.order.desk();
     let Selection { holders, left_out } = match &args.csv {
         Some(path) => {
             let list = read_holder_list(path, args.as_written)?;
             console.print(format!("{}: {}", path.display(), list.reading));
-            let known = enrolled(args, &desk, &list.holders, console).await?;
+            let known = match &desk {
+                Ok(desk) => enrolled(args, desk, &list.holders, console).await?,
+                Err(error) => unchecked(error, console),
+            };
             select(list, &known, args.skip_existing)
                 .map_err(|faults| CredentialError::Lines { path: path.clone(), faults })?
         }
@@ -122,7 +126,7 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
     if suite != Suite::Ed25519 && !args.order.submits() && dealer.is_none() {
         return Err(CommandError::KeysNotKept);
     }
-    let enrolments = enrolments(holders);
+    let (desk, enrolments) = (desk?, enrolments(holders));
     if !console.is_json() {
         for one in &enrolments {
             console.print(format!("holder {} gets credential {}", one.holder, one.credential));
@@ -256,12 +260,14 @@ async fn enrolled(
     let found = found.await;
     console.activity(None);
     match found {
-        Err(error) if !args.order.submits() && !args.skip_existing => {
-            console.print(format!("NOT CHECKED whether any listed holder already has a credential: {}", chain(&error)));
-            Ok(BTreeMap::new())
-        }
+        Err(error) if !args.order.submits() && !args.skip_existing => Ok(unchecked(&error, console)),
         other => other,
     }
+}
+
+fn unchecked(error: &dyn std::error::Error, console: Console) -> BTreeMap<Name, Enrolled> {
+    console.print(format!("NOT CHECKED whether any listed holder already has a credential: {}", chain(error)));
+    BTreeMap::new()
 }
 
 fn preview(holders: &[ListedHolder], left_out: &[LineFault], per_order: usize, console: Console) {

@@ -1,0 +1,172 @@
+//! A coordinator that holds the keys of the nodes that answer through it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::{RawQuery, Request, State};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use http::StatusCode;
+use parking_lot::Mutex;
+use warifu_api::{
+    CsrAnswer, FactsAnswer, OrderAnswer, RosterAnswer, RosterConsentsAnswer, StopReport, StopReportState, paths,
+};
+use warifu_client::clock::now;
+use warifu_client::cluster::Trust;
+use warifu_client::connection::Connection;
+use warifu_core::directory::{HolderIndex, answer, answer_all};
+use warifu_core::identity::NodeIdentity;
+use warifu_core::registry::{MemoryStore, Registry as _};
+use warifu_protocol::directory::DirectoryQuery;
+use warifu_protocol::facts::{Answers, FactQuery};
+use warifu_protocol::wire::Applied;
+use warifu_protocol::{
+    BootId, Command, Consent, LogEntry, NodeSigned, Order, Receipt, Sha256, StopCommand, StoreId, Threshold, chain_hash,
+};
+use warifu_testkit::{DAY, MockTls, World, apply_to, identity};
+
+use crate::Desk;
+use crate::facts::Fallback;
+
+pub(super) struct Script {
+    pub(super) store: MemoryStore,
+    /// The nodes that sign facts and receipts.
+    pub(super) signers: Vec<NodeIdentity>,
+    /// The chain that their facts name.
+    pub(super) chain: Sha256,
+    pub(super) served: Vec<Order>,
+    pub(super) consents: Vec<NodeSigned<Consent>>,
+    pub(super) facts: Facts,
+    pub(super) csr: Option<CsrAnswer>,
+    /// The paths of the requests so far.
+    pub(super) calls: Vec<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Facts {
+    Relayed,
+    /// The route is unknown, as at a coordinator of version 3.
+    Unknown,
+    Hang,
+    OfAnotherNonce,
+}
+
+pub(super) struct Coordinator {
+    pub(super) url: String,
+    pub(super) script: Arc<Mutex<Script>>,
+}
+
+type Shared = State<Arc<Mutex<Script>>>;
+
+/// Clusters of 2 of 3 and 3 of 5.
+pub(super) fn worlds() -> [World; 2] {
+    let small = World::founded_with(|body| {
+        body.nodes.truncate(3);
+        (body.threshold, body.liars) = (Threshold(2), 0);
+    });
+    [small, World::founded()]
+}
+
+pub(super) fn connection(tls: &MockTls, coordinators: &[&Coordinator]) -> Connection {
+    let url = Some(Vec::from_iter(coordinators.iter().map(|one| one.url.as_str())).join(","));
+    let (ca, key) = (Some(tls.certificate.clone()), Some(tls.key.clone()));
+    Connection { url, certificate: ca.clone(), ca, key, proxy: "none".parse().ok(), timeout: Duration::from_secs(60) }
+}
+
+pub(super) fn desk(world: &World, tls: &MockTls, coordinators: &[&Coordinator]) -> Desk {
+    Desk::new(Trust::founded(world.genesis.clone()), connection(tls, coordinators), Fallback::Never, DAY)
+}
+
+impl Coordinator {
+    /// Starts an honest one, through which all nodes of the genesis answer.
+    pub(super) fn of(world: &World, tls: &MockTls) -> Self {
+        let served = world.store.roster_orders(0, usize::MAX).expect("a roster");
+        let script = Arc::new(Mutex::new(Script {
+            store: world.store.clone(),
+            signers: world.genesis.body().nodes.iter().map(|node| identity(world.cluster(), node.id.get())).collect(),
+            chain: chain_hash(world.cluster(), &served),
+            served,
+            consents: Vec::new(),
+            facts: Facts::Relayed,
+            csr: None,
+            calls: Vec::new(),
+        }));
+        let roster = async |State(script): Shared, RawQuery(query): RawQuery| {
+            let is_first = query.as_deref() == Some("after=0");
+            Json(RosterAnswer { orders: if is_first { script.lock().served.clone() } else { Vec::new() } })
+        };
+        let consents = async |State(script): Shared| {
+            Json(RosterConsentsAnswer { consents: script.lock().consents.clone(), next: None })
+        };
+        let directory = async |State(script): Shared, Json(query): Json<DirectoryQuery>| {
+            Json(answer(&script.lock().store, &HolderIndex::default(), &query).expect("a state"))
+        };
+        let count = async |State(script): Shared, request: Request, next: Next| {
+            script.lock().calls.push(request.uri().path().to_owned());
+            next.run(request).await
+        };
+        let routes = Router::new()
+            .route(paths::ROSTER, get(roster))
+            .route(paths::ROSTER_CONSENTS, get(consents))
+            .route(paths::DIRECTORY, post(directory))
+            .route(paths::FACTS, post(facts))
+            .route(paths::ORDERS, post(order))
+            .route(paths::CSR, get(async |State(script): Shared| Json(script.lock().csr.clone())))
+            .layer(from_fn_with_state(Arc::clone(&script), count))
+            .with_state(Arc::clone(&script));
+        Self { url: tls.serve(routes), script }
+    }
+
+    pub(super) fn with(self, change: impl FnOnce(&mut Script)) -> Self {
+        change(&mut self.script.lock());
+        self
+    }
+
+    pub(super) fn calls(&self, path: &str) -> usize {
+        self.script.lock().calls.iter().filter(|called| *called == path).count()
+    }
+}
+
+async fn facts(State(script): Shared, Json(mut query): Json<FactQuery>) -> Result<Json<FactsAnswer>, StatusCode> {
+    let mode = script.lock().facts;
+    match mode {
+        Facts::Relayed => {}
+        Facts::Unknown => return Err(StatusCode::NOT_FOUND),
+        Facts::Hang => std::future::pending().await,
+        Facts::OfAnotherNonce => query.nonce = warifu_protocol::Challenge::new([0; 32]),
+    }
+    let script = script.lock();
+    let answers = answer_all(&script.store, &HolderIndex::default(), &query.questions).expect("a state");
+    let answers = Answers { query: query.digest(), chain: script.chain, answers: answers.expect("no search") };
+    let signed = script.signers.iter().map(|node| node.sign(answers.clone())).collect();
+    Ok(Json(FactsAnswer { signed, failures: Vec::new() }))
+}
+
+/// Applies an order, and reports a stop as done however few receipts it has.
+async fn order(State(script): Shared, Json(order): Json<Order>) -> Json<OrderAnswer> {
+    let (mut script, stop) = (script.lock(), StopCommand::Order(order.clone()));
+
+    let (index, entry) = (1_000 + script.calls.len() as u64, LogEntry::new(now(), Command::Order(order)));
+    apply_to(&mut script.store, index, &entry.encode().expect("an entry"));
+    let report = stop.target().map(|(object, kind)| {
+        let (stop, store, boot) = (stop.id(), StoreId::new([1; 16]), BootId::new([1; 16]));
+        let sign = |node: &NodeIdentity| node.sign(Receipt { stop, object, kind, held_since: now(), store, boot });
+        let (state, receipts) = (StopReportState::Done, script.signers.iter().map(sign).collect());
+        let (missing, gone) = (Vec::new(), Vec::new());
+        StopReport {
+            stop,
+            object,
+            kind,
+            state,
+            until: None,
+            needed: 1,
+            liars: 0,
+            receipts,
+            missing,
+            logged: None,
+            gone,
+        }
+    });
+    Json(OrderAnswer { index: Some(1), applied: Applied::Done, stop: report })
+}

@@ -1,0 +1,5 @@
+//! The desk against coordinators that serve a real registry, truly or not.
+
+mod coordinator;
+mod results;
+mod rosters;
