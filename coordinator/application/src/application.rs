@@ -10,8 +10,8 @@ use warifu_client::text::half_width;
 use warifu_pki::Certificate;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{
-    AuthenticatorKind, Binding, Blob, BoundCardApproval, CertificateHash, Challenge, ClusterId, CredentialId, Note,
-    SubjectFields, UnixMillis,
+    AuthenticatorKind, Binding, Blob, BoundCardApproval, CertificateHash, Challenge, ClusterId, CredentialId, Name,
+    Note, SubjectFields, UnixMillis,
 };
 
 use crate::date::Date;
@@ -159,6 +159,20 @@ impl Application {
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
         files::json_bytes(self).to_vec()
+    }
+
+    /// Returns the identifier that the applicant gets as a new holder.
+    #[must_use]
+    pub fn holder(&self) -> Name {
+        self.licence.holder(&self.registration_number)
+    }
+
+    /// Returns true if this is the stated name. Only spaces and the width of Latin letters are ignored: whether 髙 and
+    /// 高 name the same person is for a person to say.
+    #[must_use]
+    pub fn has_name(&self, name: &str) -> bool {
+        let letters = |name: &str| name.chars().filter(|one| !one.is_whitespace()).map(half_width).collect::<String>();
+        letters(name) == letters(self.name.as_str())
     }
 
     /// Has a bound card approve the application's card as an additional one.

@@ -9,7 +9,10 @@ use crate::application::APPLICATION_BYTES_MAX;
 use crate::cms::CMS_BYTES_MAX;
 use crate::dossier::{Dossier, DossierPage};
 use crate::licence::{Licence, RegistrationNumber};
-use crate::messages::{Erasure, ErasurePage, HolderAnswer, KeyTerms, SignedDecision, Stage, Standing, Submission};
+use crate::messages::{
+    Erasure, ErasurePage, HolderAnswer, KeyTerms, ORIGINALS_MAX, Originals, OriginalsQuery, SignedDecision, Stage,
+    Standing, Submission, Verdict,
+};
 use crate::refusal::{Reason, Refusal};
 
 /// A client of one registrar. It is cheap to clone.
@@ -27,6 +30,9 @@ pub enum RegistrarError {
     Problem(Box<Problem>),
     #[error("the registrar at {url} cannot be reached: {reason}")]
     Unreachable { url: String, reason: String },
+    /// The response contradicts the request or a signature.
+    #[error("the registrar at {url} gave a false answer: {reason}; report it to the security officers")]
+    FalseAnswer { url: String, reason: String },
     #[error("the connection to the registrar cannot be used")]
     Connection(#[from] ConnectionError),
 }
@@ -36,7 +42,7 @@ impl RegistrarError {
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
-            Self::Refused(_) => ErrorKind::Refused,
+            Self::Refused(_) | Self::FalseAnswer { .. } => ErrorKind::Refused,
             Self::Problem(problem) => ErrorKind::of_fault(problem.fault),
             Self::Unreachable { .. } => ErrorKind::Unknown,
             Self::Connection(error) => error.kind(),
@@ -68,6 +74,12 @@ impl RegistrarClient {
     /// Creates the client without connecting. The connection's URL and CA are the registrar's.
     pub fn new(connection: &Connection) -> Result<Self, RegistrarError> {
         Ok(Self(connection.client()?))
+    }
+
+    /// Returns the error for an answer of this registrar that cannot be true.
+    #[must_use]
+    pub fn false_answer(&self, reason: impl Into<String>) -> RegistrarError {
+        RegistrarError::FalseAnswer { url: self.0.url().to_owned(), reason: reason.into() }
     }
 
     /// Hands an application in. The call may be repeated.
@@ -114,7 +126,11 @@ impl RegistrarClient {
     pub async fn dossier(&self, prefix: &str) -> Result<Dossier, RegistrarError> {
         let digit = |character: char| if character.is_ascii_hexdigit() { character.to_ascii_lowercase() } else { '_' };
         let prefix: String = prefix.trim().chars().map(digit).collect();
-        Ok(self.0.get(&format!("/v1/dossiers/{prefix}")).await?)
+        let dossier: Dossier = self.0.get(&format!("/v1/dossiers/{prefix}")).await?;
+        if !dossier.id().to_string().starts_with(&prefix) {
+            return Err(self.false_answer(format!("it returned application {} for {prefix}", dossier.short_id())));
+        }
+        Ok(dossier)
     }
 
     /// Returns an application as it was handed in. Its certificate has the applicant's address.
@@ -122,9 +138,36 @@ impl RegistrarClient {
         Ok(self.0.get(&format!("/v1/dossiers/{id}/original")).await?)
     }
 
+    /// As [`Self::original`], for each of these applications in sequence.
+    pub async fn originals(&self, ids: &[Sha256]) -> Result<Vec<Submission>, RegistrarError> {
+        let mut all = Vec::with_capacity(ids.len());
+        for part in ids.chunks(ORIGINALS_MAX) {
+            match self.0.post("/v1/originals", &OriginalsQuery { applications: part.to_vec() }).await {
+                Ok(Originals { originals }) if originals.len() == part.len() => all.extend(originals),
+                Ok(_) => return Err(self.false_answer("it did not return one signed file for each application")),
+                // A registrar of version 0.3.0 returns them only one by one.
+                Err(ApiError::Problem(problem)) if problem.code() == "not-found" => {
+                    for id in part {
+                        all.push(self.original(*id).await?);
+                    }
+                }
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(all)
+    }
+
     /// Records a decision. The call may be repeated.
-    pub async fn decide(&self, decision: &SignedDecision) -> Result<Standing, RegistrarError> {
-        Ok(self.0.post("/v1/decisions", decision).await?)
+    pub async fn decide(&self, signed: &SignedDecision) -> Result<Standing, RegistrarError> {
+        let standing: Standing = self.0.post("/v1/decisions", signed).await?;
+        let follows = match signed.decision.verdict {
+            Verdict::Accept { .. } => !matches!(standing.stage, Stage::Review | Stage::Refused),
+            Verdict::Refuse { .. } => standing.stage == Stage::Refused,
+        };
+        if !follows || standing.id != signed.decision.application {
+            return Err(self.false_answer("its response does not show the decision"));
+        }
+        Ok(standing)
     }
 
     /// Asks which keys new holders get.

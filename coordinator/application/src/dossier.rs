@@ -6,8 +6,8 @@ use warifu_protocol::{Blob, CertificateHash, Name, Note, Sha256};
 
 use crate::application::Application;
 use crate::date::Date;
-use crate::messages::{SignedDecision, Standing};
-use crate::signer::Signer;
+use crate::messages::{Decision, SignedDecision, Standing, Verdict};
+use crate::signer::{Signer, SignerKind};
 
 /// An application with everything that the registrar found out. It has the applicant's birth date, but not her address.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
@@ -114,13 +114,64 @@ impl Dossier {
     /// Returns the note that names this application in its credential's history. It has no personal data.
     #[must_use]
     pub fn note(&self) -> Note {
-        let licence = match (self.licence.verdict, self.licence.source) {
-            (LicenceVerdict::Match, LicenceSource::Register) => "register",
-            (LicenceVerdict::Match, LicenceSource::Command) => "command",
-            _ => "officer",
-        };
-        let text = format!("application {} ({} signature; licence: {licence})", self.id(), self.signer.kind.word());
-        text.parse().expect("one short line is a note")
+        let [register, command, officer] = self.possible_notes();
+        match (self.licence.verdict, self.licence.source) {
+            (LicenceVerdict::Match, LicenceSource::Register) => register,
+            (LicenceVerdict::Match, LicenceSource::Command) => command,
+            _ => officer,
+        }
+    }
+
+    /// Returns [`Self::note`] for each source of the licence's confirmation, which only the registrar knows.
+    #[must_use]
+    pub fn possible_notes(&self) -> [Note; 3] {
+        ["register", "command", "officer"].map(|licence| {
+            let text = format!("application {} ({} signature; licence: {licence})", self.id(), self.signer.kind.word());
+            text.parse().expect("one short line is a note")
+        })
+    }
+
+    /// Returns the doubts that follow from the application, the signer's identity and the register's answer.
+    #[must_use]
+    pub fn evident_doubts(&self) -> Vec<Doubt> {
+        let Self { application, licence, signer: Signer { kind, identity, .. }, .. } = self;
+        let is_stated = |name: &String| application.has_name(name);
+        let is_hpki = *kind == SignerKind::Hpki;
+        let found = [
+            (Doubt::SubstituteCharacters, identity.has_substitutes),
+            (Doubt::NameDiffers, !identity.name.as_ref().is_some_and(is_stated) || !licence.name.iter().all(is_stated)),
+            (
+                Doubt::LatinNameDiffers,
+                identity.latin_name.as_ref().is_some_and(|name| !name.eq_ignore_ascii_case(&application.latin_name)),
+            ),
+            (Doubt::BirthDateStated, identity.birth_date.is_none()),
+            (
+                Doubt::BirthDateDiffers,
+                identity.birth_date.zip(application.birth_date).is_some_and(|(one, other)| one != other),
+            ),
+            (
+                Doubt::RegistrationDateDiffers,
+                licence.registration_date.is_some_and(|date| date != application.registration_date),
+            ),
+            (Doubt::RoleDiffers, is_hpki && !identity.roles.iter().any(|role| role == application.licence.role())),
+            (Doubt::LicenceUnclear, licence.verdict != LicenceVerdict::Match),
+        ];
+        found.into_iter().filter_map(|(doubt, is_found)| is_found.then_some(doubt)).collect()
+    }
+
+    /// Adds those of the doubts that it does not have yet.
+    pub fn add_doubts(&mut self, doubts: impl IntoIterator<Item = Doubt>) {
+        for doubt in doubts {
+            if !self.doubts.contains(&doubt) {
+                self.doubts.push(doubt);
+            }
+        }
+    }
+
+    /// Returns the first acceptance among the decisions. Its signature is not verified here.
+    #[must_use]
+    pub fn acceptance(&self) -> Option<&Decision> {
+        self.decisions.iter().map(|signed| &signed.decision).find(|one| matches!(one.verdict, Verdict::Accept { .. }))
     }
 
     #[must_use]

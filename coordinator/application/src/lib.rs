@@ -4,6 +4,7 @@
 //! [`Applicant::fill_in`] has the card sign its binding, and [`cms::sign`] has the card's signature key sign the file.
 //! [`RegistrarClient`] hands both in.
 
+mod anchor;
 mod application;
 mod client;
 pub mod cms;
@@ -17,13 +18,15 @@ mod signer;
 #[cfg(test)]
 mod tests;
 
+pub use anchor::SignerAnchor;
 pub use application::{APPLICATION_BYTES_MAX, Applicant, Application, FieldError};
 pub use client::{RegistrarClient, RegistrarError};
 pub use date::{Date, DateError};
 pub use dossier::{Dossier, DossierPage, Doubt, Issued, LicenceAnswer, LicenceSource, LicenceVerdict, Task};
 pub use licence::{Licence, LicenceError, RegistrationNumber};
 pub use messages::{
-    Decision, Erasure, ErasurePage, HolderAnswer, KeyTerms, SignedDecision, Stage, Standing, Submission, Verdict,
+    Decision, Erasure, ErasurePage, HolderAnswer, KeyTerms, ORIGINALS_MAX, Originals, OriginalsQuery, SignedDecision,
+    Stage, Standing, Submission, Verdict,
 };
 pub use refusal::{Reason, Refusal};
 pub use signer::{Identity, JPKI_NAMES, Signer, SignerKind};

@@ -18,6 +18,24 @@ pub struct Submission {
     pub application: Option<Blob>,
 }
 
+/// Applications in one [`OriginalsQuery`], so that the response stays under 24 MiB. A larger query is refused.
+pub const ORIGINALS_MAX: usize = 256;
+
+/// A request for applications as they were handed in.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct OriginalsQuery {
+    /// At most 256 identifiers.
+    pub applications: Vec<Sha256>,
+}
+
+/// Applications as they were handed in.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+pub struct Originals {
+    /// One for each identifier, in sequence.
+    pub originals: Vec<Submission>,
+}
+
 /// The step that an application waits for.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
@@ -104,6 +122,13 @@ pub struct KeyTerms {
 impl Default for KeyTerms {
     fn default() -> Self {
         Self { suite: "rsa-2048".to_owned(), dealer: None }
+    }
+}
+
+impl std::fmt::Display for KeyTerms {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} keys", self.suite)?;
+        self.dealer.as_ref().map_or(Ok(()), |dealer| write!(f, " dealt by {dealer}"))
     }
 }
 

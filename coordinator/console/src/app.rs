@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use axum::response::{IntoResponse as _, Redirect, Response};
 use parking_lot::Mutex;
 use warifu_api::ApiClient;
-use warifu_application::RegistrarClient;
 use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::Desk;
+use warifu_desk::applications::Registrar;
 use warifu_desk::audit::Auditor;
 use warifu_desk::facts::Sites;
 use warifu_desk::inbox::{Inbox, Item, Scope};
@@ -30,7 +30,7 @@ pub(crate) struct App {
     /// For answers that are only shown.
     pub(crate) client: ApiClient,
     pub(crate) sites: Sites,
-    pub(crate) registrar: Option<RegistrarClient>,
+    pub(crate) registrar: Option<Registrar>,
     pub(crate) access: Access,
     pub(crate) offers: Offers,
     pub(crate) jobs: Jobs,

@@ -11,6 +11,8 @@ use warifu_application::{Dossier, Issued, Licence};
 use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_desk::directory::HolderRow;
+use warifu_desk::facts::is_csr_of;
 use warifu_pki::{Certificate, TrustAnchor, check_signing_certificate, verify_csr};
 
 use crate::command;
@@ -29,6 +31,20 @@ impl Exchange {
     pub(crate) fn of(config: &Config, dossier: &Dossier) -> Self {
         let file = |ending| config.ca.directory.join(format!("{}-{}.{ending}", dossier.holder, dossier.short_id()));
         Self { csr: file("csr"), certificate: file("crt") }
+    }
+
+    /// Returns true if the file holds this credential's CSR, and nothing else that a CA could read instead.
+    pub(crate) fn has_csr_of(&self, row: &HolderRow) -> bool {
+        let Ok(text) = block_in_place(|| files::read_text(&self.csr, "CSR", CSR_BYTES_MAX)) else { return false };
+        pem::parse(&text).is_ok_and(|block| {
+            let alone = pem::encode(&pem::Pem::new("CERTIFICATE REQUEST", block.contents()));
+            text.lines().eq(alone.lines()) && is_csr_of(block.contents(), row)
+        })
+    }
+
+    /// Removes the CSR, so that nobody carries it to the CA.
+    pub(crate) fn withdraw_csr(&self) {
+        let _ = block_in_place(|| files::remove(&self.csr));
     }
 
     pub(crate) fn write_csr(&self, csr: &CsrAnswer) -> Result<(), String> {

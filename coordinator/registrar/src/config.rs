@@ -10,7 +10,7 @@ use serde::Deserialize;
 use warifu_application::{KeyTerms, SignerKind};
 use warifu_client::connection::Connection;
 use warifu_client::files;
-use warifu_protocol::{Name, SpkiHash};
+use warifu_protocol::{Name, Sha256, SpkiHash};
 use warifu_threshold::Suite;
 
 use crate::error::StartError;
@@ -23,6 +23,7 @@ pub struct Config {
     #[serde(skip)]
     pub(crate) directory: PathBuf,
     pub(crate) genesis: PathBuf,
+    pub(crate) roster_pin: Option<Sha256>,
     pub(crate) data: PathBuf,
     pub(crate) sealing_key: PathBuf,
     pub(crate) keep_years: u16,
@@ -133,6 +134,10 @@ impl Config {
             proxy: None,
             timeout: COORDINATOR_DEADLINE,
         }
+    }
+
+    pub(crate) fn suite(&self) -> Suite {
+        self.keys.suite.parse().expect("the suite was checked when the file was read")
     }
 
     fn resolve_paths(&mut self, directory: PathBuf) {

@@ -5,7 +5,6 @@ use warifu_application::{
     Standing, Task, cms,
 };
 use warifu_client::error::chain;
-use warifu_client::text::half_width;
 use warifu_pki::{Certificate, TrustAnchor, verify_card_signature, verify_path};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{Blob, ClusterRecord, Name, Sha256, SpkiHash, UnixMillis};
@@ -30,7 +29,7 @@ pub(crate) fn authenticate(
     Ok(Dossier {
         standing: Standing { id, stage: Stage::Review, received_at: now, credential, refusal: None },
         portal: portal.clone(),
-        holder: application.licence.holder(&application.registration_number),
+        holder: application.holder(),
         application,
         signer,
         licence: licences::bare(LicenceSource::Officer, LicenceVerdict::Unclear, String::new()),
@@ -84,38 +83,15 @@ pub(crate) fn anchors(cluster: &ClusterRecord) -> Vec<TrustAnchor> {
 
 /// Records the register's answer, and the refusal or the doubts that follow from it and from the certificate.
 pub(crate) fn judge(dossier: &mut Dossier, licence: LicenceAnswer) {
-    let (application, identity) = (&dossier.application, &dossier.signer.identity);
-    let is_stated = |name: &String| letters(name).eq(letters(application.name.as_str()));
-    let is_hpki = dossier.signer.kind == SignerKind::Hpki;
     let verdict = match licence.verdict {
         // A command may search by name, and then misses a name with substitute characters.
         LicenceVerdict::Unknown | LicenceVerdict::AnotherPerson
-            if licence.source == LicenceSource::Command && identity.has_substitutes =>
+            if licence.source == LicenceSource::Command && dossier.signer.identity.has_substitutes =>
         {
             LicenceVerdict::Unclear
         }
         verdict => verdict,
     };
-    let found = [
-        (Doubt::SubstituteCharacters, identity.has_substitutes),
-        (Doubt::NameDiffers, !identity.name.as_ref().is_some_and(is_stated) || !licence.name.iter().all(is_stated)),
-        (
-            Doubt::LatinNameDiffers,
-            identity.latin_name.as_ref().is_some_and(|name| !name.eq_ignore_ascii_case(&application.latin_name)),
-        ),
-        (Doubt::BirthDateStated, identity.birth_date.is_none()),
-        (
-            Doubt::BirthDateDiffers,
-            identity.birth_date.zip(application.birth_date).is_some_and(|(one, other)| one != other),
-        ),
-        (
-            Doubt::RegistrationDateDiffers,
-            licence.registration_date.is_some_and(|date| date != application.registration_date),
-        ),
-        (Doubt::RoleDiffers, is_hpki && !identity.roles.iter().any(|role| role == application.licence.role())),
-        (Doubt::LicenceUnclear, verdict == LicenceVerdict::Unclear),
-    ];
-    dossier.doubts = found.into_iter().filter_map(|(doubt, is_found)| is_found.then_some(doubt)).collect();
     let reason = match verdict {
         LicenceVerdict::Match | LicenceVerdict::Unclear => None,
         LicenceVerdict::Unknown => Some(Reason::LicenceUnknown),
@@ -123,12 +99,9 @@ pub(crate) fn judge(dossier: &mut Dossier, licence: LicenceAnswer) {
         LicenceVerdict::AnotherPerson => Some(Reason::LicenceOfAnother),
     };
     dossier.licence = licence;
+    dossier.doubts = dossier.evident_doubts();
     if let Some(reason) = reason {
+        dossier.doubts.retain(|doubt| *doubt != Doubt::LicenceUnclear);
         (dossier.standing.stage, dossier.standing.refusal) = (Stage::Refused, Some(reason.into()));
     }
-}
-
-/// Only spaces and the width of Latin letters are ignored. Whether 髙 and 高 name the same person is for a person to say.
-fn letters(name: &str) -> impl Iterator<Item = char> {
-    name.chars().filter(|character| !character.is_whitespace()).map(half_width)
 }

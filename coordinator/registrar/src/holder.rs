@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use warifu_api::ApiClient;
-use warifu_application::{Dossier, Doubt, Licence, Reason, Refusal, RegistrationNumber, Task};
-use warifu_desk::applications::has_card;
-use warifu_desk::directory::{HolderRow, Lookup, look_up};
-use warifu_pki::Certificate;
+use warifu_application::{Dossier, Doubt, Licence, Reason, Refusal, RegistrationNumber};
+use warifu_desk::applications::{has_card, has_licence, has_number, placement};
+use warifu_desk::directory::{HolderRow, Lookup};
+use warifu_desk::facts::Sites;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::AUTHENTICATORS_MAX;
 use warifu_protocol::wire::CredentialState;
@@ -24,7 +23,7 @@ pub(crate) struct Existing {
 /// Finds a holder's credential by the identifier that the registrar gives, or else by the number in its subject and the
 /// licence in its certificate. The second way finds holders whom the desk enrolled.
 pub(crate) async fn existing(
-    client: &ApiClient,
+    sites: &Sites,
     licence: Licence,
     number: &RegistrationNumber,
 ) -> Result<Option<Existing>, Failure> {
@@ -35,24 +34,22 @@ pub(crate) async fn existing(
         // Licences print their numbers with six digits.
         Lookup::SerialNumber(format!("{number:0>6}")),
     ];
-    let rows = look_up(client, &keys).await.map_err(Failure::unavailable)?.into_iter().flatten();
+    let rows = sites.look_up(&keys).await.map_err(Failure::unavailable)?.into_iter().flatten();
     let rows: BTreeMap<_, _> =
         rows.filter(|row| row.state != CredentialState::Destroyed).map(|row| (row.credential, row)).collect();
     let mut uncertain = None;
     for row in rows.into_values() {
-        if row.holder == holder {
-            return Ok(Some(Existing { row, is_certain: true }));
-        }
-        if Licence::ALL.iter().any(|other| other.holder(number) == row.holder) {
-            continue;
-        }
-        let der = client.credential(row.credential).await.map_err(Failure::unavailable)?.certificate;
-        match der.and_then(|der| Certificate::parse(der.as_slice()).ok()?.hc_roles().ok()) {
-            Some(roles) if roles.iter().any(|role| role == licence.role()) => {
-                return Ok(Some(Existing { row, is_certain: true }));
-            }
-            Some(_) => {}
-            None => uncertain = Some(Existing { row, is_certain: false }),
+        let is_hers = if row.holder == holder {
+            Some(true)
+        } else if has_number(&row, licence, number) {
+            has_licence(sites.client(), &row, licence).await.map_err(Failure::unavailable)?
+        } else {
+            Some(false)
+        };
+        match is_hers {
+            Some(true) => return Ok(Some(Existing { row: row.into_inner(), is_certain: true })),
+            Some(false) => {}
+            None => uncertain = Some(Existing { row: row.into_inner(), is_certain: false }),
         }
     }
     Ok(uncertain)
@@ -96,16 +93,8 @@ pub(crate) fn place(
     if !is_bound && row.cards.len() + row.suspended_cards.len() + row.pending_cards.len() >= AUTHENTICATORS_MAX {
         return Err(Reason::CardRefused.because("the holder has too many cards; the CA must unbind one"));
     }
-    let is_renamed = !row.subject.common_name().eq_ignore_ascii_case(&application.latin_name);
-    if is_renamed && !dossier.doubts.contains(&Doubt::LatinNameDiffers) {
-        dossier.doubts.push(Doubt::LatinNameDiffers);
-    }
-    if row.state == CredentialState::Suspended || row.suspended_cards.contains(&card) {
-        dossier.doubts.push(Doubt::CredentialSuspended);
-    }
-    let is_certified = row.certificate_ends.is_some_and(|end| end > now);
-    dossier.task =
-        if is_certified && !is_bound { Task::FurtherCard } else { Task::Renewal { replaces: row.certificate } };
-    dossier.holder = row.holder;
+    let (task, doubts) = placement(application, &row, now);
+    dossier.add_doubts(doubts);
+    (dossier.task, dossier.holder) = (task, row.holder);
     Ok(())
 }

@@ -23,8 +23,8 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use warifu_api::{PROBLEM_CONTENT_TYPE, Problem};
 use warifu_application::{
-    Dossier, DossierPage, ErasurePage, HolderAnswer, KeyTerms, Licence, Reason, Refusal, SignedDecision, Stage,
-    Standing, Submission,
+    Dossier, DossierPage, ErasurePage, HolderAnswer, KeyTerms, Licence, ORIGINALS_MAX, Originals, OriginalsQuery,
+    Reason, Refusal, SignedDecision, Stage, Standing, Submission,
 };
 use warifu_protocol::transport::spki_hash;
 use warifu_protocol::{Fault, Name, Sha256};
@@ -64,6 +64,7 @@ pub(crate) fn described() -> OpenApiRouter<Arc<Registrar>> {
         .routes(routes!(dossiers))
         .routes(routes!(dossier))
         .routes(routes!(original))
+        .routes(routes!(originals))
         .routes(routes!(decide))
         .routes(routes!(key_terms))
         .routes(routes!(erasures))
@@ -113,7 +114,7 @@ async fn credential_of(
     Path((licence, number)): Path<(String, String)>,
 ) -> Reply<HolderAnswer> {
     let (licence, number) = (licence.parse::<Licence>().map_err(malformed)?, number.parse().map_err(malformed)?);
-    let existing = holder::existing(&registrar.client, licence, &number).await?;
+    let existing = holder::existing(&registrar.sites, licence, &number).await?;
     Ok(Json(HolderAnswer { credential: existing.filter(|one| one.is_certain).map(|one| one.row.credential) }))
 }
 
@@ -139,7 +140,9 @@ async fn dossiers(
     let stages = stages.split_terminator(',').map(|word| serde_json::from_value::<Stage>(word.into()));
     let stages = stages.collect::<Result<Vec<_>, _>>().map_err(malformed)?;
     registrar.work.notify_one();
-    registrar.store(|store| store.page(&stages, after)).map(Json)
+    let mut page = registrar.store(|store| store.page(&stages, after))?;
+    page.applications.iter_mut().for_each(|dossier| registrar.explain(dossier));
+    Ok(Json(page))
 }
 
 /// Returns the application whose identifier begins with these digits, at least eight.
@@ -150,7 +153,9 @@ async fn dossier(State(registrar): App, _: Desk, Path(id): Path<String>) -> Repl
         return Err(malformed(format!("name an application by at least {PREFIX_DIGITS_MIN} hexadecimal digits")));
     }
     registrar.work.notify_one();
-    registrar.store(|store| store.find(&id)).map(Json)
+    let mut dossier = registrar.store(|store| store.find(&id))?;
+    registrar.explain(&mut dossier);
+    Ok(Json(dossier))
 }
 
 /// Returns an application as it was handed in. Its certificate has the applicant's address, so the request is logged.
@@ -161,6 +166,22 @@ async fn original(State(registrar): App, Desk(client): Desk, Path(id): Path<Stri
     let original = registrar.store(|store| store.original(id))?;
     tracing::info!(application = %id, %client, "exported an application");
     Ok(Json(original))
+}
+
+/// Returns applications as they were handed in, so that an officer's machine can verify them. Each is logged.
+#[utoipa::path(post, path = "/v1/originals", tag = "desk", request_body = OriginalsQuery,
+    responses((status = 200, description = "The request succeeded.", body = Originals), Failure))]
+async fn originals(State(registrar): App, Desk(client): Desk, body: Body) -> Reply<Originals> {
+    let OriginalsQuery { applications } = read_json(body).await?;
+    if applications.len() > ORIGINALS_MAX {
+        return Err(malformed(format!("ask for at most {ORIGINALS_MAX} applications at a time")));
+    }
+    let originals =
+        registrar.store(|store| applications.iter().map(|id| store.original(*id)).collect::<Result<_, _>>())?;
+    for id in applications {
+        tracing::info!(application = %id, %client, "sent an application for verification");
+    }
+    Ok(Json(Originals { originals }))
 }
 
 /// Records an officer's signed decision.

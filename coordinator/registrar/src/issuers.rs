@@ -1,14 +1,13 @@
-//! The CAs whose certificates may sign applications, and their CRLs. They are no anchors of the cluster.
+//! The CAs whose certificates may sign applications, and their CRLs.
 
 use std::path::Path;
 use std::sync::Arc;
 
-use warifu_application::{Identity, Reason, Refusal, Signer, SignerKind};
+use warifu_application::{Identity, Reason, Signer, SignerAnchor};
 use warifu_client::error::chain;
 use warifu_client::files;
-use warifu_pki::path::verify_jpki_signature_path;
-use warifu_pki::{Certificate, Crl, KeyUsage, PathError, TrustAnchor, named_issuers, verify_path};
-use warifu_protocol::{AnchorEntry, AnchorKind, UnixMillis};
+use warifu_pki::{Certificate, Crl};
+use warifu_protocol::UnixMillis;
 
 use crate::config;
 use crate::error::{Failure, StartError};
@@ -23,8 +22,7 @@ pub(crate) struct Issuers {
 }
 
 struct Issuer {
-    kind: SignerKind,
-    anchor: TrustAnchor,
+    anchor: SignerAnchor,
     /// The CRLs that this CA signed.
     crls: Watched<Vec<Crl>>,
 }
@@ -32,11 +30,8 @@ struct Issuer {
 impl Issuers {
     pub(crate) fn load(settings: &[config::Issuer], crl_hours: u16) -> Result<Self, StartError> {
         let load = |config::Issuer { kind, certificate, policies, crls }: &config::Issuer| {
-            let der = files::read_authority(certificate)?.der().into();
-            let entry = AnchorEntry { kind: AnchorKind::HpkiSigning, certificate: der, policies: policies.clone() };
-            let anchor = TrustAnchor::from_entry(&entry)
-                .map_err(|error| files::malformed(certificate, "issuer's certificate", &chain(&error)))?;
-            let issuer = Issuer { kind: *kind, anchor, crls: Watched::new(crls.clone()) };
+            let issuer =
+                Issuer { anchor: SignerAnchor::load(*kind, certificate, policies)?, crls: Watched::new(crls.clone()) };
             issuer.crls().map_err(StartError::Setting)?;
             Ok(issuer)
         };
@@ -46,18 +41,19 @@ impl Issuers {
 
     /// Checks the usage, path, validity and revocation of a signature certificate. Without a fresh CRL it fails closed.
     pub(crate) fn check(&self, certificate: &Certificate, now: UnixMillis) -> Result<Signer, Failure> {
-        let issuer = self.issuer_of(certificate, now)?;
+        let anchors = self.issuers.iter().map(|issuer| &issuer.anchor);
+        let issuer = &self.issuers[SignerAnchor::find(anchors, certificate, now)?];
         let crls = issuer.crls().map_err(Failure::Unavailable)?;
         let covering: Vec<&Crl> = crls.iter().filter(|crl| crl.covers(certificate).is_ok()).collect();
         if covering.iter().any(|crl| crl.is_revoked(certificate.serial()).is_some()) {
             return Err(Reason::CertificateRevoked.into());
         }
-        let name = issuer.anchor.certificate.subject().to_string();
+        let name = issuer.anchor.certificate().subject().to_string();
         let fresh = covering.into_iter().filter(|crl| self.is_fresh(crl, now)).max_by_key(|crl| crl.this_update());
         let crl = fresh.ok_or_else(|| Failure::Unavailable(no_fresh_crl(&name)))?;
         Ok(Signer {
-            kind: issuer.kind,
-            identity: Identity::of(issuer.kind, certificate),
+            kind: issuer.anchor.kind,
+            identity: Identity::of(issuer.anchor.kind, certificate),
             certificate: certificate.hash(),
             issuer: name,
             crl: crl.hash(),
@@ -69,7 +65,7 @@ impl Issuers {
     pub(crate) fn warnings(&self, now: UnixMillis) -> Vec<String> {
         let warning = |issuer: &Issuer| match issuer.crls() {
             Ok(crls) if crls.iter().any(|crl| self.is_fresh(crl, now)) => None,
-            Ok(_) => Some(no_fresh_crl(&issuer.anchor.certificate.subject().to_string())),
+            Ok(_) => Some(no_fresh_crl(&issuer.anchor.certificate().subject().to_string())),
             Err(reason) => Some(reason),
         };
         self.issuers.iter().filter_map(warning).collect()
@@ -77,29 +73,6 @@ impl Issuers {
 
     fn is_fresh(&self, crl: &Crl, now: UnixMillis) -> bool {
         crl.freshness(now, self.crl_millis_max, SKEW_MILLIS).is_ok()
-    }
-
-    fn issuer_of(&self, certificate: &Certificate, now: UnixMillis) -> Result<&Issuer, Refusal> {
-        if certificate.key_usage() == Some(KeyUsage::DIGITAL_SIGNATURE) {
-            return Err(Reason::AuthenticationKey.into());
-        }
-        let mut refusal = Reason::CertificateForeign.because(format!("its issuer is `{}`", certificate.issuer()));
-        let is_named = |issuer: &&Issuer| !named_issuers(certificate, [&issuer.anchor.certificate]).is_empty();
-        for issuer in self.issuers.iter().filter(is_named) {
-            let anchors = std::slice::from_ref(&issuer.anchor);
-            let path = match issuer.kind {
-                SignerKind::Jpki => verify_jpki_signature_path(certificate, anchors, now),
-                SignerKind::Hpki => verify_path(certificate, &[], anchors, AnchorKind::HpkiSigning, now),
-            };
-            refusal = match path {
-                Ok(_) => return Ok(issuer),
-                Err(error @ (PathError::Expired { .. } | PathError::NotYetValid { .. })) => {
-                    Reason::CertificateExpired.because(error.to_string())
-                }
-                Err(error) => Reason::CertificateForeign.because(chain(&error)),
-            };
-        }
-        Err(refusal)
     }
 }
 
@@ -110,7 +83,7 @@ impl Issuer {
             for der in files::read_crls(path).map_err(|error| chain(&error))? {
                 let crl = Crl::parse(&der).map_err(|error| format!("`{}`: {}", path.display(), chain(&error)))?;
                 // Several CAs may share a directory.
-                own.extend(crl.verify(&self.anchor.certificate).is_ok().then_some(crl));
+                own.extend(crl.verify(self.anchor.certificate()).is_ok().then_some(crl));
             }
             Ok(own)
         })

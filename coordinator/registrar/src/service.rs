@@ -3,17 +3,18 @@
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 use tokio::task::block_in_place;
-use warifu_api::{ApiClient, RevocationsBody};
+use warifu_api::RevocationsBody;
 use warifu_application::{
     Application, Dossier, Reason, SignedDecision, Stage, Standing, Submission, Task, Verdict, cms,
 };
 use warifu_client::clock::now;
-use warifu_client::cluster::load_genesis;
+use warifu_client::cluster::Trust;
 use warifu_client::files;
-use warifu_desk::directory::{Lookup, look_up};
+use warifu_desk::directory::Lookup;
+use warifu_desk::facts::{Fallback, Sites};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::RevocationQuery;
-use warifu_protocol::{Blob, ClusterRecord, Genesis, Name, Sha256, SpkiHash, verify_roster_chain};
+use warifu_protocol::{Blob, ClusterRecord, Name, Sha256, SpkiHash};
 
 use crate::authority::Exchange;
 use crate::config::Config;
@@ -26,11 +27,12 @@ use crate::{examine, holder};
 /// The state that requests and the worker share. It needs a multi-threaded runtime, because it blocks in place.
 pub(crate) struct Registrar {
     pub(crate) config: Config,
-    pub(crate) client: ApiClient,
+    pub(crate) sites: Sites,
     pub(crate) issuers: Issuers,
     /// Wakes the worker.
     pub(crate) work: Notify,
-    genesis: Genesis,
+    /// The reason why the worker advances no application.
+    pub(crate) stall: Mutex<Option<String>>,
     licences: Licences,
     submissions: Semaphore,
     store: Mutex<Store>,
@@ -41,23 +43,31 @@ const SUBMISSIONS_MAX: usize = 8;
 
 impl Registrar {
     pub(crate) fn open(config: Config) -> Result<Self, StartError> {
-        let (genesis, client) = (load_genesis(&config.genesis)?, config.connection().client()?);
+        let trust = Trust::load(&config.genesis, None, config.roster_pin)?;
+        let cluster = trust.genesis.cluster();
+        let sites = Sites::new(&config.connection(), trust, Fallback::Never)?;
         let issuers = Issuers::load(&config.issuers, config.crl_hours)?;
         let licences = Licences::load(&config.licences, &config.directory)?;
-        let store = Mutex::new(Store::open(&config.data, &config.sealing_key, genesis.cluster())?);
+        let store = Mutex::new(Store::open(&config.data, &config.sealing_key, cluster)?);
         files::make_directory(&config.ca.directory)?;
         let (work, submissions) = (Notify::new(), Semaphore::new(SUBMISSIONS_MAX));
-        Ok(Self { config, client, issuers, work, genesis, licences, submissions, store })
+        Ok(Self { config, sites, issuers, work, stall: Mutex::default(), licences, submissions, store })
     }
 
     pub(crate) fn store<T>(&self, work: impl FnOnce(&mut Store) -> T) -> T {
         block_in_place(|| work(&mut self.store.lock()))
     }
 
-    /// Returns the current officers and anchors, verified from the genesis.
+    /// Returns the officers and anchors of the roster that t nodes have applied.
     pub(crate) async fn cluster(&self) -> Result<ClusterRecord, Failure> {
-        let orders = self.client.roster().await.map_err(Failure::unavailable)?;
-        verify_roster_chain(&self.genesis, &orders).map_err(Failure::unavailable)
+        Ok(self.sites.applied_roster().await.map_err(Failure::unavailable)?.cluster().clone())
+    }
+
+    /// Tells the reader of an accepted application what the worker waits for.
+    pub(crate) fn explain(&self, dossier: &mut Dossier) {
+        if let Some(reason) = self.stall.lock().as_ref().filter(|_| Stage::RUNNING.contains(&dossier.standing.stage)) {
+            dossier.problem = Some(format!("the registrar is waiting: {reason}"));
+        }
     }
 
     /// Checks and stores an application. Of those that it refuses, it keeps only the ones that the register refused.
@@ -92,18 +102,19 @@ impl Registrar {
         examine::judge(&mut dossier, answer);
         if dossier.standing.stage == Stage::Review {
             let Application { licence, registration_number, binding, .. } = &dossier.application;
-            let existing = holder::existing(&self.client, *licence, registration_number).await?;
-            let named = look_up(&self.client, &[Lookup::Credential(binding.credential)]).await;
+            let existing = holder::existing(&self.sites, *licence, registration_number).await?;
+            let named = self.sites.look_up(&[Lookup::Credential(binding.credential)]).await;
             let is_id_used = named.map_err(Failure::unavailable)?.iter().any(|rows| !rows.is_empty());
             holder::place(&mut dossier, existing, is_id_used, now())?;
         }
         Ok(dossier)
     }
 
-    /// Asks the cluster whether the card is revoked. Nodes would notice only when the key exists already.
+    /// Asks a coordinator whether the card is revoked. Nodes check that themselves, but only when the key exists already.
     async fn check_card(&self, application: &Application, issuer: SpkiHash) -> Result<(), Failure> {
         let certificates = vec![RevocationQuery { certificate: application.card_certificate.clone(), issuer }];
-        let answer = self.client.revocations(&RevocationsBody { certificates }).await.map_err(Failure::unavailable)?;
+        let answer =
+            self.sites.client().revocations(&RevocationsBody { certificates }).await.map_err(Failure::unavailable)?;
         match answer.results.first() {
             Some(view) if view.listed => Err(Reason::CardRefused.because("its certificate is revoked").into()),
             Some(view) if view.fresh_until.is_some_and(|until| until >= now()) => Ok(()),
@@ -146,7 +157,7 @@ impl Registrar {
         let dossier = self.store(|store| store.update(id, now(), |dossier| record(dossier, signed)))?;
         if dossier.standing.stage == Stage::Refused && self.config.ca.command.is_none() {
             // A person must not carry its CSR to the CA. A certificate's file stays, because the CA must revoke it.
-            let _ = block_in_place(|| files::remove(&Exchange::of(&self.config, &dossier).csr));
+            Exchange::of(&self.config, &dossier).withdraw_csr();
         }
         let standing = dossier.standing;
         tracing::info!(application = %id, %officer, stage = standing.stage.word(), "recorded a decision");

@@ -1,6 +1,6 @@
 //! Background work: it follows accepted applications, gets their certificates, and erases old ones.
 //!
-//! Each pass derives an application's stage from the cluster and from the stored certificate, so the work continues
+//! Each pass derives an application's stage from signed facts and from the stored certificate, so the work continues
 //! after a crash at any point, and also when officers carry out a step by other commands.
 
 use std::collections::BTreeMap;
@@ -9,8 +9,10 @@ use std::time::{Duration, Instant};
 use tokio::task::block_in_place;
 use warifu_application::{Dossier, Stage};
 use warifu_client::clock::now;
-use warifu_client::error::chain;
-use warifu_desk::applications::{Need, is_noted, needs};
+use warifu_client::error::{ErrorKind, chain};
+use warifu_desk::applications::{Changes, Need, needs};
+use warifu_desk::directory::HolderRow;
+use warifu_desk::facts::{Fact, FactsError};
 use warifu_pki::TrustAnchor;
 use warifu_protocol::Sha256;
 
@@ -36,6 +38,8 @@ pub(crate) async fn advance(registrar: &Registrar) {
         if let Some(error) = error.as_ref().filter(|_| error != last_error) {
             tracing::warn!(%error, "accepted applications cannot advance");
         }
+        // One failed pass may be an election, for which officers should go on waiting.
+        *registrar.stall.lock() = last_error.and(error.as_ref()).map(Failure::to_string);
         last_error = error;
         tokio::time::sleep(BUSY_PAUSE).await;
         let _ = tokio::time::timeout(IDLE_PAUSE, registrar.work.notified()).await;
@@ -49,8 +53,9 @@ async fn pass(registrar: &Registrar, failed: &mut BTreeMap<Sha256, Instant>) -> 
         if page.applications.is_empty() {
             break;
         }
-        let anchors = examine::anchors(&registrar.cluster().await?);
-        let needs = needs(&registrar.client, &page.applications).await.map_err(Failure::unavailable)?;
+        let cluster = registrar.cluster().await?;
+        let (anchors, suite) = (examine::anchors(&cluster), registrar.config.suite());
+        let needs = needs(&registrar.sites, &cluster, suite, &page.applications).await.map_err(Failure::unavailable)?;
         for (dossier, need) in page.applications.iter().zip(needs) {
             if !failed.contains_key(&dossier.id()) && !step(registrar, dossier, need, &anchors).await? {
                 failed.insert(dossier.id(), Instant::now());
@@ -64,38 +69,36 @@ async fn pass(registrar: &Registrar, failed: &mut BTreeMap<Sha256, Instant>) -> 
 /// Brings one application up to date. Returns false if its next step should wait.
 async fn step(registrar: &Registrar, dossier: &Dossier, need: Need, anchors: &[TrustAnchor]) -> Result<bool, Failure> {
     let (id, exchange) = (dossier.id(), Exchange::of(&registrar.config, dossier));
-    let (mut issued, mut problem) = (None, None);
+    let (mut issued, mut problem, mut has_failed) = (None, None, false);
+    if !matches!(need, Need::Certificate(_)) {
+        exchange.withdraw_csr();
+    }
     let stage = match need {
         Need::Key | Need::Generation => Stage::Key,
-        Need::Certificate => {
+        Need::Certificate(row) => {
             // A pass can take minutes, in which an officer may have refused the application.
             if registrar.store(|store| store.find(&id.to_string()))?.standing.stage == Stage::Refused {
                 return Ok(true);
             }
-            if let Err(error) = write_csr(registrar, dossier, &exchange).await {
-                tracing::warn!(application = %id, error, "cannot get the CSR; the next pass tries again");
-                return Ok(true);
-            }
-            match exchange.certificate(&registrar.config, dossier, anchors).await {
-                Ok(certificate) => issued = Some(certificate),
+            match write_csr(registrar, dossier, &row, &exchange).await {
+                Ok(false) => return Ok(true),
+                Ok(true) => match exchange.certificate(&registrar.config, dossier, anchors).await {
+                    Ok(certificate) => issued = Some(certificate),
+                    Err(reason) => (problem, has_failed) = (Some(reason), registrar.config.ca.command.is_some()),
+                },
                 Err(reason) => problem = Some(reason),
             }
             if issued.is_some() { Stage::Installation } else { Stage::Certificate }
         }
-        Need::Orders { install: false, bind: false, row } => {
-            match is_noted(&registrar.client, dossier).await.map_err(Failure::unavailable)? {
-                false => Stage::Installation,
-                true if row.pending_cards.contains(&dossier.application.binding.card) => Stage::Notice,
-                true => Stage::Done,
-            }
+        Need::Orders(Changes { annotate: false, install: false, bind: false, row }) => {
+            if row.pending_cards.contains(&dossier.application.binding.card) { Stage::Notice } else { Stage::Done }
         }
-        Need::Orders { .. } => Stage::Installation,
+        Need::Orders(_) => Stage::Installation,
         Need::Blocked(reason) => {
             problem = Some(reason);
             dossier.standing.stage
         }
     };
-    let has_failed = stage == Stage::Certificate && registrar.config.ca.command.is_some();
     if stage == dossier.standing.stage && problem == dossier.problem && issued.is_none() {
         return Ok(!has_failed);
     }
@@ -120,11 +123,26 @@ async fn step(registrar: &Registrar, dossier: &Dossier, need: Need, anchors: &[T
     Ok(!has_failed)
 }
 
-async fn write_csr(registrar: &Registrar, dossier: &Dossier, exchange: &Exchange) -> Result<(), String> {
-    if exchange.csr.exists() {
-        return Ok(());
+/// Makes sure that the file is the CSR of this credential. Returns false if the cluster cannot sign one at the moment.
+async fn write_csr(
+    registrar: &Registrar,
+    dossier: &Dossier,
+    row: &Fact<HolderRow>,
+    exchange: &Exchange,
+) -> Result<bool, String> {
+    if exchange.has_csr_of(row) {
+        return Ok(true);
     }
-    exchange.write_csr(&registrar.client.csr(dossier.standing.credential).await.map_err(|error| chain(&error))?)
+    exchange.withdraw_csr();
+    match registrar.sites.csr(row).await {
+        Ok(csr) => exchange.write_csr(&csr).map(|()| true),
+        Err(error @ FactsError::Unsigned { kind: ErrorKind::Refused, .. }) => Err(chain(&error)),
+        Err(error) => {
+            let error = chain(&error);
+            tracing::warn!(application = %dossier.id(), error, "cannot get the CSR; the next pass tries again");
+            Ok(false)
+        }
+    }
 }
 
 /// Erases applications whose retention has ended and warns of stale CRLs, every hour.

@@ -19,7 +19,7 @@ pub(crate) use inbox::{conclude, post_to_inbox, print_items};
 pub(crate) use key_files::{RsaKeyArgs, key_passphrase};
 pub(crate) use order::{OrderArgs, applied_text, approval_question, print_outcomes, print_review, reviews};
 pub(crate) use passphrase::PassphraseArgs;
-pub(crate) use registrar::RegistrarArgs;
+pub(crate) use registrar::{ApplicationAnchorsArg, RegistrarArgs};
 pub(crate) use rows::RowsArgs;
 pub(crate) use stop::StopArgs;
 pub(crate) use trust::{RosterPinArg, TrustArgs, required_genesis};

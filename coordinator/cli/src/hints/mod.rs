@@ -35,6 +35,7 @@ impl Hint for CommandError {
             Self::Application(ApplicationError::NotRecorded { .. }) => {
                 Some("order the keys of the accepted applications with `warifu registrar continue`")
             }
+            Self::Application(ApplicationError::Facts(error)) => error.hint(),
             Self::Registrar(RegistrarError::Connection(error)) => error.hint(),
             Self::Connection(error) | Self::Console(ConsoleError::Connection(error)) => error.hint(),
             Self::Credential(error) => error.hint(),

@@ -9,7 +9,7 @@ use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::keys::TerminalKey;
 use warifu_desk::Silent;
-use warifu_desk::applications::{ApplicationError, Sitting};
+use warifu_desk::applications::{Anchors, ApplicationError, Registrar, Sitting};
 use warifu_desk::inbox::Inbox;
 use warifu_protocol::{AuthenticatorKind, Blob, CredentialId, OfficerRole};
 use warifu_registrar::{Config, Serving, start};
@@ -22,8 +22,8 @@ use super::error::QuickstartError;
 /// A running registrar and its files.
 pub(super) struct Registry {
     pub(super) files: TrialRegistrar,
-    /// The client of the CA's desk.
-    pub(super) desk: RegistrarClient,
+    /// The registrar as the CA's desk sees it.
+    pub(super) desk: Registrar,
     _serving: Serving,
 }
 
@@ -42,7 +42,8 @@ pub(super) fn start_registrar(cluster: &LocalCluster, program: &Path) -> Result<
         format!("資格,登録番号,氏名,生年月日,登録年月日,状態\n歯科医師,{NUMBER},{NAME},{BORN},{REGISTERED},有効\n");
     let files = TrialRegistrar::create(cluster, program, &register)?;
     let serving = start(Config::load(&files.config_file)?)?;
-    let desk = RegistrarClient::new(&files.connection(cluster, LocalCluster::CLIENT_CA))?;
+    let client = RegistrarClient::new(&files.connection(cluster, LocalCluster::CLIENT_CA))?;
+    let desk = Registrar { client, anchors: Some(Anchors::load(&files.anchors_file)?) };
     Ok(Registry { files, desk, _serving: serving })
 }
 
@@ -79,7 +80,7 @@ pub(super) async fn apply(
         cms::sign(&application.to_bytes(), open_signature_card(&dentist.card_file, &password)?.as_mut(), &password)?;
     let portal = RegistrarClient::new(&registry.files.connection(cluster, client))?;
     let standing = portal.submit(&Submission { cms: Blob(signed), application: None }).await?;
-    Ok((dentist, registry.desk.dossier(&standing.id.to_string()).await?))
+    Ok((dentist, registry.desk.client.dossier(&standing.id.to_string()).await?))
 }
 
 /// Has each officer sign once: the security officers for the key, then the operators for certificate and card.
@@ -93,14 +94,14 @@ pub(super) async fn accept(
     for (turn, key) in officers.into_iter().flatten().enumerate() {
         let (inbox, registrar) = (inbox.clone(), registry.desk.clone());
         let sitting = match turn {
-            0 => Sitting::accept(inbox, registrar, std::slice::from_ref(&dossier), None, key.officer()).await?,
+            0 => Sitting::accept(inbox, registrar, vec![dossier.clone()], None, key.officer()).await?,
             _ => Sitting::resume(inbox, registrar, &[], key.officer(), &Silent).await?,
         };
         sitting.run(key, &Silent).await?;
     }
     let until = Instant::now() + TIMEOUT;
     loop {
-        let Dossier { standing, problem, .. } = registry.desk.dossier(&dossier.id().to_string()).await?;
+        let Dossier { standing, problem, .. } = registry.desk.client.dossier(&dossier.id().to_string()).await?;
         match standing.stage {
             Stage::Done => return Ok(standing),
             stage if Instant::now() >= until => {

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use warifu_application::RegistrarClient;
 use warifu_console::{ConsoleConfig, ConsoleError, Serving, start};
+use warifu_desk::applications::Registrar;
 use warifu_trial::cluster::LocalCluster;
 
 /// Starts one console for each officer, so that one person can try both sides of an approval.
 pub(super) async fn start_consoles(
     cluster: &LocalCluster,
-    registrar: &RegistrarClient,
+    registrar: &Registrar,
 ) -> Result<Vec<Serving>, ConsoleError> {
     let mut consoles = Vec::new();
     for officer_key in cluster.officers.files.iter().cloned() {

@@ -83,6 +83,7 @@ impl Office {
     fn command(&self, line: &str) -> Command {
         let mut command = Desk { run: &self.run }.command(&line.split_whitespace().collect::<Vec<_>>());
         command.env("WARIFU_REGISTRAR", &self.files.url).env("WARIFU_REGISTRAR_CA", &self.files.ca_file);
+        command.env("WARIFU_APPLICATION_ANCHORS", &self.files.anchors_file);
         command
     }
 
@@ -188,6 +189,14 @@ async fn dentists_apply_and_sign_though_the_registrar_crashes_and_nobody_else_le
     ensure!(office.signs(SECURITY_OFFICERS[0], "continue")? == 0, "a repetition writes no second order");
     let shown = Ended::of(&mut office.command(&office.by(SECURITY_OFFICERS[1], "continue --dry-run")))?;
     ensure!(shown.out.contains(NAME) && shown.out.contains("accepted by"), "{}{}", shown.out, shown.err);
+    let mut bare = office.command(&office.by(SECURITY_OFFICERS[1], "continue --dry-run"));
+    let bare = Ended::of(bare.env_remove("WARIFU_APPLICATION_ANCHORS"))?;
+    ensure!(
+        bare.err.contains("no application anchors") && !shown.err.contains("UNVERIFIED"),
+        "{}{}",
+        bare.err,
+        shown.err
+    );
     for (officer, orders) in [(SECURITY_OFFICERS[1], 1), (OPERATORS[0], 6), (OPERATORS[1], 2)] {
         office.crash().await?;
         ensure!(office.signs(officer, "continue")? == orders, "officer {officer}");
@@ -260,6 +269,9 @@ async fn refusals(office: &Office) -> anyhow::Result<()> {
     ensure!(code(portal.post("/v1/applications", &huge).await).as_deref() == Some("too-large"));
     ensure!(code(portal.post("/v1/applications", &json!([])).await).as_deref() == Some("malformed"));
     ensure!(code(portal.get("/v1/dossiers").await).as_deref() == Some("wrong-role"));
+    let many = json!({ "applications": vec!["0".repeat(64); warifu_application::ORIGINALS_MAX + 1] });
+    ensure!(code(portal.post("/v1/originals", &many).await).as_deref() == Some("wrong-role"));
+    ensure!(code(client(LocalCluster::CLIENT_CA)?.post("/v1/originals", &many).await).as_deref() == Some("malformed"));
     ensure!(portal.get::<Value>("/openapi.json").await?["paths"]["/v1/applications"].is_object());
     ensure!(client(LocalCluster::CLIENT_PHARMACY)?.get::<Value>("/openapi.json").await.is_err(), "an unknown client");
     let id = office.desk.dossiers(&[Stage::Review]).await?[0].id();
@@ -341,7 +353,7 @@ fn search_for_the_address(office: &Office) -> anyhow::Result<()> {
 }
 
 /// A certificate of a key that all applicants share, because a trial card's PIN is slow by design.
-struct Held<'a>(&'a KeyPair, Vec<u8>);
+pub(crate) struct Held<'a>(pub(crate) &'a KeyPair, pub(crate) Vec<u8>);
 
 impl Card for Held<'_> {
     fn describe(&self) -> CardDescription {

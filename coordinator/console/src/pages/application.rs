@@ -66,7 +66,8 @@ pub(super) fn view(page: &Page, dossier: &Dossier) -> Markup {
     }
 }
 
-fn comparison(page: &Page, Dossier { application, signer, licence, .. }: &Dossier) -> Markup {
+/// Renders what the application, the certificate and the register say, side by side.
+pub(super) fn comparison(page: &Page, Dossier { application, signer, licence, .. }: &Dossier) -> Markup {
     let row = |title: &str, cells: [Option<String>; 3]| {
         std::iter::once(html! { strong.whole { (title) } })
             .chain(cells.map(|cell| plain(cell.as_deref().unwrap_or("—"))))

@@ -6,9 +6,9 @@ use axum::Router;
 use axum::extract::{Path, State};
 use axum::routing::{get, post};
 use maud::{Markup, html};
-use warifu_application::{Dossier, RegistrarClient, Stage};
+use warifu_application::{Dossier, Stage};
 use warifu_desk::Silent;
-use warifu_desk::applications::Sitting;
+use warifu_desk::applications::{Registrar, Sitting};
 use warifu_protocol::{Note, OfficerRole};
 use warifu_report::Text;
 
@@ -41,7 +41,7 @@ const PARTS: [(&str, &str, &str, &[Stage]); 4] = [
     ("refused", "却下", "Refused", &[Stage::Refused]),
 ];
 
-fn registrar(app: &App) -> Result<RegistrarClient, Failure> {
+fn registrar(app: &App) -> Result<Registrar, Failure> {
     app.registrar.clone().ok_or_else(|| Failure::input(no_registrar()))
 }
 
@@ -54,7 +54,7 @@ fn no_registrar() -> Text {
 
 async fn list(State(app): State<Arc<App>>, page: Page) -> Reply {
     let title = page.t("申請", "Applications");
-    let Some(registrar) = &app.registrar else {
+    let Some(Registrar { client: registrar, .. }) = &app.registrar else {
         return Ok(page.show(Tab::Applications, title, &empty(no_registrar().get(page.language))));
     };
     let (part, .., stages) = PARTS.into_iter().find(|part| part.0 == page.query.text("show")).unwrap_or(PARTS[0]);
@@ -111,46 +111,47 @@ fn actions(page: &Page, dossiers: &[Dossier]) -> Markup {
 }
 
 async fn show(State(app): State<Arc<App>>, Path(id): Path<String>, page: Page) -> Reply {
-    let dossier = registrar(&app)?.dossier(&id).await?;
+    let dossier = registrar(&app)?.client.dossier(&id).await?;
     Ok(page.show(Tab::Applications, dossier.application.name.as_str(), &application::view(&page, &dossier)))
 }
 
 async fn accept_all(State(app): State<Arc<App>>, _: Submission) -> Reply {
-    let mut dossiers = registrar(&app)?.dossiers(&[Stage::Review]).await?;
+    let mut dossiers = registrar(&app)?.client.dossiers(&[Stage::Review]).await?;
     dossiers.retain(has_passed);
-    offer_acceptance(&app, dossiers, None).await
+    let sitting = Sitting::accept_passed(app.inbox().await?, registrar(&app)?, dossiers, &app.officer).await?;
+    offer(&app, Text::new("申請を受理", "Accept applications"), sitting, None).await
 }
 
 async fn accept(State(app): State<Arc<App>>, Path(id): Path<String>, form: Submission) -> Reply {
-    offer_acceptance(&app, vec![registrar(&app)?.dossier(&id).await?], note(&form, "checked")?).await
-}
-
-async fn offer_acceptance(app: &App, dossiers: Vec<Dossier>, checked: Option<Note>) -> Reply {
+    let (dossiers, checked) = (vec![registrar(&app)?.client.dossier(&id).await?], note(&form, "checked")?);
     let sitting =
-        Sitting::accept(app.inbox().await?, registrar(app)?, &dossiers, checked.as_ref(), &app.officer).await?;
-    offer(app, Text::new("申請を受理", "Accept applications"), sitting, dossiers, checked).await
+        Sitting::accept(app.inbox().await?, registrar(&app)?, dossiers, checked.as_ref(), &app.officer).await?;
+    offer(&app, Text::new("申請を受理", "Accept applications"), sitting, checked).await
 }
 
 async fn refuse(State(app): State<Arc<App>>, Path(id): Path<String>, form: Submission) -> Reply {
-    let (dossiers, reason): (_, Note) = (vec![registrar(&app)?.dossier(&id).await?], form.text("reason").parse()?);
-    let sitting = Sitting::refuse(app.inbox().await?, registrar(&app)?, &dossiers, &reason, &app.officer).await?;
-    offer(&app, Text::new("申請を却下", "Refuse the application"), sitting, dossiers, Some(reason)).await
+    let (dossiers, reason): (_, Note) =
+        (vec![registrar(&app)?.client.dossier(&id).await?], form.text("reason").parse()?);
+    let sitting = Sitting::refuse(app.inbox().await?, registrar(&app)?, dossiers, &reason, &app.officer).await?;
+    offer(&app, Text::new("申請を却下", "Refuse the application"), sitting, Some(reason)).await
 }
 
 async fn resume(State(app): State<Arc<App>>, form: Submission) -> Reply {
     let only = form.optional("id")?;
     let sitting = Sitting::resume(app.inbox().await?, registrar(&app)?, only.as_slice(), &app.officer, &Silent).await?;
-    offer(&app, Text::new("申請の処理を進める", "Continue the accepted applications"), sitting, Vec::new(), None).await
+    offer(&app, Text::new("申請の処理を進める", "Continue the accepted applications"), sitting, None).await
 }
 
 /// Shows the decisions, with the officer's `words`, and the orders that the key will sign.
-async fn offer(app: &App, title: Text, sitting: Sitting, decided: Vec<Dossier>, words: Option<Note>) -> Reply {
+async fn offer(app: &App, title: Text, sitting: Sitting, words: Option<Note>) -> Reply {
     let (orders, waiting, is_empty) = (sitting.orders(), sitting.waiting(), sitting.is_empty());
-    let grounds = sitting.grounds();
+    let (decided, grounds, warning) = (sitting.decided().to_vec(), sitting.grounds(), sitting.warning());
     let mut offer = Offer::new(Tab::Applications, title).button(Text::new("署名する", "Sign")).details(move |page| {
         html! {
             @if is_empty { (empty(page.t("あなたの署名を待っているものはありません。", "Nothing waits for your signature."))) }
+            @if let Some((japanese, english)) = warning { (banner(Tone::Warning, &html! { (page.t(japanese, english)) })) }
             @if !decided.is_empty() { (rows(page, &decided)) }
+            @if let [dossier] = decided.as_slice() { (application::comparison(page, dossier)) }
             (lines(&grounds))
             @if let Some(words) = &words { p { strong { (page.t("記録される文：", "Recorded with your decision: ")) } (words) } }
             @if !waiting.is_empty() { (banner(Tone::Info, &lines(&waiting))) }

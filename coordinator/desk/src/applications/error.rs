@@ -1,10 +1,11 @@
 //! The errors of a sitting.
 
-use warifu_application::RegistrarError;
+use warifu_application::{KeyTerms, RegistrarError};
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::LocalKeyError;
+use warifu_protocol::CredentialId;
 
-use crate::directory::DirectoryError;
+use crate::facts::FactsError;
 use crate::orders::OrderError;
 
 /// Applications cannot be decided or advanced.
@@ -15,7 +16,7 @@ pub enum ApplicationError {
     #[error(transparent)]
     Order(#[from] OrderError),
     #[error(transparent)]
-    Directory(#[from] DirectoryError),
+    Facts(#[from] FactsError),
     #[error(transparent)]
     Key(#[from] LocalKeyError),
     /// An application with doubts was to be accepted without the officer's word.
@@ -23,6 +24,23 @@ pub enum ApplicationError {
     CheckNeeded { id: String, doubts: String },
     #[error("application {id} is {stage} already")]
     Closed { id: String, stage: &'static str },
+    #[error("application {id} cannot be accepted: {reason}")]
+    Blocked { id: String, reason: String },
+    #[error(
+        "the registrar asks for {stated}, but this machine's application anchors for {own}: the security officers must \
+         correct `[keys]` in one of them"
+    )]
+    OtherTerms { stated: KeyTerms, own: KeyTerms },
+    #[error(
+        "the registrar {departure}: its operator must change `keys.dealer`, or this machine's application anchors must \
+         name the same dealer"
+    )]
+    Dealer { departure: String },
+    #[error(
+        "the coordinator at {url} does not return the certificate that the sites have for credential {credential}: try \
+         again, and report it to the security officers if it happens again"
+    )]
+    OtherCertificate { url: String, credential: CredentialId },
     /// The registrar did not take some decisions. It has recorded the others.
     #[error("the registrar did not take {} decision(s), so no order was sent; the others are recorded\n{}", faults.len(), faults.join("\n"))]
     NotRecorded { faults: Vec<String> },
@@ -35,10 +53,15 @@ impl ApplicationError {
         match self {
             Self::Registrar(error) => error.kind(),
             Self::Order(error) => error.kind(),
-            Self::Directory(error) => error.kind(),
-            Self::Key(_) | Self::CheckNeeded { .. } | Self::Closed { .. } | Self::NotRecorded { .. } => {
-                ErrorKind::Refused
-            }
+            Self::Facts(error) => error.kind(),
+            Self::OtherCertificate { .. } => ErrorKind::Unknown,
+            Self::Key(_)
+            | Self::Blocked { .. }
+            | Self::OtherTerms { .. }
+            | Self::Dealer { .. }
+            | Self::CheckNeeded { .. }
+            | Self::Closed { .. }
+            | Self::NotRecorded { .. } => ErrorKind::Refused,
         }
     }
 }

@@ -2,12 +2,25 @@
 //!
 //! Nothing records how far an application has come. [`needs()`] derives that from the cluster, and a [`Sitting`] compares
 //! it with the inbox, so an interrupted run is simply repeated.
+//!
+//! # Security
+//! A sitting acts on the file that the applicant signed, on officers' signed decisions, and on the sites' facts. It has
+//! only the registrar's word for the licence register's answer, for the signature certificate's revocation, and for the
+//! absence of a refusal.
 
+mod anchors;
 mod error;
+mod holder;
 mod needs;
 mod orders;
+mod registrar;
 mod sitting;
+mod survey;
+mod terms;
 
+pub use anchors::Anchors;
 pub use error::ApplicationError;
-pub use needs::{Need, has_card, is_noted, needs};
+pub use holder::{has_card, has_licence, has_number, placement};
+pub use needs::{Changes, Need, needs};
+pub use registrar::Registrar;
 pub use sitting::Sitting;

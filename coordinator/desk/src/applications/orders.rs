@@ -2,15 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_api::ApiClient;
-use warifu_application::{Application, Dossier, Issued, KeyTerms, Task};
-use warifu_protocol::{CredentialId, Enrolment, InboxState, Note, ObjectVersion, OfficerEntry, OrderCommand};
+use warifu_application::{Application, Dossier, Issued, Task};
+use warifu_protocol::{
+    CredentialId, Enrolment, InboxState, Note, ObjectVersion, OfficerEntry, OrderCommand, Reference,
+};
 use warifu_threshold::Suite;
 
-use super::needs::{Need, is_noted};
+use super::error::ApplicationError;
+use super::holder::{cards, has_licence};
+use super::needs::{Changes, Need};
+use super::terms::Terms;
 use crate::credential::{CardPosition, with_notice};
 use crate::directory::HolderRow;
-use crate::inbox::Item;
+use crate::facts::Sites;
+use crate::inbox::{Inbox, Item};
 use crate::orders::{Desk, OrderError, OrderFile, Request};
 use crate::progress::Silent;
 
@@ -21,16 +26,22 @@ pub(super) struct Agenda {
     pub(super) new: Vec<OrderFile>,
     /// Items of the inbox that the officer can approve or deal.
     pub(super) own: Vec<Item>,
-    /// One line for each application that was accepted earlier.
+    /// One line for each application that was accepted earlier or has doubts.
     pub(super) grounds: Vec<String>,
     /// The applications that wait for somebody else, by the reason.
     pub(super) waiting: BTreeMap<String, BTreeSet<String>>,
 }
 
+impl Agenda {
+    pub(super) fn wait(&mut self, dossier: &Dossier, reason: String) {
+        self.waiting.entry(reason).or_default().insert(dossier.short_id());
+    }
+}
+
 /// Collects an [`Agenda`].
 pub(super) struct Planner<'a> {
     desk: &'a Desk,
-    client: ApiClient,
+    sites: &'a Sites,
     officer: &'a OfficerEntry,
     items: BTreeMap<CredentialId, Vec<&'a Item>>,
     /// Orders that an officer declined are written again.
@@ -60,9 +71,10 @@ fn enrolments_of(item: &Item) -> Option<&[Enrolment]> {
 /// Returns true if an open item is an order that carries the application out.
 pub(super) fn is_for(item: &Item, dossier: &Dossier) -> bool {
     item.order.as_ref().is_some_and(|order| match &order.0.body.command {
-        OrderCommand::Annotate { note, .. } => *note == dossier.note(),
-        OrderCommand::InstallCertificate { certificate, .. } => {
-            dossier.issued.as_ref().is_some_and(|issued| issued.certificate == *certificate)
+        OrderCommand::Annotate { note, .. } => dossier.possible_notes().contains(note),
+        OrderCommand::InstallCertificate { credential, certificate, .. } => {
+            *credential == dossier.standing.credential
+                && dossier.issued.as_ref().is_some_and(|issued| issued.certificate == *certificate)
         }
         OrderCommand::BindAuthenticator { binding, .. } | OrderCommand::BindWithNotice { binding, .. } => {
             *binding == dossier.application.binding
@@ -72,35 +84,30 @@ pub(super) fn is_for(item: &Item, dossier: &Dossier) -> bool {
 }
 
 impl<'a> Planner<'a> {
-    pub(super) fn new(
-        desk: &'a Desk,
-        officer: &'a OfficerEntry,
-        inbox: &'a [Item],
-        overrules: bool,
-    ) -> Result<Self, OrderError> {
+    pub(super) fn new(inbox: &'a Inbox, officer: &'a OfficerEntry, listed: &'a [Item], overrules: bool) -> Self {
         let mut items = BTreeMap::<_, Vec<_>>::new();
-        for item in inbox {
+        for item in listed {
             credentials_of(item).into_iter().for_each(|credential| items.entry(credential).or_default().push(item));
         }
-        Ok(Self { desk, client: desk.connection.client()?, officer, items, overrules, agenda: Agenda::default() })
+        Self { desk: inbox.desk(), sites: inbox.sites(), officer, items, overrules, agenda: Agenda::default() }
     }
 
     pub(super) async fn plan(
         mut self,
-        dossiers: &[Dossier],
-        needs: Vec<Need>,
-        terms: KeyTerms,
-    ) -> Result<Agenda, OrderError> {
+        applications: &[(Dossier, Need)],
+        terms: &Terms,
+    ) -> Result<Agenda, ApplicationError> {
         let mut keys = Vec::new();
-        for (dossier, need) in dossiers.iter().zip(needs) {
+        for (dossier, need) in applications {
             match (need, self.objection(dossier)) {
-                (Need::Blocked(reason), _) | (_, Some(reason)) => self.wait(dossier, reason),
-                (Need::Certificate, None) => {
+                (Need::Blocked(reason), _) => self.wait(dossier, reason.clone()),
+                (_, Some(reason)) => self.wait(dossier, reason),
+                (Need::Certificate(_), None) => {
                     let reason = dossier.problem.as_deref().unwrap_or("the registrar is getting the certificate");
                     self.wait(dossier, reason.to_owned());
                 }
                 (need @ (Need::Key | Need::Generation), None) => keys.push((dossier, matches!(need, Need::Key))),
-                (Need::Orders { install, bind, row }, None) => self.plan_changes(dossier, install, bind, &row).await?,
+                (Need::Orders(changes), None) => self.plan_changes(dossier, changes).await?,
             }
         }
         self.plan_keys(keys, terms).await?;
@@ -109,42 +116,60 @@ impl<'a> Planner<'a> {
 
     /// Returns the reason why an officer declined the latest order for this application.
     fn objection(&self, dossier: &Dossier) -> Option<String> {
-        let items = || self.items_of(dossier).filter(|item| item.posted_at >= dossier.standing.received_at);
+        // With a later time of receipt, the registrar could hide declined orders. The signed acceptance bounds it.
+        let (received, skew) = (dossier.standing.received_at, self.desk.cluster.policy.clock_skew_millis_max);
+        let since = dossier.acceptance().map_or(received, |decision| received.min(decision.at.minus(skew)));
+        let items = || self.items_of(dossier).filter(|item| item.posted_at >= since);
         let latest = items().map(|item| item.posted_at).max().filter(|_| !self.overrules)?;
-        let is_objection = |reason: &Note| reason.as_str() != APPLICATION_REFUSED;
+        // An order for this application alone shows its refusal even if the registrar hides that.
+        let is_objection =
+            |item: &Item, reason: &Note| reason.as_str() != APPLICATION_REFUSED || credentials_of(item).len() == 1;
         items()
             .filter(|item| item.posted_at == latest)
-            .find(|item| matches!(&item.state, InboxState::Declined { reason, .. } if is_objection(reason)))
+            .find(|item| matches!(&item.state, InboxState::Declined { reason, .. } if is_objection(item, reason)))
             .map(|item| format!("{}; refuse the application, or name it to order again", item.status()))
     }
 
     /// `keys` has each application with whether its credential is still absent.
-    async fn plan_keys(&mut self, keys: Vec<(&Dossier, bool)>, terms: KeyTerms) -> Result<(), OrderError> {
+    async fn plan_keys(&mut self, keys: Vec<(&Dossier, bool)>, terms: &Terms) -> Result<(), ApplicationError> {
+        let (cluster, officer) = (&self.desk.cluster, &self.officer.id);
+        let departure = |order: &OrderFile| terms.departure(&order.0.body.command, cluster, officer);
         let unfit = |reason: String| OrderError::Unfit { reason };
         let mut wanted = BTreeMap::new();
         for (dossier, _) in &keys {
             let subject = dossier.application.subject().map_err(|refusal| unfit(refusal.english()))?;
             let credential = dossier.standing.credential;
-            wanted.insert(credential, Enrolment { credential, holder: dossier.holder.clone(), subject });
+            wanted.insert(credential, Enrolment { credential, holder: dossier.application.holder(), subject });
         }
         let mut enrolments = Vec::new();
         for (dossier, is_absent) in keys {
-            let open = self.items_of(dossier).find(|item| item.state.is_open() && enrolments_of(item).is_some());
+            let open = self.items_of(dossier).filter(|item| item.state.is_open() && enrolments_of(item).is_some());
+            let open = open.map(|item| (item, item.order.as_ref().and_then(departure)));
             let is_wanted = |enrolment: &Enrolment| wanted.get(&enrolment.credential) == Some(enrolment);
             // After an interrupted dealing, only the keys that are left count.
             let is_dealt = |item: &Item, enrolment: &Enrolment| match &item.state {
                 InboxState::Dealing { left, .. } => !left.contains(&enrolment.credential),
                 _ => false,
             };
-            match open {
+            match open.min_by_key(|(_, departure)| departure.is_some()) {
+                Some((item, Some(departure))) => {
+                    let (order, poster) = (Reference::of(item.digest), item.posted_by.as_ref());
+                    let poster = poster.map_or("an unknown officer", |officer| officer.as_str());
+                    self.wait(
+                        dossier,
+                        format!("order {order}, posted by {poster}, {departure}; decline it in the inbox"),
+                    );
+                }
                 // Only an order that these applications account for is offered for approval or dealing.
-                Some(item)
+                Some((item, None))
                     if enrolments_of(item)
                         .is_some_and(|all| all.iter().all(|one| is_wanted(one) || is_dealt(item, one))) =>
                 {
                     self.join(dossier, item);
                 }
-                Some(item) => self.wait(dossier, format!("an order for more holders {}", item.status())),
+                Some((item, None)) => {
+                    self.wait(dossier, format!("an order for more holders or another subject {}", item.status()))
+                }
                 None if is_absent => enrolments.extend(wanted.get(&dossier.standing.credential).cloned()),
                 None => self.wait(dossier, "the nodes are generating the key".to_owned()),
             }
@@ -152,36 +177,46 @@ impl<'a> Planner<'a> {
         if enrolments.is_empty() {
             return Ok(());
         }
-        let request = match terms.suite.parse().map_err(|_| unfit(format!("the suite {} is unknown", terms.suite)))? {
+        let request = match terms.suite {
             Suite::Ed25519 => Request::GenerateEd25519(enrolments),
-            Suite::Rsa(size) => Request::NewRsaKeys {
-                enrolments,
-                size,
-                dealer: terms.dealer.unwrap_or_else(|| self.officer.id.clone()),
-            },
+            Suite::Rsa(size) => {
+                Request::NewRsaKeys { enrolments, size, dealer: terms.dealer.as_ref().unwrap_or(officer).clone() }
+            }
         };
-        self.agenda.new.extend_from_slice(self.desk.plan(request, &Silent).await?.orders());
+        let plan = self.desk.plan(request, &Silent).await?;
+        if let Some(departure) = plan.orders().iter().find_map(departure) {
+            return Err(ApplicationError::Dealer { departure });
+        }
+        self.agenda.new.extend_from_slice(plan.orders());
         Ok(())
     }
 
     /// Plans the note, the installation and the binding together. The binding is written for the version that the
     /// installation will leave, so that an officer approves all three at once.
-    async fn plan_changes(
-        &mut self,
-        dossier: &Dossier,
-        install: bool,
-        bind: bool,
-        row: &HolderRow,
-    ) -> Result<(), OrderError> {
+    async fn plan_changes(&mut self, dossier: &Dossier, changes: &Changes) -> Result<(), ApplicationError> {
+        let (&Changes { annotate, install, bind, ref row }, application) = (changes, &dossier.application);
+        if row.holder != application.holder()
+            && has_licence(self.sites.client(), row, application.licence).await? == Some(false)
+        {
+            self.wait(dossier, "its credential is certified for another licence; refuse the application".to_owned());
+            return Ok(());
+        }
+        // The registrar could present a finished application again after its card was lost and unbound.
+        if bind && !annotate && !self.overrules && !self.is_under_way(dossier) {
+            let reason = "it was carried out before, and its card may have been unbound since; read the credential's \
+                          history, then refuse the application, or name it to order again";
+            self.wait(dossier, reason.to_owned());
+            return Ok(());
+        }
         let (credential, mut commands) = (row.credential, Vec::new());
-        if !is_noted(&self.client, dossier).await? {
+        if annotate {
             commands.push((OrderCommand::Annotate { credential, note: dossier.note() }, row.version));
         }
         if let Some(Issued { certificate, intermediates }) = dossier.issued.clone().filter(|_| install) {
             commands.push((OrderCommand::InstallCertificate { credential, certificate, intermediates }, row.version));
         }
         if bind {
-            commands.push((self.binding(dossier).await, ObjectVersion(row.version.0 + u64::from(install))));
+            commands.push((self.binding(dossier, row).await, ObjectVersion(row.version.0 + u64::from(install))));
         }
         for (command, version) in commands {
             let is_same = |item: &&Item| {
@@ -194,19 +229,28 @@ impl<'a> Planner<'a> {
                 Some(item) => self.join(dossier, item),
                 None => {
                     let plan = self.desk.plan(Request::Order { command, version: Some(version) }, &Silent).await?;
-                    self.agenda.new.extend_from_slice(plan.orders());
+                    self.agenda.new.extend(plan.orders().iter().map(|order| order.clone().for_row(row)));
                 }
             }
         }
         Ok(())
     }
 
+    /// Returns true if an order for the application is open, or the latest for its credential has expired.
+    fn is_under_way(&self, dossier: &Dossier) -> bool {
+        self.items_of(dossier).any(|item| item.state.is_open() && is_for(item, dossier))
+            || self.items_of(dossier).last().is_some_and(|item| item.state == InboxState::Expired)
+    }
+
     /// An additional card that no bound card has approved is bound with notice.
-    async fn binding(&self, dossier: &Dossier) -> OrderCommand {
+    async fn binding(&self, dossier: &Dossier, row: &HolderRow) -> OrderCommand {
         let Application { binding, card_certificate, intermediates, card_signature, bound_card, .. } =
             dossier.application.clone();
-        let is_first = dossier.task == Task::New
-            || CardPosition::ask(&self.desk.connection, binding.credential, binding.card).await == CardPosition::First;
+        // No fact shows earlier cards, but nodes refuse a card that is wrongly called the first.
+        let is_first = cards(row).next().is_none()
+            && (dossier.task == Task::New
+                || CardPosition::ask(&self.desk.connection, binding.credential, binding.card).await
+                    == CardPosition::First);
         let command = OrderCommand::BindAuthenticator {
             binding,
             certificate: card_certificate,
@@ -226,7 +270,7 @@ impl<'a> Planner<'a> {
     }
 
     fn wait(&mut self, dossier: &Dossier, reason: String) {
-        self.agenda.waiting.entry(reason).or_default().insert(dossier.short_id());
+        self.agenda.wait(dossier, reason);
     }
 
     fn items_of(&self, dossier: &Dossier) -> impl Iterator<Item = &'a Item> + use<'a> {

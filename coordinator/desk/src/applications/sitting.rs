@@ -2,23 +2,26 @@
 
 use std::time::{Duration, Instant};
 
-use warifu_application::{Dossier, RegistrarClient, SignedDecision, Stage, Verdict};
+use warifu_application::{Dossier, SignedDecision, Stage, Verdict};
 use warifu_client::clock::now;
 use warifu_client::error::{ErrorKind, chain};
 use warifu_client::keys::OfficerKey;
-use warifu_protocol::{ClusterRecord, Note, OfficerEntry, OrderCommand, Sha256};
+use warifu_protocol::{Note, OfficerEntry, OrderCommand, Sha256};
 
 use super::error::ApplicationError;
 use super::needs::{Need, needs};
 use super::orders::{APPLICATION_REFUSED, Agenda, Planner, is_for};
+use super::registrar::Registrar;
+use super::survey::Survey;
 use crate::inbox::{Inbox, Item, Scope};
-use crate::orders::{OrderError, OrderFile, StopWait};
+use crate::orders::{OrderFile, StopWait};
 use crate::progress::{Activity, Progress};
 
 /// The decisions and orders that one officer is about to sign. Nothing changes before [`Self::run`].
 pub struct Sitting {
     inbox: Inbox,
-    registrar: RegistrarClient,
+    registrar: Registrar,
+    decided: Vec<Dossier>,
     verdicts: Vec<(Sha256, Verdict)>,
     agenda: Agenda,
     /// Orders of refused applications.
@@ -36,33 +39,65 @@ impl Sitting {
     /// doubts.
     pub async fn accept(
         inbox: Inbox,
-        registrar: RegistrarClient,
-        dossiers: &[Dossier],
+        registrar: Registrar,
+        dossiers: Vec<Dossier>,
         checked: Option<&Note>,
         officer: &OfficerEntry,
     ) -> Result<Self, ApplicationError> {
-        check_open(dossiers)?;
-        let undecided = || dossiers.iter().filter(|dossier| dossier.standing.stage == Stage::Review);
-        if let Some(dossier) = undecided().find(|dossier| !dossier.doubts.is_empty() && checked.is_none()) {
-            let doubts: Vec<&str> = dossier.doubts.iter().map(|doubt| doubt.texts().1).collect();
-            return Err(ApplicationError::CheckNeeded { id: dossier.short_id(), doubts: doubts.join("; ") });
+        check_open(&dossiers)?;
+        let survey = Survey::take(&inbox, &registrar, dossiers).await?;
+        for (dossier, need) in survey.applications.iter().filter(|(dossier, _)| is_undecided(dossier)) {
+            if let Need::Blocked(reason) = need {
+                return Err(ApplicationError::Blocked { id: dossier.short_id(), reason: reason.clone() });
+            }
+            if let Some(doubts) = doubts(dossier).filter(|_| checked.is_none()) {
+                return Err(ApplicationError::CheckNeeded { id: dossier.short_id(), doubts });
+            }
         }
-        let verdicts =
-            undecided().map(|dossier| (dossier.id(), Verdict::Accept { checked: checked.cloned() })).collect();
-        let agenda = agenda(&inbox, &registrar, dossiers, officer, false).await?;
-        Ok(Self { inbox, registrar, verdicts, agenda, to_decline: Vec::new() })
+        Self::accepting(inbox, registrar, survey, checked, officer).await
     }
 
-    /// Prepares the refusal of applications. Their orders that still wait are declined, as far as this officer may.
+    /// As [`Self::accept`], but leaves out the applications that fail a check of this machine. [`Self::waiting`] names
+    /// them.
+    pub async fn accept_passed(
+        inbox: Inbox,
+        registrar: Registrar,
+        dossiers: Vec<Dossier>,
+        officer: &OfficerEntry,
+    ) -> Result<Self, ApplicationError> {
+        check_open(&dossiers)?;
+        let mut survey = Survey::take(&inbox, &registrar, dossiers).await?;
+        survey.block(|dossier| doubts(dossier).map(|doubts| format!("a person must check it: {doubts}")));
+        Self::accepting(inbox, registrar, survey, None, officer).await
+    }
+
+    async fn accepting(
+        inbox: Inbox,
+        registrar: Registrar,
+        survey: Survey,
+        checked: Option<&Note>,
+        officer: &OfficerEntry,
+    ) -> Result<Self, ApplicationError> {
+        let agenda = agenda(&inbox, &survey, officer, false).await?;
+        let decided: Vec<Dossier> = survey.unblocked().cloned().collect();
+        let undecided = decided.iter().filter(|dossier| is_undecided(dossier));
+        let verdicts = undecided.map(|dossier| (dossier.id(), Verdict::Accept { checked: checked.cloned() })).collect();
+        Ok(Self { inbox, registrar, decided, verdicts, agenda, to_decline: Vec::new() })
+    }
+
+    /// Prepares the refusal of applications, whoever has signed them. Their orders that still wait are declined, as far
+    /// as this officer may.
     pub async fn refuse(
         inbox: Inbox,
-        registrar: RegistrarClient,
-        dossiers: &[Dossier],
+        registrar: Registrar,
+        dossiers: Vec<Dossier>,
         reason: &Note,
         officer: &OfficerEntry,
     ) -> Result<Self, ApplicationError> {
         // A refusal may be repeated, since its orders may not have been declined yet.
         check_open(dossiers.iter().filter(|dossier| dossier.standing.stage != Stage::Refused))?;
+        let verified = registrar.verify(dossiers, &inbox.desk().cluster).await?;
+        let dossiers: Vec<Dossier> = verified.into_iter().map(|one| one.dossier).collect();
         let verdicts =
             dossiers.iter().map(|dossier| (dossier.id(), Verdict::Refuse { reason: reason.clone() })).collect();
         let (mut to_decline, mut agenda) = (Vec::new(), Agenda::default());
@@ -74,30 +109,30 @@ impl Sitting {
                 to_decline.push(item);
             } else {
                 let reason = format!("an officer who can approve its order ({}) must repeat the refusal", item.kind);
-                agenda.waiting.entry(reason).or_default().insert(dossier.short_id());
+                agenda.wait(dossier, reason);
             }
         }
-        Ok(Self { inbox, registrar, verdicts, agenda, to_decline })
+        Ok(Self { inbox, registrar, decided: dossiers, verdicts, agenda, to_decline })
     }
 
     /// Prepares the next orders of the accepted applications, after waiting for the certificates that are on their way.
     /// With `only`, it takes just these applications, and writes their orders again even if an officer declined them.
     pub async fn resume(
         inbox: Inbox,
-        registrar: RegistrarClient,
+        registrar: Registrar,
         only: &[Sha256],
         officer: &OfficerEntry,
         progress: &dyn Progress,
     ) -> Result<Self, ApplicationError> {
-        let client = inbox.desk().connection.client().map_err(OrderError::from)?;
+        let suite = registrar.terms().await?.suite;
         let activity = Activity::start(progress, "reading the applications");
         let (mut fewest, mut until) = (usize::MAX, Instant::now());
         let dossiers = loop {
-            let mut dossiers = registrar.dossiers(&Stage::RUNNING).await?;
+            let mut dossiers = registrar.client.dossiers(&Stage::RUNNING).await?;
             dossiers.retain(|dossier| only.is_empty() || only.contains(&dossier.id()));
-            let needs = needs(&client, &dossiers).await?;
+            let needs = needs(inbox.sites(), &inbox.desk().cluster, suite, &dossiers).await?;
             let is_coming =
-                |(dossier, need): &(&Dossier, Need)| matches!(need, Need::Certificate) && dossier.problem.is_none();
+                |(dossier, need): &(&Dossier, Need)| matches!(need, Need::Certificate(_)) && dossier.problem.is_none();
             let coming = dossiers.iter().zip(needs).filter(is_coming).count();
             if coming < fewest {
                 (fewest, until) = (coming, Instant::now() + CERTIFICATE_DEADLINE);
@@ -108,14 +143,26 @@ impl Sitting {
             activity.update(&format!("waiting for {coming} certificate(s) from the CA"));
             tokio::time::sleep(PAUSE).await;
         };
-        let (accepted, unproven): (Vec<Dossier>, Vec<Dossier>) =
-            dossiers.into_iter().partition(|dossier| is_accepted(dossier, &inbox.desk().cluster));
-        let mut agenda = agenda(&inbox, &registrar, &accepted, officer, !only.is_empty()).await?;
-        for dossier in &unproven {
-            let reason = "no current officer has signed its acceptance; check it, and accept it by its identifier";
-            agenda.waiting.entry(reason.to_owned()).or_default().insert(dossier.short_id());
-        }
-        Ok(Self { inbox, registrar, verdicts: Vec::new(), agenda, to_decline: Vec::new() })
+        let mut survey = Survey::take(&inbox, &registrar, dossiers).await?;
+        let reason = "no current officer has signed its acceptance; check it, and accept it by its identifier";
+        survey.block(|dossier| (!is_accepted(dossier)).then(|| reason.to_owned()));
+        let agenda = agenda(&inbox, &survey, officer, !only.is_empty()).await?;
+        Ok(Self { inbox, registrar, decided: Vec::new(), verdicts: Vec::new(), agenda, to_decline: Vec::new() })
+    }
+
+    /// Returns the applications that the officer accepts or refuses, as this machine has verified them.
+    #[must_use]
+    pub fn decided(&self) -> &[Dossier] {
+        &self.decided
+    }
+
+    /// Returns the warning, in Japanese and in English, that the officer must read before she signs without anchors.
+    #[must_use]
+    pub fn warning(&self) -> Option<(&'static str, &'static str)> {
+        (self.registrar.anchors.is_none() && !self.is_empty()).then_some((
+            "未検証：この端末には申請用のトラストアンカーがありません。署名者が申請者本人であることは、登録局しか確認していません。",
+            "UNVERIFIED: this machine has no application anchors, so only the registrar has checked who signed",
+        ))
     }
 
     /// Returns the orders that the officer must read first.
@@ -124,7 +171,7 @@ impl Sitting {
         self.agenda.own.iter().filter_map(|item| item.order.clone()).chain(self.agenda.new.iter().cloned()).collect()
     }
 
-    /// Describes the applications that were accepted earlier, with their doubts and the accepting officer's word. It is
+    /// Describes the applications that were accepted earlier or have doubts, with the accepting officer's word. It is
     /// empty if there is nothing to sign.
     #[must_use]
     pub fn grounds(&self) -> Vec<String> {
@@ -173,7 +220,7 @@ impl Sitting {
         }
         let items = inbox.deal(&items, key, progress).await?;
         // Any question makes the registrar look at the cluster at once. Otherwise it does so some seconds later.
-        let _ = self.registrar.page(&[Stage::Notice], 0).await;
+        let _ = self.registrar.client.page(&[Stage::Notice], 0).await;
         Ok(items)
     }
 
@@ -182,7 +229,7 @@ impl Sitting {
         for (done, (id, verdict)) in self.verdicts.iter().enumerate() {
             activity.update(&format!("{done} of {} decisions recorded", self.verdicts.len()));
             let signed = SignedDecision::new(self.inbox.desk().cluster.cluster, *id, verdict.clone(), key, now())?;
-            match self.registrar.decide(&signed).await {
+            match self.registrar.client.decide(&signed).await {
                 Ok(_) => {}
                 Err(error) if error.kind() == ErrorKind::Refused => faults.push(format!("{id}: {}", chain(&error))),
                 Err(error) => return Err(error.into()),
@@ -194,27 +241,31 @@ impl Sitting {
 
 async fn agenda(
     inbox: &Inbox,
-    registrar: &RegistrarClient,
-    dossiers: &[Dossier],
+    survey: &Survey,
     officer: &OfficerEntry,
     overrules: bool,
 ) -> Result<Agenda, ApplicationError> {
-    let client = inbox.desk().connection.client().map_err(OrderError::from)?;
-    // The inbox is read first: an order that is applied between the two reads must not be written again.
-    let items = inbox.list(Scope::All).await?;
-    let (needs, terms) = (needs(&client, dossiers).await?, registrar.key_terms().await?);
-    let mut agenda = Planner::new(inbox.desk(), officer, &items, overrules)?.plan(dossiers, needs, terms).await?;
-    agenda.grounds = dossiers.iter().filter(|dossier| dossier.standing.stage != Stage::Review).map(ground).collect();
+    let planner = Planner::new(inbox, officer, &survey.items, overrules);
+    let mut agenda = planner.plan(&survey.applications, &survey.terms).await?;
+    let has_grounds = |dossier: &&Dossier| is_accepted(dossier) || !dossier.doubts.is_empty();
+    agenda.grounds = survey.unblocked().filter(has_grounds).map(ground).collect();
     Ok(agenda)
 }
 
-/// Returns true if a current officer has signed the acceptance. The stage alone is only the registrar's word.
-fn is_accepted(dossier: &Dossier, cluster: &ClusterRecord) -> bool {
-    dossier.decisions.iter().any(|signed| {
-        matches!(signed.decision.verdict, Verdict::Accept { .. })
-            && signed.decision.application == dossier.id()
-            && signed.is_authorized(cluster)
-    })
+/// Returns true if a verified dossier has an acceptance. One without an officer's word does not cover doubts, which the
+/// registrar may have hidden from her.
+fn is_accepted(dossier: &Dossier) -> bool {
+    let unchecked = Verdict::Accept { checked: None };
+    dossier.acceptance().is_some_and(|decision| dossier.doubts.is_empty() || decision.verdict != unchecked)
+}
+
+fn is_undecided(dossier: &Dossier) -> bool {
+    dossier.standing.stage == Stage::Review || !is_accepted(dossier)
+}
+
+fn doubts(dossier: &Dossier) -> Option<String> {
+    let texts: Vec<&str> = dossier.doubts.iter().map(|doubt| doubt.texts().1).collect();
+    (!texts.is_empty()).then(|| texts.join("; "))
 }
 
 fn ground(dossier: &Dossier) -> String {
@@ -227,6 +278,11 @@ fn ground(dossier: &Dossier) -> String {
         application.licence,
         application.registration_number
     )];
+    if !dossier.doubts.is_empty() {
+        let identity = &dossier.signer.identity;
+        let name = identity.name.as_deref().or(identity.latin_name.as_deref());
+        parts.push(format!("signed by {}", name.unwrap_or("a certificate without a name")));
+    }
     parts.extend(dossier.doubts.iter().map(|doubt| format!("CHECK: {}", doubt.texts().1)));
     for signed in &dossier.decisions {
         if let Verdict::Accept { checked } = &signed.decision.verdict {

@@ -21,6 +21,8 @@ pub struct TrialRegistrar {
     pub config_file: PathBuf,
     /// The licence register.
     pub register_file: PathBuf,
+    /// The officers' application anchors.
+    pub anchors_file: PathBuf,
     pub url: String,
     /// The CA of its HTTPS certificate.
     pub ca_file: PathBuf,
@@ -38,6 +40,7 @@ impl TrialRegistrar {
         let registrar = Self {
             config_file: directory.join("registrar.toml"),
             register_file: directory.join("licences.csv"),
+            anchors_file: cluster.officers.passphrase_file.with_file_name("application-anchors.toml"),
             url: format!("https://{address}"),
             ca_file: directory.join("https-ca.pem"),
             issuer: TrialJpkiSignature::new(now())?,
@@ -63,6 +66,8 @@ impl TrialRegistrar {
             program = quoted(program),
         );
         files::write_new(&registrar.config_file, config.as_bytes(), MODE_PUBLIC)?;
+        let anchors = format!(include_str!("application-anchors.toml"), policy = JPKI_SIGNATURE_POLICY);
+        files::write_new(&registrar.anchors_file, anchors.as_bytes(), MODE_PUBLIC)?;
         Ok(registrar)
     }
 

@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use serde::Serialize;
-use warifu_application::{Dossier, RegistrarClient, Stage};
+use warifu_application::{Dossier, Stage};
 use warifu_client::hardening::harden_for_keys;
 use warifu_client::keys::OfficerKeyFile;
-use warifu_desk::applications::Sitting;
+use warifu_desk::applications::{Registrar, Sitting};
 use warifu_desk::inbox::{Inbox, InboxState, Item};
 use warifu_protocol::{Note, OfficerEntry, Sha256};
 
 use super::{Place, view};
-use crate::args::{PassphraseArgs, RosterPinArg};
+use crate::args::{ApplicationAnchorsArg, PassphraseArgs, RosterPinArg};
 use crate::console::Console;
 use crate::error::CommandError;
 
@@ -26,6 +26,8 @@ pub(crate) struct OfficerArgs {
     genesis: PathBuf,
     #[command(flatten)]
     pin: RosterPinArg,
+    #[command(flatten)]
+    anchors: ApplicationAnchorsArg,
     /// Show what would be signed, and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -61,33 +63,28 @@ impl OfficerArgs {
         console: Console,
     ) -> Result<(), CommandError> {
         let (inbox, registrar, officer) = self.open().await?;
-        let mut dossiers = named(&registrar, ids).await?;
-        if ids.is_empty() {
-            let doubtful: Vec<Dossier>;
-            (dossiers, doubtful) =
-                registrar.dossiers(&[Stage::Review]).await?.into_iter().partition(|one| one.doubts.is_empty());
+        let sitting = if ids.is_empty() {
+            let (passed, doubtful): (Vec<_>, Vec<_>) =
+                registrar.client.dossiers(&[Stage::Review]).await?.into_iter().partition(|one| one.doubts.is_empty());
             if !doubtful.is_empty() {
                 console.warn(format!(
                     "{} application(s) need a person and are left out; see `warifu registrar list`",
                     doubtful.len()
                 ));
             }
-        }
-        let sitting = Sitting::accept(inbox, registrar, &dossiers, checked, &officer).await?;
-        self.sit(sitting, &officer, "ACCEPT", &dossiers, console).await
+            Sitting::accept_passed(inbox, registrar, passed, &officer).await?
+        } else {
+            let dossiers = named(&registrar, ids).await?;
+            Sitting::accept(inbox, registrar, dossiers, checked, &officer).await?
+        };
+        self.sit(sitting, &officer, "ACCEPT", console).await
     }
 
     pub(super) async fn refuse(&self, ids: &[String], reason: &Note, console: Console) -> Result<(), CommandError> {
         let (inbox, registrar, officer) = self.open().await?;
         let dossiers = named(&registrar, ids).await?;
-        self.sit(
-            Sitting::refuse(inbox, registrar, &dossiers, reason, &officer).await?,
-            &officer,
-            "REFUSE",
-            &dossiers,
-            console,
-        )
-        .await
+        self.sit(Sitting::refuse(inbox, registrar, dossiers, reason, &officer).await?, &officer, "REFUSE", console)
+            .await
     }
 
     pub(super) async fn resume(&self, ids: &[String], console: Console) -> Result<(), CommandError> {
@@ -97,11 +94,12 @@ impl OfficerArgs {
             console.warn(format!("application {} is {}", dossier.short_id(), dossier.standing.stage.texts().1));
         }
         let only: Vec<Sha256> = named.iter().map(Dossier::id).collect();
-        self.sit(Sitting::resume(inbox, registrar, &only, &officer, &console).await?, &officer, "", &[], console).await
+        self.sit(Sitting::resume(inbox, registrar, &only, &officer, &console).await?, &officer, "", console).await
     }
 
-    async fn open(&self) -> Result<(Inbox, RegistrarClient, OfficerEntry), CommandError> {
+    async fn open(&self) -> Result<(Inbox, Registrar, OfficerEntry), CommandError> {
         let (mut desk, registrar) = (self.pin.desk(&self.genesis, None, &self.at.connection)?, self.at.client()?);
+        let registrar = self.anchors.registrar(registrar)?;
         let officer = OfficerKeyFile::read(&self.approve_with)?.officer;
         desk.order_life_millis = ORDER_LIFE_MILLIS;
         Ok((Inbox::open(&desk).await?, registrar, officer))
@@ -112,12 +110,11 @@ impl OfficerArgs {
         sitting: Sitting,
         officer: &OfficerEntry,
         verb: &str,
-        decided: &[Dossier],
         console: Console,
     ) -> Result<(), CommandError> {
-        let (orders, waiting) = (sitting.orders(), sitting.waiting());
+        let (decided, orders, waiting) = (sitting.decided().to_vec(), sitting.orders(), sitting.waiting());
         if !decided.is_empty() {
-            console.print_lines(format!("{verb} {} application(s):\n{}", decided.len(), view::list(decided)));
+            console.print_lines(format!("{verb} {} application(s):\n{}", decided.len(), view::list(&decided)));
         }
         sitting.grounds().iter().for_each(|line| console.print(line));
         orders
@@ -125,6 +122,10 @@ impl OfficerArgs {
             .flat_map(|order| warifu_core::describe::order(&order.0.body))
             .for_each(|line| console.print(line));
         waiting.iter().for_each(|line| console.print(line));
+        if let Some((_, warning)) = sitting.warning() {
+            console.warn(warning);
+            console.hint("pass `--application-anchors FILE` or set WARIFU_APPLICATION_ANCHORS");
+        }
         let mut outcome = Outcome { decided: Vec::new(), orders: Vec::new(), waiting };
         if sitting.is_empty() || self.dry_run {
             let text = if self.dry_run { "dry run: nothing was signed" } else { "nothing waits for this officer" };
@@ -146,10 +147,10 @@ impl OfficerArgs {
     }
 }
 
-async fn named(registrar: &RegistrarClient, ids: &[String]) -> Result<Vec<Dossier>, CommandError> {
+async fn named(registrar: &Registrar, ids: &[String]) -> Result<Vec<Dossier>, CommandError> {
     let mut found = BTreeMap::new();
     for id in ids {
-        let dossier = registrar.dossier(id).await?;
+        let dossier = registrar.client.dossier(id).await?;
         found.insert((dossier.standing.received_at, dossier.id()), dossier);
     }
     Ok(found.into_values().collect())

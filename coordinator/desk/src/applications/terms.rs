@@ -1,0 +1,33 @@
+//! The orders for keys that an officer signs on behalf of applications.
+
+use warifu_protocol::{ClusterRecord, Name, OrderCommand};
+use warifu_threshold::Suite;
+
+/// The suite and the dealer of new keys.
+pub(super) struct Terms {
+    pub(super) suite: Suite,
+    pub(super) dealer: Option<Name>,
+    /// True if this machine's settings state them, and not only the registrar's.
+    pub(super) is_own: bool,
+}
+
+impl Terms {
+    /// Says how an order for keys departs from the terms, for the `officer` who would sign it.
+    ///
+    /// A dealer sees whole keys. So neither the registrar nor the order's author can name one whom the policy does not
+    /// trust to approve them.
+    pub(super) fn departure(&self, command: &OrderCommand, cluster: &ClusterRecord, officer: &Name) -> Option<String> {
+        let dealer = match (command, self.suite) {
+            (OrderCommand::Enrol { .. }, Suite::Ed25519) => return None,
+            (OrderCommand::NewRsaKeys { bits, dealer, .. }, Suite::Rsa(size)) if *bits == size.bits() as u16 => dealer,
+            _ => return Some(format!("is not for {} keys", self.suite)),
+        };
+        let approves = cluster.officer(dealer).is_some_and(|one| cluster.role_approves(one.role, command.class()));
+        match &self.dealer {
+            Some(named) if named != dealer => Some(format!("names {dealer} as the dealer instead of {named}")),
+            Some(_) if self.is_own => None,
+            _ if approves || dealer == officer => None,
+            _ => Some(format!("names {dealer} as the dealer, who may not approve keys under the policy")),
+        }
+    }
+}
