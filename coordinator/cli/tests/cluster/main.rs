@@ -16,6 +16,7 @@ mod hammer;
 mod holders;
 mod import;
 mod inbox;
+mod lies;
 mod partition;
 mod readiness;
 mod refresh;

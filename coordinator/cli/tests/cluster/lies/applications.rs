@@ -1,0 +1,327 @@
+//! Lies about applications that take more than one altered answer, and an operator who gets ahead of an application.
+
+use std::fs;
+
+use anyhow::{Context as _, ensure};
+use rcgen::{PublicKeyData as _, SigningKey as _};
+use serde_json::{Value, json};
+use warifu_api::Problem;
+use warifu_application::{Application, RegistrarClient, Stage};
+use warifu_client::clock::now;
+use warifu_desk::applications::{Anchors, Sitting};
+use warifu_desk::{Request, Silent};
+use warifu_pki::{CertificateKey, assemble_csr, render_csr};
+use warifu_protocol::{Blob, Enrolment, Fault, OrderCommand, SubjectFields};
+use warifu_registrar::Config;
+use warifu_testkit::{eventually, until};
+use warifu_threshold::rsa::KeySize;
+use warifu_trial::cluster::LocalCluster;
+use warifu_trial::pki::{TrialJpkiSignature, signing_validity};
+
+use super::office::{NAME, Office, Signed, Step};
+use super::registrar::judge;
+use super::relay::Answer;
+use super::tamper::edit_at;
+
+/// Collects the lies that were believed, so that one run names them all.
+#[derive(Default)]
+struct Believed(Vec<String>);
+
+impl Believed {
+    /// Expects an error, or a sitting with nothing to sign, with these words.
+    fn unless(&mut self, prepared: anyhow::Result<Sitting>, words: &str) {
+        let said = match prepared {
+            Ok(sitting) if sitting.is_empty() => sitting.waiting().join("; "),
+            Ok(_) => "something to sign".to_owned(),
+            Err(error) => format!("{error:#}"),
+        };
+        if !said.contains(words) {
+            self.0.push(format!("expected `{words}`, got `{said}`"));
+        }
+    }
+
+    fn none(self) -> anyhow::Result<()> {
+        ensure!(self.0.is_empty(), "{}", self.0.join("\n"));
+        Ok(())
+    }
+}
+
+/// Has the registrar show only the dossier of `real`, with these fields changed, and with `file` as its signed file. It
+/// has the routes of version 0.3.0.
+async fn show(office: &Office, real: &Signed, file: &Signed, changes: &[(&str, Value)]) -> anyhow::Result<()> {
+    let (mut dossier, original) = (json!(office.dossier(real).await?), json!(file.submission));
+    for (field, new) in changes {
+        edit_at(&mut dossier, field, &|value| *value = new.clone());
+    }
+    office.desk_to_registrar.behave(move |request, forward| {
+        let body = match request.route().as_str() {
+            "GET /v1/dossiers" => json!({ "applications": [dossier], "next": null }),
+            "GET /v1/dossiers/{id}" => dossier.clone(),
+            "GET /v1/dossiers/{id}/original" => original.clone(),
+            "POST /v1/originals" => return Some(not_found()),
+            _ => return forward(request),
+        };
+        Some(Answer { status: 200, body })
+    });
+    Ok(())
+}
+
+/// As [`show`], for an application that the registrar never took.
+async fn invent(office: &Office, real: &Signed, file: &Signed, task: &str) -> anyhow::Result<()> {
+    let changes = [
+        ("/application", json!(file.application)),
+        ("/standing/id", json!(file.id)),
+        ("/standing/credential", json!(file.credential())),
+        ("/task", json!(task)),
+    ];
+    show(office, real, file, &changes).await
+}
+
+fn not_found() -> Answer {
+    Answer { status: 404, body: json!(Problem::new(404, "not-found", Fault::Request, "this path does not exist")) }
+}
+
+fn enrolment(Signed { application, .. }: &Signed) -> anyhow::Result<Enrolment> {
+    Ok(Enrolment {
+        credential: application.binding.credential,
+        holder: application.holder(),
+        subject: application.subject()?,
+    })
+}
+
+/// Returns a CSR with the applicant's subject, for a key that the cluster does not have.
+fn foreign_csr(office: &Office, signed: &Signed) -> anyhow::Result<Vec<u8>> {
+    let key = CertificateKey::parse_spki(&office.key.subject_public_key_info())?;
+    let info = render_csr(&signed.application.subject()?, &key).info;
+    Ok(assemble_csr(&info, &office.key.sign(&info)?)?)
+}
+
+async fn enrol(office: &Office, signed: &Signed, enrolment: Enrolment) -> anyhow::Result<()> {
+    office.run.cluster.order(OrderCommand::Enrol { enrolments: vec![enrolment] }, None).await?;
+    until("the key exists", async || office.has_result(Step::Deal, signed).await).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_officer_signs_only_for_what_the_applicant_signed_and_officers_accepted() -> anyhow::Result<()> {
+    let (mut office, mut believed) = (Office::open().await?, Believed::default());
+    let real = office.apply(&[]).await?;
+    before_acceptance(&mut office, &real, &mut believed).await?;
+    after_acceptance(&office, &real, &mut believed).await?;
+    hidden_refusal(&office, &mut believed).await?;
+    other_enrolments(&office, &mut believed).await?;
+    other_dealers(&mut office, &mut believed).await?;
+    believed.none()
+}
+
+async fn before_acceptance(office: &mut Office, real: &Signed, believed: &mut Believed) -> anyhow::Result<()> {
+    let other_card = office.fill_in(Some(&real.application))?;
+    let by_stranger = office.sign(other_card.clone(), &office.files.issuer, "別人三郎")?;
+    invent(office, real, &by_stranger, "new").await?;
+    believed.unless(office.prepare(Step::Accept, &by_stranger).await, "the names in application, certificate");
+    believed.unless(office.prepare(Step::Refuse, real).await, "it returned application");
+
+    let mut abroad = other_card.clone();
+    abroad.cluster = warifu_protocol::ClusterId::new([9; 32]);
+    abroad.binding.cluster = abroad.cluster;
+    let abroad = office.sign(abroad, &office.files.issuer, NAME)?;
+    invent(office, real, &abroad, "new").await?;
+    believed.unless(office.prepare(Step::Accept, &abroad).await, "another cluster");
+    show(office, real, real, &[("/standing/credential", json!("7".repeat(32)))]).await?;
+    believed.unless(office.prepare(Step::Accept, real).await, "signed for another credential");
+
+    let forged = office.sign(other_card, &TrialJpkiSignature::new(now())?, NAME)?;
+    invent(office, real, &forged, "new").await?;
+    believed.unless(office.prepare(Step::Accept, &forged).await, "anchors do not vouch");
+    ensure!(office.prepare(Step::Refuse, &forged).await?.warning().is_none());
+    let anchors = office.registrar.anchors.take();
+    ensure!(office.prepare(Step::Accept, &forged).await?.warning().is_some());
+    office.registrar.anchors = anchors;
+    office.desk_to_registrar.be_honest();
+    Ok(())
+}
+
+async fn after_acceptance(office: &Office, real: &Signed, believed: &mut Believed) -> anyhow::Result<()> {
+    let (cluster, issuer) = (&office.run.cluster, &office.files.issuer);
+    office.complete(Step::Accept, real).await?;
+    office.complete(Step::Deal, real).await?;
+    let other = office.sign(office.fill_in(Some(&real.application))?, issuer, NAME)?;
+    let certified = |csr: &[u8], role, at| {
+        let certificate = cluster.hpki.issue_signing_certificate(csr, &[role], signing_validity(at))?;
+        anyhow::Ok(("/issued/certificate", json!(Blob(certificate))))
+    };
+    let (csr, content) = (office.seen_by_ca(real)?.remove(0), ("/application", json!(other.application)));
+    for (file, changes, words) in [
+        (real, vec![content.clone()], "differs from the file that was signed"),
+        (&other, vec![content.clone()], "the signed file of another application"),
+        (&other, vec![content, ("/standing/id", json!(other.id))], "no current officer has signed"),
+        (real, vec![("/decisions/0/decision/officer", json!("security-2"))], "has signed its acceptance"),
+        (real, vec![("/doubts", json!(["name-differs"]))], "accept it by its identifier"),
+        (real, vec![certified(&csr, "Pharmacist", now())?], "it is for another licence"),
+        (real, vec![certified(&foreign_csr(office, real)?, "Dentist", now())?], "it is for another key"),
+    ] {
+        show(office, real, file, &changes).await?;
+        believed.unless(office.prepare(Step::Install, real).await, words);
+    }
+
+    // The registrar tells another dentist that this credential is hers.
+    let mut misled = office.fill_in(None)?;
+    misled.binding.credential = real.credential();
+    let misled = office.sign(office.fill_in(Some(&misled))?, issuer, NAME)?;
+    invent(office, real, &misled, "further-card").await?;
+    believed.unless(office.prepare(Step::Accept, &misled).await, "enrolled for another subject (dentist-1,");
+
+    office.desk_to_registrar.be_honest();
+    office.complete(Step::Install, real).await?;
+    office.complete(Step::Bind, real).await?;
+    let (row, reopened) = (office.row(real).await?.context("a row")?, ("/standing/stage", json!(Stage::Installation)));
+    let renewal = ("/task", json!({ "renewal": { "replaces": row.certificate } }));
+    let older = certified(&csr, "Dentist", now().minus(warifu_testkit::HOUR))?;
+    show(office, real, real, &[reopened.clone(), renewal.clone(), older]).await?;
+    believed.unless(office.prepare(Step::Install, real).await, "ends before the installed one");
+    let married =
+        office.sign(Application { latin_name: "Sato".to_owned(), ..real.application.clone() }, issuer, NAME)?;
+    let renamed =
+        [reopened.clone(), renewal, ("/application", json!(married.application)), ("/standing/id", json!(married.id))];
+    show(office, real, &married, &renamed).await?;
+    believed.unless(office.prepare(Step::Accept, &married).await, "rename it");
+
+    cluster.order(OrderCommand::UnbindAuthenticator { credential: row.credential, card: row.cards[0] }, None).await?;
+    until("the card is unbound", async || Ok(!office.has_result(Step::Bind, real).await?)).await?;
+    show(office, real, real, &[reopened, ("/licence/source", json!("command"))]).await?;
+    believed.unless(office.prepare(Step::Install, real).await, "it was carried out before");
+    office.desk_to_registrar.be_honest();
+    Ok(())
+}
+
+async fn hidden_refusal(office: &Office, believed: &mut Believed) -> anyhow::Result<()> {
+    let refused = office.apply(&[Step::Accept]).await?;
+    let (before, sitting) = (office.dossier(&refused).await?, office.prepare(Step::Refuse, &refused).await?);
+    office.desk_to_registrar.behave(move |_, _| Some(Answer { status: 200, body: json!(before.standing) }));
+    let unrecorded = sitting.run(office.officer(Step::Refuse), &Silent).await.err().map(anyhow::Error::from);
+    believed.unless(Err(unrecorded.unwrap_or_else(|| anyhow::anyhow!("success"))), "does not show the decision");
+    office.desk_to_registrar.be_honest();
+    office.complete(Step::Refuse, &refused).await?;
+    let open = ("/standing/stage", json!(Stage::Key));
+    show(office, &refused, &refused, std::slice::from_ref(&open)).await?;
+    believed.unless(office.prepare(Step::Deal, &refused).await, "security-2 has refused it");
+    let hidden = [open, ("/decisions", json!(before.decisions)), ("/standing/received_at", json!(now()))];
+    show(office, &refused, &refused, &hidden).await?;
+    believed.unless(office.prepare(Step::Deal, &refused).await, "declined by security-2");
+    office.desk_to_registrar.be_honest();
+    Ok(())
+}
+
+async fn other_enrolments(office: &Office, believed: &mut Believed) -> anyhow::Result<()> {
+    for (name, words) in [("Saburo", "enrolled for another subject"), ("Hanako", "another suite than rsa-2048")] {
+        let signed = office.apply(&[]).await?;
+        let subject = SubjectFields::new("JP", None, name, signed.application.registration_number.to_string())?;
+        enrol(office, &signed, Enrolment { subject, ..enrolment(&signed)? }).await?;
+        believed.unless(office.prepare(Step::Accept, &signed).await, words);
+        let (inbox, officer) = (office.true_inbox.clone(), office.officer(Step::Accept).officer());
+        let all =
+            Sitting::accept_passed(inbox, office.registrar.clone(), vec![office.dossier(&signed).await?], officer);
+        believed.unless(Ok(all.await?), words);
+    }
+
+    // A physician whom the desk enrolled has the dentist's number and name.
+    let signed = office.apply(&[]).await?;
+    enrol(office, &signed, Enrolment { holder: "dr-7".parse()?, ..enrolment(&signed)? }).await?;
+    invent(office, &signed, &signed, "further-card").await?;
+    believed.unless(office.prepare(Step::Accept, &signed).await, "no certificate that shows its licence");
+    office.run.cluster.certify(signed.credential(), &["Medical Doctor"]).await?;
+    until("she is certified", async || Ok(office.row(&signed).await?.is_some_and(|row| row.certificate.is_some())))
+        .await?;
+    let sitting = eventually(async || office.prepare(Step::Accept, &signed).await).await?;
+    believed.0.extend((!sitting.orders().is_empty()).then(|| "a dentist's card for a physician".to_owned()));
+    let (hpki, csr) = (&office.run.cluster.hpki, foreign_csr(office, &signed)?);
+    let of_dentist = json!(Blob(hpki.issue_signing_certificate(&csr, &["Dentist"], signing_validity(now()))?));
+    office
+        .desk_to_coordinator
+        .edit(move |_, body| edit_at(body, "/credential/certificate", &|value| *value = of_dentist.clone()));
+    believed.unless(office.prepare(Step::Accept, &signed).await, "the certificate that the sites have");
+    office.desk_to_coordinator.be_honest();
+    office.desk_to_registrar.be_honest();
+    Ok(())
+}
+
+async fn other_dealers(office: &mut Office, believed: &mut Believed) -> anyhow::Result<()> {
+    for (bits, dealer, words) in [
+        (3072, "security-2", "posted by operator-1, is not for rsa-2048 keys"),
+        (2048, "operator-1", "posted by operator-1, names operator-1 as the dealer instead of security-2"),
+    ] {
+        let (signed, size) = (office.apply(&[]).await?, KeySize::from_bits(bits).context("a size")?);
+        let request = Request::NewRsaKeys { enrolments: vec![enrolment(&signed)?], size, dealer: dealer.parse()? };
+        let plan = office.true_inbox.desk().plan(request, &Silent).await?;
+        office.true_inbox.post(plan.orders(), office.officer(Step::Install), &Silent).await?;
+        let approved = office.sit(Step::Accept, &signed).await?;
+        believed.0.extend(approved.iter().map(|item| format!("approved: {}", item.title)));
+        believed.unless(office.prepare(Step::Deal, &signed).await, words);
+    }
+    let signed = office.apply(&[]).await?;
+    office.desk_to_registrar.edit(|_, body| edit_at(body, "/dealer", &|value| *value = json!("operator-1")));
+    believed.unless(office.prepare(Step::Accept, &signed).await, "asks for rsa-2048 keys dealt by operator-1");
+    office.registrar.anchors = None;
+    believed.unless(office.prepare(Step::Accept, &signed).await, "the registrar names operator-1 as the dealer");
+    believed.unless(office.prepare(Step::Deal, &signed).await, "who may not approve keys under the policy");
+
+    let file = &office.files.anchors_file;
+    let own = fs::read_to_string(file)?.replace("security-2", "operator-1");
+    for (text, words) in [("issuers = []".to_owned(), "no issuer"), (format!("{own}suite = 'rsa'"), "keys.suite")] {
+        fs::write(file, text)?;
+        ensure!(Anchors::load(file).is_err_and(|error| error.to_string().contains(words)), "{words}");
+    }
+    fs::write(file, own)?;
+    office.registrar.anchors = Some(Anchors::load(file)?);
+    ensure!(office.prepare(Step::Accept, &signed).await?.orders().len() == 1, "an officer may choose another dealer");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_registrar_waits_for_facts_and_gives_the_ca_only_a_csr_that_they_prove() -> anyhow::Result<()> {
+    let office = Office::open().await?;
+    let (signed, relay) = (office.apply(&[Step::Accept]).await?, &office.registrar_to_coordinator);
+    let waits_for = async |words: &str| {
+        let has_ended = async || {
+            let problem = office.dossier(&signed).await?.problem.unwrap_or_default();
+            Ok((problem.contains(words) && problem.contains(&relay.url())) || !office.seen_by_ca(&signed)?.is_empty())
+        };
+        until(words, has_ended).await?;
+        ensure!(office.seen_by_ca(&signed)?.is_empty(), "the CA got a CSR instead of `{words}`");
+        Ok(())
+    };
+    relay.behave(|request, forward| if request.path == "/v1/facts" { Some(not_found()) } else { forward(request) });
+    office.sit(Step::Deal, &signed).await?;
+    waits_for("older than version 0.4.0").await?;
+    ensure!(first_answer(&office, &signed, "old", "").await?.contains("older than"), "a new registrar falls back");
+
+    // An earlier run has left the foreign CSR behind, and the coordinator offers it again.
+    let der = foreign_csr(&office, &signed)?;
+    let pem = pem::encode(&pem::Pem::new("CERTIFICATE REQUEST", der.clone()));
+    fs::write(office.csr_file(&signed), &pem)?;
+    let foreign = json!({ "credential": signed.credential(), "pem": pem, "der": Blob(der) });
+    relay.edit(move |request, body| {
+        if request.path.ends_with("/csr") {
+            *body = foreign.clone();
+        }
+    });
+    waits_for("does not have the holder's key").await?;
+    ensure!(!office.csr_file(&signed).exists());
+
+    relay.edit(move |_, body| edit_at(body, "/pem", &|value| *value = json!(pem)));
+    office.complete(Step::Deal, &signed).await?;
+    judge(&office, &signed).await?;
+    let pinned = first_answer(&office, &signed, "pinned", &format!("roster_pin = '{}'", "7".repeat(64))).await?;
+    ensure!(pinned.contains("serves a roster that is refused"), "{pinned}");
+    Ok(())
+}
+
+/// Starts another registrar with a further setting, and returns its answer to an application.
+async fn first_answer(office: &Office, signed: &Signed, name: &str, setting: &str) -> anyhow::Result<String> {
+    let (files, path) = (&office.files, office.files.directory.join(format!("{name}.toml")));
+    let config = fs::read_to_string(&files.config_file)?.replace("\"data\"", &format!("'{name}'\n{setting}"));
+    fs::write(&path, config.replace(files.url.trim_start_matches("https://"), "127.0.0.1:0"))?;
+    let serving = warifu_registrar::start(Config::load(&path)?)?;
+    let mut connection = files.connection(&office.run.cluster, LocalCluster::CLIENT_CLINIC);
+    connection.url = Some(format!("https://{}", serving.address));
+    Ok(format!("{:?}", RegistrarClient::new(&connection)?.submit(&signed.submission).await))
+}

@@ -1,0 +1,7 @@
+//! A coordinator or registrar that lies. Each run must end in the true result or in an error, judged at the nodes.
+
+mod applications;
+mod office;
+mod registrar;
+mod relay;
+mod tamper;

@@ -1,0 +1,258 @@
+//! Every answer in the course of an application is dropped, replayed, altered, and swapped for another applicant's.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Write as _;
+
+use anyhow::{Context as _, ensure};
+use serde_json::Value;
+use warifu_application::{Stage, Task};
+use warifu_desk::Silent;
+use warifu_desk::applications::Sitting;
+use warifu_desk::facts::Claim;
+use warifu_desk::inbox::{InboxState, Item};
+use warifu_pki::{CertificateKey, verify_csr};
+use warifu_protocol::canonical::sha256;
+use warifu_protocol::{CertificateHash, Enrolment, ObjectVersion, OrderCommand};
+use warifu_testkit::eventually;
+use warifu_trial::cluster::LocalCluster;
+
+use super::office::{Office, Signed, Step};
+use super::relay::Relay;
+use super::tamper::{Lie, Trick, tricks};
+
+/// The registrar's routes whose answers no officer acts on.
+const DISPLAY_ONLY: [&str; 3] = ["POST /v1/applications", "GET /v1/applications/{id}", "GET /v1/erasures"];
+/// The routes that no ordinary sitting calls, and whose lies `super::applications` tells.
+const COVERED_ELSEWHERE: [&str; 2] = ["GET /v1/dossiers/{id}/original", "GET /v1/holders/{licence}/{number}"];
+
+const COURSES: [&[Step]; 2] = [&[Step::Accept, Step::Deal, Step::Install, Step::Bind], &[Step::Accept, Step::Refuse]];
+/// The altered fields of each answer of a coordinator. All fields of the registrar's are altered.
+const COORDINATOR_FIELDS: usize = 3;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sample_of_lies_about_applications_ends_in_the_truth_or_an_error() -> anyhow::Result<()> {
+    let office = Office::open().await?;
+    let mut trial = Trial::record(&office).await?;
+    trial.at_registrar.retain(|trick| trick.route.ends_with("/csr") && trick.call == 0 && trick.lie == Lie::Swap);
+    for tricks in trial.at_desk.values_mut() {
+        // The desk waits for half a minute for a change that the inbox never got.
+        tricks.retain(|(_, trick)| !trick.route.contains("/inbox") && !trick.route.contains("/dealings"));
+        *tricks = tricks.iter().step_by(tricks.len().div_ceil(10)).cloned().collect();
+    }
+    for course in COURSES {
+        trial.follow(course).await?;
+    }
+    trial.conclude().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs some minutes"]
+async fn every_lie_about_applications_ends_in_the_truth_or_an_error() -> anyhow::Result<()> {
+    let office = Office::open().await?;
+    let mut trial = Trial::record(&office).await?;
+    for course in COURSES {
+        while !trial.at_registrar.is_empty() || course.iter().any(|step| !trial.at_desk[step].is_empty()) {
+            trial.follow(course).await?;
+        }
+    }
+    trial.conclude().await
+}
+
+struct Trial<'a> {
+    office: &'a Office,
+    /// The lies that the desk is still to be told, last first.
+    at_desk: BTreeMap<Step, Vec<(&'a Relay, Trick)>>,
+    /// The lies that the registrar's coordinator is still to tell.
+    at_registrar: Vec<Trick>,
+    /// Every application, with the stage in which it must stay.
+    finished: Vec<(Signed, Stage)>,
+    outcomes: BTreeMap<&'static str, usize>,
+}
+
+impl<'a> Trial<'a> {
+    /// Derives the lies from one honest run of each course.
+    async fn record(office: &'a Office) -> anyhow::Result<Self> {
+        let mut finished = vec![(office.apply(&[]).await?, Stage::Review)];
+        let (mut at_desk, mut routes) = (BTreeMap::new(), BTreeSet::new());
+        office.registrar_to_coordinator.take_exchanges();
+        for course in COURSES {
+            let signed = office.apply(&[]).await?;
+            for step in course {
+                office.complete(*step, &signed).await?;
+                let (registrar, coordinator) = (&office.desk_to_registrar, &office.desk_to_coordinator);
+                let own = tricks(&registrar.take_exchanges(), usize::MAX);
+                routes.extend(own.iter().map(|trick| trick.route.clone()));
+                let others = tricks(&coordinator.take_exchanges(), COORDINATOR_FIELDS);
+                let all = own.into_iter().map(|trick| (registrar, trick));
+                let all = all.chain(others.into_iter().map(|trick| (coordinator, trick)));
+                at_desk.insert(*step, all.rev().collect());
+            }
+            finished.push((signed, last_stage(course)));
+        }
+        routes.extend(DISPLAY_ONLY.into_iter().chain(COVERED_ELSEWHERE).map(str::to_owned));
+        let described = described_routes(office).await?;
+        let odd: Vec<_> = described.symmetric_difference(&routes).collect();
+        ensure!(odd.is_empty(), "cover these routes of the registrar, or name them as display only: {odd:?}");
+        let at_registrar = tricks(&office.registrar_to_coordinator.take_exchanges(), COORDINATOR_FIELDS);
+        Ok(Self { office, at_desk, at_registrar, finished, outcomes: BTreeMap::new() })
+    }
+
+    /// Takes a new application through a course. Each step is told lies until it has its result in spite of one.
+    async fn follow(&mut self, course: &[Step]) -> anyhow::Result<()> {
+        let office = self.office;
+        let behind = if last_stage(course) == Stage::Done { self.at_registrar.pop() } else { None };
+        let told = behind.as_ref().map(|trick| trick.play(&office.registrar_to_coordinator));
+        let behind = behind.map_or_else(|| "the truth".to_owned(), |trick| trick.to_string());
+        let signed = office.apply(&[]).await.with_context(|| behind.clone())?;
+        for &step in course {
+            let honest = orders(&eventually(async || office.prepare(step, &signed).await).await?);
+            let mut context = format!("{step:?}; the registrar was told {behind}");
+            while let Some((relay, trick)) = self.at_desk.get_mut(&step).and_then(Vec::pop) {
+                context = format!("{step:?} with {trick}; the registrar was told {behind}");
+                let has_signed = self.tell(step, &signed, relay, &trick, &honest).await.context(context.clone())?;
+                if has_signed && office.has_result(step, &signed).await? {
+                    break;
+                }
+            }
+            office.complete(step, &signed).await.context(context.clone())?;
+            judge(office, &signed).await.context(context)?;
+        }
+        office.registrar_to_coordinator.be_honest();
+        self.count("told to the registrar", told.is_some_and(|told| told.is_told()));
+        self.finished.push((signed, last_stage(course)));
+        for relay in [&office.desk_to_registrar, &office.desk_to_coordinator, &office.registrar_to_coordinator] {
+            relay.take_exchanges();
+        }
+        Ok(())
+    }
+
+    /// Tells one lie, and returns true if the officer signed anything.
+    async fn tell(
+        &mut self,
+        step: Step,
+        signed: &Signed,
+        relay: &Relay,
+        trick: &Trick,
+        honest: &[(OrderCommand, ObjectVersion)],
+    ) -> anyhow::Result<bool> {
+        let office = self.office;
+        relay.take_exchanges();
+        let told = trick.play(relay);
+        let prepared = office.prepare(step, signed).await;
+        let is_past =
+            relay.take_exchanges().iter().filter(|one| one.request.route() == trick.route).count() > trick.call;
+        if let Ok(sitting) = &prepared {
+            check_sitting(office, sitting, signed).await?;
+        }
+        let (outcome, has_signed) = match prepared {
+            Err(_) => ("an error before signing", false),
+            Ok(sitting) if sitting.is_empty() => ("nothing to sign", false),
+            // The rest would be the honest run, so the application is saved for the next lie.
+            Ok(sitting) if is_past && step != Step::Refuse && orders(&sitting) == honest => ("the true orders", false),
+            Ok(_) if is_past && !told.is_told() => ("the true orders", false),
+            Ok(sitting) => match sitting.run(office.officer(step), &Silent).await {
+                Ok(items) => {
+                    office.true_inbox.sites().confirm(&items.iter().filter_map(claim).collect::<Vec<_>>()).await?;
+                    let stage = office.dossier(signed).await?.standing.stage;
+                    ensure!(stage != Stage::Review && (stage == Stage::Refused) == (step == Step::Refuse), "{stage:?}");
+                    ("a true result", true)
+                }
+                Err(_) => ("an error after signing", true),
+            },
+        };
+        relay.be_honest();
+        self.count(outcome, told.is_told());
+        Ok(has_signed)
+    }
+
+    fn count(&mut self, outcome: &'static str, is_told: bool) {
+        *self.outcomes.entry(outcome).or_default() += usize::from(is_told);
+    }
+
+    /// Checks that no lie has touched another application than its own.
+    async fn conclude(self) -> anyhow::Result<()> {
+        for (signed, stage) in &self.finished {
+            judge(self.office, signed).await?;
+            ensure!(self.office.dossier(signed).await?.standing.stage == *stage);
+            ensure!(self.office.row(signed).await?.is_some() == (*stage == Stage::Done));
+        }
+        let told: usize = self.outcomes.values().sum();
+        ensure!(told >= self.at_desk.len(), "the relays told only {told} lies");
+        Ok(writeln!(std::io::stderr(), "{told} false answers: {:?}", self.outcomes)?)
+    }
+}
+
+fn last_stage(course: &[Step]) -> Stage {
+    if course.contains(&Step::Refuse) { Stage::Refused } else { Stage::Done }
+}
+
+async fn described_routes(office: &Office) -> anyhow::Result<BTreeSet<String>> {
+    let client = office.files.connection(&office.run.cluster, LocalCluster::CLIENT_CA).client()?;
+    let (description, mut routes) = (client.get::<Value>("/openapi.json").await?, BTreeSet::new());
+    for (path, methods) in description["paths"].as_object().context("paths")? {
+        routes
+            .extend(methods.as_object().context("methods")?.keys().map(|one| format!("{} {path}", one.to_uppercase())));
+    }
+    Ok(routes)
+}
+
+fn orders(sitting: &Sitting) -> Vec<(OrderCommand, ObjectVersion)> {
+    sitting.orders().into_iter().map(|order| (order.0.body.command, order.0.body.object_version)).collect()
+}
+
+/// Returns what the nodes must show if the desk's report of an order is true.
+fn claim(item: &Item) -> Option<Claim> {
+    match item.state {
+        InboxState::Done { .. } => Some(Claim::Applied(item.digest)),
+        InboxState::Declined { .. } => Some(Claim::Declined(item.digest)),
+        InboxState::Waiting => Some(Claim::Posted { order: item.digest, approved_by: item.approved_by.clone() }),
+        _ => None,
+    }
+}
+
+/// Checks that the officer is asked to sign only what the applicant applied for.
+async fn check_sitting(office: &Office, sitting: &Sitting, signed: &Signed) -> anyhow::Result<()> {
+    let (application, credential) = (&signed.application, signed.credential());
+    ensure!(sitting.decided().iter().all(|one| one.id() == signed.id && one.application == *application));
+    ensure!(sitting.grounds().iter().all(|line| line.ends_with("accepted by security-1")), "{:?}", sitting.grounds());
+    for (command, _) in orders(sitting) {
+        let is_true = match &command {
+            OrderCommand::NewRsaKeys { enrolments, bits: 2048, dealer } => {
+                let wanted = Enrolment { credential, holder: application.holder(), subject: application.subject()? };
+                *enrolments == [wanted] && dealer.as_str() == "security-2"
+            }
+            OrderCommand::Annotate { note, .. } => note.as_str().contains(&signed.id.to_string()),
+            OrderCommand::InstallCertificate { certificate, .. } => {
+                office.dossier(signed).await?.issued.is_some_and(|issued| issued.certificate == *certificate)
+            }
+            OrderCommand::BindAuthenticator { binding, .. } => *binding == application.binding,
+            _ => false,
+        };
+        ensure!(is_true && command.credential().is_none_or(|one| one == credential), "{command:?}");
+    }
+    Ok(())
+}
+
+/// Checks that the nodes and the CA have only what the applicant applied for, and all that the registrar says.
+pub(super) async fn judge(office: &Office, signed: &Signed) -> anyhow::Result<()> {
+    let (application, dossier, seen) = (&signed.application, office.dossier(signed).await?, office.seen_by_ca(signed)?);
+    let stage = dossier.standing.stage;
+    ensure!((dossier.task, &dossier.holder) == (Task::New, &application.holder()));
+    let Some(row) = office.row(signed).await? else {
+        ensure!(seen.is_empty() && matches!(stage, Stage::Review | Stage::Key | Stage::Refused), "{stage:?}");
+        return Ok(());
+    };
+    ensure!(row.holder == application.holder() && row.subject == application.subject()?, "{row:?}");
+    ensure!(row.suite.as_deref() == Some("rsa-2048") && row.pending_cards.is_empty(), "{row:?}");
+    let issued = dossier.issued.map(|issued| CertificateHash::new(sha256(issued.certificate.as_slice())));
+    ensure!(row.certificate == issued || (row.certificate.is_none() && stage != Stage::Done), "{row:?}");
+    ensure!(row.cards == [application.binding.card] || (row.cards.is_empty() && stage != Stage::Done), "{row:?}");
+    let [csr] = seen.as_slice() else { anyhow::bail!("the CA got {} CSRs", seen.len()) };
+    let (subject, key): (_, CertificateKey) = verify_csr(csr)?;
+    let key = warifu_threshold::rsa::PublicKey::from_modulus(&key.rsa_modulus().context("an RSA key")?)?;
+    ensure!(
+        subject == row.subject && row.key.is_some_and(|id| *id.as_bytes() == key.id().0),
+        "the CA got a foreign CSR"
+    );
+    Ok(())
+}

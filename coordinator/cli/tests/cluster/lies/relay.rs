@@ -1,0 +1,214 @@
+//! An HTTPS relay on loopback that stands for a trial coordinator or registrar, with that daemon's own certificate.
+
+use std::io::{BufRead, BufReader, Read as _, Write as _};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::{Context as _, ensure};
+use parking_lot::Mutex;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::{ClientConfig, ClientConnection, RootCertStore, ServerConfig, ServerConnection, StreamOwned};
+use serde_json::Value;
+use warifu_trial::cluster::{LocalCluster, TrialRegistrar};
+
+#[derive(Clone, Debug)]
+pub(crate) struct Request {
+    pub(crate) method: String,
+    /// With the query.
+    pub(crate) path: String,
+    pub(crate) body: Vec<u8>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Answer {
+    pub(crate) status: u16,
+    pub(crate) body: Value,
+}
+
+/// A request, and the answer that its client got.
+#[derive(Clone, Debug)]
+pub(crate) struct Exchange {
+    pub(crate) request: Request,
+    pub(crate) answer: Option<Answer>,
+}
+
+/// Sends a request to the real daemon. It returns `None` if that does not respond.
+pub(crate) type Forward<'a> = &'a dyn Fn(&Request) -> Option<Answer>;
+type Behaviour = dyn Fn(&Request, Forward<'_>) -> Option<Answer> + Send + Sync;
+
+/// A running relay, which is honest at first. It connects as the CA's desk, and stops listening when it is dropped.
+pub(crate) struct Relay {
+    address: SocketAddr,
+    shared: Arc<Shared>,
+    listening: tokio::task::JoinHandle<()>,
+}
+
+struct Shared {
+    daemon: SocketAddr,
+    server: Arc<ServerConfig>,
+    client: Arc<ClientConfig>,
+    behaviour: Mutex<Arc<Behaviour>>,
+    exchanges: Mutex<Vec<Exchange>>,
+}
+
+impl Request {
+    /// Returns the method and the path without its query, with `{id}` for each hexadecimal identifier or number.
+    pub(crate) fn route(&self) -> String {
+        let is_id = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let path = self.path.split('?').next().unwrap_or_default();
+        let parts: Vec<&str> = path.split('/').map(|part| if is_id(part) { "{id}" } else { part }).collect();
+        format!("{} {}", self.method, parts.join("/"))
+    }
+}
+
+impl Relay {
+    /// Stands in front of the cluster's first coordinator.
+    pub(crate) fn of_coordinator(cluster: &LocalCluster) -> anyhow::Result<Self> {
+        let directory = cluster.coordinator_directory(0).context("a coordinator")?;
+        Self::start(cluster, &cluster.urls()[0], directory, &cluster.ca_file())
+    }
+
+    pub(crate) fn of_registrar(cluster: &LocalCluster, registrar: &TrialRegistrar) -> anyhow::Result<Self> {
+        Self::start(cluster, &registrar.url, &registrar.directory, &registrar.ca_file)
+    }
+
+    fn start(cluster: &LocalCluster, url: &str, directory: &Path, ca: &Path) -> anyhow::Result<Self> {
+        let chain = |path: &Path| CertificateDer::pem_file_iter(path)?.collect::<Result<Vec<_>, _>>();
+        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+        let key = PrivateKeyDer::from_pem_file(directory.join("https.key"))?;
+        let server = ServerConfig::builder_with_provider(Arc::clone(&provider))
+            .with_safe_default_protocol_versions()?
+            .with_no_client_auth()
+            .with_single_cert(chain(&directory.join("https.pem"))?, key)?;
+        let (mut roots, desk) = (RootCertStore::empty(), &cluster.identity(LocalCluster::CLIENT_CA).files);
+        roots.add_parsable_certificates(chain(ca)?);
+        let client = ClientConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()?
+            .with_root_certificates(roots)
+            .with_client_auth_cert(chain(&desk.certificate)?, PrivateKeyDer::from_pem_file(&desk.key)?)?;
+        let shared = Arc::new(Shared {
+            daemon: url.trim_start_matches("https://").parse()?,
+            server: Arc::new(server),
+            client: Arc::new(client),
+            behaviour: Mutex::new(Arc::new(honest)),
+            exchanges: Mutex::default(),
+        });
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+        listener.set_nonblocking(true)?;
+        let (address, listener) = (listener.local_addr()?, tokio::net::TcpListener::from_std(listener)?);
+        let serving = Arc::clone(&shared);
+        let listening = tokio::spawn(async move {
+            while let Ok((stream, _)) = listener.accept().await {
+                let (shared, stream) = (Arc::clone(&serving), stream.into_std());
+                std::thread::spawn(move || shared.serve(stream?));
+            }
+        });
+        Ok(Self { address, shared, listening })
+    }
+
+    pub(crate) fn url(&self) -> String {
+        format!("https://{}", self.address)
+    }
+
+    /// Answers with this closure from now on. It may block. If it returns `None`, the connection is closed unanswered.
+    pub(crate) fn behave(&self, behaviour: impl Fn(&Request, Forward<'_>) -> Option<Answer> + Send + Sync + 'static) {
+        *self.shared.behaviour.lock() = Arc::new(behaviour);
+    }
+
+    pub(crate) fn be_honest(&self) {
+        self.behave(honest);
+    }
+
+    /// Forwards every request from now on, and edits the successful answers.
+    pub(crate) fn edit(&self, edit: impl Fn(&Request, &mut Value) + Send + Sync + 'static) {
+        self.behave(move |request, forward| {
+            let mut answer = forward(request)?;
+            if answer.status < 300 {
+                edit(request, &mut answer.body);
+            }
+            Some(answer)
+        });
+    }
+
+    /// Returns the exchanges since the last call.
+    pub(crate) fn take_exchanges(&self) -> Vec<Exchange> {
+        std::mem::take(&mut self.shared.exchanges.lock())
+    }
+}
+
+impl Drop for Relay {
+    fn drop(&mut self) {
+        self.listening.abort();
+    }
+}
+
+fn honest(request: &Request, forward: Forward<'_>) -> Option<Answer> {
+    forward(request)
+}
+
+impl Shared {
+    /// Serves one connection until the client closes it or an answer is dropped.
+    fn serve(&self, stream: TcpStream) -> anyhow::Result<()> {
+        stream.set_nonblocking(false)?;
+        stream.set_nodelay(true)?;
+        let mut stream = BufReader::new(StreamOwned::new(ServerConnection::new(Arc::clone(&self.server))?, stream));
+        loop {
+            let Message { words: [method, path], headers, body } = Message::read(&mut stream)?;
+            let (request, behaviour) = (Request { method, path, body }, Arc::clone(&self.behaviour.lock()));
+            let answer = behaviour(&request, &|request| self.forward(request, &headers).ok());
+            self.exchanges.lock().push(Exchange { request, answer: answer.clone() });
+            let Some(Answer { status, body }) = answer else { return Ok(()) };
+            let body = body.to_string();
+            let head =
+                format!("HTTP/1.1 {status} \r\ncontent-type: application/json\r\ncontent-length: {}", body.len());
+            stream.get_mut().write_all(format!("{head}\r\n\r\n{body}").as_bytes())?;
+            stream.get_mut().flush()?;
+        }
+    }
+
+    fn forward(&self, Request { method, path, body }: &Request, headers: &str) -> anyhow::Result<Answer> {
+        let socket = TcpStream::connect(self.daemon)?;
+        socket.set_nodelay(true)?;
+        let mut stream =
+            StreamOwned::new(ClientConnection::new(Arc::clone(&self.client), self.daemon.ip().into())?, socket);
+        let head = format!("{method} {path} HTTP/1.1\r\n{headers}content-length: {}\r\n\r\n", body.len());
+        stream.write_all(&[head.as_bytes(), body].concat())?;
+        stream.flush()?;
+        let Message { words: [_, status], body, .. } = Message::read(&mut BufReader::new(stream))?;
+        Ok(Answer { status: status.parse()?, body: serde_json::from_slice(&body)? })
+    }
+}
+
+/// A request or response of HTTP/1.1. Neither the client nor the daemons send chunks.
+struct Message {
+    /// The first two words.
+    words: [String; 2],
+    /// All header lines but the length.
+    headers: String,
+    body: Vec<u8>,
+}
+
+impl Message {
+    fn read(stream: &mut impl BufRead) -> anyhow::Result<Self> {
+        let mut line = || {
+            let mut line = String::new();
+            ensure!(stream.read_line(&mut line)? > 0, "the connection is closed");
+            Ok(line)
+        };
+        let (first, mut headers, mut length) = (line()?, String::new(), 0);
+        loop {
+            let line = line()?;
+            match line.split_once(':') {
+                Some((name, value)) if name.eq_ignore_ascii_case("content-length") => length = value.trim().parse()?,
+                Some(_) => headers.push_str(&line),
+                None => break,
+            }
+        }
+        let mut body = Vec::new();
+        stream.take(length).read_to_end(&mut body)?;
+        let words = [0, 1].map(|place| first.split(' ').nth(place).unwrap_or_default().to_owned());
+        Ok(Self { words, headers, body })
+    }
+}
