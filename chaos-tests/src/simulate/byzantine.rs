@@ -177,12 +177,14 @@ pub(super) fn distort(
                 count("import given up falsely", true);
                 distorted.push(CeremonyEffect::Propose(Command::ImportAborted(identity.sign(abort))));
             }
-            (Misbehaviour::FalseRound2, CeremonyEffect::SendRound2 { to, message }) if dice.permille(400) => {
+            (Misbehaviour::FalseRound2, CeremonyEffect::SendRound2 { to, message, terms }) if dice.permille(400) => {
                 let message =
                     changed(identity, message, |body| count("false round-2 package", flip_first(&mut body.packages)));
-                distorted.push(CeremonyEffect::SendRound2 { to, message });
+                distorted.push(CeremonyEffect::SendRound2 { to, message, terms });
             }
-            (Misbehaviour::FalseRepair, CeremonyEffect::SendRepair { to, mut message }) if dice.permille(400) => {
+            (Misbehaviour::FalseRepair, CeremonyEffect::SendRepair { to, mut message, terms })
+                if dice.permille(400) =>
+            {
                 let mut body = message.part.body.clone();
                 if let (Some(scalar), Some(hash)) = (message.scalars.first_mut(), body.hashes.first_mut()) {
                     scalar[0] ^= 1;
@@ -190,7 +192,7 @@ pub(super) fn distort(
                     count("false part of a repair", true);
                 }
                 message.part = identity.sign(body);
-                distorted.push(CeremonyEffect::SendRepair { to, message });
+                distorted.push(CeremonyEffect::SendRepair { to, message, terms });
             }
             (_, effect) => distorted.push(effect),
         }

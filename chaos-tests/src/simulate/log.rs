@@ -1,4 +1,4 @@
-//! The log: one undisputed order of entries, appended by a leader that may delay, censor or forge them.
+//! The log: one order of entries, appended by a leader that may delay, censor, forge or [fork](super::fork) them.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -15,6 +15,7 @@ use super::cost;
 use super::disk::{changes_cluster, read_cluster};
 use super::event::{Event, Party, Place, Reply, ReplyTo};
 use super::fact::{Fact, Unshown};
+use super::fork::Fork;
 use super::people::People;
 use super::plan::LAG_USUAL;
 use super::world::World;
@@ -49,6 +50,7 @@ pub(super) struct OrderedLog {
     pub(super) leader: Option<NodeId>,
     /// Whose elections are under way.
     pub(super) term: u64,
+    pub(super) forks: Vec<Fork>,
     pending: VecDeque<Pending>,
     /// Since when followers refuse the first of these for its time.
     refused_since: Option<u64>,
@@ -82,6 +84,7 @@ impl OrderedLog {
             plans,
             leader: None,
             term: 0,
+            forks: Vec::new(),
             pending: VecDeque::new(),
             refused_since: None,
         })
@@ -229,6 +232,7 @@ impl World {
         if let Some(Verdict { index, outcome: Ok(_), .. }) = &verdict {
             self.learn(&command, *index);
             self.counters.ceremonies += u64::from(self.has_ended_ceremony(&command));
+            self.fork_at(&command);
             self.count_rsa_refresh(&command);
         }
         if let (Some(verdict), Some((leader, reply))) = (verdict, reply)

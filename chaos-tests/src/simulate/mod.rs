@@ -3,8 +3,10 @@
 //!
 //! Clusters have 3 to 9 nodes, with real FROST and certificates, and RSA keys in one seed of three. First faults are
 //! on: lost, late and doubled messages, processes that die between two effects, disks that fail or are set back, copies
-//! of nodes, clocks that jump, up to t − 1 nodes that lie or rewrite their audit logs, a leader that delays and forges, an adversary with a
-//! coordinator, stolen session keys and lost cards. After every event every promise in `invariants` is checked. Then
+//! of nodes, clocks that jump, up to t − 1 nodes that lie or rewrite their audit logs, a leader that delays, forges
+//! and forks the log, an adversary with a coordinator, stolen session keys and lost cards.
+//!
+//! After every event every promise in `invariants` is checked. Then
 //! faults end, and within bounded virtual time every node must sign again and every client must have its answer.
 
 mod attack;
@@ -20,6 +22,7 @@ mod event;
 mod fact;
 mod faults;
 mod forgery;
+mod fork;
 mod imports;
 pub mod invariants;
 mod knowledge;

@@ -149,7 +149,7 @@ pub struct Faults {
     pub coordinator_crash_every: u64,
     /// A leader changes, about this often.
     pub election_every: u64,
-    /// A leader changes commands that it is given, or brings in its own.
+    /// A leader changes commands that it is given, or brings in its own. Such a leader also forks the log.
     pub leader_forges: u32,
     /// A leader keeps stopping orders back.
     pub leader_censors: bool,

@@ -58,7 +58,7 @@ impl World {
 
     fn tell_seeds(&mut self, place: Place, record: &RsaRefreshRecord, effects: &[CeremonyEffect]) {
         for effect in effects {
-            let CeremonyEffect::SendSeeds { to, epoch, sealed } = effect else { continue };
+            let CeremonyEffect::SendSeeds { to, epoch, sealed, .. } = effect else { continue };
             let (Some(site), Ok(attempt)) = (self.sites.get(&place), record.attempt()) else { return };
             let envelope = envelope(self.plan.seed, &site.disk.state.registry, *epoch, place.node, *to);
             let opened = envelope.and_then(|(key, context)| key.open(&context, sealed.as_slice()).ok());
@@ -110,13 +110,15 @@ impl ByzantineNode<'_> {
                 self.counters.injected("seeds of an RSA refresh withheld", 1);
                 None
             }
-            (Misbehaviour::FalseRound2, CeremonyEffect::SendSeeds { to, epoch, sealed }) if self.is_victim(to) => {
+            (Misbehaviour::FalseRound2, CeremonyEffect::SendSeeds { to, epoch, sealed, terms })
+                if self.is_victim(to) =>
+            {
                 let state = &self.site.disk.state.registry;
                 let (key, context) = envelope(self.seed, state, epoch, self.site.identity.node(), to)?;
                 let mut seeds = key.open(&context, sealed.as_slice()).ok()?;
                 *seeds.last_mut()? ^= 1;
                 self.counters.injected("false seed in an RSA refresh", 1);
-                Some(CeremonyEffect::SendSeeds { to, epoch, sealed: key.seal(&context, &seeds) })
+                Some(CeremonyEffect::SendSeeds { to, epoch, sealed: key.seal(&context, &seeds), terms })
             }
             (Misbehaviour::FalseConfirm, CeremonyEffect::StorePending { shares, .. })
                 if is_even

@@ -95,6 +95,34 @@ fn a_snapshot_that_all_corrupt_sites_vouch_for_is_not_installed() {
 }
 
 #[test]
+fn a_leader_that_forks_the_log_in_a_repair_learns_nothing_and_the_repair_ends() {
+    let mut world = quiet();
+    let places = world.places();
+    // Any three of the four possible helpers include one of these.
+    for place in &places[3..] {
+        world.sites.get_mut(place).expect("a site").mischief = Some(Misbehaviour::FalseReceipts);
+        world.suspects.insert(place.node);
+    }
+    world.faults.leader_forges = 1;
+    world.sites.get_mut(&places[0]).expect("a site").disk.local.shares.clear();
+    let is_forked = (0..60).any(|_| {
+        world.run_for(500);
+        world.counters.faults.contains_key("log forked by the leader")
+    });
+    world.faults.leader_forges = 0;
+    world.sites.values_mut().for_each(|site| site.mischief = None);
+    let is_repaired = (0..60).any(|_| {
+        world.run_for(1_000);
+        world.truth().open_repairs().is_ok_and(|open| open.is_empty()) && world.is_well()
+    });
+    assert!(
+        is_forked && is_repaired && world.violations.is_empty(),
+        "{is_forked} {is_repaired} {:?}",
+        world.violations
+    );
+}
+
+#[test]
 fn a_site_that_is_not_confirmed_is_not_among_those_that_make_a_key() {
     let mut world = quiet();
     let places = world.places();

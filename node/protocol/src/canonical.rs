@@ -106,6 +106,10 @@ pub const TAG_KEYS_READY: &str = "warifu-keys-ready-v1";
 pub const TAG_DEALING_OVERDUE: &str = "warifu-dealing-overdue-v1";
 /// Domain tag for sealing shares that are sent to a node that lost its own.
 pub const TAG_SHARES_PACKET: &str = "warifu-shares-packet-v1";
+/// The terms of a ceremony, as one node sees them.
+pub const TAG_TERMS: &str = "warifu-terms-v1";
+/// A node binds a secret that it sends to its terms.
+pub const TAG_SECRET_BINDING: &str = "warifu-secret-binding-v1";
 /// A site's message in a refresh of RSA keys.
 pub const TAG_RSA_REFRESH: &str = "warifu-rsa-refresh-v1";
 /// Domain tag for sealing a dealer's seeds in such a refresh.

@@ -41,6 +41,10 @@ pub const NAMED_HOLDERS_SINCE: u16 = 4;
 /// version in use, too.
 pub const DEALER_APPROVALS_SINCE: u16 = 4;
 
+/// Version of log entries from whose use on secrets pass between nodes only [with their terms](crate::wire::BoundSecret),
+/// and the state keeps the order of each open ceremony. It goes by the version in use, which never falls at a node.
+pub const TERMS_SINCE: u16 = 4;
+
 /// Something that applying an entry does since a later version than the entry's kind exists.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FeatureGate {

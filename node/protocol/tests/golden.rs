@@ -136,6 +136,9 @@ fn what_is_logged_signed_and_sent_is_frozen() {
                     vec![warifu_protocol::seeds_context(CLUSTER, epoch, node(3), node(2))]
                 }
                 CeremonyCall::Repair(scalars) => by_node(&scalars.part.body),
+                CeremonyCall::Bound(bound) => {
+                    [by_node(&bound.binding.body), vec![bound.secret.digest().as_bytes().to_vec()]].concat()
+                }
                 _ => Vec::new(),
             }),
             "CeremonyReply" => hashes(json, |reply| match reply {

@@ -7,13 +7,15 @@ use parking_lot::Mutex;
 use rand_core::OsRng;
 use tokio::sync::{Notify, watch};
 use tokio::task::{AbortHandle, JoinSet};
-use warifu_core::ceremony::{CeremonyEffect, CeremonyError, SystemKeys};
+use warifu_core::ceremony::{CeremonyEffect, CeremonyError, SystemKeys, bind};
 use warifu_core::registry::{Registry as _, RsaRefreshReads as _};
 use warifu_core::site::gate::Gate;
 use warifu_core::site::{Ceremonies, CeremoniesStep, DELIVERY_MILLIS, Parcel, SHARES_REST_MILLIS, StepBudget};
 use warifu_protocol::transport::Role;
-use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderReply, PacketAnswer};
-use warifu_protocol::{Blob, Command, CredentialId, Epoch, ImportPacket, KeyPacket, NodeId, OrderId, SealingKey};
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CeremonySecret, OrderReply, PacketAnswer};
+use warifu_protocol::{
+    Blob, ClusterRecord, Command, CredentialId, Epoch, ImportPacket, KeyPacket, NodeId, OrderId, SealingKey, Sha256,
+};
 
 use super::background::Sweep;
 use super::context::NodeContext;
@@ -103,8 +105,17 @@ impl CeremonyService {
         reply
     }
 
+    /// Returns applied state, unless a roster file has shown this node newer members: no secret moves under older ones.
+    fn current_view(&self) -> Option<StateView> {
+        let newest = self.context.current.cluster();
+        let view = self.context.state.view().ok()?;
+        has_newest_nodes(&view.cluster().ok()?, &newest).then_some(view)
+    }
+
     fn answer(&self, from: NodeId, call: CeremonyCall) -> CeremonyReply {
-        let Ok(view) = self.context.state.view() else { return CeremonyReply::NotYet };
+        let gives_shares = matches!(call, CeremonyCall::Shares { .. });
+        let view = if gives_shares { self.current_view() } else { self.context.state.view().ok() };
+        let Some(view) = view else { return CeremonyReply::NotYet };
         let (what, is_bulk, started) = (Call::from(&call).what, is_bulk(&call), Instant::now());
         let mark_at = |index| self.context.state.mark_at(index).ok().flatten();
         let NodeContext { gate, local, .. } = &self.context;
@@ -137,7 +148,7 @@ impl CeremonyService {
     ) -> PacketAnswer {
         let service = Arc::clone(self);
         let open = move || {
-            let view = service.context.state.view().ok()?;
+            let view = service.current_view()?;
             let opened = open(&service.ceremonies, &service.context.gate, &view);
             opened
                 .inspect_err(|error| {
@@ -172,7 +183,7 @@ impl CeremonyService {
         if let Ok(CeremonyReply::Shares(shares)) = reply {
             let service = Arc::clone(&self);
             let take = move || -> Option<()> {
-                let view = service.context.state.view().ok()?;
+                let view = service.current_view()?;
                 service.ceremonies.take_shares(of, &shares, &view).ok()
             };
             self.bulk.thread.run(take).await;
@@ -210,7 +221,7 @@ impl CeremonyService {
 
     /// Runs one step. New ceremonies wait while signing leaves no room for them, and then start one at a time.
     fn step(&self) -> Step {
-        let Ok(view) = self.context.state.view() else { return Step::default() };
+        let Some(view) = self.current_view() else { return Step::default() };
         let (NodeContext { gate, metrics, local, .. }, pace) = (&self.context, &self.bulk.pace);
         let (started, now) = (Instant::now(), clock::now());
         let held = pace.held(now);
@@ -276,14 +287,14 @@ impl CeremonyService {
                         drop(asking);
                     });
                 }
-                CeremonyEffect::SendRound2 { to, message } => {
-                    drop(tokio::spawn(Arc::clone(self).send(to, CeremonyCall::Round2(Box::new(message)))))
+                CeremonyEffect::SendRound2 { to, message, terms } => {
+                    drop(tokio::spawn(Arc::clone(self).send(to, CeremonySecret::Round2(message), terms)))
                 }
-                CeremonyEffect::SendRepair { to, message } => {
-                    drop(tokio::spawn(Arc::clone(self).send(to, CeremonyCall::Repair(Box::new(message)))))
+                CeremonyEffect::SendRepair { to, message, terms } => {
+                    drop(tokio::spawn(Arc::clone(self).send(to, CeremonySecret::Repair(message), terms)))
                 }
-                CeremonyEffect::SendSeeds { to, epoch, sealed } => {
-                    drop(tokio::spawn(Arc::clone(self).send(to, CeremonyCall::Seeds { epoch, sealed })))
+                CeremonyEffect::SendSeeds { to, epoch, sealed, terms } => {
+                    drop(tokio::spawn(Arc::clone(self).send(to, CeremonySecret::Seeds { epoch, sealed }, terms)))
                 }
                 CeremonyEffect::Erase(shares) => match self.context.local.erase_shares(shares).await {
                     Ok(erased) => self.context.metrics.shares_superseded.inc_by(erased),
@@ -329,11 +340,13 @@ impl CeremonyService {
     }
 
     /// Brings secret parts of a ceremony to another node.
-    async fn send(self: Arc<Self>, to: NodeId, call: CeremonyCall) {
+    async fn send(self: Arc<Self>, to: NodeId, secret: CeremonySecret, terms: Sha256) {
+        let (service, parcel) = (Arc::clone(&self), Parcel::of(&secret));
+        let bound = move || bind(&service.context.identity, &service.current_view()?, to, secret, terms).ok();
+        let Ok(Some(call)) = crate::blocking::run(bound).await else { return };
         let Some(_in_flight) = self.in_flight.begin(&(to, &call)) else { return };
         let what = Call::from(&call).what;
-        let (Some(parcel), Ok(request)) = (Parcel::of(&call), postcard::to_stdvec(&call).map(zeroize::Zeroizing::new))
-        else {
+        let Ok(request) = postcard::to_stdvec(&call).map(zeroize::Zeroizing::new) else {
             return;
         };
         match self.context.peers.call(to, Role::Ceremony, &request, Duration::from_millis(DELIVERY_MILLIS)).await {
@@ -351,6 +364,27 @@ impl CeremonyService {
 }
 
 /// Whether answering takes as long as a step of a ceremony.
-const fn is_bulk(call: &CeremonyCall) -> bool {
+fn is_bulk(call: &CeremonyCall) -> bool {
     matches!(call, CeremonyCall::Repair(_) | CeremonyCall::Shares { .. })
+        || matches!(call, CeremonyCall::Bound(bound) if matches!(bound.secret, CeremonySecret::Repair(_)))
+}
+
+fn has_newest_nodes(applied: &ClusterRecord, newest: &ClusterRecord) -> bool {
+    applied.roster_version >= newest.roster_version || applied.nodes == newest.nodes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ceremonies_wait_only_while_a_newer_roster_has_other_nodes() {
+        let older = warifu_testkit::cluster_record(warifu_protocol::ClusterId::new([1; 32]));
+        let mut newer = older.clone();
+        newer.roster_version.0 += 1;
+        assert!(has_newest_nodes(&older, &newer));
+        newer.nodes.pop();
+        assert!(!has_newest_nodes(&older, &newer));
+        assert!(has_newest_nodes(&newer, &older));
+    }
 }

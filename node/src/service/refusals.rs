@@ -128,6 +128,7 @@ pub(super) struct Call {
 impl From<&CeremonyCall> for Call {
     fn from(call: &CeremonyCall) -> Self {
         let (what, ceremony) = match call {
+            CeremonyCall::Bound(bound) => return Self::from(&bound.secret.clone().without_terms()),
             CeremonyCall::Round2(message) => ("round-2 packages", Some(message.body.ceremony)),
             CeremonyCall::Repair(message) => ("parts of a repair", Some(message.part.body.ceremony)),
             CeremonyCall::StateRoot { .. } => ("state root", None),
@@ -149,6 +150,7 @@ impl From<&CeremonyCall> for Call {
             | CeremonyCall::Records { .. }
             | CeremonyCall::Shares { .. }
             | CeremonyCall::Witness(_)
+            | CeremonyCall::Bound(_)
             | CeremonyCall::Seeds { .. } => None,
         };
         Self { what, subject: AuditSubject { ceremony, node, ..AuditSubject::default() } }

@@ -21,6 +21,7 @@ mod fewer_than_threshold_reveals_nothing_signable;
 mod forged_command_changes_nothing;
 mod forged_snapshot_yields_nothing;
 mod held_order_survives_a_censoring_leader;
+mod no_honest_secret_in_accusation;
 mod no_share_in_raft_log;
 mod no_signature_after_acknowledged_revocation;
 mod no_signature_without_open_session;
@@ -131,6 +132,7 @@ impl Invariants {
             forged_command_changes_nothing,
             forged_snapshot_yields_nothing,
             held_order_survives_a_censoring_leader,
+            no_honest_secret_in_accusation,
             no_share_in_raft_log,
             no_signature_after_acknowledged_revocation,
             no_signature_without_open_session,

@@ -1,13 +1,13 @@
 //! Ceremonies: the daemon's own steps, one at a time, and their effects in order.
 
 use frost_ed25519::keys::dkg::round2;
-use warifu_core::ceremony::CeremonyEffect;
+use warifu_core::ceremony::{CeremonyEffect, bind};
 use warifu_core::registry::{CredentialRecord, MemoryStore, Registry as _, RepairRecord, RsaRefreshReads as _};
 use warifu_core::signer::{KeyShare, ShareRecord};
 use warifu_core::site::{CeremoniesStep, DELIVERY_MILLIS, Parcel, StepBudget};
 use warifu_node::state::mark;
-use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CredentialState, OrderReply};
-use warifu_protocol::{Blob, Command, NodeId, RepairPartKind, StateRoot};
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CeremonySecret, CredentialState, OrderReply};
+use warifu_protocol::{Blob, Command, NodeId, RepairPartKind, Sha256, StateRoot};
 
 use super::process::Process;
 use super::storage::LocalWait;
@@ -16,6 +16,7 @@ use crate::simulate::cost::{self, Of};
 use crate::simulate::disk::LocalWrite;
 use crate::simulate::event::{Party, Place, Proposal, Reply, ReplyTo, Request, Then};
 use crate::simulate::fact::{Fact, RepairOf, Sent, Unshown};
+use crate::simulate::fork::branch;
 use crate::simulate::invariants::Violation;
 use crate::simulate::world::World;
 
@@ -37,9 +38,10 @@ impl World {
             return;
         }
         let Process { ceremonies, gate, dice, .. } = process;
+        let shown = branch(&self.log.forks, place.node, state);
         let budget = StepBudget { starts: usize::MAX, may_ask: true, leads, batch: REPAIR_BATCH };
         let CeremoniesStep { mut effects, failures, .. } =
-            cost::of_arithmetic(|| ceremonies.step(gate, now, state, shares, &mut dice.0, budget));
+            cost::of_arithmetic(|| ceremonies.step(gate, now, &shown, shares, &mut dice.0, budget));
         // What a step seals are seeds of a refresh, and no shares for the next caller.
         process.one_time_keys.take_sealed();
         let mut over = Vec::new();
@@ -99,7 +101,7 @@ impl World {
                     let stored = std::mem::take(&mut process.stored);
                     self.propose(place, command.clone(), Proposal::Effect(command, stored));
                 }
-                CeremonyEffect::SendRound2 { to, message } => {
+                CeremonyEffect::SendRound2 { to, message, terms } => {
                     if self.sites.get(&place).is_some_and(|site| site.mischief.is_none()) {
                         let package = |blob: &Blob| round2::Package::deserialize(blob.as_slice()).ok();
                         let scalars = message.body.packages.iter().filter_map(package);
@@ -108,10 +110,10 @@ impl World {
                         let (ceremony, attempt) = (message.body.ceremony, message.body.attempt);
                         self.tell(Fact::ScalarsSent { from: place.node, to, ceremony, attempt, what, scalars });
                     }
-                    self.deliver(place, to, CeremonyCall::Round2(Box::new(message)));
+                    self.deliver(place, to, CeremonySecret::Round2(message), terms);
                 }
-                CeremonyEffect::SendSeeds { to, epoch, sealed } => {
-                    self.deliver(place, to, CeremonyCall::Seeds { epoch, sealed });
+                CeremonyEffect::SendSeeds { to, epoch, sealed, terms } => {
+                    self.deliver(place, to, CeremonySecret::Seeds { epoch, sealed }, terms);
                 }
                 CeremonyEffect::Erase(mut over) => {
                     let stored = self.sites.get(&place).map(|site| &site.disk.local.shares);
@@ -122,7 +124,7 @@ impl World {
                     let request = Request::Ceremony(CeremonyCall::Shares { keys, sealing });
                     self.call(Party::Site(place), of, request, DELIVERY_MILLIS, Then::Shares(of));
                 }
-                CeremonyEffect::SendRepair { to, message } => {
+                CeremonyEffect::SendRepair { to, message, terms } => {
                     let part = &message.part.body;
                     let honest = self.sites.get(&place).filter(|site| site.mischief.is_none());
                     let repair = honest.and_then(|site| site.disk.state.registry.repair(part.ceremony).ok().flatten());
@@ -136,14 +138,17 @@ impl World {
                         let scalars = Unshown(message.scalars.clone());
                         self.tell(Fact::ScalarsSent { from: place.node, to, ceremony, attempt, what, scalars });
                     }
-                    self.deliver(place, to, CeremonyCall::Repair(Box::new(message)));
+                    self.deliver(place, to, CeremonySecret::Repair(message), terms);
                 }
             }
         }
     }
 
-    fn deliver(&mut self, place: Place, to: NodeId, call: CeremonyCall) {
-        let then = Parcel::of(&call).map_or(Then::Nothing, |parcel| Then::Delivered { to, parcel });
+    fn deliver(&mut self, place: Place, to: NodeId, secret: CeremonySecret, terms: Sha256) {
+        let Some(site) = self.sites.get(&place) else { return };
+        let then = Then::Delivered { to, parcel: Parcel::of(&secret) };
+        let call =
+            bind(&site.identity, &site.disk.state.registry, to, secret, terms).expect("a map in memory does not fail");
         self.call(Party::Site(place), to, Request::Ceremony(call), DELIVERY_MILLIS, then);
     }
 
@@ -195,7 +200,8 @@ impl World {
             let lie = self.false_mark(index).filter(|_| site.mischief.is_some());
             lie.or_else(|| state.marks.get(&index).map(|root| mark(&index.to_be_bytes(), *root)))
         };
-        let (stores, now) = ((&state.registry, &site.disk.local), self.boot_clock());
+        let shown = branch(&self.log.forks, place.node, &state.registry);
+        let (stores, now) = ((&shown, &site.disk.local), self.boot_clock());
         let answer = || process.ceremonies.answer(&process.gate, asker.node, call, stores, mark_at, now);
         let mut reply = cost::of(Of::Threshold, answer).unwrap_or(CeremonyReply::NotYet);
         if let (Some(_), CeremonyReply::StateRoot(signed)) = (site.mischief, &mut reply) {

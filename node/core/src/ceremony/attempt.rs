@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use warifu_protocol::wire::Round2;
 use warifu_protocol::{
     Blob, CeremonyAbort, CeremonyAccusation, CeremonyConfirm, CeremonyId, CeremonyOverdue, Command, CredentialId,
-    Epoch, EpochReceipt, EpochRetired, NodeId, NodeSigned, Round1, Round2Hashes, Sha256, UnixMillis,
+    Epoch, EpochReceipt, EpochRetired, NodeId, NodeSigned, NodeStatement, Round1, Round2Hashes, Sha256, UnixMillis,
 };
 use warifu_threshold::ed25519::dkg::{self, Round1Secrets, Round2Secrets};
 use warifu_threshold::ed25519::{KeyPackage, PublicPackage};
@@ -14,6 +14,7 @@ use zeroize::Zeroizing;
 use super::effect::{CeremonyEffect, CeremonyError};
 use super::retry::{Outbox, PROPOSE_RETRY_MILLIS, is_due};
 use super::shares::OpenShare;
+use super::terms;
 use super::transcript::{round2_hash, transcript};
 use crate::identity::NodeIdentity;
 use crate::registry::{
@@ -39,20 +40,30 @@ pub(super) struct Attempt {
     ending_since: Option<UnixMillis>,
     /// What the others sent, one message each, with its hash. Held before the log has that hash, compared with it once
     /// it has.
-    incoming: BTreeMap<NodeId, (Sha256, NodeSigned<Round2>)>,
+    incoming: BTreeMap<NodeId, (Sha256, Received)>,
     /// What others sent that is not what they logged the hash of, one message each: it proves that they signed two
     /// things.
-    contradicting: BTreeMap<NodeId, NodeSigned<Round2>>,
+    contradicting: BTreeMap<NodeId, Received>,
     /// What has not been acknowledged.
-    outgoing: Outbox<NodeSigned<Round2>>,
+    outgoing: Outbox<(NodeSigned<Round2>, Sha256)>,
+}
+
+/// Another participant's packages, with the terms that it has bound them to.
+pub(super) struct Received {
+    pub(super) message: NodeSigned<Round2>,
+    pub(super) terms: Option<Sha256>,
 }
 
 enum Stage {
     Round1 {
+        /// [`terms::of_attempt`].
+        terms: Sha256,
         secrets: Round1Secrets,
         message: NodeSigned<Round1>,
     },
     Round2 {
+        /// [`terms::of_round1`].
+        terms: Sha256,
         secrets: Round2Secrets,
         message: NodeSigned<Round2Hashes>,
     },
@@ -94,8 +105,8 @@ impl Blame {
 
 impl Attempt {
     /// Begins with the packages of round 1.
-    pub(super) fn new(number: u32, secrets: Round1Secrets, message: NodeSigned<Round1>) -> Self {
-        Self::at(number, Stage::Round1 { secrets, message })
+    pub(super) fn new(number: u32, terms: Sha256, secrets: Round1Secrets, message: NodeSigned<Round1>) -> Self {
+        Self::at(number, Stage::Round1 { terms, secrets, message })
     }
 
     /// Takes up an attempt in which this node had said something before it restarted. The secrets are gone with the
@@ -105,6 +116,13 @@ impl Attempt {
         if !context.record.confirmed.contains(&context.identity.node()) {
             attempt.give_up(context);
         }
+        attempt
+    }
+
+    /// Leaves an attempt without having taken part.
+    pub(super) fn declined<S: StateStore>(context: &StepContext<'_, S>) -> Self {
+        let mut attempt = Self::at(context.record.attempt, Stage::Confirmed);
+        attempt.give_up(context);
         attempt
     }
 
@@ -153,13 +171,14 @@ impl Attempt {
     pub(super) fn hold<S: StateStore>(
         &mut self,
         context: &StepContext<'_, S>,
-        message: NodeSigned<Round2>,
+        received: Received,
     ) -> Result<Held, CeremonyError> {
         match self.stage {
             Stage::Confirm { .. } | Stage::Confirmed => return Ok(Held::Taken),
             Stage::GivenUp { .. } => return Ok(Held::GivenUp),
             Stage::Round1 { .. } | Stage::Round2 { .. } => {}
         }
+        let message = &received.message;
         let hash = round2_hash(&message.body.packages);
         if let Some((held, _)) = self.incoming.get(&message.node) {
             return Ok(if *held == hash { Held::Taken } else { Held::Different });
@@ -167,11 +186,11 @@ impl Attempt {
         if context.record.round2.contains(&message.node) {
             let logged: NodeSigned<Round2Hashes> = context.message(CeremonyMessage::Round2Hashes, message.node)?;
             if hash_for(&logged.body, context.identity.node()) != Some(hash) {
-                self.contradicting.entry(message.node).or_insert(message);
+                self.contradicting.entry(message.node).or_insert(received);
                 return Ok(Held::Different);
             }
         }
-        self.incoming.insert(message.node, (hash, message));
+        self.incoming.insert(message.node, (hash, received));
         Ok(Held::Taken)
     }
 
@@ -181,7 +200,7 @@ impl Attempt {
 
     fn finish_round1<S: StateStore>(&mut self, context: &StepContext<'_, S>) -> Result<(), CeremonyError> {
         let own = context.identity.node();
-        let Stage::Round1 { secrets, message } = &mut self.stage else { return Ok(()) };
+        let Stage::Round1 { terms, secrets, message } = &mut self.stage else { return Ok(()) };
         if !context.record.round1.contains(&own) {
             return Ok(());
         }
@@ -194,9 +213,15 @@ impl Attempt {
         if context.record.step == CeremonyStep::Round1 {
             return Ok(());
         }
-        let others: Vec<NodeSigned<Round1>> = context.messages_of_others(CeremonyMessage::Round1)?;
-        let sent: Vec<_> =
-            others.iter().map(|message| (message.node.get(), message.body.packages.as_slice())).collect();
+        if terms::of_attempt(context.state, context.ceremony, context.record)? != *terms {
+            self.give_up(context);
+            return Ok(());
+        }
+        let round1: Vec<NodeSigned<Round1>> = context.messages(CeremonyMessage::Round1)?;
+        context.verify(&round1, |body| (body.ceremony, body.attempt))?;
+        let terms = terms::of_round1(*terms, &round1);
+        let others = round1.iter().filter(|message| message.node != own);
+        let sent: Vec<_> = others.map(|message| (message.node.get(), message.body.packages.as_slice())).collect();
         match dkg::part2(context.record.kind.into(), std::mem::take(secrets), &sent) {
             Ok((secrets, mut made)) => {
                 let packages = |made: &mut Vec<Zeroizing<Vec<u8>>>| {
@@ -207,9 +232,11 @@ impl Attempt {
                 let hashes = made.iter().map(|(to, packages)| (*to, round2_hash(packages))).collect();
                 let (ceremony, attempt) = (context.ceremony, self.number);
                 let message = context.identity.sign(Round2Hashes { ceremony, attempt, hashes });
-                self.enter(Stage::Round2 { secrets, message });
+                let sent_terms = terms::of_round2(terms, &message.body);
+                self.enter(Stage::Round2 { terms, secrets, message });
                 for (to, packages) in made {
-                    self.outgoing.put(to, context.identity.sign(Round2 { ceremony, attempt, to, packages }));
+                    self.outgoing
+                        .put(to, (context.identity.sign(Round2 { ceremony, attempt, to, packages }), sent_terms));
                 }
             }
             Err(blame) => self.accuse(context, Blame::of(context, blame), None),
@@ -223,7 +250,7 @@ impl Attempt {
         shares: &impl OpenShare,
     ) -> Result<(), CeremonyError> {
         let own = context.identity.node();
-        let Stage::Round2 { secrets, message } = &self.stage else { return Ok(()) };
+        let Stage::Round2 { terms, secrets, message } = &self.stage else { return Ok(()) };
         if context.record.step != CeremonyStep::Confirm {
             return Ok(());
         }
@@ -234,6 +261,12 @@ impl Attempt {
         }
         let mut complete = true;
         for logged in hashes.iter().filter(|logged| logged.node != own) {
+            // The terms include the sender's hashes, so they can be compared only now.
+            let own_terms = terms::of_round2(*terms, &logged.body);
+            let stays =
+                |node: &NodeId, received: &Received| *node != logged.node || terms::agree(received.terms, own_terms);
+            self.incoming.retain(|node, (_, received)| stays(node, received));
+            self.contradicting.retain(|node, received| stays(node, received));
             let contradicting = match self.incoming.get(&logged.node) {
                 Some((hash, _)) if hash_for(&logged.body, own) == Some(*hash) => continue,
                 Some(_) => self.incoming.remove(&logged.node).map(|(_, message)| message),
@@ -255,7 +288,13 @@ impl Attempt {
         if !complete {
             return Ok(());
         }
-        let received: BTreeMap<_, _> =
+        context.verify(&hashes, |body| (body.ceremony, body.attempt))?;
+        let round1 = context.messages(CeremonyMessage::Round1)?;
+        if terms::of_round1(terms::of_attempt(context.state, context.ceremony, context.record)?, &round1) != *terms {
+            self.give_up(context);
+            return Ok(());
+        }
+        let mut received: BTreeMap<_, _> =
             std::mem::take(&mut self.incoming).into_iter().map(|(node, (_, message))| (node, message)).collect();
         let old = match context.record.kind {
             CeremonyKind::Generate => Vec::new(),
@@ -269,7 +308,7 @@ impl Attempt {
             },
         };
         let sent: Vec<_> =
-            received.iter().map(|(node, message)| (node.get(), message.body.packages.as_slice())).collect();
+            received.iter().map(|(node, sent)| (node.get(), sent.message.body.packages.as_slice())).collect();
         match dkg::part3(secrets, &sent, &old) {
             Ok(keys) => {
                 let mut public_key_packages = Vec::with_capacity(keys.len());
@@ -284,14 +323,14 @@ impl Attempt {
                 let message = context.identity.sign(CeremonyConfirm {
                     ceremony: context.ceremony,
                     attempt: self.number,
-                    transcript: transcript(&context.messages(CeremonyMessage::Round1)?, &hashes),
+                    transcript: transcript(&round1, &hashes),
                     public_key_packages,
                 });
                 self.enter(Stage::Confirm { shares: made, message });
             }
             Err(blame) => {
                 let blame = Blame::of(context, blame);
-                let evidence = blame.culprit.and_then(|culprit| received.get(&culprit).cloned());
+                let evidence = blame.culprit.and_then(|culprit| received.remove(&culprit));
                 self.accuse(context, blame, evidence);
             }
         }
@@ -364,18 +403,22 @@ impl Attempt {
         // Whoever has confirmed has everybody's packages.
         self.outgoing.retain(|to| !record.confirmed.contains(&to));
         effects.extend(
-            self.outgoing.due(context.now).into_iter().map(|(to, message)| CeremonyEffect::SendRound2 { to, message }),
+            self.outgoing.due(context.now).into_iter().map(|(to, (message, terms))| CeremonyEffect::SendRound2 {
+                to,
+                message,
+                terms,
+            }),
         );
     }
 
     /// Tells the others whose package is wrong, with the proof: its round-2 message, or its round-1 message in the log.
     /// Where that cannot be told, the attempt is given up without an accusation.
-    fn accuse<S: StateStore>(
-        &mut self,
-        context: &StepContext<'_, S>,
-        blame: Blame,
-        evidence: Option<NodeSigned<Round2>>,
-    ) {
+    fn accuse<S: StateStore>(&mut self, context: &StepContext<'_, S>, blame: Blame, evidence: Option<Received>) {
+        // Without terms, packages that look wrong here may be an honest node's, made under another log.
+        if evidence.as_ref().is_some_and(|evidence| evidence.terms.is_none()) {
+            return self.give_up(context);
+        }
+        let evidence = evidence.map(|evidence| evidence.message);
         let (ceremony, attempt, credential) = (context.ceremony, self.number, blame.credential);
         let command = match (blame.culprit, credential) {
             (Some(culprit), Some(credential)) => {
@@ -416,12 +459,13 @@ impl Attempt {
 impl<S: StateStore> StepContext<'_, S> {
     /// Returns this node's shares of the keys that are refreshed; `None` when it lacks a share.
     fn refreshed(&self, shares: &impl OpenShare) -> Result<Option<Vec<(KeyPackage, PublicPackage)>>, CeremonyError> {
+        let cluster = self.state.cluster()?;
         let mut old = Vec::with_capacity(self.record.credentials.len());
         for credential in &self.record.credentials {
             let record = self.state.credential(*credential)?;
             let share = record.as_ref().and_then(|record| shares.open_share(*credential, record.epoch));
             let public = record.and_then(|record| record.key);
-            let public = public.and_then(|key| PublicPackage::decode(key.public_key_package.as_slice()).ok());
+            let public = public.and_then(|key| terms::public_package(&cluster, &key));
             let (Some(share), Some(public)) = (share, public) else { return Ok(None) };
             old.push((share, public));
         }
@@ -451,12 +495,22 @@ impl<S: StateStore> StepContext<'_, S> {
         self.record.participants.iter().map(|node| self.message(message, *node)).collect()
     }
 
-    fn messages_of_others<T: serde::de::DeserializeOwned>(
+    /// Checks that each participant has signed its message for this attempt.
+    fn verify<T: NodeStatement>(
         &self,
-        message: CeremonyMessage,
-    ) -> Result<Vec<T>, CeremonyError> {
-        let others = self.record.participants.iter().filter(|node| **node != self.identity.node());
-        others.map(|node| self.message(message, *node)).collect()
+        messages: &[NodeSigned<T>],
+        attempt_of: fn(&T) -> (CeremonyId, u32),
+    ) -> Result<(), CeremonyError> {
+        let (cluster, ceremony) = (self.state.cluster()?, self.ceremony);
+        let is_signed = |(node, message): (&NodeId, &NodeSigned<T>)| {
+            attempt_of(&message.body) == (ceremony, self.record.attempt)
+                && terms::is_signed_by(&cluster, *node, message)
+        };
+        if self.record.participants.iter().zip(messages).all(is_signed) {
+            Ok(())
+        } else {
+            Err(CeremonyError::StateForged { ceremony, what: "a message that its participant has not signed" })
+        }
     }
 }
 

@@ -8,8 +8,8 @@ use std::fmt;
 use warifu_protocol::limits::{DEALINGS_OPEN_MAX, KEY_PACKET_BYTES_MAX};
 use warifu_protocol::wire::PacketAnswer;
 use warifu_protocol::{
-    Blob, CeremonyId, Command, CredentialId, DealingOverdue, KeyPacket, KeysReady, NodeId, OneTimeKey, OrderId,
-    PacketError, Refusal, SealingKey, UnixMillis, seal_packet,
+    Blob, CeremonyId, Command, CredentialId, DealingOverdue, KeyPacket, KeysReady, NodeId, OneTimeKey, OrderCommand,
+    OrderId, PacketError, Refusal, SealingKey, UnixMillis, seal_packet,
 };
 use warifu_threshold::rsa::{KeyState, Packet, Shares};
 
@@ -17,9 +17,10 @@ use super::dkg::DEADLINE_GRACE_MILLIS;
 use super::effect::{CeremonyEffect, CeremonyError};
 use super::retry::{PROPOSE_RETRY_MILLIS, is_due};
 use super::shares::OpenShare;
+use super::terms::rsa_key_fits;
 use crate::identity::NodeIdentity;
 use crate::import::OpenPacket;
-use crate::registry::{DealingRecord, Registry, StateStore};
+use crate::registry::{DealingRecord, Registry, StateStore, is_ordered, site_set};
 use crate::signer::ShareRecord;
 
 /// Makes keys that are used for one purpose and forgotten, and seals for those of other sites.
@@ -124,16 +125,25 @@ impl<M: OneTimeKeys> Dealings<M> {
         if open.made.contains_key(&packet.credential) || open.read_back.contains_key(&packet.credential) {
             return Ok(PacketAnswer::Taken);
         }
+        let key = match KeyState::decode(public.as_slice()) {
+            Ok(key) => key,
+            Err(error) => return refused(&error.to_string()),
+        };
+        let cluster = state.cluster()?;
+        if !rsa_key_fits(&cluster, record.epoch, &key, None) || key.members().sites() != site_set(&cluster.node_ids()) {
+            return refused("the key is not dealt to the current roster; deal again after this dealing has ended");
+        }
+        if !is_ordered(state, packet.order.into(), |command| deals(command, packet.credential, &key))? {
+            return refused("the node cannot verify the officers' order; deal again after this dealing has ended");
+        }
         let context = KeyPacket::context(self.identity.cluster(), packet.order, packet.credential, own);
         let plaintext = match open.key.open(&context, packet.sealed.as_slice()) {
             Ok(plaintext) => plaintext,
             Err(error) => return refused(&error.to_string()),
         };
         let seeds = Packet::decode(&plaintext).map_err(|error| error.to_string());
-        let shares = seeds.and_then(|seeds| {
-            let state = KeyState::decode(public.as_slice()).map_err(|error| error.to_string())?;
-            Shares::from_packet(&state, own.get(), &seeds).map_err(|error| error.to_string())
-        });
+        let shares =
+            seeds.and_then(|seeds| Shares::from_packet(&key, own.get(), &seeds).map_err(|error| error.to_string()));
         match shares {
             Ok(shares) => {
                 open.made.insert(packet.credential, ShareRecord::of_rsa(packet.credential, &shares));
@@ -237,6 +247,12 @@ impl<K> Open<K> {
         }
         Ok(ready)
     }
+}
+
+/// Whether a command gives this key to this credential.
+fn deals(command: &OrderCommand, credential: CredentialId, key: &KeyState) -> bool {
+    let (OrderCommand::DealKeys { keys } | OrderCommand::DealNewKeys { keys, .. }) = command else { return false };
+    keys.iter().any(|ordered| ordered.enrolment.credential == credential && *ordered.key.as_bytes() == key.key().id().0)
 }
 
 fn is_logged(record: &DealingRecord, own: NodeId, public: &Blob) -> bool {

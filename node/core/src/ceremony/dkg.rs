@@ -6,15 +6,16 @@ use std::fmt;
 
 use rand_core::CryptoRngCore;
 use warifu_protocol::wire::{CeremonyReply, Round2};
-use warifu_protocol::{Blob, CeremonyId, NodeId, NodeSigned, Refusal, Round1, UnixMillis};
+use warifu_protocol::{Blob, CeremonyId, Epoch, NodeId, NodeSigned, OrderCommand, Refusal, Round1, Sha256, UnixMillis};
 use warifu_threshold::ed25519::dkg::{ROUND2_PACKAGE_BYTES_MAX, part1};
 
-use super::attempt::{Attempt, Held, StepContext};
+use super::attempt::{Attempt, Held, Received, StepContext};
 use super::effect::{CeremonyEffect, CeremonyError};
 use super::shares::OpenShare;
 use super::start_quota::StartQuota;
+use super::terms::{self, NamedKey};
 use crate::identity::NodeIdentity;
-use crate::registry::{CeremonyRecord, CeremonyStep, Registry, StateStore, StateStoreError};
+use crate::registry::{CeremonyKind, CeremonyRecord, CeremonyStep, Registry, StateStore, StateStoreError, is_ordered};
 
 /// Open ceremonies that a node begins: those with the smallest ids, which are the same at every node. The others wait
 /// for these to end.
@@ -97,7 +98,7 @@ impl Dkg {
                     if is_new && !self.quota.take(now, record.deadline, cluster.policy.ceremony_millis_max) {
                         continue;
                     }
-                    place.insert(begin(&context, threshold, rng)?)
+                    place.insert(begin(&context, threshold, shares, rng)?)
                 }
             };
             attempt.step(&context, past_deadline, shares, &mut effects)?;
@@ -119,7 +120,8 @@ impl Dkg {
         Ok(open)
     }
 
-    /// Takes another node's round-2 packages. `from` is the peer that the channel authenticated.
+    /// Takes another node's round-2 packages. `from` is the peer that the channel authenticated, and `terms` are
+    /// those that it has signed.
     ///
     /// The same message again is taken again. [`CeremonyReply::NotYet`] asks the sender to repeat it: this node has not
     /// come so far.
@@ -130,6 +132,7 @@ impl Dkg {
         &mut self,
         from: NodeId,
         message: NodeSigned<Round2>,
+        terms: Option<Sha256>,
         state: &S,
     ) -> Result<CeremonyReply, CeremonyError> {
         let own = self.identity.node();
@@ -157,7 +160,7 @@ impl Dkg {
         let Some(attempt) = self.attempts.get_mut(&ceremony).filter(|attempt| attempt.number == number) else {
             return Ok(CeremonyReply::NotYet);
         };
-        Ok(match attempt.hold(&context, message)? {
+        Ok(match attempt.hold(&context, Received { message, terms })? {
             Held::Taken => CeremonyReply::Taken,
             Held::GivenUp => refused(Refusal::CeremonyStep),
             Held::Different => refused(Refusal::Malformed {
@@ -185,17 +188,51 @@ impl fmt::Debug for Dkg {
 fn begin<S: StateStore>(
     context: &StepContext<'_, S>,
     threshold: u16,
+    shares: &impl OpenShare,
     rng: &mut impl CryptoRngCore,
 ) -> Result<Attempt, CeremonyError> {
     let (identity, record, ceremony) = (context.identity, context.record, context.ceremony);
     if record.round1.contains(&identity.node()) {
         return Ok(Attempt::resume(context));
     }
+    if record.participants.len() <= usize::from(threshold)
+        || !terms::are_in_roster(&context.state.cluster()?, &record.participants)
+    {
+        return Err(CeremonyError::StateForged {
+            ceremony,
+            what: "participants that are not more than t nodes of the roster",
+        });
+    }
+    if !fits_own_shares(context, shares)? {
+        tracing::warn!(%ceremony, "this node leaves a ceremony that does not fit its shares");
+        return Ok(Attempt::declined(context));
+    }
+    let terms = terms::of_attempt(context.state, ceremony, record)?;
     let (participants, keys) = (record.participants.len(), record.credentials.len());
     let (secrets, packages) = part1(record.kind.into(), identity.node().get(), participants, threshold, keys, rng)
         .map_err(|source| CeremonyError::Own { ceremony, source })?;
     let (attempt, packages) = (record.attempt, packages.into_iter().map(Blob).collect());
-    Ok(Attempt::new(attempt, secrets, identity.sign(Round1 { ceremony, attempt, packages })))
+    Ok(Attempt::new(attempt, terms, secrets, identity.sign(Round1 { ceremony, attempt, packages })))
+}
+
+/// Whether this node has the shares that a refresh names, or may store those that a generation makes.
+fn fits_own_shares<S: StateStore>(
+    context: &StepContext<'_, S>,
+    shares: &impl OpenShare,
+) -> Result<bool, StateStoreError> {
+    let credentials = &context.record.credentials;
+    match context.record.kind {
+        CeremonyKind::Refresh => credentials
+            .iter()
+            .try_fold(true, |fit, id| Ok(fit && NamedKey::read(context.state, *id)?.is_own(shares) == Some(true))),
+        CeremonyKind::Generate => {
+            let is_meant = |command: &OrderCommand| matches!(command, OrderCommand::Enrol { enrolments } if enrolments.iter().map(|enrolment| &enrolment.credential).eq(credentials));
+            // A generation that was open during an upgrade has no order in the state. It may finish if it replaces
+            // nothing: this node's own polynomial is in the new share, so nobody can plant one this way.
+            Ok(is_ordered(context.state, context.ceremony, is_meant)?
+                || credentials.iter().all(|id| shares.open_record(*id, Epoch(1)).is_none()))
+        }
+    }
 }
 
 fn check_round2(record: &CeremonyRecord, own: NodeId, message: &NodeSigned<Round2>) -> Result<(), Refusal> {

@@ -6,8 +6,8 @@ use std::fmt;
 use warifu_protocol::limits::IMPORTS_OPEN_MAX;
 use warifu_protocol::wire::PacketAnswer;
 use warifu_protocol::{
-    CeremonyId, Command, Epoch, ImportAbort, ImportConfirm, ImportFailure, ImportPacket, Refusal, SealingKey,
-    UnixMillis,
+    CeremonyId, Command, Epoch, ImportAbort, ImportConfirm, ImportFailure, ImportPacket, OrderCommand, Refusal,
+    SealingKey, UnixMillis,
 };
 
 use super::dkg::DEADLINE_GRACE_MILLIS;
@@ -15,7 +15,7 @@ use super::effect::{CeremonyEffect, CeremonyError};
 use super::retry::{PROPOSE_RETRY_MILLIS, is_due};
 use crate::identity::NodeIdentity;
 use crate::import::{OpenPacket, check_packet, open_packet};
-use crate::registry::{ImportRecord, ImportStep, Registry, StateStore};
+use crate::registry::{ImportRecord, ImportStep, Registry, StateStore, is_ordered};
 use crate::signer::ShareRecord;
 
 /// The epoch of the shares that an import brings.
@@ -83,6 +83,12 @@ impl<K: OpenPacket> Imports<K> {
         let has_share = self.held.get(&ceremony).is_some_and(|held| matches!(held.outcome, Outcome::Share(_)));
         if has_share || record.confirmed.contains(&own) {
             return Ok(PacketAnswer::Taken);
+        }
+        let is_meant = |command: &OrderCommand| matches!(command, OrderCommand::Import { import } if *import == terms.import && import.enrolment.credential == record.credential);
+        let has_threshold = terms.import.commitment.len() == usize::from(state.cluster()?.threshold.0);
+        if !has_threshold || !is_ordered(state, ceremony, is_meant)? {
+            let reason = "the node cannot verify the officers' order; import the key again after this import has ended";
+            return Ok(PacketAnswer::Refused(Refusal::PacketRefused { node: own, reason: reason.to_owned() }));
         }
         let (outcome, answer) = match open_packet(&terms.import, self.identity.cluster(), packet, &self.sealing) {
             Ok(share) => {

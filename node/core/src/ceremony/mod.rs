@@ -26,12 +26,14 @@
 //! `CeremonyAbort` removes the node that asks, so nobody can throw out another with it. `CeremonyAccused` carries
 //! proof: a wrong round-1 package is in the log, and a wrong or contradictory round-2 message carries its sender's
 //! signature. Every node judges it and removes the culprit or, if the package is right, the accuser.
+//! A round-2 message is shown only if its sender had the same terms as the accuser (`terms.rs`).
 //! `CeremonyOverdue` counts when the deadline has passed by the log's time, and removes those that were missing.
 //! With fewer than t + 1 left, all begin again. After eight attempts the credentials are forgotten and their
 //! holders are free for a new order.
 
 mod attempt;
 mod backlog;
+mod binding;
 mod dealings;
 mod dkg;
 mod due_refreshes;
@@ -43,6 +45,7 @@ mod rsa;
 mod rsa_repairs;
 mod shares;
 mod start_quota;
+mod terms;
 mod transcript;
 mod walk;
 
@@ -50,6 +53,8 @@ mod walk;
 mod tests;
 
 pub use backlog::Backlog;
+pub use binding::bind;
+pub(crate) use binding::reject_binding;
 pub use dealings::{Dealings, OneTimeKeys, SystemKeys};
 pub use dkg::{ATTEMPTS_MAX, CEREMONIES_BEGUN_MAX, DEADLINE_GRACE_MILLIS, Dkg};
 pub use due_refreshes::DueRefreshes;

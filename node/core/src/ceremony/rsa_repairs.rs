@@ -11,20 +11,22 @@ use std::fmt;
 
 use warifu_protocol::canonical::{TAG_SHARES_PACKET, postcard_message};
 use warifu_protocol::limits::SHARES_ASKED_MAX;
+use warifu_protocol::since::TERMS_SINCE;
 use warifu_protocol::wire::CeremonyReply;
 use warifu_protocol::{
-    Blob, CeremonyId, ClusterId, Command, CredentialId, Epoch, NodeId, Refusal, SharesFound, UnixMillis,
+    Blob, CeremonyId, ClusterId, Command, CredentialId, Epoch, NodeId, Refusal, Sha256, SharesFound, UnixMillis,
 };
-use warifu_threshold::rsa::{KeyState, RepairShare, Shares, SiteSet};
+use warifu_threshold::rsa::{KeyState, Members, RepairShare, Shares, SiteSet};
 
 use super::dealings::{OneTimeKeys, SystemKeys};
 use super::effect::{CeremonyEffect, CeremonyError};
 use super::retry::{PROPOSE_RETRY_MILLIS, is_due};
 use super::shares::OpenShare;
+use super::terms;
 use super::walk::{PAGE, rests};
 use crate::identity::NodeIdentity;
 use crate::import::OpenPacket as _;
-use crate::registry::{CredentialRecord, Registry, StateStore, StateStoreError, StoreNumbers, site_set};
+use crate::registry::{CredentialRecord, Registry, StateStore, StateStoreError, StoreNumbers, log_version, site_set};
 use crate::signer::{KeyShare, ShareRecord};
 
 /// Rest after a search that found nothing missing.
@@ -60,10 +62,18 @@ pub struct RsaRepairs<M: OneTimeKeys = SystemKeys> {
 
 struct Gathered {
     shares: Shares,
+    members: Members,
     /// Whether all of them were read back from the disk.
     is_kept: bool,
     /// The holders that were asked for them.
     tried: SiteSet,
+}
+
+impl Gathered {
+    /// Whether the state still has the sharing that the search found.
+    fn is_of(&self, public: &KeyState) -> bool {
+        self.members == public.members() && self.shares.is_of(public)
+    }
 }
 
 struct Asked<K> {
@@ -129,7 +139,10 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
                 self.put_aside.remove(&key.0);
                 continue;
             };
-            let Some(public) = record.key.as_ref().and_then(|key| key.rsa()) else { continue };
+            let Some(public) = record.key.as_ref().and_then(|key| key.rsa()).filter(|public| gathered.is_of(public))
+            else {
+                continue;
+            };
             if gathered.shares.is_complete(&public) {
                 let read_back = |stored: ShareRecord| Some(Shares::read_back(stored.rsa_bytes()?, &public).is_ok());
                 gathered.is_kept =
@@ -190,8 +203,12 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
                 .and_then(|record| record.key.as_ref()?.rsa())
                 .filter(|public| public.epoch() == key.1.0);
             let (Some(public), Some(gathered)) = (public, self.partial.get_mut(key)) else { continue };
+            if !gathered.is_of(&public) {
+                continue;
+            }
+            let terms = repair_terms(state, key.0, &public)?;
             for (set, sealed) in common_sets(&public, own, from).into_iter().zip(sealed) {
-                let context = context(self.identity.cluster(), *key, set, (from, own));
+                let context = context(self.identity.cluster(), *key, set, (from, own), terms);
                 let Ok(plaintext) = asked.key.open(&context, sealed.as_slice()) else { continue };
                 if let Ok(share) = RepairShare::decode(&plaintext) {
                     // One that does not fit is asked of another.
@@ -220,20 +237,30 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
             }));
         }
         let (own, stores) = (self.identity.node(), state.store_numbers()?);
+        let cluster = state.cluster()?;
+        if cluster.node(to).is_none() {
+            return Ok(CeremonyReply::Refused(Refusal::NodeUnknown { node: to }));
+        }
         let mut reply = Vec::with_capacity(keys.len());
         for key in keys {
             let record = state.credential(key.0)?.filter(|record| record.epoch == key.1 && lacks(record, to, &stores));
             let public = record.and_then(|record| record.key.as_ref()?.rsa());
             let opened = shares.open_record(key.0, key.1).and_then(|record| record.open().ok());
+            let public = public.filter(|public| terms::rsa_key_fits(&cluster, key.1, public, opened.as_ref()));
             let (Some(public), Some(KeyShare::Rsa(own_shares))) = (public, opened) else {
                 reply.push(Vec::new());
                 continue;
             };
+            let terms = repair_terms(state, key.0, &public)?;
             let lacking = SiteSet::new(&[to.get()]).unwrap_or(SiteSet::EMPTY);
             let give = |set: SiteSet| {
                 let share = own_shares.for_repair(&public, lacking, to.get(), set).ok()?;
                 self.maker
-                    .seal(sealing.as_slice(), &context(self.identity.cluster(), *key, set, (own, to)), &share.encode())
+                    .seal(
+                        sealing.as_slice(),
+                        &context(self.identity.cluster(), *key, set, (own, to), terms),
+                        &share.encode(),
+                    )
                     .ok()
             };
             reply.push(common_sets(&public, own, to).into_iter().map(|set| give(set).unwrap_or_default()).collect());
@@ -265,11 +292,18 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
                 continue;
             }
             let Some(public) = record.key.as_ref().and_then(|key| key.rsa()) else { continue };
+            let kept = shares.open_record(id, record.epoch).and_then(|record| record.open().ok());
+            if !terms::rsa_key_fits(&state.cluster()?, record.epoch, &public, kept.as_ref()) {
+                self.put_aside.insert(id);
+                continue;
+            }
             // What is whole on the disk need not be asked for.
-            let kept = shares.open_record(id, record.epoch).and_then(|record| Shares::decode(record.rsa_bytes()?).ok());
-            let kept = kept.and_then(|mut kept| kept.check(&public).is_ok().then_some(kept));
+            let kept = kept.and_then(KeyShare::rsa).and_then(|mut kept| kept.check(&public).is_ok().then_some(kept));
             if let Some(shares) = kept.or_else(|| Shares::empty(&public, own.get()).ok()) {
-                self.partial.insert((id, record.epoch), Gathered { shares, is_kept: false, tried: SiteSet::EMPTY });
+                self.partial.insert(
+                    (id, record.epoch),
+                    Gathered { shares, members: public.members(), is_kept: false, tried: SiteSet::EMPTY },
+                );
             }
             if self.partial.len() >= SHARES_ASKED_MAX {
                 return Ok(());
@@ -323,8 +357,21 @@ fn common_sets(public: &KeyState, one: NodeId, other: NodeId) -> Vec<SiteSet> {
 
 /// Returns the context that a share is sealed with in transit, so that another share, or one for another node, cannot
 /// be substituted.
-fn context(cluster: ClusterId, key: Key, set: SiteSet, (from, to): (NodeId, NodeId)) -> Vec<u8> {
-    postcard_message(TAG_SHARES_PACKET, &(cluster, key, set.iter().collect::<Vec<u8>>(), from, to))
+fn context(cluster: ClusterId, key: Key, set: SiteSet, (from, to): (NodeId, NodeId), terms: Option<Sha256>) -> Vec<u8> {
+    let mut context = postcard_message(TAG_SHARES_PACKET, &(cluster, key, set.iter().collect::<Vec<u8>>(), from, to));
+    context.extend(terms.iter().flat_map(Sha256::as_bytes));
+    context
+}
+
+/// Returns the rest of the terms, once every node knows them. Without the key's id, a true share could be stored under a
+/// modulus with easy logarithms. The one-time key stands for the attempt.
+fn repair_terms<S: StateStore>(
+    state: &S,
+    credential: CredentialId,
+    public: &KeyState,
+) -> Result<Option<Sha256>, StateStoreError> {
+    let terms = terms::hash("rsa-repair", &(state.cluster()?.roster_version, terms::of_rsa_key(credential, public)));
+    Ok((log_version(state)? >= TERMS_SINCE).then_some(terms))
 }
 
 impl<M: OneTimeKeys> fmt::Debug for RsaRepairs<M> {

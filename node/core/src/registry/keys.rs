@@ -127,6 +127,8 @@ pub mod table {
     pub const RSA_REFRESH_ORDERED: u8 = 0x48;
     /// RSA keys that an attempt found wrong, and that are tried alone.
     pub const RSA_REFRESH_ALONE: u8 = 0x49;
+    /// The orders of open generations, imports and dealings.
+    pub const CEREMONY_ORDER: u8 = 0x4a;
     /// Facilities at which a credential's holder has logged in.
     pub const WORKPLACES: u8 = 0x50;
     /// Issuer and serial digest of a holder's certificate that a CRL has put on hold.

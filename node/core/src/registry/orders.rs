@@ -7,6 +7,7 @@ use warifu_protocol::{
 };
 
 use super::bindings::{self, BindingEvidence};
+use super::ceremony::orders::Kept;
 use super::ceremony::{dealings, imports, refreshes, refreshes_due};
 use super::context::{ApplyAbort, Context};
 use super::crl::sets::{self, AnnouncedSet};
@@ -101,7 +102,10 @@ fn carry_out<S: StateStore>(
 ) -> Result<Applied, ApplyAbort> {
     let id = order.body.id;
     match &order.body.command {
-        OrderCommand::Enrol { enrolments } => credentials::enrol(state, context, id, enrolments),
+        OrderCommand::Enrol { enrolments } => {
+            Kept::Opening.write(state, id.into(), order)?;
+            credentials::enrol(state, context, id, enrolments)
+        }
         OrderCommand::InstallCertificate { credential, certificate, intermediates } => {
             credentials::install_certificate(state, context, *credential, certificate, intermediates)
         }

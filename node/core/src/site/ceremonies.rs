@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 use rand_core::CryptoRngCore;
-use warifu_protocol::wire::{CeremonyCall, CeremonyReply, PacketAnswer, Remembered};
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CeremonySecret, PacketAnswer, Remembered, SecretBinding};
 use warifu_protocol::{
-    Blob, BootId, CeremonyId, Command, Epoch, ImportPacket, KeyPacket, NodeId, Refusal, RepairPartKind, SealingKey,
-    Sha256, StateMark, StateRoot, UnixMillis,
+    Blob, BootId, CeremonyId, Command, Epoch, ImportPacket, KeyPacket, NodeId, NodeSigned, Refusal, RepairPartKind,
+    SealingKey, Sha256, StateMark, StateRoot, UnixMillis,
 };
 
 use super::gate::Gate;
@@ -19,7 +19,7 @@ use super::pending_starts::PendingStarts;
 use crate::ceremony::repair::Repairs;
 use crate::ceremony::{
     Backlog, CeremonyEffect, CeremonyError, Dealings, Dkg, DueRefreshes, DueRsaRefreshes, Imports, OneTimeKeys,
-    OpenShare, RsaRefreshProgress, RsaRefreshes, RsaRepairs, SystemKeys,
+    OpenShare, RsaRefreshProgress, RsaRefreshes, RsaRepairs, SystemKeys, reject_binding,
 };
 use crate::identity::NodeIdentity;
 use crate::import::OpenPacket;
@@ -87,25 +87,18 @@ pub enum Parcel {
 }
 
 impl Parcel {
-    /// Returns the parcel that a request to another node delivers, if any.
+    /// Names a secret.
     #[must_use]
-    pub fn of(call: &CeremonyCall) -> Option<Self> {
-        match call {
-            CeremonyCall::Round2(message) => {
-                Some(Self::Round2 { ceremony: message.body.ceremony, attempt: message.body.attempt })
+    pub const fn of(secret: &CeremonySecret) -> Self {
+        match secret {
+            CeremonySecret::Round2(message) => {
+                Self::Round2 { ceremony: message.body.ceremony, attempt: message.body.attempt }
             }
-            CeremonyCall::Repair(message) => {
+            CeremonySecret::Repair(message) => {
                 let part = &message.part.body;
-                Some(Self::Repair { ceremony: part.ceremony, attempt: part.attempt, kind: part.kind })
+                Self::Repair { ceremony: part.ceremony, attempt: part.attempt, kind: part.kind }
             }
-            CeremonyCall::Seeds { epoch, .. } => Some(Self::Seeds { epoch: *epoch }),
-            CeremonyCall::StateRoot { .. }
-            | CeremonyCall::Remembered
-            | CeremonyCall::Starting { .. }
-            | CeremonyCall::StateMark { .. }
-            | CeremonyCall::Records { .. }
-            | CeremonyCall::Witness(_)
-            | CeremonyCall::Shares { .. } => None,
+            CeremonySecret::Seeds { epoch, .. } => Self::Seeds { epoch: *epoch },
         }
     }
 }
@@ -220,18 +213,18 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         let remembered = || {
             state.node(from).map(|record| record.map(|record| Remembered { store: record.store, boot: record.boot }))
         };
+        let take = |secret, binding| self.take_secret(gate, from, secret, binding, state);
         match call {
-            CeremonyCall::Round2(message) => self.dkg.lock().handle_round2(from, *message, state),
-            CeremonyCall::Repair(message) if gate.is_open() => self.repairs.lock().handle(from, *message, state),
+            CeremonyCall::Bound(bound) => take(bound.secret, Some(bound.binding)),
+            CeremonyCall::Round2(message) => take(CeremonySecret::Round2(*message), None),
+            CeremonyCall::Repair(message) => take(CeremonySecret::Repair(*message), None),
+            CeremonyCall::Seeds { epoch, sealed } => take(CeremonySecret::Seeds { epoch, sealed }, None),
             // It may be somebody's invention that the site lost anything.
             CeremonyCall::Shares { keys, sealing } if gate.is_open() => {
                 self.rsa_repairs.lock().give(from, (&keys, &sealing), state, local)
             }
             // The shell answers offers itself, because it must store them first.
-            CeremonyCall::Repair(_) | CeremonyCall::Shares { .. } | CeremonyCall::Witness(_) => {
-                Ok(CeremonyReply::NotYet)
-            }
-            CeremonyCall::Seeds { epoch, sealed } => Ok(self.rsa_refreshes.lock().handle(from, epoch, sealed)),
+            CeremonyCall::Shares { .. } | CeremonyCall::Witness(_) => Ok(CeremonyReply::NotYet),
             // The shell answers from its archive.
             CeremonyCall::Records { .. } => Ok(CeremonyReply::NotYet),
             CeremonyCall::Remembered => Ok(CeremonyReply::Remembered(remembered()?)),
@@ -252,6 +245,28 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
                 (Some(_), _) => CeremonyReply::Refused(Refusal::NodeRolledBack { node: from }),
                 (None, _) => CeremonyReply::NotYet,
             }),
+        }
+    }
+
+    fn take_secret<S: StateStore>(
+        &self,
+        gate: &Gate,
+        from: NodeId,
+        secret: CeremonySecret,
+        binding: Option<NodeSigned<SecretBinding>>,
+        state: &S,
+    ) -> Result<CeremonyReply, CeremonyError> {
+        if let Some(reply) = reject_binding(state, (from, self.identity.node()), &secret, binding.as_ref())? {
+            return Ok(reply);
+        }
+        let terms = binding.map(|binding| binding.body.terms);
+        match secret {
+            CeremonySecret::Round2(message) => self.dkg.lock().handle_round2(from, message, terms, state),
+            CeremonySecret::Repair(message) if gate.is_open() => {
+                self.repairs.lock().handle(from, message, terms, state)
+            }
+            CeremonySecret::Repair(_) => Ok(CeremonyReply::NotYet),
+            CeremonySecret::Seeds { epoch, sealed } => Ok(self.rsa_refreshes.lock().handle(from, epoch, sealed, terms)),
         }
     }
 

@@ -422,7 +422,7 @@ fn the_nodes_own_key_generation_satisfies_the_registry() {
             for effect in dkg.step(stage.world.now, &stage.world.store, &NoShares, rng).unwrap() {
                 match effect {
                     CeremonyEffect::Propose(command) => assert_eq!(stage.world.must(command), Applied::Done),
-                    CeremonyEffect::SendRound2 { to, message } => network.push((to, message)),
+                    CeremonyEffect::SendRound2 { to, message, terms } => network.push((to, message, terms)),
                     CeremonyEffect::StorePending { shares, .. } => assert_eq!(shares.len(), 2),
                     CeremonyEffect::SendRepair { .. }
                     | CeremonyEffect::AskShares { .. }
@@ -433,9 +433,12 @@ fn the_nodes_own_key_generation_satisfies_the_registry() {
                 }
             }
         }
-        for (to, message) in network {
+        for (to, message, terms) in network {
             let (from, attempt) = (message.node, message.body.attempt);
-            let reply = sites[usize::from(to.get()) - 1].0.handle_round2(from, message, &stage.world.store).unwrap();
+            let reply = sites[usize::from(to.get()) - 1]
+                .0
+                .handle_round2(from, message, Some(terms), &stage.world.store)
+                .unwrap();
             if reply == CeremonyReply::Taken {
                 sites[usize::from(from.get()) - 1].0.round2_acknowledged(stage.ceremony, attempt, to);
             }

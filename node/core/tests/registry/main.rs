@@ -29,6 +29,7 @@ mod renaming;
 mod replacements;
 mod retention;
 mod roster;
+mod rsa_forged_state;
 mod rsa_refresh;
 mod rsa_refresh_faults;
 mod rsa_sites;

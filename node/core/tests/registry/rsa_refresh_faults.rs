@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use warifu_core::ceremony::CeremonyEffect;
 use warifu_core::registry::{Registry as _, RsaRefreshReads as _, RsaRefreshStep, VoidCause};
 use warifu_core::signer::ShareRecord;
-use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CeremonySecret};
 use warifu_protocol::{Blob, BootId, Epoch, RsaRefreshFault, RsaRefreshMessage as Message, SealingKey, Sha256};
 use warifu_testkit::{HOUR, node};
 
@@ -52,8 +52,8 @@ fn in_piece(liar: u8, edit: fn(&mut [u8])) -> Mischief {
 /// A dealer changes or drops its packet for site 5.
 fn in_seeds(liar: u8, edit: fn(Blob) -> Option<Blob>) -> Mischief {
     Box::new(move |identity, effect| match effect {
-        CeremonyEffect::SendSeeds { to, epoch, sealed } if (identity.node(), to) == (node(liar), node(5)) => {
-            Some(CeremonyEffect::SendSeeds { to, epoch, sealed: edit(sealed)? })
+        CeremonyEffect::SendSeeds { to, epoch, sealed, terms } if (identity.node(), to) == (node(liar), node(5)) => {
+            Some(CeremonyEffect::SendSeeds { to, epoch, sealed: edit(sealed)?, terms })
         }
         other => Some(other),
     })
@@ -226,13 +226,14 @@ fn a_repair_gives_a_member_only_the_shares_that_it_lacks_by_the_log_and_is_to_ho
 #[test]
 fn seeds_are_taken_from_a_dealer_of_the_open_attempt_only() {
     let mut all = due();
-    let seeds = |epoch| CeremonyCall::Seeds { epoch: Epoch(epoch), sealed: Blob(vec![1; 1_400]) };
-    assert_eq!(all.call(1, 5, seeds(2)), CeremonyReply::NotYet);
+    let terms = Sha256::new([1; 32]);
+    let seeds = |epoch| CeremonySecret::Seeds { epoch: Epoch(epoch), sealed: Blob(vec![1; 1_400]) };
+    assert_eq!(all.send(1, 5, seeds(2), terms), CeremonyReply::NotYet);
     all.run_to(|step| step == RsaRefreshStep::Pieces);
-    assert_eq!(all.call(1, 5, seeds(1)), CeremonyReply::NotYet);
-    assert!(matches!(all.call(4, 5, seeds(2)), CeremonyReply::Refused(_)));
-    let huge = CeremonyCall::Seeds { epoch: Epoch(2), sealed: Blob(vec![1; 20_000]) };
-    assert!(matches!(all.call(1, 5, huge), CeremonyReply::Refused(_)));
+    assert_eq!(all.send(1, 5, seeds(1), terms), CeremonyReply::NotYet);
+    assert!(matches!(all.send(4, 5, seeds(2), terms), CeremonyReply::Refused(_)));
+    let huge = CeremonySecret::Seeds { epoch: Epoch(2), sealed: Blob(vec![1; 20_000]) };
+    assert!(matches!(all.send(1, 5, huge, terms), CeremonyReply::Refused(_)));
     assert_eq!(all.must_refresh(DEALT), Epoch(2), "none of them has spoiled the attempt");
 }
 

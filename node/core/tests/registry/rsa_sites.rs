@@ -8,7 +8,7 @@ use ed25519_dalek::SigningKey;
 use parking_lot::Mutex;
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;
-use warifu_core::ceremony::{CeremonyEffect, OneTimeKeys, OpenShare, SystemKeys};
+use warifu_core::ceremony::{CeremonyEffect, OneTimeKeys, OpenShare, SystemKeys, bind};
 use warifu_core::identity::NodeIdentity;
 use warifu_core::import::OpenPacket;
 use warifu_core::registry::{
@@ -18,10 +18,12 @@ use warifu_core::registry::{
 use warifu_core::signer::{self, CheckContext, KeyShare, MonotonicMillis, ShareRecord};
 use warifu_core::site::gate::{Confirmed, Gate};
 use warifu_core::site::{Ceremonies, OwnShares, Parcel, StepBudget};
-use warifu_protocol::wire::{CeremonyCall, CeremonyReply, SignAnswer, SignItem, SignWork, SignerCommitments};
+use warifu_protocol::wire::{
+    CeremonyCall, CeremonyReply, CeremonySecret, SignAnswer, SignItem, SignWork, SignerCommitments,
+};
 use warifu_protocol::{
     Blob, BootId, Command, Consent, CredentialId, Epoch, LOG_ENTRY_VERSION, NodeId, NodeStarted, NonceId, OrderCommand,
-    OrderId, Origin, PacketError, RsaRefresh, RsaRefreshMessage, SealingKey, StoreId,
+    OrderId, Origin, PacketError, RsaRefresh, RsaRefreshMessage, SealingKey, Sha256, StoreId,
 };
 use warifu_testkit::{World, identity, node};
 use warifu_threshold::ed25519::KeyPackage;
@@ -35,7 +37,7 @@ const TICK_MILLIS: u64 = 1_000;
 const TICKS_MAX: usize = 400;
 pub(crate) const DEALT: Epoch = Epoch(1);
 
-static KEYS: [LazyLock<SecretKey>; 2] = [LazyLock::new(|| generate(1)), LazyLock::new(|| generate(2))];
+pub(crate) static KEYS: [LazyLock<SecretKey>; 2] = [LazyLock::new(|| generate(1)), LazyLock::new(|| generate(2))];
 
 fn generate(seed: u64) -> SecretKey {
     SecretKey::generate(KeySize::Rsa2048, &mut ChaCha20Rng::seed_from_u64(seed))
@@ -288,8 +290,8 @@ impl Sites {
                     self.site(number).disk.0.extend(stored);
                 }
                 Some(CeremonyEffect::Erase(over)) => self.site(number).disk.0.retain(|key, _| !over.contains(key)),
-                Some(CeremonyEffect::SendSeeds { to, epoch, sealed }) => {
-                    let reply = self.call(number, to.get(), CeremonyCall::Seeds { epoch, sealed });
+                Some(CeremonyEffect::SendSeeds { to, epoch, sealed, terms }) => {
+                    let reply = self.send(number, to.get(), CeremonySecret::Seeds { epoch, sealed }, terms);
                     if reply == CeremonyReply::Taken {
                         self.sites[&number].ceremonies.delivered(to, Parcel::Seeds { epoch });
                     }
@@ -305,6 +307,10 @@ impl Sites {
                 None => {}
             }
         }
+    }
+
+    pub(crate) fn send(&self, from: u8, to: u8, secret: CeremonySecret, terms: Sha256) -> CeremonyReply {
+        self.call(from, to, bind(&self.sites[&from].identity, &self.world.store, node(to), secret, terms).unwrap())
     }
 
     pub(crate) fn call(&self, from: u8, to: u8, call: CeremonyCall) -> CeremonyReply {

@@ -59,6 +59,8 @@ pub enum CeremonyCall {
     },
     /// A checkpoint of the asker's audit log, to be cosigned.
     Witness(crate::CheckpointOffer),
+    /// Replaces [`Self::Round2`], [`Self::Repair`] and [`Self::Seeds`] from [`crate::since::TERMS_SINCE`] on.
+    Bound(Box<super::BoundSecret>),
 }
 
 /// A node's record of another node's latest start.

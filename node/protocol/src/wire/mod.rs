@@ -2,10 +2,12 @@
 
 mod ceremony;
 mod order;
+mod secret;
 mod sign;
 mod views;
 
 pub use ceremony::*;
 pub use order::*;
+pub use secret::*;
 pub use sign::*;
 pub use views::*;

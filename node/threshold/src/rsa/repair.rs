@@ -93,7 +93,7 @@ impl Shares {
         Ok(RepairShare { size: self.size, share: share.clone() })
     }
 
-    /// Takes a share that another holder sent, if it fits its mark.
+    /// Takes a share that another holder sent, if it fits its mark and is no larger than a sum of t dealt shares.
     ///
     /// # Errors
     /// It does not, or it is not for this site.
@@ -103,10 +103,40 @@ impl Shares {
             return Err(RepairError::NotHeld { site: self.site, set });
         }
         let image = || state.key().group().power(state.key().base(), &sent.share);
-        if sent.size != self.size || !state.fits_mark(set, &image()) {
+        // Marks come from the state. Beside a planted long share, each refusal of a sum as too long would tell a bit of
+        // another share.
+        let bound =
+            integer(&[state.members().threshold()], self.size.bits()).wrapping_shl_vartime(self.size.dealt_bits());
+        if sent.size != self.size || *sent.share >= bound || !state.fits_mark(set, &image()) {
             return Err(RepairError::WrongShare(set));
         }
         self.shares.insert(set, sent.share.clone());
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crypto_bigint::Limb;
+    use rand_chacha::ChaCha20Rng;
+    use rand_core::SeedableRng as _;
+
+    use super::*;
+    use crate::rsa::state::mark;
+    use crate::rsa::{Members, SecretKey};
+
+    #[test]
+    fn a_share_above_t_dealt_shares_is_refused_whatever_its_mark() {
+        let (size, mut rng) = (KeySize::Rsa2048, ChaCha20Rng::seed_from_u64(1));
+        let members = Members::new(3, SiteSet::new(&[1, 2, 3, 4]).expect("sites")).expect("members");
+        let dealt = SecretKey::generate(size, &mut rng).deal(members, &mut rng).order.check(1).expect("a key");
+        let (key, set) = (dealt.key(), members.share_sets_of(1)[0]);
+        let bound = integer(&[3], 2048).wrapping_shl_vartime(1024 + 129);
+        for (share, outcome) in [(bound.wrapping_sub(Limb::ONE), Ok(())), (bound, Err(RepairError::WrongShare(set)))] {
+            let sent = RepairShare { size, share: Zeroizing::new(share) };
+            let marks = [(set, mark(set, &key.group().power(key.base(), &sent.share)))].into();
+            let forged = KeyState::new(key.clone(), members, 1, dealt.delta().clone(), marks);
+            assert_eq!(Shares::empty(&forged, 1).expect("a member").repair(&forged, set, &sent), outcome);
+        }
     }
 }

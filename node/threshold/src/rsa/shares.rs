@@ -170,6 +170,14 @@ impl Shares {
         state.members().share_sets_of(self.site).iter().all(|set| self.shares.contains_key(set))
     }
 
+    /// Whether `state` has the key and epoch of this record, and a share for each of its sets. Given t, the sets of a
+    /// complete record admit only the members that it was made for.
+    #[must_use]
+    pub fn is_of(&self, state: &KeyState) -> bool {
+        let sets = state.members().share_sets_of(self.site);
+        self.check_record(state).is_ok() && self.shares.keys().all(|set| sets.contains(set))
+    }
+
     /// Whether the record names this member, key and epoch. The marks are another matter.
     pub(super) fn check_record(&self, state: &KeyState) -> Result<(), SharesError> {
         let wanted = state.key().id();

@@ -11,6 +11,7 @@ use warifu_threshold::ed25519::site_of_share;
 use zeroize::Zeroizing;
 
 use super::repairs::StepContext;
+use super::view::View;
 use crate::ceremony::retry::{Outbox, PROPOSE_RETRY_MILLIS, is_due};
 use crate::ceremony::{CeremonyEffect, CeremonyError, OpenShare};
 use crate::registry::{Registry, StateStore};
@@ -20,10 +21,11 @@ type Scalars = Zeroizing<Vec<[u8; 32]>>;
 
 pub(super) struct HelperAttempt {
     pub(super) attempt: u32,
+    pub(super) view: View,
     stage: Stage,
     proposed_at: Option<UnixMillis>,
-    deltas: Outbox<RepairScalars>,
-    sigma: Outbox<RepairScalars>,
+    deltas: Outbox<(RepairScalars, Sha256)>,
+    sigma: Outbox<(RepairScalars, Sha256)>,
 }
 
 enum Stage {
@@ -47,14 +49,17 @@ impl HelperAttempt {
         shares: &impl OpenShare,
         rng: &mut impl CryptoRngCore,
     ) -> Result<Self, CeremonyError> {
+        let (view, keys) = View::read(context)?;
         let mut helping = Self {
             attempt: context.record.attempt,
+            view,
             stage: Stage::GivenUp,
             proposed_at: None,
             deltas: Outbox::empty(),
             sigma: Outbox::empty(),
         };
         if !context.record.committed.contains(&context.identity.node())
+            && keys.iter().all(|key| key.is_own(shares) == Some(true))
             && let Some((commitments, deltas)) = draw(context, shares, rng)?
         {
             let body = RepairCommitments { ceremony: context.ceremony, attempt: helping.attempt, commitments };
@@ -69,7 +74,7 @@ impl HelperAttempt {
         effects: &mut Vec<CeremonyEffect>,
     ) -> Result<(), CeremonyError> {
         self.send_deltas(context)?;
-        self.send_sigma(context);
+        self.send_sigma(context)?;
         let command = match &self.stage {
             Stage::Commit { message, .. } if !context.is_past_deadline(1) => {
                 Some(Command::RepairCommitted(message.clone()))
@@ -92,7 +97,7 @@ impl HelperAttempt {
             effects.push(CeremonyEffect::Propose(command));
         }
         let due = self.deltas.due(context.now).into_iter().chain(self.sigma.due(context.now));
-        effects.extend(due.map(|(to, message)| CeremonyEffect::SendRepair { to, message }));
+        effects.extend(due.map(|(to, (message, terms))| CeremonyEffect::SendRepair { to, message, terms }));
         Ok(())
     }
 
@@ -128,12 +133,16 @@ impl HelperAttempt {
             self.enter(Stage::GivenUp);
             return Ok(());
         }
+        let Some(terms) = self.view.terms(context)? else {
+            self.enter(Stage::GivenUp);
+            return Ok(());
+        };
         let mut kept = BTreeMap::new();
         for (to, scalars) in std::mem::take(deltas) {
             if to == own {
                 kept.insert(own, scalars);
             } else {
-                self.deltas.put(to, part(context, to, RepairPartKind::Delta, &scalars));
+                self.deltas.put(to, (part(context, to, RepairPartKind::Delta, &scalars), terms));
             }
         }
         self.enter(Stage::Gather { deltas: kept });
@@ -141,18 +150,23 @@ impl HelperAttempt {
     }
 
     /// When all deltas are here, their sum goes to the receiver.
-    fn send_sigma<S: StateStore>(&mut self, context: &StepContext<'_, S>) {
-        let Stage::Gather { deltas } = &self.stage else { return };
+    fn send_sigma<S: StateStore>(&mut self, context: &StepContext<'_, S>) -> Result<(), CeremonyError> {
+        let Stage::Gather { deltas } = &self.stage else { return Ok(()) };
         if !context.record.helpers.iter().all(|helper| deltas.contains_key(helper)) {
-            return;
+            return Ok(());
         }
+        let Some(terms) = self.view.terms(context)? else {
+            self.enter(Stage::GivenUp);
+            return Ok(());
+        };
         let mut sigmas = Zeroizing::new(Vec::with_capacity(context.record.credentials.len()));
         for place in 0..context.record.credentials.len() {
             sigmas.extend(sigma(deltas.values().filter_map(|scalars| scalars.get(place))).as_deref());
         }
         let receiver = context.record.receiver;
-        self.sigma.put(receiver, part(context, receiver, RepairPartKind::Sigma, &sigmas));
+        self.sigma.put(receiver, (part(context, receiver, RepairPartKind::Sigma, &sigmas), terms));
         self.enter(Stage::Done);
+        Ok(())
     }
 
     fn enter(&mut self, stage: Stage) {

@@ -14,7 +14,7 @@
 //!    its deltas and logs `RepairAborted`.*
 //! 3. Helpers send each other their deltas, each checked against its commitment, and their sums to the receiver.
 //!    Whoever gets a scalar that does not fit logs `RepairAccused` with it, under the liar's signature over its
-//!    hash.
+//!    hash. A scalar whose sender saw other commitments is dropped instead: it may be an honest helper's secret.
 //! 4. The receiver compares each share with its verifying share, which is interpolated if it was away in the key
 //!    generation. It seals and stores the share and then logs `RepairConfirmed`. *A crash before the store: a new
 //!    attempt. After it: as before, or confirmed.*
@@ -26,5 +26,6 @@
 mod helper;
 mod receiver;
 mod repairs;
+mod view;
 
 pub use repairs::{REPAIR_GRACE_MILLIS, Repairs};

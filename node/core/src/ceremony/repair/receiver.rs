@@ -2,19 +2,22 @@
 
 use std::collections::BTreeMap;
 
-use warifu_protocol::{Command, NodeId, NodeSigned, RepairConfirm, UnixMillis};
+use warifu_protocol::{Command, Epoch, NodeId, NodeSigned, RepairConfirm, UnixMillis};
 use warifu_threshold::ed25519::repair::put_together;
-use warifu_threshold::ed25519::{PublicPackage, verifying_share};
+use warifu_threshold::ed25519::verifying_share;
 use zeroize::Zeroizing;
 
 use super::repairs::StepContext;
+use super::view::View;
 use crate::ceremony::retry::{PROPOSE_RETRY_MILLIS, is_due};
-use crate::ceremony::{CeremonyEffect, CeremonyError};
+use crate::ceremony::terms::public_package;
+use crate::ceremony::{CeremonyEffect, CeremonyError, OpenShare};
 use crate::registry::{Registry, StateStore};
 use crate::signer::ShareRecord;
 
 pub(super) struct Receiving {
     pub(super) attempt: u32,
+    pub(super) view: View,
     sigmas: BTreeMap<NodeId, Zeroizing<Vec<[u8; 32]>>>,
     /// Kept until the confirmation is in the log, so that a shell that failed to store them is asked again.
     repaired: Option<(Vec<ShareRecord>, NodeSigned<RepairConfirm>)>,
@@ -22,8 +25,21 @@ pub(super) struct Receiving {
 }
 
 impl Receiving {
-    pub(super) const fn new(attempt: u32) -> Self {
-        Self { attempt, sigmas: BTreeMap::new(), repaired: None, proposed_at: None }
+    pub(super) fn begin<S: StateStore>(
+        context: &StepContext<'_, S>,
+        shares: &impl OpenShare,
+    ) -> Result<Self, CeremonyError> {
+        let (view, keys) = View::read(context)?;
+        // A failed attempt at generating the key leaves a record of another key in the first epoch. The terms protect
+        // that epoch: one of t helpers is honest, and takes the key from its own record.
+        if keys.iter().any(|key| key.epoch != Epoch(1) && key.group_key.is_some() && key.is_own(shares) == Some(false))
+        {
+            return Err(CeremonyError::StateForged {
+                ceremony: context.ceremony,
+                what: "another key than this node's share",
+            });
+        }
+        Ok(Self { attempt: context.record.attempt, view, sigmas: BTreeMap::new(), repaired: None, proposed_at: None })
     }
 
     pub(super) fn repaired(&self) -> u64 {
@@ -45,7 +61,10 @@ impl Receiving {
         lost: bool,
         effects: &mut Vec<CeremonyEffect>,
     ) -> Result<(), CeremonyError> {
-        if self.repaired.is_none() && context.record.helpers.iter().all(|helper| self.sigmas.contains_key(helper)) {
+        if self.repaired.is_none()
+            && context.record.helpers.iter().all(|helper| self.sigmas.contains_key(helper))
+            && self.view.terms(context)?.is_some()
+        {
             let shares = self.put_together(context)?;
             self.sigmas.clear();
             let message = context.identity.sign(RepairConfirm { ceremony: context.ceremony, attempt: self.attempt });
@@ -74,6 +93,7 @@ impl Receiving {
     fn put_together<S: StateStore>(&self, context: &StepContext<'_, S>) -> Result<Vec<ShareRecord>, CeremonyError> {
         let (ceremony, own) = (context.ceremony, context.identity.node());
         let unfit = || CeremonyError::SharesUnfit { ceremony };
+        let cluster = context.state.cluster()?;
         let basis = context.state.repair_basis(ceremony)?;
         let mut shares = Vec::with_capacity(context.record.credentials.len());
         for (place, ((credential, epoch), expected)) in
@@ -81,7 +101,7 @@ impl Receiving {
         {
             let record = context.state.credential(*credential)?.ok_or_else(unfit)?;
             let key = record.key.ok_or_else(unfit)?;
-            let public = PublicPackage::decode(key.public_key_package.as_slice()).map_err(|_| unfit())?;
+            let public = public_package(&cluster, &key).ok_or_else(unfit)?;
             let column = self.sigmas.values().filter_map(|scalars| scalars.get(place));
             let package =
                 put_together(column, own.get(), &public).map_err(|source| CeremonyError::Own { ceremony, source })?;

@@ -1,6 +1,7 @@
 //! The driver of repairs: this node's attempts as helper or receiver, and their incoming messages.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::fmt;
 
 use rand_core::CryptoRngCore;
@@ -17,7 +18,7 @@ use super::helper::HelperAttempt;
 use super::receiver::Receiving;
 use crate::ceremony::retry::{PROPOSE_RETRY_MILLIS, is_due};
 use crate::ceremony::start_quota::StartQuota;
-use crate::ceremony::{CeremonyEffect, CeremonyError, OpenShare};
+use crate::ceremony::{CeremonyEffect, CeremonyError, OpenShare, terms};
 use crate::identity::NodeIdentity;
 use crate::registry::{Registry, RepairRecord, StateStore, due_commitments};
 
@@ -132,7 +133,10 @@ impl Repairs {
             if record.receiver == own {
                 let first = if record.boot == self.boot { 1 } else { record.attempt + 1 };
                 let first = *self.heard_from.entry(*ceremony).or_insert(first);
-                let receiving = self.receiving.entry(*ceremony).or_insert_with(|| Receiving::new(record.attempt));
+                let receiving = match self.receiving.entry(*ceremony) {
+                    Entry::Occupied(receiving) => receiving.into_mut(),
+                    Entry::Vacant(place) => place.insert(Receiving::begin(&context, shares)?),
+                };
                 // What an earlier process of this node was sent is lost, and was acknowledged.
                 receiving.step(&context, record.attempt < first, &mut effects)?;
             } else if record.helpers.contains(&own) {
@@ -157,18 +161,20 @@ impl Repairs {
         Ok(effects)
     }
 
-    /// Takes another node's deltas or sigmas. `from` is the peer that the channel authenticated.
+    /// Takes another node's deltas or sigmas. `from` is the peer that the channel authenticated, and `terms` are
+    /// those that it has signed.
     ///
     /// Each scalar is checked against the commitments in the log before it is taken; the sender of one that does not
     /// fit is accused with the next step. [`CeremonyReply::NotYet`] asks the sender to repeat the message: this node
     /// has not come so far.
     ///
     /// # Errors
-    /// Only when this node's store fails.
+    /// When this node's store fails, or its state is forged.
     pub fn handle<S: StateStore>(
         &mut self,
         from: NodeId,
         message: RepairScalars,
+        terms: Option<Sha256>,
         state: &S,
     ) -> Result<CeremonyReply, CeremonyError> {
         let own = self.identity.node();
@@ -198,13 +204,18 @@ impl Repairs {
             return Ok(CeremonyReply::Refused(Refusal::SignatureInvalid { signer: format!("node {from}") }));
         }
         let attempt = body.attempt;
-        let is_ready = match body.kind {
-            RepairPartKind::Delta => self.helping.get(&ceremony).is_some_and(|helping| helping.attempt == attempt),
+        let begun = match body.kind {
+            RepairPartKind::Delta => {
+                self.helping.get_mut(&ceremony).map(|helping| (helping.attempt, &mut helping.view))
+            }
             RepairPartKind::Sigma => {
-                self.receiving.get(&ceremony).is_some_and(|receiving| receiving.attempt == attempt)
+                self.receiving.get_mut(&ceremony).map(|receiving| (receiving.attempt, &mut receiving.view))
             }
         };
-        if !is_ready {
+        let Some((_, view)) = begun.filter(|(begun, _)| *begun == attempt) else { return Ok(CeremonyReply::NotYet) };
+        let context =
+            StepContext { state, identity: &self.identity, ceremony, record: &record, now: UnixMillis::default() };
+        if !view.terms(&context)?.is_some_and(|own| terms::agree(terms, own)) {
             return Ok(CeremonyReply::NotYet);
         }
         let Some(due) = due_commitments(state, ceremony, &record, body.kind, from, own)? else {
@@ -217,10 +228,13 @@ impl Repairs {
                 return Ok(CeremonyReply::Refused(Refusal::Malformed { what, reason }));
             }
             if !scalar_fits(scalar, due) {
-                let place = u32::try_from(place).expect("a repair has far fewer credentials than 2³²");
-                let message =
-                    self.identity.sign(RepairAccusation { part: message.part.clone(), place, scalar: *scalar });
-                self.accusations.insert((ceremony, from), Accusation { attempt, message, proposed_at: None });
+                // Without terms, it may be the right scalar of an honest helper that saw another log.
+                if terms.is_some() {
+                    let place = u32::try_from(place).expect("a repair has far fewer credentials than 2³²");
+                    let message =
+                        self.identity.sign(RepairAccusation { part: message.part.clone(), place, scalar: *scalar });
+                    self.accusations.insert((ceremony, from), Accusation { attempt, message, proposed_at: None });
+                }
                 let (what, reason) =
                     ("the repair message".to_owned(), "a scalar does not match its commitments".to_owned());
                 return Ok(CeremonyReply::Refused(Refusal::Malformed { what, reason }));

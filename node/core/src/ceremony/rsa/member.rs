@@ -8,16 +8,17 @@ use warifu_protocol::{
     Blob, CeremonyId, ClusterId, CredentialId, NodeId, RsaRefreshFault, RsaRefreshMessage, Sha256, UnixMillis,
     seeds_context,
 };
-use warifu_threshold::rsa::Packet;
 use warifu_threshold::rsa::refresh::{Attempt, Candidate, Dealing, RefreshError, SeedHashes, Seeds};
+use warifu_threshold::rsa::{Packet, SiteSet};
 
 use crate::ceremony::dealings::OneTimeKeys;
 use crate::ceremony::effect::CeremonyEffect;
 use crate::ceremony::retry::Outbox;
 use crate::ceremony::shares::OpenShare;
+use crate::ceremony::terms;
 use crate::import::OpenPacket;
 use crate::registry::{
-    MemberKeys, RsaRefreshReads as _, RsaRefreshRecord, RsaRefreshStep, StateStore, StateStoreError,
+    MemberKeys, Registry as _, RsaRefreshReads as _, RsaRefreshRecord, RsaRefreshStep, StateStore, StateStoreError,
 };
 use crate::signer::{KeyShare, ShareRecord};
 
@@ -40,6 +41,10 @@ pub(super) struct StepContext<'a, S, O> {
 
 pub(super) struct Member<K> {
     stage: Stage<K>,
+    /// The terms under which this member began; `None` if it has no secrets.
+    terms: Option<Sha256>,
+    /// Dealers that sent seeds under other terms. They are not named, since either side may have been deceived.
+    disagreeing: SiteSet,
     /// The first sealed packet of each dealer, until it is opened.
     inbox: BTreeMap<NodeId, Blob>,
     /// A dealer's sealed packets, until they are taken.
@@ -97,13 +102,17 @@ impl<K: OpenPacket> Member<K> {
         maker: &mut impl OneTimeKeys<Key = K>,
         rng: &mut impl CryptoRngCore,
     ) -> Result<Self, StateStoreError> {
+        // A node that joined the roster a moment ago also ends up here. The next attempt includes it.
+        let is_for_roster = around.record.members == around.state.cluster()?.node_ids();
+        let terms = around.terms()?.filter(|_| is_for_roster);
         let mut first_stage = || {
+            terms.ok_or(OWN_FAULT)?;
             let dealing = around.record.dealers.contains(&around.own).then(|| around.deal(rng)).transpose()?;
             let (key, one_time_key) = maker.make().map_err(|_| OWN_FAULT)?;
             let seed_hashes = Blob(dealing.as_ref().map(|dealing| dealing.hashes().encode()).unwrap_or_default());
             Ok(Stage::Keys { key, logged: MemberKeys { one_time_key, seed_hashes }, dealing })
         };
-        Ok(Self::at(Stage::or_abort(first_stage())?))
+        Ok(Self { terms, ..Self::at(Stage::or_abort(first_stage())?) })
     }
 
     /// The log has this node's one-time key, and the process that made it is gone.
@@ -115,11 +124,13 @@ impl<K: OpenPacket> Member<K> {
     }
 
     const fn at(stage: Stage<K>) -> Self {
-        Self { stage, inbox: BTreeMap::new(), outbox: Outbox::empty() }
+        Self { stage, terms: None, disagreeing: SiteSet::EMPTY, inbox: BTreeMap::new(), outbox: Outbox::empty() }
     }
 
-    pub(super) fn receive(&mut self, dealer: NodeId, sealed: Blob) {
-        if matches!(self.stage, Stage::Keys { .. } | Stage::Seeds { .. }) {
+    pub(super) fn receive(&mut self, dealer: NodeId, sealed: Blob, sent_terms: Option<Sha256>) {
+        if !self.terms.is_some_and(|own| terms::agree(sent_terms, own)) {
+            self.disagreeing = self.disagreeing.with(dealer.get());
+        } else if matches!(self.stage, Stage::Keys { .. } | Stage::Seeds { .. }) {
             self.inbox.entry(dealer).or_insert(sealed);
         }
     }
@@ -147,8 +158,10 @@ impl<K: OpenPacket> Member<K> {
             Stage::Aborting(_) => self.outbox.clear(),
             _ => {}
         }
-        let due = self.outbox.due(around.now).into_iter();
-        effects.extend(due.map(|(to, sealed)| CeremonyEffect::SendSeeds { to, epoch, sealed }));
+        if let Some(terms) = self.terms {
+            let due = self.outbox.due(around.now).into_iter();
+            effects.extend(due.map(|(to, sealed)| CeremonyEffect::SendSeeds { to, epoch, sealed, terms }));
+        }
         Ok(match (&self.stage, step) {
             (Stage::Aborting(fault), _) => Some(RsaRefreshMessage::Abort(*fault)),
             _ if !around.is_awaited() => None,
@@ -181,6 +194,7 @@ impl<K: OpenPacket> Member<K> {
                 if step == RsaRefreshStep::Keys {
                     return Ok(Stage::Keys { key, logged, dealing });
                 }
+                self.check_terms(around)?;
                 let mut seeds = Seeds::new(around.attempt, around.own.get())?;
                 if let Some(dealing) = &dealing {
                     seeds.take(around.own.get(), &dealing.hashes(), dealing.seeds_for(around.own.get())?)?;
@@ -192,8 +206,10 @@ impl<K: OpenPacket> Member<K> {
                 for (dealer, sealed) in std::mem::take(&mut self.inbox) {
                     around.take_seeds(&mut seeds, &key, dealer, &sealed)?;
                 }
-                if let Some(dealer) = seeds.missing().first().and_then(NodeId::new) {
-                    if around.now.distance(since) >= around.step_millis / SEEDS_WAIT_DIVISOR {
+                if !seeds.missing().is_empty() {
+                    if let Some(dealer) = seeds.missing().without(self.disagreeing).first().and_then(NodeId::new)
+                        && around.now.distance(since) >= around.step_millis / SEEDS_WAIT_DIVISOR
+                    {
                         return Err(fault_of(dealer));
                     }
                     return Ok(Stage::Seeds { key, dealing, seeds, since });
@@ -203,6 +219,7 @@ impl<K: OpenPacket> Member<K> {
                 Stage::Pieces { seeds, pieces }
             }
             Stage::Pieces { seeds, .. } if matches!(step, RsaRefreshStep::Confirm { .. }) => {
+                self.check_terms(around)?;
                 let (candidates, shares) = around.new_shares(&seeds)?.into_iter().unzip();
                 return Ok(Stage::Storing { seeds, candidates, shares });
             }
@@ -215,6 +232,11 @@ impl<K: OpenPacket> Member<K> {
             waiting @ (Stage::Pieces { .. } | Stage::Confirming(_) | Stage::Aborting(_)) => return Ok(waiting),
         };
         self.advance(next, around, maker)
+    }
+
+    /// Checks that no snapshot has changed the attempt since this member began.
+    fn check_terms<S: StateStore, O: OpenShare>(&self, around: &StepContext<'_, S, O>) -> Result<(), Stop> {
+        if around.terms()? == self.terms { Ok(()) } else { Err(OWN_FAULT) }
     }
 
     /// Seals to each other member the seeds of that member's shares, once.
@@ -252,6 +274,26 @@ impl<S, O> StepContext<'_, S, O> {
 }
 
 impl<S: StateStore, O: OpenShare> StepContext<'_, S, O> {
+    /// Returns the terms of the attempt; `None` if the state contradicts the threshold or this node's records.
+    fn terms(&self) -> Result<Option<Sha256>, StateStoreError> {
+        let (cluster, record) = (self.state.cluster()?, self.record);
+        if record.dealers.len() != usize::from(cluster.threshold.0) || !terms::are_in_roster(&cluster, &record.dealers)
+        {
+            terms::report_contradiction("the threshold or the roster");
+            return Ok(None);
+        }
+        let mut keys = Vec::with_capacity(record.keys.len());
+        for (id, epoch) in &record.keys {
+            let public = self.state.rsa_key(*id)?;
+            let own = self.shares.open_record(*id, *epoch).and_then(|stored| stored.open().ok());
+            if !terms::rsa_key_fits(&cluster, *epoch, &public, own.as_ref()) {
+                return Ok(None);
+            }
+            keys.push(terms::of_rsa_key(*id, &public));
+        }
+        Ok(Some(terms::hash("rsa-refresh", &(record.epoch, keys, &record.dealers, &record.members))))
+    }
+
     fn deal(&self, rng: &mut impl CryptoRngCore) -> Result<Dealing, Stop> {
         let mut keys = Vec::with_capacity(self.record.keys.len());
         for (id, epoch) in &self.record.keys {

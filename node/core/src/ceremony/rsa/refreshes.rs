@@ -6,7 +6,7 @@ use std::fmt;
 use rand_core::CryptoRngCore;
 use warifu_protocol::limits::KEY_PACKET_BYTES_MAX;
 use warifu_protocol::wire::CeremonyReply;
-use warifu_protocol::{Blob, Command, Epoch, NodeId, Refusal, RsaRefresh, RsaRefreshMessage, UnixMillis};
+use warifu_protocol::{Blob, Command, Epoch, NodeId, Refusal, RsaRefresh, RsaRefreshMessage, Sha256, UnixMillis};
 
 use super::member::{Member, StepContext};
 use crate::ceremony::dealings::{OneTimeKeys, SystemKeys};
@@ -116,8 +116,9 @@ impl<M: OneTimeKeys> RsaRefreshes<M> {
         Ok(effects)
     }
 
-    /// Takes a dealer's sealed seeds; the next step opens them. `from` is the peer that the channel authenticated.
-    pub fn handle(&mut self, from: NodeId, epoch: Epoch, sealed: Blob) -> CeremonyReply {
+    /// Takes a dealer's sealed seeds; the next step opens them. `from` is the peer that the channel authenticated,
+    /// and `terms` are those that it has signed.
+    pub fn handle(&mut self, from: NodeId, epoch: Epoch, sealed: Blob, terms: Option<Sha256>) -> CeremonyReply {
         if sealed.len() > KEY_PACKET_BYTES_MAX {
             let (what, limit) = ("a packet of seeds".to_owned(), KEY_PACKET_BYTES_MAX as u64);
             return CeremonyReply::Refused(Refusal::TooLarge { what, limit });
@@ -129,7 +130,7 @@ impl<M: OneTimeKeys> RsaRefreshes<M> {
         if !record.dealers.contains(&from) {
             return CeremonyReply::Refused(Refusal::CeremonyParticipant { node: from });
         }
-        member.receive(from, sealed);
+        member.receive(from, sealed, terms);
         CeremonyReply::Taken
     }
 

@@ -6,23 +6,24 @@ use frost_ed25519::keys::{KeyPackage, PublicKeyPackage};
 use frost_ed25519::{SigningPackage, aggregate, round1, round2};
 use rand_chacha::ChaCha20Rng;
 use rand_core::{RngCore as _, SeedableRng as _};
+use warifu_protocol::since::TERMS_SINCE;
 use warifu_protocol::wire::{CeremonyReply, CredentialState, RepairScalars, Round2};
 use warifu_protocol::{
-    BootId, CeremonyAbort, CeremonyAccusation, CeremonyId, ClusterId, Command, CredentialId, Epoch, LogEntry,
-    NodeEntry, NodeId, NodeSigned, OrderId, Origin, Policy, Refusal, RetiredNode, SealingKey, StoreId, SubjectFields,
-    UnixMillis,
+    BootId, CeremonyAbort, CeremonyAccusation, CeremonyId, ClusterId, Command, CredentialId, Enrolment, Epoch,
+    LogEntry, NodeEntry, NodeId, NodeSigned, OrderCommand, OrderId, Origin, Policy, Refusal, RetiredNode, SealingKey,
+    Sha256, StoreId, SubjectFields, UnixMillis,
 };
 pub(in crate::ceremony) use warifu_testkit::node;
-use warifu_testkit::{cluster_record, node_entry, node_key};
+use warifu_testkit::{Officers, cluster_record, node_entry, node_key, order_body};
 
 use zeroize::Zeroizing;
 
 use crate::ceremony::repair::Repairs;
-use crate::ceremony::{CeremonyEffect, Dkg, Imports, OpenShare};
+use crate::ceremony::{CeremonyEffect, Dkg, Imports, OpenShare, terms};
 use crate::identity::NodeIdentity;
 use crate::registry::{
-    CeremonyKind, CeremonyRecord, CeremonyStep, ClusterRecord, CredentialRecord, MemoryStore, NodeRecord, Overlay,
-    Registry, apply, encode, key, log_version, table,
+    CeremonyKind, CeremonyMessage, CeremonyRecord, CeremonyStep, ClusterRecord, CredentialRecord, MemoryStore,
+    NodeRecord, Overlay, Registry, apply, encode, key, log_version, table,
 };
 use crate::signer::ShareRecord;
 
@@ -42,6 +43,9 @@ const TICK_MILLIS: u64 = 200;
 const TICKS_MAX: usize = 600;
 
 pub(in crate::ceremony) type Mischief = Box<dyn FnMut(&NodeIdentity, Vec<CeremonyEffect>) -> Vec<CeremonyEffect>>;
+
+/// A node, and how the entries that it is shown differ from the log.
+pub(in crate::ceremony) type Fork = (u8, fn(&mut Command));
 
 /// What a site has on its disk beside the registry.
 pub(in crate::ceremony) type Shares = BTreeMap<(CredentialId, Epoch), ShareRecord>;
@@ -80,8 +84,9 @@ pub(in crate::ceremony) struct Cluster {
     pub(in crate::ceremony) now: UnixMillis,
     pub(in crate::ceremony) sites: BTreeMap<NodeId, Site>,
     pub(in crate::ceremony) log: Vec<Vec<u8>>,
-    pub(in crate::ceremony) network: Vec<(NodeId, Message)>,
+    pub(in crate::ceremony) network: Vec<(NodeId, Message, Sha256)>,
     pub(in crate::ceremony) mischief: Mischief,
+    pub(in crate::ceremony) fork: Option<Fork>,
     /// Messages and entries arrive late, twice and in another order.
     pub(in crate::ceremony) rough: bool,
     /// By how many milliseconds a node's clock is ahead of the leader's.
@@ -118,6 +123,7 @@ impl Cluster {
             log: Vec::new(),
             network: Vec::new(),
             mischief: Box::new(|_, effects| effects),
+            fork: None,
             rough: false,
             ahead: BTreeMap::new(),
             rng: ChaCha20Rng::seed_from_u64(seed),
@@ -134,6 +140,12 @@ impl Cluster {
 
     pub(in crate::ceremony) fn credential(&self, number: u8, id: CredentialId) -> CredentialRecord {
         self.sites[&node(number)].store.credential(id).unwrap().unwrap()
+    }
+
+    pub(in crate::ceremony) fn set_log_version(&mut self, version: u16) {
+        for site in self.sites.values_mut() {
+            site.store.0.insert(key(table::LOG_VERSION, &[]), encode(&version));
+        }
     }
 
     /// Opens a ceremony at every node.
@@ -316,7 +328,14 @@ impl Cluster {
     pub(in crate::ceremony) fn catch_up(&mut self, number: u8) {
         let lag = if self.rough { (self.rng.next_u32() % 3) as usize } else { 0 };
         let to = self.log.len().saturating_sub(lag);
-        let log = self.log.clone();
+        let mut log = self.log.clone();
+        if let Some((_, change)) = self.fork.filter(|(deceived, _)| *deceived == number) {
+            for bytes in &mut log {
+                let mut entry = LogEntry::decode(bytes).unwrap();
+                change(&mut entry.command);
+                *bytes = entry.encode().unwrap();
+            }
+        }
         let site = self.site(number);
         for (index, entry) in log.iter().enumerate().take(to).skip(site.applied) {
             let mut overlay = Overlay::new(&site.store);
@@ -334,7 +353,9 @@ impl Cluster {
         effects.extend(site.repairs.step(now, &site.store, &site.shares, &mut site.rng).unwrap());
         effects.extend(site.imports.step(now, &site.store).unwrap());
         let identity = site.identity.clone();
-        (self.mischief)(&identity, effects)
+        let mut effects = (self.mischief)(&identity, effects);
+        match_terms_to_hashes(&self.site(number).store, &mut effects);
+        effects
     }
 
     pub(in crate::ceremony) fn carry_out(&mut self, number: u8, effects: Vec<CeremonyEffect>) {
@@ -349,8 +370,12 @@ impl Cluster {
                     assert!(stored || !confirms, "confirmed before the shares were stored");
                     self.propose(command);
                 }
-                CeremonyEffect::SendRound2 { to, message } => self.network.push((to, Message::Round2(message))),
-                CeremonyEffect::SendRepair { to, message } => self.network.push((to, Message::Repair(message))),
+                CeremonyEffect::SendRound2 { to, message, terms } => {
+                    self.network.push((to, Message::Round2(message), terms))
+                }
+                CeremonyEffect::SendRepair { to, message, terms } => {
+                    self.network.push((to, Message::Repair(message), terms))
+                }
                 CeremonyEffect::AskShares { .. } | CeremonyEffect::SendSeeds { .. } | CeremonyEffect::Erase(_) => {
                     panic!("there are no RSA keys here")
                 }
@@ -370,28 +395,48 @@ impl Cluster {
                 network.swap(place, self.rng.next_u32() as usize % (place + 1));
             }
         }
-        for (to, message) in network {
+        for (to, message, terms) in network {
             if self.rough && self.rng.next_u32().is_multiple_of(3) {
-                self.network.push((to, message.clone()));
+                self.network.push((to, message.clone(), terms));
             }
             if self.rough && self.rng.next_u32().is_multiple_of(3) {
                 continue;
             }
             let Some(site) = self.sites.get_mut(&to).filter(|site| site.alive) else { continue };
+            let terms = (log_version(&site.store).unwrap() >= TERMS_SINCE).then_some(terms);
             match message {
                 Message::Round2(message) => {
                     let (from, ceremony, attempt) = (message.node, message.body.ceremony, message.body.attempt);
-                    if site.dkg.handle_round2(from, message, &site.store).unwrap() == CeremonyReply::Taken {
+                    if site.dkg.handle_round2(from, message, terms, &site.store).unwrap() == CeremonyReply::Taken {
                         self.site(from.get()).dkg.round2_acknowledged(ceremony, attempt, to);
                     }
                 }
                 Message::Repair(message) => {
                     let (from, part) = (message.part.node, message.part.body.clone());
-                    if site.repairs.handle(from, message, &site.store).unwrap() == CeremonyReply::Taken {
+                    if site.repairs.handle(from, message, terms, &site.store).unwrap() == CeremonyReply::Taken {
                         self.site(from.get()).repairs.acknowledged(part.ceremony, part.attempt, part.kind, to);
                     }
                 }
             }
+        }
+    }
+}
+
+/// A liar that changes its round-2 hashes binds its packages to the changed ones.
+fn match_terms_to_hashes(store: &MemoryStore, effects: &mut [CeremonyEffect]) {
+    let mut hashes = None;
+    for effect in effects {
+        if let CeremonyEffect::Propose(Command::CeremonyRound2Hash(said)) = effect {
+            hashes = Some(said.body.clone());
+        } else if let CeremonyEffect::SendRound2 { message, terms, .. } = effect
+            && let Some(hashes) = hashes.as_ref().filter(|hashes| hashes.ceremony == message.body.ceremony)
+        {
+            let (id, record) = (hashes.ceremony, store.ceremony(hashes.ceremony).unwrap().unwrap());
+            let logged =
+                |node: &NodeId| store.ceremony_message(id, record.attempt, CeremonyMessage::Round1, *node).unwrap();
+            let round1: Vec<_> = record.participants.iter().filter_map(logged).collect();
+            *terms =
+                terms::of_round2(terms::of_round1(terms::of_attempt(store, id, &record).unwrap(), &round1), hashes);
         }
     }
 }
@@ -412,18 +457,24 @@ fn founded(sealing: &[SealingKey]) -> MemoryStore {
     let mut store = MemoryStore::default();
     let (all, deadline) = ((1..=NODES).map(node).collect(), START.plus(Policy::default().ceremony_millis_max));
     let ceremony = CeremonyRecord::opened(CeremonyKind::Generate, CREDENTIALS.to_vec(), all, deadline);
-    let cluster = ClusterRecord { nodes, ..cluster_record(CLUSTER) };
+    let officers = Officers::default();
+    let cluster = ClusterRecord { nodes, officers: officers.genesis_body().officers, ..cluster_record(CLUSTER) };
     store.0.insert(key(table::CLUSTER, &[]), encode(&cluster));
     store.0.insert(key(table::TIME, &[]), encode(&START));
     (1..=NODES).for_each(|number| put_node(&mut store, number));
     store.0.insert(key(table::CEREMONY, &[CEREMONY.as_ref()]), encode(&ceremony));
     store.0.insert(key(table::CEREMONY_OPEN, &[CEREMONY.as_ref()]), Vec::new());
+    store.0.insert(key(table::LOG_VERSION, &[]), encode(&TERMS_SINCE));
+    let mut enrolments = Vec::new();
     for id in CREDENTIALS {
         let holder = format!("holder-{}", id.as_bytes()[0]).parse().unwrap();
         let subject = SubjectFields::new("JP", None, "Taro Shinryo", "HPKI-1").unwrap();
         let credential = CredentialRecord::enrolled(holder, subject, OrderId::new([0xce; 16]), Origin::Generated);
         store.0.insert(key(table::CREDENTIAL, &[id.as_ref()]), encode(&credential));
+        enrolments.push(Enrolment { credential: id, holder: credential.holder, subject: credential.subject });
     }
+    let order = officers.approve(order_body(CLUSTER, 0xce, deadline, OrderCommand::Enrol { enrolments }), &[]);
+    store.0.insert(key(table::CEREMONY_ORDER, &[CEREMONY.as_ref(), &[0]]), encode(&order));
     store
 }
 

@@ -3,15 +3,16 @@ use rand_core::SeedableRng as _;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::{CredentialState, PacketAnswer};
 use warifu_protocol::{
-    CeremonyId, Command, CredentialChange, CredentialId, Enrolment, ImportConfirm, ImportPacket, KeyImport, OrderBody,
-    OrderCommand, OrderId, Origin, SealingKey, Sha256, SubjectFields, seal_packet,
+    CeremonyId, Command, CredentialChange, CredentialId, Enrolment, ImportConfirm, ImportPacket, KeyImport, Order,
+    OrderBody, OrderCommand, OrderId, Origin, SealingKey, Sha256, SubjectFields, seal_packet,
 };
 use warifu_testkit::Officers;
 
 use super::cluster::{CLUSTER, Cluster, NODES, identity, node};
+use super::forged_state::forge;
 use crate::ceremony::CeremonyEffect;
 use crate::import::{ImportSeed, packet_plaintext, prepare};
-use crate::registry::{ImportRecord, ImportStep, Registry as _, encode, key, table};
+use crate::registry::{ImportRecord, ImportStep, Registry as _, key, table};
 
 const ORDER: OrderId = OrderId::new([0x1a; 16]);
 const IMPORT: CeremonyId = CeremonyId::new([0x1a; 16]);
@@ -19,17 +20,6 @@ const CREDENTIAL: CredentialId = CredentialId::new([0x1c; 16]);
 
 fn seed() -> ImportSeed {
     ImportSeed::parse(&sha256(b"a key that exists already")).unwrap()
-}
-
-/// A cluster with officers that has generated no key.
-fn founded(seed: u64) -> Cluster {
-    let mut cluster = Cluster::new(seed);
-    for site in cluster.sites.values_mut() {
-        let mut record = site.store.cluster().unwrap();
-        record.officers = Officers::default().genesis_body().officers;
-        site.store.0.insert(key(table::CLUSTER, &[]), encode(&record));
-    }
-    cluster
 }
 
 fn made(cluster: &Cluster, order: OrderId) -> (KeyImport, Vec<ImportPacket>) {
@@ -48,7 +38,7 @@ fn order(cluster: &mut Cluster, id: OrderId, import: KeyImport) {
 
 /// With an import that has just been ordered.
 fn ordered(seed: u64) -> (Cluster, Vec<ImportPacket>) {
-    let mut cluster = founded(seed);
+    let mut cluster = Cluster::new(seed);
     let (import, packets) = made(&cluster, ORDER);
     order(&mut cluster, ORDER, import);
     assert_eq!(record(&cluster, 1).step, ImportStep::Open);
@@ -304,7 +294,7 @@ fn a_packet_as_ordered_that_holds_no_share_of_the_commitment_ends_the_import_at_
     ];
     let mut cases = Vec::new();
     for (what, change) in plaintexts {
-        let mut cluster = founded(207);
+        let mut cluster = Cluster::new(207);
         let (mut import, mut packets, record) = good(&cluster);
         let context = import.packet_context(CLUSTER, ORDER, node(2));
         let [x25519, ml_kem] = &cluster.site(2).sealing;
@@ -321,7 +311,7 @@ fn a_packet_as_ordered_that_holds_no_share_of_the_commitment_ends_the_import_at_
     for (what, recipient, id, to) in
         [("another key", 3, ORDER, 2), ("another order", 2, OrderId::new([3; 16]), 2), ("another node", 2, ORDER, 3)]
     {
-        let mut cluster = founded(208);
+        let mut cluster = Cluster::new(208);
         let (mut import, mut packets, record) = good(&cluster);
         let context = import.packet_context(CLUSTER, id, node(to));
         let sealing_key = record.node(node(recipient)).unwrap().sealing_key.as_slice();
@@ -363,4 +353,18 @@ fn a_confirmation_of_something_else_does_not_count() {
     cluster.propose(Command::ImportConfirmed(identity(1).sign(forged)));
     (1..=NODES).for_each(|number| cluster.catch_up(number));
     assert!(record(&cluster, 1).confirmed.is_empty());
+}
+
+#[test]
+fn a_share_is_taken_only_for_an_import_that_the_node_can_verify_as_ordered() {
+    let (mut cluster, packets) = ordered(1);
+    let kept = key(table::CEREMONY_ORDER, &[IMPORT.as_ref(), &[0]]);
+    cluster.site(1).store.0.remove(&kept);
+    forge(&mut cluster, 2, kept.clone(), |order: &mut Order| order.approvals.truncate(1));
+    forge(&mut cluster, 3, kept, |order: &mut Order| order.body.not_after.0 += 1);
+    forge(&mut cluster, 4, key(table::IMPORT, &[IMPORT.as_ref()]), |record: &mut ImportRecord| {
+        record.credential = super::CREDENTIALS[0];
+    });
+    let taken = packets.iter().filter(|packet| give(&mut cluster, packet.node.get(), packet) == PacketAnswer::Taken);
+    assert_eq!(taken.map(|packet| packet.node).collect::<Vec<_>>(), [node(5)]);
 }

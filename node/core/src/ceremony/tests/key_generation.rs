@@ -59,7 +59,7 @@ fn a_false_accusation_costs_the_accuser_its_place() {
         cluster.mischief = Box::new(move |who, mut effects| {
             if who.node() == node(2) {
                 let sent = effects.iter().find_map(|effect| match effect {
-                    CeremonyEffect::SendRound2 { to, message } if *to == node(3) && message.body.attempt == 1 => {
+                    CeremonyEffect::SendRound2 { to, message, .. } if *to == node(3) && message.body.attempt == 1 => {
                         Some(message.clone())
                     }
                     _ => None,

@@ -14,7 +14,7 @@ fn must_round2(seed: u64) -> (Cluster, NodeSigned<Round2>) {
     cluster.step(2);
     let effects = cluster.step(1);
     let message = effects.into_iter().find_map(|effect| match effect {
-        CeremonyEffect::SendRound2 { to, message } if to == node(2) => Some(message),
+        CeremonyEffect::SendRound2 { to, message, .. } if to == node(2) => Some(message),
         _ => None,
     });
     (cluster, message.unwrap())
@@ -22,7 +22,7 @@ fn must_round2(seed: u64) -> (Cluster, NodeSigned<Round2>) {
 
 fn reply(cluster: &mut Cluster, from: NodeId, message: NodeSigned<Round2>) -> CeremonyReply {
     let site = cluster.site(2);
-    site.dkg.handle_round2(from, message, &site.store).unwrap()
+    site.dkg.handle_round2(from, message, None, &site.store).unwrap()
 }
 
 fn resigned(number: u8, message: &NodeSigned<Round2>, change: impl FnOnce(&mut Round2)) -> NodeSigned<Round2> {

@@ -57,7 +57,7 @@ pub(super) fn node_2_lies_to_node_3(who: &NodeIdentity, mut effects: Vec<Ceremon
     }
     effects.retain(is_no_abort);
     let packages = effects.iter().find_map(|effect| match effect {
-        CeremonyEffect::SendRound2 { to, message } if *to == node(4) && message.body.attempt == 1 => {
+        CeremonyEffect::SendRound2 { to, message, .. } if *to == node(4) && message.body.attempt == 1 => {
             Some(message.body.packages.clone())
         }
         _ => None,
@@ -65,7 +65,7 @@ pub(super) fn node_2_lies_to_node_3(who: &NodeIdentity, mut effects: Vec<Ceremon
     let Some(packages) = packages else { return effects };
     for effect in &mut effects {
         match effect {
-            CeremonyEffect::SendRound2 { to, message } if *to == node(3) => {
+            CeremonyEffect::SendRound2 { to, message, .. } if *to == node(3) => {
                 let mut body = message.body.clone();
                 body.packages = packages.clone();
                 *message = identity(2).sign(body);

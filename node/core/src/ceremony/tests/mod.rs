@@ -1,6 +1,8 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod cluster;
+mod forged_state;
+mod forks;
 mod import;
 mod key_generation;
 mod messages;

@@ -45,7 +45,7 @@ fn repairing_node_2(seed: u64) -> Cluster {
 fn next_message(cluster: &mut Cluster) -> (NodeId, RepairScalars) {
     cluster.network.clear();
     cluster.tick_without_delivery();
-    let Some((to, Message::Repair(message))) = cluster.network.first() else { panic!("no scalars are sent") };
+    let Some((to, Message::Repair(message), _)) = cluster.network.first() else { panic!("no scalars are sent") };
     (*to, message.clone())
 }
 
@@ -66,7 +66,7 @@ fn run_until_repaired(cluster: &mut Cluster, number: u8) {
     }
 }
 
-fn open(cluster: &Cluster, number: u8) -> (CeremonyId, RepairRecord) {
+pub(super) fn open(cluster: &Cluster, number: u8) -> (CeremonyId, RepairRecord) {
     cluster.sites[&node(number)].store.open_repairs().unwrap().remove(0)
 }
 
@@ -191,7 +191,7 @@ fn a_helper_whose_commitments_do_not_fit_its_share_is_expelled() {
 }
 
 /// A repair of node 2 that has just begun, in whose first attempt the lot has node 3 help.
-fn helped_by_node_3(seed: u64) -> Cluster {
+pub(super) fn helped_by_node_3(seed: u64) -> Cluster {
     let mut seeds = seed..;
     loop {
         let mut cluster = with_new_store_of_node_2(seeds.next().unwrap());
@@ -401,17 +401,17 @@ fn messages_that_are_wrong_are_refused_by_name() {
         ("another scalar than was signed", from, changed, "malformed"),
     ] {
         let site = cluster.site(to.get());
-        match site.repairs.handle(sender, message, &site.store).unwrap() {
+        match site.repairs.handle(sender, message, None, &site.store).unwrap() {
             CeremonyReply::Refused(refusal) => assert_eq!(refusal.code(), code, "{what}"),
             other => panic!("{what}: {other:?}"),
         }
     }
     let site = cluster.site(to.get());
     for ahead in [sign(&|body| body.attempt += 1), sign(&|body| body.ceremony = CeremonyId::new([7; 16]))] {
-        assert_eq!(site.repairs.handle(from, ahead, &site.store).unwrap(), CeremonyReply::NotYet);
+        assert_eq!(site.repairs.handle(from, ahead, None, &site.store).unwrap(), CeremonyReply::NotYet);
     }
-    assert_eq!(site.repairs.handle(from, good.clone(), &site.store).unwrap(), CeremonyReply::Taken);
-    assert_eq!(site.repairs.handle(from, good, &site.store).unwrap(), CeremonyReply::Taken);
+    assert_eq!(site.repairs.handle(from, good.clone(), None, &site.store).unwrap(), CeremonyReply::Taken);
+    assert_eq!(site.repairs.handle(from, good, None, &site.store).unwrap(), CeremonyReply::Taken);
     assert_eq!(accusations(&cluster), Vec::new());
 }
 

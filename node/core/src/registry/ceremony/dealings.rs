@@ -14,6 +14,7 @@ use warifu_protocol::{
 };
 use warifu_threshold::rsa::{KeyOrder, KeyState, Members, PublicKey, SiteSet};
 
+use super::orders::{self, Kept};
 use super::rounds;
 use crate::printable::error_chain;
 use crate::registry::context::{ApplyAbort, Context};
@@ -105,6 +106,7 @@ pub(in crate::registry) fn open_for<S: StateStore>(
         left: keys.len() as u32,
     };
     write(state, id, &record);
+    Kept::Opening.write(state, id.into(), order)?;
     state.put(key(table::DEALING_OPEN, &[id.as_ref()]), Vec::new());
     Ok(Applied::CeremonyStarted(id.into()))
 }
@@ -225,7 +227,7 @@ pub(in crate::registry) fn tested<S: StateStore>(
     dealing_key.in_use = true;
     write_key(state, tested.order, id, &dealing_key);
     record.left = record.left.saturating_sub(1);
-    finish(state, tested.order, &record);
+    finish(state, tested.order, &record)?;
     Ok(Applied::Done)
 }
 
@@ -254,7 +256,7 @@ pub(in crate::registry) fn overdue<S: StateStore>(
         write_key(state, id, credential, &dealing_key);
     }
     record.left = 0;
-    finish(state, id, &record);
+    finish(state, id, &record)?;
     Ok(Applied::Done)
 }
 
@@ -306,11 +308,17 @@ fn check_participant(record: &DealingRecord, node: NodeId) -> Result<(), Refusal
     if takes_part { Ok(()) } else { Err(Refusal::CeremonyParticipant { node }) }
 }
 
-fn finish<S: StateStore>(state: &mut Overlay<'_, S>, id: OrderId, record: &DealingRecord) {
+fn finish<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    id: OrderId,
+    record: &DealingRecord,
+) -> Result<(), StateStoreError> {
     if record.left == 0 {
+        orders::forget(state, id.into())?;
         state.delete(key(table::DEALING_OPEN, &[id.as_ref()]));
     }
     write(state, id, record);
+    Ok(())
 }
 
 fn write<S: StateStore>(state: &mut Overlay<'_, S>, id: OrderId, record: &DealingRecord) {

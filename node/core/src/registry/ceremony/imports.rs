@@ -6,6 +6,7 @@ use warifu_protocol::{
     CeremonyId, ImportAbort, ImportConfirm, ImportFailure, KeyImport, NodeId, NodeSigned, Order, Origin, Refusal,
 };
 
+use super::orders::{self, Kept};
 use super::rounds;
 use crate::import::check_import;
 use crate::registry::context::{ApplyAbort, Context};
@@ -55,6 +56,7 @@ pub(in crate::registry) fn start<S: StateStore>(
         terms: Some(ImportTerms { import: import.clone(), public_key_package }),
     };
     write(state, id, &record);
+    Kept::Opening.write(state, id, order)?;
     state.put(key(table::IMPORT_OPEN, &[id.as_ref()]), Vec::new());
     Ok(Applied::CeremonyStarted(id))
 }
@@ -92,7 +94,7 @@ pub(in crate::registry) fn confirm<S: StateStore>(
     credential.epoch_made = EpochMade { index: context.index, at: context.now, given: record.nodes() };
     credential.state = CredentialState::Generated;
     credentials::write_changed(state, record.credential, credential);
-    end(state, id, record, ImportStep::Done);
+    end(state, id, record, ImportStep::Done)?;
     Ok(Applied::Done)
 }
 
@@ -143,15 +145,21 @@ fn fail<S: StateStore>(state: &mut Overlay<'_, S>, id: CeremonyId, record: Impor
         state.delete(key(table::GROUP_KEY, &[group_key.as_ref()]));
     }
     credentials::forget(state, record.credential)?;
-    end(state, id, record, ImportStep::Failed);
+    end(state, id, record, ImportStep::Failed)?;
     Ok(())
 }
 
-fn end<S: StateStore>(state: &mut Overlay<'_, S>, id: CeremonyId, mut record: ImportRecord, step: ImportStep) {
+fn end<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    id: CeremonyId,
+    mut record: ImportRecord,
+    step: ImportStep,
+) -> Result<(), ApplyAbort> {
     record.step = step;
     record.terms = None;
     state.delete(key(table::IMPORT_OPEN, &[id.as_ref()]));
     write(state, id, &record);
+    Ok(orders::forget(state, id)?)
 }
 
 fn write<S: StateStore>(state: &mut Overlay<'_, S>, id: CeremonyId, record: &ImportRecord) {

@@ -3,6 +3,7 @@
 pub(super) mod accusations;
 pub(super) mod dealings;
 pub(super) mod imports;
+pub(super) mod orders;
 pub(super) mod refreshes;
 pub(super) mod refreshes_due;
 pub(super) mod repairs;

@@ -10,7 +10,7 @@ use warifu_protocol::{
 };
 use warifu_threshold::ed25519::PublicPackage;
 
-use super::refreshes;
+use super::{orders, refreshes};
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::credentials;
 use crate::registry::nodes::check_signature;
@@ -298,6 +298,7 @@ pub(in crate::registry) fn finish<S: StateStore>(
             .iter()
             .for_each(|credential| state.delete(key(table::CREDENTIAL_CEREMONY, &[credential.as_ref()])));
     }
+    orders::forget(state, id)?;
     state.delete(key(table::CEREMONY_OPEN, &[id.as_ref()]));
     match record.opened_by {
         // Its id, being that of an entry, does not come again.

@@ -15,6 +15,7 @@ use warifu_threshold::rsa::KeySize;
 
 use super::entries;
 use crate::registry::ceremony::dealings;
+use crate::registry::ceremony::orders::Kept;
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::credentials;
 use crate::registry::orders::check_time;
@@ -86,6 +87,7 @@ pub(in crate::registry) fn deal_new_keys<S: StateStore>(
         officers.push(dealer.clone());
     }
     let applied = dealings::open_for(state, context, dealing, keys, (entry.id, &officers))?;
+    Kept::Mandate.write(state, dealing.body.id.into(), order)?;
     entries::write(state, Some(place), entry, context.now)?;
     Ok(applied)
 }

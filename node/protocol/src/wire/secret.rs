@@ -1,0 +1,61 @@
+//! Secrets that pass between nodes, bound to the terms under which their sender made them.
+
+use serde::{Deserialize, Serialize};
+
+use super::{CeremonyCall, RepairScalars, Round2};
+use crate::canonical::{TAG_SECRET_BINDING, sha256};
+use crate::{Blob, Epoch, NodeId, NodeSigned, NodeStatement, ObjectVersion, Sha256};
+
+/// One node's secret for another in a ceremony. Each kind is described at [`CeremonyCall`].
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum CeremonySecret {
+    Round2(NodeSigned<Round2>),
+    Repair(RepairScalars),
+    Seeds { epoch: Epoch, sealed: Blob },
+}
+
+impl CeremonySecret {
+    /// Identifies the secret by the signature or seal that covers it, so that no copy of it is made.
+    #[must_use]
+    pub fn digest(&self) -> Sha256 {
+        let cover = match self {
+            Self::Round2(message) => &message.signature,
+            Self::Repair(message) => &message.part.signature,
+            Self::Seeds { sealed, .. } => sealed,
+        };
+        Sha256::new(sha256(cover.as_slice()))
+    }
+
+    /// Returns the call that carries it before [`crate::since::TERMS_SINCE`].
+    #[must_use]
+    pub fn without_terms(self) -> CeremonyCall {
+        match self {
+            Self::Round2(message) => CeremonyCall::Round2(Box::new(message)),
+            Self::Repair(message) => CeremonyCall::Repair(Box::new(message)),
+            Self::Seeds { epoch, sealed } => CeremonyCall::Seeds { epoch, sealed },
+        }
+    }
+}
+
+/// What the sender of a secret signs. The signature also covers the cluster and the sender.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct SecretBinding {
+    pub to: NodeId,
+    /// The version of the sender's roster.
+    pub roster: ObjectVersion,
+    /// The hash of the sender's view of the ceremony. The recipient compares it with its own.
+    pub terms: Sha256,
+    /// [`CeremonySecret::digest`].
+    pub secret: Sha256,
+}
+
+impl NodeStatement for SecretBinding {
+    const TAG: &'static str = TAG_SECRET_BINDING;
+}
+
+/// A secret with its terms.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct BoundSecret {
+    pub secret: CeremonySecret,
+    pub binding: NodeSigned<SecretBinding>,
+}
