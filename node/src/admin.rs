@@ -18,7 +18,7 @@ use warifu_protocol::{ArchiveStatus, AuditEntry, Checkpoint, Consent, NodeSigned
 
 use crate::archive::Archiver;
 use crate::background::work::Work;
-use crate::consent::{ConsentError, ConsentService};
+use crate::consent::{ConsentService, Given};
 use crate::kek::manager::KekManager;
 pub use crate::kek::manager::{CustodyStatus, RotationOutcome};
 use crate::local::{BackupSummary, LocalStore};
@@ -88,6 +88,8 @@ pub enum AdminRequest {
     StateHash { index: u64 },
     /// Accepts a waiting snapshot by the hash that the other sites have given.
     AcceptSnapshot { index: u64, hash: Sha256 },
+    /// The roster pin, once replacements need consent.
+    RosterPin,
 }
 
 /// A request about the audit archive.
@@ -145,6 +147,10 @@ pub enum AdminReply {
     WaitingSnapshots(Vec<SnapshotOffer>),
     /// The hash of the state right after an entry.
     StateHash { index: u64, hash: Sha256 },
+    /// The consent to a replacement is in the log, and must not be added to the order.
+    ConsentLogged,
+    /// The hash of the roster chain that this node has applied.
+    RosterPin(Sha256),
 }
 
 /// Entries of the audit log in one reply.
@@ -365,10 +371,16 @@ impl AdminService {
                 let consent = self.consent.clone();
                 look(move || consent.preview(&order).map_or_else(refused, AdminReply::Preview)).await
             }
-            AdminRequest::Consent { order } => {
-                self.consent.give(&order).await.map_or_else(refused, |consent| AdminReply::Consent(Box::new(consent)))
+            AdminRequest::Consent { order } => match self.consent.give(&order).await {
+                Ok(Given::ForOrder(consent)) => AdminReply::Consent(Box::new(consent)),
+                Ok(Given::Logged) => AdminReply::ConsentLogged,
+                Err(error) => refused(error),
+            },
+            AdminRequest::RosterPin => {
+                let consent = self.consent.clone();
+                look(move || consent.roster_pin().map_or_else(refused, AdminReply::RosterPin)).await
             }
-            AdminRequest::Inbox(request) => site_inbox::answer(&self.consent, &self.orders, request)
+            AdminRequest::Inbox(request) => site_inbox::answer(&self.consent, request)
                 .await
                 .map_or_else(|error| AdminReply::Error(format!("{error:#}")), AdminReply::Inbox),
             AdminRequest::SendBackup => unreachable!("its answer is more than a line"),
@@ -430,8 +442,8 @@ fn state_hash(state: &StateDatabase, index: u64) -> AdminReply {
     }
 }
 
-fn refused(error: ConsentError) -> AdminReply {
-    AdminReply::Error(format!("{:#}", anyhow::Error::from(error)))
+fn refused(error: impl Into<anyhow::Error>) -> AdminReply {
+    AdminReply::Error(format!("{:#}", error.into()))
 }
 
 /// Asks a running node.

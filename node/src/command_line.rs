@@ -214,7 +214,11 @@ enum AdminCommand {
         #[command(subcommand)]
         action: Option<inbox_command::InboxAction>,
     },
+    /// Print the roster pin, for desks and new stores. They take one that t sites print alike.
+    RosterPin,
     /// Show an order and add this site's consent to the order file.
+    ///
+    /// The consent to the replacement of a store goes into the cluster's log instead.
     Consent {
         /// The order file that `warifu` wrote.
         #[arg(long, value_name = "FILE")]
@@ -318,6 +322,7 @@ async fn ask(socket: PathBuf, request: AdminCommand) -> anyhow::Result<()> {
         AdminCommand::WaitingSnapshots => AdminRequest::WaitingSnapshots,
         AdminCommand::StateHash { index } => AdminRequest::StateHash { index },
         AdminCommand::AcceptSnapshot { index, hash } => AdminRequest::AcceptSnapshot { index, hash },
+        AdminCommand::RosterPin => AdminRequest::RosterPin,
         AdminCommand::DropNonces => AdminRequest::DropNonces,
         AdminCommand::Kek => AdminRequest::Kek,
         AdminCommand::RotateKek => return rotate_kek(&socket).await,

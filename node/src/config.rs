@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
-use warifu_protocol::{NodeId, text};
+use warifu_protocol::{NodeId, Sha256, text};
 
 use crate::kek::Pkcs11Settings;
 use crate::state::MARKS_KEPT;
@@ -57,6 +57,13 @@ pub struct NodeSection {
     /// further.
     #[serde(default)]
     pub roster: Option<PathBuf>,
+    /// The roster pin that t sites print alike, for a new store. The roster file and snapshots must satisfy it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub roster_pin: Option<Sha256>,
+    /// Demands that replacing a store needs the consent of t sites. Once t sites have, that holds for good. Default:
+    /// false, which is not written, because earlier releases refuse the setting.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replacements_need_consent: bool,
     /// Directory with `tls.crt`, `tls.key`, `identity.key` and `sealing.key`, as `warifu-node init` made them.
     pub keys: PathBuf,
     /// A file with an id of this virtual machine's generation, where the hypervisor or kernel gives one; another id

@@ -5,11 +5,15 @@ use std::sync::Arc;
 use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{Registry as _, StateStore};
 use warifu_core::{describe, officer_reserve, registry};
-use warifu_protocol::{AuditEntry, AuditEvent, Consent, NodeSigned, Order, OrderCommand, Refusal, UnixMillis};
+use warifu_protocol::{
+    AuditEntry, AuditEvent, Command, Consent, NodeSigned, Order, OrderCommand, Refusal, Sha256, UnixMillis, chain_hash,
+};
 
 use crate::clock;
+use crate::cluster::departure;
 use crate::gate::Gate;
 use crate::local::{AuditWrite, LocalStore, LocalStoreError};
+use crate::service::OrderService;
 use crate::state::StateDatabase;
 use crate::store::StoreError;
 
@@ -20,6 +24,15 @@ pub struct ConsentService {
     pub(crate) state: StateDatabase,
     local: Arc<LocalStore>,
     gate: Arc<Gate>,
+    pub(crate) orders: Arc<OrderService>,
+}
+
+/// A consent that was given.
+pub(crate) enum Given {
+    /// It must be added to the order.
+    ForOrder(NodeSigned<Consent>),
+    /// It is in the log, beside the order that replaces a store.
+    Logged,
 }
 
 /// Why this site does not consent.
@@ -50,8 +63,14 @@ pub enum ConsentError {
 impl ConsentService {
     /// Puts the parts together.
     #[must_use]
-    pub const fn new(identity: NodeIdentity, state: StateDatabase, local: Arc<LocalStore>, gate: Arc<Gate>) -> Self {
-        Self { identity, state, local, gate }
+    pub const fn new(
+        identity: NodeIdentity,
+        state: StateDatabase,
+        local: Arc<LocalStore>,
+        gate: Arc<Gate>,
+        orders: Arc<OrderService>,
+    ) -> Self {
+        Self { identity, state, local, gate, orders }
     }
 
     /// The order in full words, with every difference to the cluster as this node knows it, if this site could consent
@@ -68,7 +87,10 @@ impl ConsentService {
         let mut lines = describe::order(&order.body);
         lines.push("changes to the cluster, as this node knows it:".to_owned());
         lines.extend(describe::change(&view.cluster()?, &order.body).into_iter().map(|line| format!("  {line}")));
-        let warnings = officer_reserve::warnings_after(&view.cluster()?, &order.body.command);
+        let mut warnings = officer_reserve::warnings_after(&view.cluster()?, &order.body.command);
+        let runs =
+            |node| if node == self.identity.node() { Some(true) } else { self.orders.peer_watch.has_answered(node) };
+        warnings.extend(departure::warnings(&view.cluster()?, &order.body.command, runs));
         lines.extend(warnings.iter().map(|warning| format!("warning: {warning}")));
         lines.push(format!("approved so far by {}", approvers(order)));
         lines.push(format!("SHA-256 of the order: {}", order.body.digest()));
@@ -78,16 +100,39 @@ impl ConsentService {
     /// Consents: checks the order again, records the consent durably, and only then signs it.
     ///
     /// # Errors
-    /// [`ConsentError`].
-    pub async fn give(&self, order: &Order) -> Result<NodeSigned<Consent>, ConsentError> {
+    /// [`ConsentError`], or the log does not take the consent to a replacement.
+    pub(crate) async fn give(&self, order: &Order) -> anyhow::Result<Given> {
         let (service, asked) = (self.clone(), order.clone());
         crate::blocking::run(move || service.preview(&asked).map(drop))
             .await
             .unwrap_or(Err(ConsentError::Unconfirmed))?;
         let digest = order.body.digest();
         let event = AuditEvent::Consented { order: order.body.id, digest, kind: order.body.command.kind().to_owned() };
-        self.local.record(vec![AuditWrite::plain(AuditEntry::new(clock::now(), event))]).await?;
-        Ok(self.identity.sign(Consent { order: digest }))
+        self.local
+            .record(vec![AuditWrite::plain(AuditEntry::new(clock::now(), event))])
+            .await
+            .map_err(ConsentError::Audit)?;
+        let consent = self.identity.sign(Consent { order: digest });
+        if order.body.command.class().needs_consent() {
+            return Ok(Given::ForOrder(consent));
+        }
+        self.orders.log_for_administrator(Command::ReplacementConsented(consent)).await?;
+        Ok(Given::Logged)
+    }
+
+    /// Returns the hash of the applied roster chain. It is no pin while a later replacement may lack its consents.
+    pub(crate) fn roster_pin(&self) -> anyhow::Result<Sha256> {
+        anyhow::ensure!(self.gate.is_open(), ConsentError::Unconfirmed);
+        let view = self.state.view()?;
+        let (cluster, rule) = (view.cluster()?, registry::consent_rule(&view)?);
+        anyhow::ensure!(
+            rule.holds,
+            "there is no roster pin yet: {} of {} sites have reported `replacements_need_consent`; the sites' \
+             administrators must follow runbooks/consent-rule.md",
+            rule.demanded_by.len(),
+            cluster.threshold.0
+        );
+        Ok(chain_hash(cluster.cluster, &view.roster_orders(0, usize::MAX)?))
     }
 }
 
@@ -110,7 +155,8 @@ fn check<S: StateStore>(
         return Err(Refusal::OrderExpired { not_after: body.not_after }.into());
     }
     let class = body.command.class();
-    if !class.needs_consent() {
+    let logged = registry::logged_consents(state, order)?;
+    if !class.needs_consent() && (logged.is_none() || !order.consents.is_empty()) {
         return Err(Refusal::ConsentUnneeded.into());
     }
     match cluster.check_approvals(order, class) {
@@ -124,7 +170,9 @@ fn check<S: StateStore>(
     } else {
         registry::check_rsa_fits(state, &cluster.revised(body)?)??;
     }
-    if order.consents.iter().any(|consent| consent.node == identity.node()) {
+    if order.consents.iter().any(|consent| consent.node == identity.node())
+        || logged.is_some_and(|logged| logged.sites.contains(&identity.node()))
+    {
         return Err(ConsentError::GivenAlready);
     }
     Ok(())

@@ -14,7 +14,7 @@ use crate::admin::{self, AdminReply, AdminRequest};
 /// Largest order file: the largest log entry in base64, and room for indentation.
 const ORDER_FILE_BYTES_MAX: u64 = 2 * LOG_ENTRY_BYTES_MAX as u64;
 
-/// Shows the order, asks, and adds the consent to the file.
+/// Shows the order, asks, and adds the consent to the file, unless the node has logged it.
 ///
 /// # Errors
 /// When the file cannot be read or written, the node would refuse the order, or the administrator does not agree.
@@ -26,10 +26,14 @@ pub(crate) async fn run(socket: &Path, path: &Path, yes: bool) -> anyhow::Result
         anyhow::bail!("the node sent an unexpected response instead of the order's description")
     };
     confirm(&lines, yes)?;
-    let AdminReply::Consent(consent) =
-        exchange(socket, &AdminRequest::Consent { order: Box::new(order.clone()) }).await?
-    else {
-        anyhow::bail!("the node sent an unexpected response instead of a consent")
+    let consent = match exchange(socket, &AdminRequest::Consent { order: Box::new(order.clone()) }).await? {
+        AdminReply::Consent(consent) => consent,
+        AdminReply::ConsentLogged => {
+            let _ =
+                writeln!(std::io::stderr(), "this site's consent is in the cluster's log; the order file is unchanged");
+            return Ok(());
+        }
+        _ => anyhow::bail!("the node sent an unexpected response instead of a consent"),
     };
     let node = consent.node;
     order.consents.push(*consent);

@@ -23,6 +23,7 @@ use crate::clock::{self, ClockWatch};
 use crate::cluster::current::{CurrentCluster, OwnKeys};
 use crate::cluster::leader_changes::LeaderChanges;
 use crate::cluster::membership;
+use crate::cluster::roster_trust::FILE_REFUSED;
 use crate::cluster::stale_leader::{self, StaleEntries};
 use crate::config::{KekSource, NodeConfig};
 use crate::consent::ConsentService;
@@ -91,7 +92,8 @@ struct Node {
 impl Node {
     async fn open(config: NodeConfig, found: bool) -> anyhow::Result<Self> {
         let id = config.node.id;
-        let StartFiles { genesis, roster: file, keys } = StartFiles::read(&config)?;
+        let StartFiles { genesis, roster: trust, keys } = StartFiles::read(&config)?;
+        let file = trust.file.as_ref().map(|file| file.cluster().clone());
         let identity = keys.identity(id, genesis.cluster());
         let founders_entry = genesis.node(id).filter(|entry| entry.identity == identity.public_key());
         let founder = file.is_none() && founders_entry.is_some();
@@ -120,9 +122,13 @@ impl Node {
         let current = {
             let (state, own, addresses, gate) =
                 (state.clone(), own.clone(), config.peer_addresses(), Arc::clone(&gate));
+            let trust = Arc::clone(&trust);
             let open = move || -> anyhow::Result<CurrentCluster> {
                 let view = state.view().context("the state store")?;
-                CurrentCluster::open(&view, file, own, founder, addresses, gate).context("the state store")
+                trust.check_file(&view).context(FILE_REFUSED)?;
+                let current =
+                    CurrentCluster::open(&view, file, own, founder, addresses, gate).context("the state store")?;
+                Ok(current.checked_by(trust))
             };
             Arc::new(crate::blocking::run(open).await.context("reading the roster")??)
         };
@@ -163,7 +169,7 @@ impl Node {
         let context = NodeContext { identity, current, state, local, gate, holds, peers, metrics };
         let NodeContext { current, state, local, gate, holds, peers, metrics, .. } = context.clone();
         let snapshots = Arc::new(SnapshotOffers::default());
-        let judge = SnapshotVerifier::new(context.clone(), &data, Arc::clone(&snapshots));
+        let judge = SnapshotVerifier::new(context.clone(), &data, Arc::clone(&snapshots), trust);
         let replicated = NodeState::new(
             id,
             state.clone(),
@@ -191,7 +197,7 @@ impl Node {
             writes: Some(metrics.raft_writes.clone()),
             ..RaftConfig::new(id, data.join("raft"))
         };
-        let inspector = Arc::new(Inspector::new(current).trying_on(state.clone()));
+        let inspector = Arc::new(Inspector::new(current).trying_on(state.clone()).asking_peers(context.clone()));
         let stale = inspector.stale();
         let raft =
             RaftHandle::start(raft_config, peers, Arc::clone(&replicated), inspector).await.context("consensus")?;
@@ -287,6 +293,7 @@ impl Node {
                 self.context.state.clone(),
                 Arc::clone(&self.context.local),
                 Arc::clone(&self.context.gate),
+                Arc::clone(&self.orders),
             ),
         });
         let address = self.config.listen.http;
@@ -313,6 +320,10 @@ impl Node {
         tokio::spawn(crate::background::census::run(self.context.state.clone(), self.stopping.subscribe()));
         let (orders, state) = (Arc::clone(&self.orders), self.context.state.clone());
         tokio::spawn(crate::background::inbox::run(orders, state, self.stopping.subscribe()));
+        if self.config.node.replacements_need_consent {
+            let (context, orders) = (self.context.clone(), Arc::clone(&self.orders));
+            tokio::spawn(crate::background::consent_demand::run(context, orders, self.stopping.subscribe()));
+        }
         tokio::spawn(crate::background::directory::run(self.context.clone(), self.stopping.subscribe()));
         let (compared, context) = (Arc::clone(&self.orders.peer_watch), self.context.clone());
         tokio::spawn(crate::cluster::peer_watch::run(compared, context, self.raft.clone(), self.stopping.subscribe()));

@@ -8,7 +8,7 @@ use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use warifu_core::registry::{Registry as _, crls_missing};
+use warifu_core::registry::{Registry as _, consent_rule, crls_missing};
 use warifu_metrics::whole;
 use warifu_protocol::transport::PeerClient;
 use warifu_protocol::{NodeId, WitnessedLog};
@@ -115,6 +115,7 @@ impl Pages {
             metrics.kek_retired.set(whole(kek.retired.len()));
         }
         if let Ok(view) = self.state.view() {
+            metrics.replacements_need_consent.set(consent_rule(&view).is_ok_and(|rule| rule.holds).into());
             let counted = |pending: Result<usize, _>| whole(pending.unwrap_or(0));
             metrics.bindings_pending.set(counted(view.pending_bindings(PENDING_COUNTED_MAX)));
             metrics.destructions_pending.set(counted(view.pending_destructions(PENDING_COUNTED_MAX)));

@@ -137,6 +137,8 @@ pub struct NodeMetrics {
     pub cluster_nodes: IntGauge,
     /// Nodes needed for a signature.
     pub cluster_threshold: IntGauge,
+    /// 1 once replacing a store needs the consent of t sites.
+    pub replacements_need_consent: IntGauge,
     /// Appends to the Raft log.
     pub raft_writes: RaftWrites,
     /// Time of a proposal that succeeded.
@@ -366,6 +368,10 @@ impl NodeMetrics {
             ),
             cluster_nodes: gauge("cluster_nodes", "Nodes in the roster (n)"),
             cluster_threshold: gauge("cluster_threshold", "Nodes needed for a signature (t)"),
+            replacements_need_consent: gauge(
+                "replacements_need_consent",
+                "1 once replacing a store needs the consent of t sites",
+            ),
             raft_writes: RaftWrites {
                 seconds: histogram("raft_write_seconds", "Time from an append to the Raft log until it is on disk"),
                 entries: counter("raft_written_entries_total", "Entries written to the Raft log"),

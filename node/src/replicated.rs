@@ -32,6 +32,7 @@ use warifu_protocol::{Command, Genesis, LogEntry, LogEntryError, NodeId, Sha256}
 use crate::budget::Budgets;
 use crate::clock;
 use crate::cluster::current::CurrentCluster;
+use crate::cluster::departure::Departure;
 use crate::cluster::membership::plan_members;
 use crate::cluster::stale_leader::StaleEntries;
 use crate::gate::Gate;
@@ -42,14 +43,14 @@ use crate::raft::{
     AppliedEntry, AppliedPayload, AppliedState, InspectEntries, InspectRefusal, InspectedEntry, InspectedPayload,
     LogPosition, MembershipView, ReplicatedState, RosterNode, StateError, StateSnapshot,
 };
-use crate::service::{Announced, SnapshotVerifier};
+use crate::service::{Announced, NodeContext, SnapshotVerifier};
 use crate::state::{EntryBytes, FrozenState, StateDatabase, applied_event};
 
 /// The kind of a node's start.
 const NODE_STARTED: &str = "node-started";
 /// Kinds of commands after which other nodes may belong to the cluster, or vote.
-const CHANGES_CLUSTER: [&str; 5] =
-    ["policy-updated", "anchors-updated", "roster-updated", "store-replaced", NODE_STARTED];
+const CHANGES_CLUSTER: [&str; 6] =
+    ["policy-updated", "anchors-updated", "roster-updated", "store-replaced", "consent-demanded", NODE_STARTED];
 
 /// The progress of applying, for other parts of the node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -358,19 +359,26 @@ pub struct Inspector {
     /// Commands of nodes that have spent their budget are tried on it; without it they wait.
     state: Option<StateDatabase>,
     budgets: Budgets<NodeId>,
+    /// The way to find out which nodes run; without it no order is vetoed.
+    context: Option<NodeContext>,
 }
 
 impl Inspector {
     /// For the roster, policy and membership plan that stand in applied state.
     #[must_use]
     pub fn new(current: Arc<CurrentCluster>) -> Self {
-        Self { current, stale: Arc::default(), state: None, budgets: Budgets::default() }
+        Self { current, stale: Arc::default(), state: None, budgets: Budgets::default(), context: None }
     }
 
     /// With applied state, on which commands can be tried before they are logged.
     #[must_use]
     pub fn trying_on(self, state: StateDatabase) -> Self {
         Self { state: Some(state), ..self }
+    }
+
+    /// Has the leader refuse orders that would leave too few nodes that answer.
+    pub(crate) fn asking_peers(self, context: NodeContext) -> Self {
+        Self { context: Some(context), ..self }
     }
 
     /// Returns the tracker of entries that it refuses as too old.
@@ -464,6 +472,13 @@ impl InspectEntries for Inspector {
         if postcard::from_bytes::<Verdict>(response).is_ok_and(|verdict| verdict.outcome.is_err()) {
             self.budgets.refused(Instant::now(), &from);
         }
+    }
+
+    async fn veto(&self, command: &[u8]) -> Option<Vec<u8>> {
+        let context = self.context.as_ref()?;
+        let Ok(Command::Order(order)) = postcard::from_bytes(command) else { return None };
+        let refusal = Departure::of(context, &order)?.check(context).await.err()?;
+        Some(warifu_core::registry::encode(&Verdict { index: 0, outcome: Err(refusal) }))
     }
 
     fn admit(&self, _from: NodeId, command: Vec<u8>) -> Result<Vec<u8>, InspectRefusal> {

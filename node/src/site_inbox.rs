@@ -1,18 +1,14 @@
 //! The inbox as a site's administrator sees it: the orders that need the consent of sites.
 
-use std::sync::Arc;
-
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
-use warifu_core::registry::{Registry as _, inbox_page};
-use warifu_protocol::wire::{OrderReply, Verdict};
+use warifu_core::registry::{LoggedConsents, Registry as _, inbox_page, logged_consents};
 use warifu_protocol::{
     ClusterRecord, Command, Endorsement, InboxCommand, InboxEntry, InboxQuery, InboxSelection, InboxState, Name,
-    NodeId, Note, Objection, Order, Reference, Refusal, Sha256, SiteDeclining,
+    NodeId, Note, Objection, Order, Reference, Sha256, SiteDeclining,
 };
 
-use crate::consent::ConsentService;
-use crate::service::OrderService;
+use crate::consent::{ConsentService, Given};
 
 /// An administrator's request about the inbox. Each is answered with the orders that it is about.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,28 +45,23 @@ pub struct SiteItem {
 ///
 /// # Errors
 /// When the state cannot be read, the node would refuse the order, or the log does not take the change.
-pub(crate) async fn answer(
-    consent: &ConsentService,
-    orders: &Arc<OrderService>,
-    request: InboxRequest,
-) -> anyhow::Result<Vec<SiteItem>> {
-    let (digest, command) = match request {
+pub(crate) async fn answer(consent: &ConsentService, request: InboxRequest) -> anyhow::Result<Vec<SiteItem>> {
+    let log = |command| consent.orders.log_for_administrator(Command::Inbox(command));
+    let digest = match request {
         InboxRequest::List => return Ok(without_orders(items(consent, InboxSelection::Open).await?)),
-        InboxRequest::Consent { order: digest } => {
-            let consents = vec![consent.give(&waiting(consent, digest).await?).await?];
-            (digest, InboxCommand::Endorse(vec![Endorsement { order: digest, approvals: Vec::new(), consents }]))
+        InboxRequest::Consent { order } => {
+            if let Given::ForOrder(given) = consent.give(&waiting(consent, order).await?).await? {
+                log(InboxCommand::Endorse(vec![Endorsement { order, approvals: Vec::new(), consents: vec![given] }]))
+                    .await?;
+            }
+            order
         }
         InboxRequest::Decline { order, reason } => {
             waiting(consent, order).await?;
-            (order, InboxCommand::Object(consent.identity.sign(SiteDeclining { order, reason })))
+            log(InboxCommand::Object(consent.identity.sign(SiteDeclining { order, reason }))).await?;
+            order
         }
     };
-    match orders.propose(Command::Inbox(command)).await {
-        OrderReply::Verdict(Verdict { outcome: Ok(_) | Err(Refusal::OrderReplayed), .. }) => {}
-        OrderReply::Verdict(Verdict { outcome: Err(refusal), .. }) => return Err(refusal.into()),
-        OrderReply::Unknown { reason } => bail!("the outcome is unknown ({reason}); list the inbox, and try again"),
-        _ => bail!("the log sent an unexpected response"),
-    }
     Ok(without_orders(items(consent, InboxSelection::Orders(vec![digest])).await?))
 }
 
@@ -89,8 +80,12 @@ async fn items(consent: &ConsentService, select: InboxSelection) -> anyhow::Resu
         let cluster = view.cluster()?;
         let (mut query, mut found) = (InboxQuery { select, from: 0 }, Vec::new());
         loop {
-            let page = inbox_page(&view, &query)?;
-            found.extend(page.entries.into_iter().filter_map(|entry| item(&consent, &cluster, entry)));
+            let mut page = inbox_page(&view, &query)?;
+            consent.orders.mark_vetoed(&mut page);
+            for entry in page.entries {
+                let logged = entry.order.as_ref().map(|order| logged_consents(&view, order)).transpose()?.flatten();
+                found.extend(item(&consent, &cluster, entry, logged));
+            }
             let Some(next) = page.next else { return anyhow::Ok(found) };
             query.from = next;
         }
@@ -99,15 +94,23 @@ async fn items(consent: &ConsentService, select: InboxSelection) -> anyhow::Resu
 }
 
 /// Other orders are left out: they may contain cards' certificates, which only officers may read.
-fn item(consent: &ConsentService, cluster: &ClusterRecord, entry: InboxEntry) -> Option<(SiteItem, Order)> {
-    let order = entry.order.filter(|order| order.body.command.class().needs_consent())?;
+fn item(
+    consent: &ConsentService,
+    cluster: &ClusterRecord,
+    entry: InboxEntry,
+    logged: Option<LoggedConsents>,
+) -> Option<(SiteItem, Order)> {
+    let order = entry.order.filter(|order| order.body.command.class().needs_consent() || logged.is_some())?;
     let is_waiting = entry.state == InboxState::Waiting;
     let (description, can_consent) = match is_waiting.then(|| consent.preview(&order)) {
         Some(Ok(lines)) => (lines, true),
         Some(Err(error)) => ([order.body.describe(), vec![error.to_string()]].concat(), false),
         None => (order.body.describe(), false),
     };
-    let consents_missing = cluster.consents_missing(&order);
+    let (consented_by, consents_missing) = match logged {
+        Some(LoggedConsents { sites, missing }) => (sites, if entry.state.is_open() { missing } else { 0 }),
+        None => (order.consents.iter().map(|given| given.node).collect(), cluster.consents_missing(&order)),
+    };
     let item = SiteItem {
         reference: Reference::of(entry.digest),
         digest: entry.digest,
@@ -116,7 +119,7 @@ fn item(consent: &ConsentService, cluster: &ClusterRecord, entry: InboxEntry) ->
         description,
         posted_by: entry.posted_by.map(|poster| poster.officer),
         approved_by: entry.approved_by,
-        consented_by: order.consents.iter().map(|given| given.node).collect(),
+        consented_by,
         consents_missing,
         objections: entry.objections,
         until: entry.not_after.to_string(),

@@ -7,8 +7,11 @@ use std::sync::Arc;
 use anyhow::{Context as _, ensure};
 use serde::Serialize;
 use warifu_protocol::cluster::ROSTER_FILE_BYTES_MAX;
-use warifu_protocol::{ClusterId, ClusterRecord, Genesis, NodeId, PublicKey, RosterFile, SpkiHash, text};
+use warifu_protocol::{
+    ClusterId, ClusterRecord, ConsentsFile, Genesis, NodeId, PublicKey, RosterChain, RosterFile, SpkiHash, text,
+};
 
+use crate::cluster::roster_trust::{FILE_REFUSED, RosterTrust};
 use crate::config::{KekSource, NodeConfig};
 use crate::kek::{FileKek, KekError, KekProvider as _};
 use crate::keys::NodeKeys;
@@ -17,8 +20,7 @@ use crate::{founding, process, vm_clone};
 /// The genesis, the roster file and the node's keys.
 pub(crate) struct StartFiles {
     pub(crate) genesis: Arc<Genesis>,
-    /// The cluster that the roster file leads to, if the configuration names one.
-    pub(crate) roster: Option<ClusterRecord>,
+    pub(crate) roster: Arc<RosterTrust>,
     pub(crate) keys: NodeKeys,
 }
 
@@ -26,13 +28,19 @@ impl StartFiles {
     pub(crate) fn read(config: &NodeConfig) -> anyhow::Result<Self> {
         let genesis = Arc::new(read_genesis(&config.node.genesis)?);
         let keys = NodeKeys::load(&config.node.keys).context("the node's keys")?;
-        let roster = config.node.roster.as_deref().map(|path| read_roster(path, &genesis)).transpose()?;
+        let file = config.node.roster.as_deref().map(|path| read_roster(path, &genesis)).transpose()?;
+        let roster = Arc::new(RosterTrust { genesis: Arc::clone(&genesis), file, pin: config.node.roster_pin });
         Ok(Self { genesis, roster, keys })
     }
 
-    /// Compares the keys with the roster as these files have it. A store may know a newer one.
+    /// Compares the pin and the keys with the roster as these files have it. A store may know a newer one.
     pub(crate) fn check_own_entry(&self, id: NodeId) -> anyhow::Result<()> {
-        let cluster = self.roster.clone().unwrap_or_else(|| ClusterRecord::founded(&self.genesis));
+        self.roster.check_without_state().context(FILE_REFUSED)?;
+        let cluster = self
+            .roster
+            .file
+            .as_ref()
+            .map_or_else(|| ClusterRecord::founded(&self.genesis), |file| file.cluster().clone());
         let identity = self.keys.identity(id, cluster.cluster).public_key();
         check_entry(&cluster, id, &identity, self.keys.tls.spki_hash())
     }
@@ -64,7 +72,7 @@ pub fn check(config: &NodeConfig) -> anyhow::Result<Checked> {
         notes.push(format!("there is no store in {}; a new node needs `found`", config.node.data.display()));
     }
     match files.check_own_entry(node) {
-        Err(error) if has_store => notes.push(format!("the node starts only if its store knows better: {error}")),
+        Err(error) if has_store => notes.push(format!("the node starts only if its store knows better: {error:#}")),
         checked => checked?,
     }
     match config.kek_source()? {
@@ -105,15 +113,28 @@ pub(crate) fn read_genesis(path: &Path) -> anyhow::Result<Genesis> {
     Genesis::from_toml(&text).context("the genesis is refused")
 }
 
-fn read_roster(path: &Path, genesis: &Genesis) -> anyhow::Result<ClusterRecord> {
-    let size = std::fs::metadata(path).with_context(|| format!("cannot read the roster {}", path.display()))?.len();
+fn read_roster(path: &Path, genesis: &Genesis) -> anyhow::Result<RosterChain> {
+    let refused = || format!("the roster {} is refused", path.display());
+    let RosterFile { orders } = RosterFile::parse(&read_bounded(path, "roster")?).with_context(refused)?;
+    let beside = ConsentsFile::beside(path);
+    let ConsentsFile { consents } = if beside.exists() {
+        serde_json::from_str(&read_bounded(&beside, "consents file")?)
+            .with_context(|| format!("the consents file {} is refused; export the roster again", beside.display()))?
+    } else {
+        ConsentsFile::default()
+    };
+    RosterChain::verify(genesis, orders, &consents).with_context(refused)
+}
+
+fn read_bounded(path: &Path, what: &str) -> anyhow::Result<String> {
+    let unreadable = || format!("cannot read the {what} {}", path.display());
+    let size = std::fs::metadata(path).with_context(unreadable)?.len();
     ensure!(
         size <= ROSTER_FILE_BYTES_MAX as u64,
-        "the roster {} has {size} bytes, which exceeds the size limit",
+        "the {what} {} has {size} bytes, which exceeds the size limit",
         path.display()
     );
-    let text = text::read_file(path).with_context(|| format!("cannot read the roster {}", path.display()))?;
-    RosterFile::follow(&text, genesis).with_context(|| format!("the roster {} is refused", path.display()))
+    text::read_file(path).with_context(unreadable)
 }
 
 /// Fails unless the cluster has this node with these keys.

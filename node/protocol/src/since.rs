@@ -45,6 +45,9 @@ pub const DEALER_APPROVALS_SINCE: u16 = 4;
 /// and the state keeps the order of each open ceremony. It goes by the version in use, which never falls at a node.
 pub const TERMS_SINCE: u16 = 4;
 
+/// Version of log entries from whose use on sites consent to the replacement of a store, or object to it.
+pub const REPLACEMENT_CONSENTS_SINCE: u16 = 4;
+
 /// Something that applying an entry does since a later version than the entry's kind exists.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FeatureGate {
@@ -108,7 +111,7 @@ impl Command {
             | Self::KeyTested(_)
             | Self::DealingOverdue(_) => 2,
             Self::RsaRefresh(_) | Self::Inbox(_) => 3,
-            Self::ConsentDemanded(_) | Self::ReplacementConsented(_) => 4,
+            Self::ConsentDemanded(_) | Self::ReplacementConsented(_) => REPLACEMENT_CONSENTS_SINCE,
             Self::NodeStarted(_)
             | Self::CrlChunk { .. }
             | Self::SessionOpened(_)

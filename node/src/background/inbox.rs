@@ -67,6 +67,10 @@ async fn submit_all(orders: &Arc<OrderService>, state: &StateDatabase, blocked: 
         *blocked = known;
         let Some((place, order)) = next else { return };
         from = place + 1;
+        // Waiting for silent nodes in every pass would hold up the orders behind it.
+        if orders.expected_veto(&order).is_some() {
+            continue;
+        }
         // The inbox shows the outcome, and the next pass repeats a proposal that was lost.
         orders.propose(Command::Order(order)).await;
     }

@@ -11,6 +11,7 @@ use warifu_core::registry::{self, MembershipPlans, ProgramOutdated, Registry as 
 use warifu_protocol::transport::{PeerEntry, PeerId, PeerRoster};
 use warifu_protocol::{ClusterRecord, NodeEntry, NodeId, SpkiHash, StoreId, log_entry_version};
 
+use super::roster_trust::{FILE_REFUSED, RosterTrust};
 use crate::gate::Gate;
 
 /// This node's own keys and store, to be found again in the roster.
@@ -42,6 +43,7 @@ pub struct CurrentCluster {
     overrides: BTreeMap<NodeId, String>,
     peers: Arc<PeerRoster>,
     gate: Arc<Gate>,
+    trust: Option<Arc<RosterTrust>>,
     known: RwLock<Known>,
 }
 
@@ -73,9 +75,14 @@ impl CurrentCluster {
         let log_version = registry::log_version(state)?;
         let known = Known { cluster, plans: Arc::new(state.membership_plans()?), store, log_version };
         let peers = Arc::new(PeerRoster::new(known.cluster.cluster, directory(&known.cluster, &overrides)));
-        let current = Self { own, founder, overrides, peers, gate, known: RwLock::new(known) };
+        let current = Self { own, founder, overrides, peers, gate, trust: None, known: RwLock::new(known) };
         current.judge_self();
         Ok(current)
+    }
+
+    /// Has the roster file checked again while it stands in, because the state may become a pin meanwhile.
+    pub(crate) fn checked_by(self, trust: Arc<RosterTrust>) -> Self {
+        Self { trust: Some(trust), ..self }
     }
 
     /// The transport's directory; it changes with the roster.
@@ -121,10 +128,11 @@ impl CurrentCluster {
         if let Some(outdated) = ProgramOutdated::look(state)? {
             self.gate.outdate(outdated);
         }
+        let file_stands_in = applied.revision() < self.cluster().revision() && !self.drops_file(state, &applied);
         {
             let mut known = self.known.write();
             (known.plans, known.store, known.log_version) = (plans, store, log_version);
-            if applied.revision() < known.cluster.revision() || applied == *known.cluster {
+            if file_stands_in || applied == *known.cluster {
                 return Ok(());
             }
             self.peers.replace(directory(&applied, &self.overrides));
@@ -132,6 +140,13 @@ impl CurrentCluster {
         }
         self.judge_self();
         Ok(())
+    }
+
+    /// A new store keeps its file until its admission is applied, since it would otherwise take itself for replaced.
+    fn drops_file<S: StateStore>(&self, state: &S, applied: &ClusterRecord) -> bool {
+        let is_admitted = applied.node(self.own.node).is_some_and(|entry| self.own.are_of(entry));
+        let refusal = self.trust.as_ref().filter(|_| is_admitted).and_then(|trust| trust.check_file(state).err());
+        refusal.inspect(|error| tracing::error!(%error, "{FILE_REFUSED}")).is_some()
     }
 
     fn judge_self(&self) {

@@ -2,10 +2,12 @@
 
 pub mod admission;
 pub mod current;
+pub(crate) mod departure;
 pub mod leader_changes;
 pub mod membership;
 pub mod peer_watch;
 pub mod replacement;
+pub(crate) mod roster_trust;
 pub mod stale_leader;
 
 pub use current::{CurrentCluster, OwnKeys};

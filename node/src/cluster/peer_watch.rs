@@ -43,8 +43,8 @@ pub struct Comparison {
 
 /// One peer's answer.
 #[derive(Clone, Copy, Debug)]
-struct Peer {
-    node: NodeId,
+pub(super) struct Peer {
+    pub(super) node: NodeId,
     applied: u64,
     clock_offset_millis: i64,
 }
@@ -60,6 +60,11 @@ impl PeerWatch {
     #[must_use]
     pub fn comparisons(&self) -> Vec<(NodeId, Option<Comparison>)> {
         self.peers.lock().iter().map(|(node, (_, comparison))| (*node, *comparison)).collect()
+    }
+
+    /// Returns whether a peer answered the last comparison; `None` for a node that was not asked.
+    pub(crate) fn has_answered(&self, node: NodeId) -> Option<bool> {
+        self.peers.lock().get(&node).map(|(_, comparison)| comparison.is_some())
     }
 
     /// Notes the answers of the nodes that were `asked` at `asked_millis`, when this node had `applied` this index.
@@ -133,7 +138,7 @@ async fn compare(watch: &PeerWatch, context: &NodeContext, raft: &NodeRaft) {
     }
 }
 
-async fn ask(context: &NodeContext, node: NodeId) -> Option<Peer> {
+pub(super) async fn ask(context: &NodeContext, node: NodeId) -> Option<Peer> {
     let (request, sent) = (postcard::to_stdvec(&OrderCall::Status).ok()?, clock::now());
     let reply = context.peers.call(node, Role::Order, &request, INTERVAL).await.ok()?;
     let OrderReply::Status(status) = postcard::from_bytes(&reply).ok()? else { return None };

@@ -30,7 +30,10 @@ pub(super) const ATTEMPT_DEADLINE: Duration = Duration::from_secs(3);
 /// Pause between attempts while there is no leader: a fraction of an election.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
-/// A command that is in the log and applied at the leader.
+/// The position of a command that the leader has [vetoed](InspectEntries::veto).
+const NOT_LOGGED: LogPosition = LogPosition { term: 0, leader: 0, index: 0 };
+
+/// A command that is in the log and applied at the leader, or that the leader has vetoed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Proposed {
     /// Its place. This node may apply it a little later, see
@@ -124,6 +127,9 @@ pub(super) async fn at_leader<S: ReplicatedState, I: InspectEntries>(
     let leader = raft.metrics().borrow_watched().current_leader;
     if leader != Some(*raft.node_id()) {
         return ProposeReply::NotLeader { leader };
+    }
+    if let Some(response) = inspector.veto(&command).await {
+        return ProposeReply::Done { position: NOT_LOGGED, response };
     }
     // Before the inspector dates it.
     let hash = (command.len() > SMALL_MESSAGE_MAX).then(|| sha256(&command));

@@ -10,7 +10,8 @@ use warifu_protocol::limits::{
 use warifu_protocol::transport::RpcRefusal;
 use warifu_protocol::wire::{CeremonyView, CrlDetails, CrlPlace, CrlView, OrderReply, Read, Verdict, View};
 use warifu_protocol::{
-    CardClosing, CeremonyId, Command, LogEntry, LogEntryError, Name, NodeId, OrderId, PeerId, Refusal, SessionClosing,
+    CardClosing, CeremonyId, Command, InboxPage, InboxState, LogEntry, LogEntryError, Name, NodeId, Order, OrderId,
+    PeerId, Refusal, SessionClosing,
 };
 
 use super::context::NodeContext;
@@ -21,6 +22,7 @@ use crate::background::bulk::BulkThread;
 use crate::background::work::Work;
 use crate::budget::Budgets;
 use crate::clock;
+use crate::cluster::departure::Departure;
 use crate::cluster::peer_watch::PeerWatch;
 use crate::raft::Proposed;
 use crate::replicated::NodeRaft;
@@ -28,6 +30,8 @@ use crate::state::StateView;
 
 /// The time that a command may wait for a leader and its commit: several elections.
 pub(super) const PROPOSE_DEADLINE: Duration = Duration::from_secs(8);
+/// The time for this node to apply its administrator's command. After it, the answer shows the state before.
+const OWN_APPLY_DEADLINE: Duration = Duration::from_secs(3);
 /// Credentials in one page of a listing.
 const PAGE_MAX: u16 = 1000;
 
@@ -148,9 +152,40 @@ impl OrderService {
         match self.raft.propose(encoded, PROPOSE_DEADLINE).await {
             Ok(done) => {
                 self.context.metrics.raft_proposal_seconds.observe(started.elapsed().as_secs_f64());
-                said(&done)
+                let reply = said(&done);
+                if let OrderReply::Verdict(Verdict { index: 0, outcome: Err(vetoed) }) = &reply {
+                    self.record_refusal(peer, &command, vetoed).await;
+                }
+                reply
             }
             Err(error) => OrderReply::Unknown { reason: error.to_string() },
+        }
+    }
+
+    /// Proposes a command of this site's administrator, and waits until this node has applied it. A repetition succeeds.
+    pub(crate) async fn log_for_administrator(self: &Arc<Self>, command: Command) -> anyhow::Result<()> {
+        match self.propose(command).await {
+            OrderReply::Verdict(Verdict { index, outcome: Ok(_) | Err(Refusal::OrderReplayed) }) => {
+                self.raft.wait_applied(index, OWN_APPLY_DEADLINE).await;
+                Ok(())
+            }
+            OrderReply::Verdict(Verdict { outcome: Err(refusal), .. }) => Err(refusal.into()),
+            OrderReply::Unknown { reason } => anyhow::bail!("the outcome is unknown ({reason}); try again"),
+            _ => anyhow::bail!("the log sent an unexpected response"),
+        }
+    }
+
+    /// Returns the refusal that the leader would give an order, by the nodes that answered this one lately.
+    pub(crate) fn expected_veto(&self, order: &Order) -> Option<Refusal> {
+        Departure::of(&self.context, order)?.predict(&self.peer_watch).err()
+    }
+
+    /// Shows the complete orders that the leader would refuse as blocked. The registry cannot know of them.
+    pub(crate) fn mark_vetoed(&self, page: &mut InboxPage) {
+        for entry in page.entries.iter_mut().filter(|entry| entry.state == InboxState::Submitting) {
+            if let Some(refusal) = entry.order.as_ref().and_then(|order| self.expected_veto(order)) {
+                entry.state = InboxState::Blocked { reason: refusal.to_string() };
+            }
         }
     }
 
@@ -225,7 +260,11 @@ impl OrderService {
             return Ok(answer.map(View::Directory));
         }
         let view = self.context.state.view().map_err(|error| error.to_string())?;
-        answer(&view, read).map_err(|error| error.to_string())
+        let mut found = answer(&view, read).map_err(|error| error.to_string())?;
+        if let Some(View::Inbox(page)) = &mut found {
+            self.mark_vetoed(page);
+        }
+        Ok(found)
     }
 }
 

@@ -32,6 +32,7 @@ use super::context::NodeContext;
 use super::snapshot_offers::{SnapshotOffer, SnapshotOffers};
 use crate::clock;
 use crate::cluster::membership::plan_members;
+use crate::cluster::roster_trust::{RosterTrust, TrustError};
 use crate::local::AuditWrite;
 use crate::raft::MembershipView;
 use crate::state::{SnapshotError, SnapshotSummary, mark};
@@ -107,6 +108,7 @@ pub struct SnapshotVerifier {
     context: NodeContext,
     scratch: PathBuf,
     offers: Arc<SnapshotOffers>,
+    trust: Arc<RosterTrust>,
     turn: Semaphore,
     forgers: Mutex<BTreeMap<NodeId, Instant>>,
 }
@@ -114,11 +116,16 @@ pub struct SnapshotVerifier {
 impl SnapshotVerifier {
     /// Puts the parts together. `directory` takes the state that is computed, as long as that takes.
     #[must_use]
-    pub fn new(context: NodeContext, directory: &Path, offers: Arc<SnapshotOffers>) -> Self {
+    pub(crate) fn new(
+        context: NodeContext,
+        directory: &Path,
+        offers: Arc<SnapshotOffers>,
+        trust: Arc<RosterTrust>,
+    ) -> Self {
         let scratch = directory.join("snapshot-examined.redb");
         // What a crash left. If it cannot be removed now, the next examination says so.
         let _ = std::fs::remove_file(&scratch);
-        Self { context, scratch, offers, turn: Semaphore::new(1), forgers: Mutex::default() }
+        Self { context, scratch, offers, trust, turn: Semaphore::new(1), forgers: Mutex::default() }
     }
 
     /// Judges the content of a snapshot.
@@ -126,7 +133,7 @@ impl SnapshotVerifier {
     /// This node may have been away while the cluster was changed. The orders that changed it are in the snapshot: they
     /// are followed from the cluster that this node has applied, each under the officers and sites before it, and must
     /// lead to the cluster and the members that the snapshot names. Those of that cluster are asked, or of a newer one
-    /// that this node knows.
+    /// that this node knows. The orders must also satisfy this node's roster pin, or their signers would choose who vouches.
     ///
     /// It may be installed when t other nodes sign that their state was this one at that position, or the administrator
     /// has accepted it, and no more than f sign that it was another one.
@@ -164,14 +171,15 @@ impl SnapshotVerifier {
             return Err(SnapshotRefused::SenderPaused { from });
         }
         let _turn = self.turn.acquire().await.map_err(|error| unable(&error))?;
-        let (state, scratch) = (self.context.state.clone(), self.scratch.clone());
+        let (state, scratch, trust) = (self.context.state.clone(), self.scratch.clone(), Arc::clone(&self.trust));
         let examined = crate::blocking::run(move || {
-            let known = state
-                .view()
-                .map_err(SnapshotError::from)?
-                .cluster()
-                .map_err(|error| SnapshotRefused::Unable { reason: error.to_string() })?;
+            let view = state.view().map_err(SnapshotError::from)?;
+            let known = view.cluster().map_err(|error| SnapshotRefused::Unable { reason: error.to_string() })?;
             let examined = state.examine_snapshot(content, &scratch, known.revision())?;
+            trust.check_snapshot(&view, &examined.orders, &examined.consents).map_err(|error| match error {
+                TrustError::State(_) => SnapshotRefused::Unable { reason: error.to_string() },
+                TrustError::Pin(_) | TrustError::Chain(_) => SnapshotRefused::Unexplained { reason: error.to_string() },
+            })?;
             Ok::<_, SnapshotRefused>((known, examined))
         });
         let (known, examined) = examined.await.map_err(|error| unable(&error))??;

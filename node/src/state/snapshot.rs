@@ -7,9 +7,9 @@ use std::path::Path;
 use warifu_core::registry::{
     self, ClusterRecord, MembershipPlans, Overlay, Pairs, Registry as _, StateStore as _, state_root, table,
 };
-use warifu_protocol::Order;
 use warifu_protocol::canonical::Hasher;
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
+use warifu_protocol::{Consent, NodeId, NodeSigned, Order};
 
 use super::store::{REGISTRY, StateView, WriteView};
 use super::{APPLIED, MARKS, OUTCOMES, POSITION, StateDatabase, corrupt, mark};
@@ -32,7 +32,14 @@ const VALUE_BYTES_MAX: usize = 1 << 20;
 const _: () = assert!(LOG_ENTRY_BYTES_MAX <= VALUE_BYTES_MAX);
 
 /// The tables that [`SnapshotSummary`] is read from. All others are only hashed.
-const EXAMINED: [u8; 4] = [table::CLUSTER, table::LOG_VERSION, table::MEMBERSHIP_PLAN, table::ROSTER_ORDER];
+const EXAMINED: [u8; 6] = [
+    table::CONSENT_DEMAND,
+    table::ROSTER_CONSENTS,
+    table::CLUSTER,
+    table::LOG_VERSION,
+    table::MEMBERSHIP_PLAN,
+    table::ROSTER_ORDER,
+];
 /// Memory for cached pages while a snapshot is examined: all that an honest one has in [`EXAMINED`].
 const SCRATCH_CACHE_BYTES: usize = 32 * 1024 * 1024;
 /// Memory for entries of the tree's buckets, which are written in sorted runs. As they come, each would fall on another
@@ -70,6 +77,8 @@ pub struct SnapshotSummary {
     pub plans: MembershipPlans,
     /// The orders that changed the cluster after the revision that was asked for, as many as one snapshot may bring.
     pub orders: Vec<Order>,
+    /// The sites' consents to the replacements among them.
+    pub consents: Vec<NodeSigned<Consent>>,
 }
 
 /// A consistent view of the registry, kept while applying goes on.
@@ -141,11 +150,16 @@ impl StateDatabase {
             let view = WriteView::open(&transaction)?;
             load_examined(&view, PairReader::new(content)?)?;
             self.check_cluster(&view)?;
+            let consents = registry::roster_consents(&view, after, CHANGES_MAX).map_err(corrupt)?;
             let examined = SnapshotSummary {
                 root: state_root::root(&view).map_err(corrupt)?,
                 cluster: view.cluster().map_err(corrupt)?,
                 plans: view.membership_plans().map_err(corrupt)?,
                 orders: view.roster_orders(after, CHANGES_MAX).map_err(corrupt)?,
+                consents: consents
+                    .into_iter()
+                    .flat_map(|(_, of_one)| of_one.into_iter().take(NodeId::MAX.into()))
+                    .collect(),
             };
             drop(view);
             // Never committed: only this was wanted.
@@ -177,6 +191,11 @@ impl StateDatabase {
             return Err(SnapshotError::Malformed {
                 reason: "it has an older roster or log version than this node has applied",
             });
+        }
+        if registry::consent_rule(&applied).map_err(corrupt)?.holds
+            && !registry::consent_rule(view).map_err(corrupt)?.holds
+        {
+            return Err(SnapshotError::Malformed { reason: "it lacks the rule that replacements need consent" });
         }
         Ok(())
     }

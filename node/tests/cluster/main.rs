@@ -18,6 +18,7 @@ mod old_disks;
 mod pushed_snapshots;
 mod refusals_audited;
 mod repair;
+mod replacements;
 mod roster;
 mod signing;
 mod sites_change;

@@ -15,8 +15,8 @@ use warifu_node::replicated::{Inspector, members};
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
 use warifu_protocol::wire::{OrderCall, OrderReply, Read, View};
 use warifu_protocol::{
-    BootId, Command, LOG_ENTRY_VERSION, LogEntry, NodeEntry, NodeId, Order, OrderCommand, Policy, RosterFile, SpkiHash,
-    StoreId, UnixMillis, verify_roster_chain,
+    BootId, Command, ConsentsFile, LOG_ENTRY_VERSION, LogEntry, NodeEntry, NodeId, Order, OrderCommand, Policy,
+    RosterFile, SpkiHash, StoreId, UnixMillis, verify_roster_chain,
 };
 use warifu_testkit::until_some;
 
@@ -57,6 +57,13 @@ pub(crate) async fn export(cluster: &TestCluster, from: u8, to: &Path) -> anyhow
         }
     }
     std::fs::write(to, serde_json::to_vec(&RosterFile { orders: orders.clone() })?)?;
+    let read = OrderCall::Read(Read::RosterConsents { after: 0 });
+    if let OrderReply::View(Some(View::RosterConsents(kept))) = cluster.call(node_id(from), &read).await?
+        && !kept.is_empty()
+    {
+        let consents = kept.into_iter().flat_map(|(_, consents)| consents).collect();
+        std::fs::write(ConsentsFile::beside(to), serde_json::to_vec(&ConsentsFile { consents })?)?;
+    }
     Ok(orders)
 }
 
@@ -100,7 +107,10 @@ pub(crate) async fn replace(
     tokio::task::spawn_blocking(move || fill(&filled)).await??;
     let command = OrderCommand::ReplaceStore { node: replacement.node.clone(), store: replacement.store };
     let other = if victim == node_id(1) { 2 } else { 1 };
-    must(cluster, other, cluster.order_at(0xa0 + version as u8, version, command, 2)).await?;
+    // The proposer consents last, and so has applied all consents.
+    let consents = |site: &u8| old.node.replacements_need_consent && cluster.is_running(node_id(*site));
+    let sites = Vec::from_iter((1..=NodeId::MAX).rev().filter(consents));
+    must(cluster, other, cluster.change(0xa0 + version as u8, version, command, &sites).await?).await?;
     let file = cluster.directory.path().join(format!("roster-{version}.json"));
     let orders = export(cluster, other, &file).await?;
     cluster.know(&verify_roster_chain(&cluster.genesis, &orders)?.nodes);

@@ -37,7 +37,7 @@ const ORDER_LIFE_MILLIS: u64 = 60 * 60 * 1000;
 pub(crate) struct TestCluster {
     pub(crate) directory: tempfile::TempDir,
     pub(crate) genesis: Arc<Genesis>,
-    officers: Officers,
+    pub(crate) officers: Officers,
     pub(crate) client: PeerClient,
     /// The pinned CA of the holders' certificates.
     pub(crate) holders_authority: Ca,
@@ -272,6 +272,7 @@ impl TestCluster {
             let socket = self.configs[&node_id(*site)].admin_socket();
             match admin::ask(&socket, &AdminRequest::Consent { order: Box::new(order.clone()) }).await? {
                 AdminReply::Consent(consent) => order.consents.push(*consent),
+                AdminReply::ConsentLogged => {}
                 other => bail!("no consent: {other:?}"),
             }
         }

@@ -17,6 +17,7 @@ use warifu_testkit::until_some;
 
 use crate::corrupt_members::changed;
 use crate::pushed_snapshots::{Parts, SNAPSHOT_ENTRIES, cluster, log_until_snapshot, newest_snapshot};
+use crate::replacements;
 use crate::roster::lose_and_replace;
 use crate::support::{TestCluster, node_id, peer_entries};
 
@@ -42,7 +43,12 @@ async fn vouch_falsely(cluster: &mut TestCluster, node: NodeId, mark: Sha256) ->
     Ok(Server::start(config.listen.quic, &keys.tls, roster, &Role::ALL, witness)?)
 }
 
-async fn refusal_of(cluster: &TestCluster, snapshot: &Parts, from: NodeId, to: NodeId) -> anyhow::Result<String> {
+pub(crate) async fn refusal_of(
+    cluster: &TestCluster,
+    snapshot: &Parts,
+    from: NodeId,
+    to: NodeId,
+) -> anyhow::Result<String> {
     match snapshot.push(cluster, from, to, snapshot.position.0).await? {
         Err(CallError::Refused { refusal, .. }) => Ok(refusal.to_string()),
         other => bail!("node {to} does not refuse the snapshot: {other:?}"),
@@ -128,7 +134,7 @@ async fn the_leader_makes_a_new_snapshot_if_too_few_know_the_position_of_its_las
     Ok(())
 }
 
-async fn ask(cluster: &TestCluster, node: NodeId, request: AdminRequest) -> anyhow::Result<AdminReply> {
+pub(crate) async fn ask(cluster: &TestCluster, node: NodeId, request: AdminRequest) -> anyhow::Result<AdminReply> {
     match admin::ask(&cluster.config(node).admin_socket(), &request).await? {
         AdminReply::Error(error) => bail!(error),
         reply => Ok(reply),
@@ -137,7 +143,8 @@ async fn ask(cluster: &TestCluster, node: NodeId, request: AdminRequest) -> anyh
 
 /// Nodes 1 to t survive, and the last of them needs a snapshot.
 async fn a_survivor_accepts_a_snapshot_and_a_lost_store_is_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()> {
-    let mut cluster = cluster(nodes, threshold).await?;
+    let mut cluster = replacements::start(nodes, threshold, nodes, SNAPSHOT_ENTRIES).await?;
+    replacements::until_pinned(&cluster, nodes, &[]).await?;
     let (behind, ahead) = (node_id(threshold), Vec::from_iter((1..threshold).map(node_id)));
     leave_behind(&mut cluster, behind, &ahead).await?;
     for lost in (threshold + 1..=nodes).map(node_id) {
@@ -185,7 +192,7 @@ async fn a_survivor_accepts_a_snapshot_and_a_lost_store_is_replaced(nodes: u8, t
     });
     ensure!(audited.eq(accepted), "{entries:?}");
 
-    // The t survivors vouch for the snapshot of a new store.
+    // The t survivors consent to a new store, and vouch for its snapshot.
     lose_and_replace(&mut cluster, node_id(nodes), 1).await?;
     ensure!(newest_snapshot(&cluster, node_id(nodes)).is_some());
     Ok(())

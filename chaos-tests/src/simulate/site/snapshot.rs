@@ -205,6 +205,7 @@ fn examine(sent: &MemoryStore, after: u64) -> Option<(MemoryStore, SnapshotSumma
         cluster: registry.cluster().ok()?,
         plans: registry.membership_plans().ok()?,
         orders: registry.roster_orders(after, CHANGES_MAX).ok()?,
+        consents: Vec::new(),
     };
     Some((registry, examined))
 }

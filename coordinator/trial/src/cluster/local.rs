@@ -562,6 +562,8 @@ pub(super) fn make_node(
             id,
             genesis: PathBuf::from("..").join(GENESIS_FILE),
             roster,
+            roster_pin: None,
+            replacements_need_consent: false,
             keys: "keys".into(),
             vm_generation_id_file: None,
             data: "data".into(),

@@ -50,7 +50,7 @@ pub use reader::{
     repair_message_key, table,
 };
 pub use records::*;
-pub use replacements::{consent_rule, replacement_consents, roster_consents};
+pub use replacements::{LoggedConsents, consent_rule, logged_consents, replacement_consents, roster_consents};
 pub use roster::{check_rsa_fits, rsa_misfit};
 pub use stops::{StopStanding, check_stop, is_stop_logged, is_stop_misnamed, is_stop_object_known};
 pub use store::{Changes, MemoryStore, Overlay, Pairs, StateStore, StateStoreError};

@@ -3,15 +3,19 @@
 //! Released programs refuse a consent in that order, so each site puts its consent into the log before the order is
 //! submitted. The rule goes by the state and not by an entry's version, which a Byzantine leader chooses.
 
+use warifu_protocol::since::REPLACEMENT_CONSENTS_SINCE;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
-    ClusterRecord, Consent, ConsentDemand, ConsentRule, NodeId, NodeSigned, PublicKey, Refusal, Sha256,
+    ClusterRecord, Consent, ConsentDemand, ConsentRule, NodeId, NodeSigned, Order, OrderCommand, PublicKey, Refusal,
+    Sha256,
 };
 
 use super::context::{ApplyAbort, Context};
+use super::inbox;
 use super::nodes::check_signature;
 use super::reader::{Registry as _, decode, encode, key, read, table};
 use super::store::{Overlay, StateStore, StateStoreError};
+use super::versions::log_version;
 
 /// Consents that the state keeps of one site, which is more than a cluster has stores. A further one replaces the oldest.
 const CONSENTS_KEPT: usize = 16;
@@ -46,6 +50,30 @@ pub fn replacement_consents<S: StateStore>(
         all.extend(given_by(state, node)?);
     }
     Ok(cluster.valid_consents(order, &all))
+}
+
+/// The consents that the log has for an order that replaces a store.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct LoggedConsents {
+    pub sites: Vec<NodeId>,
+    /// The number that it still needs, which is 0 while the rule does not hold.
+    pub missing: u8,
+}
+
+/// Returns the consents to an order, or `None` if it replaces no store or the log is too old to take them.
+///
+/// # Errors
+/// When the store fails.
+pub fn logged_consents<S: StateStore>(state: &S, order: &Order) -> Result<Option<LoggedConsents>, StateStoreError> {
+    if !matches!(order.body.command, OrderCommand::ReplaceStore { .. })
+        || log_version(state)? < REPLACEMENT_CONSENTS_SINCE
+    {
+        return Ok(None);
+    }
+    let cluster = state.cluster()?;
+    let sites = Vec::from_iter(replacement_consents(state, &cluster, order.body.digest())?.iter().map(|one| one.node));
+    let needed = if consent_rule(state)?.holds { cluster.threshold.0 } else { 0 };
+    Ok(Some(LoggedConsents { missing: needed.saturating_sub(sites.len() as u8), sites }))
 }
 
 /// Returns the consents of at most `limit` applied replacements after a revision, each with the revision that it led to.
@@ -94,6 +122,7 @@ pub(super) fn consent<S: StateStore>(
     given.insert(0, signed.clone());
     given.truncate(CONSENTS_KEPT);
     state.put(key(table::CONSENT_GIVEN, &[&[signed.node.get()]]), encode(&given));
+    inbox::note_consented(state, context.now, signed)?;
     Ok(Applied::Done)
 }
 

@@ -2,11 +2,12 @@
 
 use warifu_core::registry::{Registry as _, consent_rule, roster_consents};
 use warifu_protocol::{
-    Command, Consent, ConsentDemand, LogEntry, NodeSigned, Order, PinError, Refusal, RosterChain, Threshold, chain_hash,
+    Command, Consent, ConsentDemand, InboxCommand, InboxState, LogEntry, NodeSigned, Order, PinError, Refusal,
+    RosterChain, SiteDeclining, Threshold, chain_hash,
 };
 use warifu_testkit::{World, identity, node};
 
-use crate::inbox::upgraded;
+use crate::inbox::{entry, post, upgraded};
 use crate::roster::{reach, replacement};
 
 /// Clusters of 2 of 3 and 3 of 5, with their thresholds.
@@ -87,6 +88,27 @@ fn replacement_needs_t_consents_to_that_very_order() {
         world.must(Command::Order(order));
         assert_eq!(chain_of(&world).check_pin(chain_hash(world.cluster(), &[])), Ok(()));
         assert!(consent_rule(&world.store).unwrap().holds, "a site that demanded it is gone, and it still holds");
+    }
+}
+
+#[test]
+fn replacement_waits_in_the_inbox_where_a_site_objects_until_it_consents() {
+    for (mut world, threshold) in clusters() {
+        for site in 1..=threshold {
+            world.must(demand(&world, site));
+        }
+        let order = world.order(replacement(3, 1));
+        world.must(post(&world, &order, "security-1"));
+        let declining = SiteDeclining { order: order.body.digest(), reason: "node 3 runs".parse().unwrap() };
+        let objection = Command::Inbox(InboxCommand::Object(identity(world.cluster(), 1).sign(declining)));
+        world.must(objection.clone());
+        consent_all(&mut world, &order, 2..=threshold);
+        let waiting = entry(&world, &order);
+        assert_eq!((waiting.state, waiting.objections.len()), (InboxState::Waiting, 1));
+        consent_all(&mut world, &order, [1]);
+        let complete = entry(&world, &order);
+        assert_eq!((complete.state, complete.objections.len()), (InboxState::Submitting, 0));
+        world.refuses("after its consent", "inbox-refused", objection);
     }
 }
 

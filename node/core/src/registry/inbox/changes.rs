@@ -16,6 +16,7 @@ use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::nodes::check_signature;
 use crate::registry::orders::{check_cluster, check_time};
 use crate::registry::reader::{Registry as _, encode};
+use crate::registry::replacements::logged_consents;
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
 /// Applies a command. Orders that have ended are skipped, so that one of them does not fail its batch. A command that
@@ -59,6 +60,21 @@ pub(in crate::registry) fn note_applied<S: StateStore>(
         None => return Ok(()),
     };
     entries::write(state, place, InboxEntry { order: Some(order.clone()), state: outcome, ..entry }, now)
+}
+
+/// Records that a site's consent was logged beside an order: it ends the site's objection, and the leader looks at the
+/// inbox again.
+pub(in crate::registry) fn note_consented<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    now: UnixMillis,
+    consent: &NodeSigned<Consent>,
+) -> Result<(), StateStoreError> {
+    let Some((place, mut entry)) = entries::find(state, consent.body.order)? else { return Ok(()) };
+    if !collecting(&entry, now).is_some_and(|order| matches!(order.body.command, OrderCommand::ReplaceStore { .. })) {
+        return Ok(());
+    }
+    entry.objections.retain(|objection| objection.node != consent.node);
+    entries::write(state, Some(place), entry, now)
 }
 
 fn post<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>, posting: &Posting) -> Result<(), ApplyAbort> {
@@ -168,10 +184,12 @@ fn object<S: StateStore>(
     let node = signed.node;
     let (place, mut entry) = existing(state, signed.body.order)?;
     let Some(order) = collecting(&entry, context.now) else { return Ok(()) };
-    if !order.body.command.class().needs_consent() {
-        return Err(Refusal::ConsentUnneeded.into());
-    }
-    if order.consents.iter().any(|consent| consent.node == node) {
+    let has_consented = match logged_consents(state, order)? {
+        Some(logged) => logged.sites.contains(&node),
+        None if order.body.command.class().needs_consent() => order.consents.iter().any(|consent| consent.node == node),
+        None => return Err(Refusal::ConsentUnneeded.into()),
+    };
+    if has_consented {
         return Err(refused(format!("node {node} has consented already; ask an officer to decline the order")));
     }
     if entry.objections.iter().any(|objection| objection.node == node) {

@@ -5,7 +5,7 @@ mod entries;
 mod new_keys;
 mod reads;
 
-pub(super) use changes::{apply, note_applied};
+pub(super) use changes::{apply, note_applied, note_consented};
 pub(super) use entries::clear_ended;
 pub use entries::inbox_revision;
 pub(super) use new_keys::{deal_new_keys, order_new_keys};

@@ -6,7 +6,7 @@ use warifu_protocol::facts::OrderProgress;
 use warifu_protocol::limits::{DUE_REFRESHES_OPEN_MAX, INBOX_COMMAND_ORDERS_MAX, LOG_ENTRY_BYTES_MAX};
 use warifu_protocol::{
     ClusterRecord, Command, InboxEntry, InboxPage, InboxQuery, InboxSelection, InboxState, LogEntry, Order,
-    OrderCommand, Sha256, UnixMillis,
+    OrderCommand, Refusal, Sha256, UnixMillis,
 };
 
 use super::{entries, new_keys};
@@ -144,21 +144,26 @@ fn current<S: StateStore>(
         } else if body.command.needs_files() {
             InboxState::NeedsFiles
         } else {
-            obstacle(state, now, order)?.map_or(InboxState::Submitting, |reason| InboxState::Blocked { reason })
+            try_out(state, now, order)?
         };
     }
     Ok(entry)
 }
 
-/// Tries an order out, and returns the reason why it would be refused.
-fn obstacle<S: StateStore>(state: &S, now: UnixMillis, order: &Order) -> Result<Option<String>, StateStoreError> {
+/// Tries an order out that has all its signatures.
+fn try_out<S: StateStore>(state: &S, now: UnixMillis, order: &Order) -> Result<InboxState, StateStoreError> {
     let bytes = match LogEntry::new(now, Command::Order(order.clone())).in_version(log_version(state)?).encode() {
         Ok(bytes) => bytes,
-        Err(error) => return Ok(Some(error.to_string())),
+        Err(error) => return Ok(InboxState::Blocked { reason: error.to_string() }),
     };
     match apply(&mut Overlay::new(state), u64::MAX, &bytes) {
-        Ok(outcome) => Ok(outcome.verdict.outcome.err().map(|refusal| refusal.to_string())),
-        Err(ApplyError::Outdated(outdated)) => Ok(Some(outdated.to_string())),
+        Ok(outcome) => Ok(match outcome.verdict.outcome {
+            Ok(_) => InboxState::Submitting,
+            // The consents to the replacement of a store are not in the order.
+            Err(Refusal::ConsentsMissing { .. }) => InboxState::Waiting,
+            Err(refusal) => InboxState::Blocked { reason: refusal.to_string() },
+        }),
+        Err(ApplyError::Outdated(outdated)) => Ok(InboxState::Blocked { reason: outdated.to_string() }),
         Err(ApplyError::Store(error)) => Err(error),
     }
 }

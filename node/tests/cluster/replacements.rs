@@ -1,0 +1,284 @@
+//! Officers alone replace no store, a wrong number stops no cluster, and lost disks can still be replaced.
+
+use std::path::PathBuf;
+
+use anyhow::{Context as _, bail, ensure};
+use warifu_core::registry::{encode, key, table};
+use warifu_node::admin::{AdminReply, AdminRequest};
+use warifu_node::cluster::replacement::prepare;
+use warifu_node::keys::NodeKeys;
+use warifu_node::site_inbox::{InboxRequest, SiteItem};
+use warifu_protocol::{
+    Command, Consent, ConsentsFile, InboxCommand, InboxState, NodeEntry, NodeId, Order, OrderCommand, Policy, Posting,
+    RosterFile, Sha256, StoreId, chain_hash, verify_roster_chain,
+};
+use warifu_testkit::{eventually, node_entry, until, until_some};
+
+use crate::corrupt_members::changed;
+use crate::pushed_snapshots::{Parts, SNAPSHOT_ENTRIES, log_until_snapshot, newest_snapshot};
+use crate::roster::{export, must, must_in_time, roster};
+use crate::support::{TestCluster, node_id};
+use crate::vouching::{ask, refusal_of};
+
+/// Entries between two snapshots, so that a replacement fits in.
+const SELDOM: u64 = 4 * SNAPSHOT_ENTRIES;
+
+/// Starts a cluster in which the first `demanding` sites have the setting.
+pub(crate) async fn start(
+    nodes: u8,
+    threshold: u8,
+    demanding: u8,
+    snapshot_entries: u64,
+) -> anyhow::Result<TestCluster> {
+    let mut cluster = TestCluster::found(nodes, threshold, Policy::default())?;
+    cluster.configure(|config| {
+        config.node.replacements_need_consent = config.node.id.get() <= demanding;
+        config.raft.snapshot_entries = snapshot_entries;
+    });
+    cluster.keep_leader();
+    cluster.start_all().await?;
+    Ok(cluster)
+}
+
+async fn pin_at(cluster: &TestCluster, site: u8) -> anyhow::Result<Sha256> {
+    match ask(cluster, node_id(site), AdminRequest::RosterPin).await? {
+        AdminReply::RosterPin(pin) => Ok(pin),
+        other => bail!("no pin: {other:?}"),
+    }
+}
+
+/// Waits until the first `sites` sites print the pin of this chain.
+pub(crate) async fn until_pinned(cluster: &TestCluster, sites: u8, orders: &[Order]) -> anyhow::Result<Sha256> {
+    let pin = chain_hash(cluster.genesis.cluster(), orders);
+    for site in 1..=sites {
+        until("a site prints the pin", async || Ok(pin_at(cluster, site).await.ok() == Some(pin))).await?;
+    }
+    Ok(pin)
+}
+
+fn fails<T>(outcome: anyhow::Result<T>, words: &str) -> anyhow::Result<()> {
+    let error = format!("{:#}", outcome.err().with_context(|| format!("no refusal with `{words}`"))?);
+    ensure!(error.contains(words), "{error}");
+    Ok(())
+}
+
+/// An order of two security officers that gives a site keys of theirs, and another address.
+fn takeover(cluster: &TestCluster, site: u8) -> Order {
+    let port = cluster.config(node_id(site)).listen.quic.port();
+    let node = NodeEntry { address: format!("localhost:{port}"), ..node_entry(site) };
+    cluster.order_at(0xe0, 1, OrderCommand::ReplaceStore { node, store: StoreId::new([7; 16]) }, 2)
+}
+
+fn roster_file(cluster: &TestCluster, name: &str, orders: &[Order]) -> anyhow::Result<PathBuf> {
+    let path = cluster.directory.path().join(name);
+    std::fs::write(&path, serde_json::to_vec(&RosterFile { orders: orders.to_vec() })?)?;
+    Ok(path)
+}
+
+async fn start_fails(cluster: &mut TestCluster, node: NodeId, words: &str) -> anyhow::Result<()> {
+    cluster.start_node(node, false);
+    fails(cluster.ended_node(node).await, words)
+}
+
+async fn post(cluster: &TestCluster, order: &Order) -> anyhow::Result<()> {
+    let batch = order.body.digest();
+    let by = cluster.officers.signature(&Posting::message(batch, batch), "security-1");
+    let command = Command::Inbox(InboxCommand::Post(vec![Posting { order: order.clone(), batch, by }]));
+    cluster.until_proposed(node_id(1), command).await?.outcome?;
+    Ok(())
+}
+
+async fn until_listed(
+    cluster: &TestCluster,
+    site: u8,
+    order: &Order,
+    is_so: impl Fn(&SiteItem) -> bool,
+) -> anyhow::Result<()> {
+    let is_it = |item: &SiteItem| item.digest == order.body.digest() && is_so(item);
+    eventually(async || match ask(cluster, node_id(site), AdminRequest::Inbox(InboxRequest::List)).await? {
+        AdminReply::Inbox(items) if items.iter().any(is_it) => Ok(()),
+        other => bail!("the inbox of site {site} is not as expected: {other:?}"),
+    })
+    .await
+}
+
+async fn officers_alone_replace_nothing(nodes: u8, threshold: u8) -> anyhow::Result<()> {
+    let mut cluster = start(nodes, threshold, threshold - 1, SELDOM).await?;
+    let one_short = format!("{} of {threshold} site", threshold - 1);
+    eventually(async || fails(pin_at(&cluster, 1).await, &one_short)).await?;
+    let (order, last) = (takeover(&cluster, 2), node_id(nodes));
+    let forged_file = roster_file(&cluster, "forged.json", std::slice::from_ref(&order))?;
+    cluster.stop_node(last).await?;
+    cluster.config_mut(last).node.replacements_need_consent = true;
+    cluster.start_node(last, false);
+    until_pinned(&cluster, nodes, &[]).await?;
+
+    post(&cluster, &order).await?;
+    let warns = |item: &SiteItem| {
+        let text = item.description.concat();
+        item.waits_for_this_site && text.contains("node 2 is running") && text.contains("its address changes")
+    };
+    until_listed(&cluster, 1, &order, warns).await?;
+    let consent = AdminRequest::Consent { order: Box::new(order.clone()) };
+    for site in 1..threshold {
+        ensure!(ask(&cluster, node_id(site), consent.clone()).await? == AdminReply::ConsentLogged);
+    }
+    until_listed(&cluster, 1, &order, |item| item.state == InboxState::Waiting && item.consents_missing == 1).await?;
+    fails(ask(&cluster, node_id(1), consent).await, "already consented")?;
+    fails(must(&cluster, 1, order.clone()).await, &one_short)?;
+
+    let applied = cluster.write(last, 9).await?;
+    ask(&cluster, last, AdminRequest::Snapshot).await?;
+    let made = async || Ok(newest_snapshot(&cluster, last).filter(|(index, _)| *index >= applied));
+    let (_, path) = until_some("a snapshot is made", made).await?;
+    let (mut replaced, mut without_rule) = (Parts::read(&path)?, Parts::read(&path)?);
+    let revised = verify_roster_chain(&cluster.genesis, std::slice::from_ref(&order))?;
+    let mut consents = Vec::new();
+    for site in (1..threshold).map(node_id) {
+        let identity = NodeKeys::load(&cluster.config(site).node.keys)?.identity(site, revised.cluster);
+        consents.push(identity.sign(Consent { order: order.body.digest() }));
+    }
+    replaced.content = changed(&replaced.content, |pairs| {
+        pairs.insert(key(table::ROSTER_ORDER, &[&1_u64.to_be_bytes()]), encode(&order));
+        pairs.insert(key(table::ROSTER_CONSENTS, &[&1_u64.to_be_bytes()]), encode(&(1_u64, &consents)));
+        pairs.insert(key(table::CLUSTER, &[]), encode(&revised));
+    });
+    without_rule.content = changed(&without_rule.content, |pairs| drop(pairs.remove(&key(table::CONSENT_DEMAND, &[]))));
+    cluster.stop_node(last).await?;
+    let unconsented = format!("with the consent of {one_short}");
+    for (mut forged, words) in [(replaced, unconsented.as_str()), (without_rule, "lacks the rule")] {
+        forged.position = (forged.position.0 + 100, nodes.into(), forged.position.2 + 1_000);
+        let refusal = refusal_of(&cluster, &forged, last, node_id(1)).await?;
+        ensure!(refusal.contains(words), "{refusal}");
+    }
+
+    std::fs::write(ConsentsFile::beside(&forged_file), serde_json::to_vec(&ConsentsFile { consents })?)?;
+    let config = &mut cluster.config_mut(last).node;
+    (config.roster, config.replacements_need_consent) = (Some(forged_file), false);
+    start_fails(&mut cluster, last, &unconsented).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_of_three_refuse_a_replacement_without_consent_as_order_snapshot_and_roster_file() -> anyhow::Result<()> {
+    officers_alone_replace_nothing(3, 2).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn three_of_five_refuse_a_replacement_without_consent_as_order_snapshot_and_roster_file() -> anyhow::Result<()> {
+    officers_alone_replace_nothing(5, 3).await
+}
+
+/// Makes new keys and an empty store for a stopped node, and returns the order that admits them.
+async fn new_store(cluster: &mut TestCluster, site: u8, version: u64) -> anyhow::Result<Order> {
+    let (node, directory) = (node_id(site), cluster.directory.path().join(format!("new-{site}")));
+    let config = cluster.config_mut(node);
+    (config.node.keys, config.node.data) = (directory.join("keys"), directory.join("data"));
+    let (files, address) = (config.node.clone(), config.listen.quic.to_string());
+    let new = tokio::task::spawn_blocking(move || prepare(&files.keys, &files.data, &files.genesis, node, &address))
+        .await??;
+    Ok(cluster.order_at(0xa0 + site, version, OrderCommand::ReplaceStore { node: new.node, store: new.store }, 2))
+}
+
+async fn lost_disks_are_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()> {
+    let mut cluster = start(nodes, threshold, nodes, SELDOM).await?;
+    let founded = until_pinned(&cluster, nodes, &[]).await?;
+    let survivors = Vec::from_iter((1..=threshold).map(node_id));
+    for site in threshold + 1..=nodes {
+        cluster.stop_node(node_id(site)).await?;
+    }
+    let before_admission = log_until_snapshot(&cluster, &survivors, SNAPSHOT_ENTRIES, 10).await?;
+    let mut chain = Vec::new();
+    for (site, version) in (threshold + 1..=nodes).zip(1..) {
+        let (node, order) = (node_id(site), new_store(&mut cluster, site, version).await?);
+        if version == 1 {
+            post(&cluster, &order).await?;
+        }
+        for survivor in &survivors {
+            let request = if version == 1 {
+                until_listed(&cluster, survivor.get(), &order, |item| item.waits_for_this_site).await?;
+                AdminRequest::Inbox(InboxRequest::Consent { order: order.body.digest() })
+            } else {
+                AdminRequest::Consent { order: Box::new(order.clone()) }
+            };
+            ask(&cluster, *survivor, request).await?;
+        }
+        if version > 1 {
+            must_in_time(&cluster, threshold, &order).await?;
+        }
+        chain.push(order);
+        let pin = until_pinned(&cluster, threshold, &chain).await?;
+        cluster.know(&verify_roster_chain(&cluster.genesis, &chain)?.nodes);
+
+        let file = roster_file(&cluster, &format!("roster-{site}.json"), &chain)?;
+        cluster.config_mut(node).node.roster = Some(file.clone());
+        for (pin, words) in [(Sha256::new([1; 32]), "does not go through"), (founded, "with the consent of 0")] {
+            cluster.config_mut(node).node.roster_pin = Some(pin);
+            start_fails(&mut cluster, node, words).await?;
+        }
+        // The first store takes the newest pin, and the second an older one with the consents since.
+        if version == 1 {
+            cluster.config_mut(node).node.roster_pin = Some(pin);
+        } else {
+            export(&cluster, 1, &file).await?;
+            ensure!(ConsentsFile::beside(&file).exists());
+        }
+        cluster.start_node(node, false);
+        cluster.until_confirmed(&[node]).await?;
+        let (installed, _) = newest_snapshot(&cluster, node).context("the new store got a snapshot")?;
+        ensure!(version > 1 || installed <= before_admission, "{installed} is after {before_admission}");
+    }
+
+    // Its file has an order that the sites never applied, and its state has come as far.
+    let (first, old) = (node_id(1), roster_file(&cluster, "old.json", &[takeover(&cluster, 2)])?);
+    cluster.stop_node(first).await?;
+    cluster.config_mut(first).node.roster = Some(old);
+    cluster.start_node(first, false);
+    until_pinned(&cluster, nodes, &chain).await.map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_survivors_of_three_admit_a_pinned_store_that_gets_an_older_snapshot() -> anyhow::Result<()> {
+    lost_disks_are_replaced(3, 2).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn three_survivors_of_five_admit_two_pinned_stores_by_inbox_and_by_file() -> anyhow::Result<()> {
+    lost_disks_are_replaced(5, 3).await
+}
+
+async fn a_running_node_is_kept(nodes: u8, threshold: u8) -> anyhow::Result<()> {
+    let mut cluster = start(nodes, threshold, 0, SELDOM).await?;
+    for site in threshold + 1..=nodes {
+        cluster.stop_node(node_id(site)).await?;
+    }
+    cluster.write(node_id(1), 9).await?;
+    let leader =
+        cluster.until(node_id(1), "led", |status| status.leader.is_some()).await?.leader.context("a leader")?;
+    let follower = if leader.get() == 1 { 2 } else { 1 };
+    let (wrong, is_running) = (takeover(&cluster, follower), format!("node {follower} is running"));
+    fails(must(&cluster, follower, wrong.clone()).await, &is_running)?;
+    // Three nodes are the fewest that a roster may have.
+    if nodes > 3 {
+        let others = cluster.genesis.body().nodes.iter().filter(|node| node.id != leader).cloned().collect();
+        let removal = cluster.change(0xe1, 1, roster(&cluster, others), &[1, 2, 3]).await?;
+        fails(must(&cluster, leader.get(), removal).await, &format!("node {leader} is running"))?;
+    }
+    post(&cluster, &wrong).await?;
+    let is_blocked =
+        |item: &SiteItem| matches!(&item.state, InboxState::Blocked { reason } if reason.contains(&is_running));
+    until_listed(&cluster, 1, &wrong, is_blocked).await?;
+    // The leader passes the wrong order on its way to this one, and only one of them can be applied.
+    let right = new_store(&mut cluster, nodes, 1).await?;
+    post(&cluster, &right).await?;
+    until_listed(&cluster, 1, &wrong, |item| matches!(item.state, InboxState::Outdated { .. })).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_last_two_of_three_keep_a_running_node_and_replace_a_silent_one() -> anyhow::Result<()> {
+    a_running_node_is_kept(3, 2).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_last_three_of_five_keep_a_running_node_and_replace_a_silent_one() -> anyhow::Result<()> {
+    a_running_node_is_kept(5, 3).await
+}
