@@ -54,7 +54,7 @@ class Cluster:
         self.set_clock(0)
         for site in SITES:
             path = directory / f"site-{site}/node.toml"
-            path.write_text(path.read_text().replace('data = "data"', f'data = "{STORES}/site-{site}"'))
+            path.write_text(path.read_text().replace('data = "data"', f'data = "{STORES}/site-{site}"\nreplacements_need_consent = true'))
             self.warifu("__node", "found", "--config", str(path))
         self.start_sites(*SITES)
         for name in COORDINATORS:

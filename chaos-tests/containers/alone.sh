@@ -43,6 +43,7 @@ desk() {
 }
 
 replace_store() {
+    local officer site
     use_namespace site-3
     lose_volumes 3 data
     set_maintenance true --wait
@@ -52,10 +53,18 @@ replace_store() {
     kubectl exec warifu-node-3 -- sh -c 'rm -rf /kek/keys && mv /tmp/keys/kek /kek/keys'
     kubectl cp warifu-node-3:/tmp/keys keys >/dev/null
     kubectl create secret generic site-3-new --from-file keys
-    desk roster replace-store replacement-3.toml --approve-with real/so-1/so-1.key real/so-2/so-2.key \
-        --passphrase-file real/passphrase --yes | tail -n 3
+    desk roster replace-store replacement-3.toml --order-out replace.json >/dev/null
+    for officer in so-1 so-2; do
+        desk officer approve --order replace.json --key "real/$officer/$officer.key" --passphrase-file real/passphrase --yes
+    done
+    for site in 1 2 4; do
+        kubectl --namespace "site-$site" exec --stdin "warifu-node-$site" -- sh -c 'cat >/tmp/replace.json &&
+            warifu-node admin --socket /tmp/admin.sock consent --order /tmp/replace.json --yes' <replace.json
+    done
+    desk officer submit --order replace.json | tail -n 3
     desk roster export --out roster.json
-    set_maintenance false --wait --set nodes.site-3.secret=site-3-new --set-file roster=roster.json
+    set_maintenance false --wait --set nodes.site-3.secret=site-3-new --set-file roster=roster.json \
+        --set-file rosterConsents=roster.consents.json
     eventually expect '"shares.missing": 0' admin 3 work
     eventually expect '^warifu_node_shares_stored 1$' kubectl get --raw /api/v1/namespaces/site-3/pods/warifu-node-3:7500/proxy/metrics
 }

@@ -237,6 +237,15 @@ groups:
           summary: "A node found a one-time key in its name that it did not generate. Its keys may have been stolen."
           runbook: "deploy/runbooks/rsa-refresh-stalled.md"
 
+      # The rule never ends, so a node that lacks it while another has it is only behind.
+      - alert: WarifuReplacementsNeedNoConsent
+        expr: max(warifu_node_replacements_need_consent) == 0
+        for: 1h
+        labels: { severity: ticket }
+        annotations:
+          summary: "Stores can be replaced without the consent of sites, so two security officers can collect every key."
+          runbook: "deploy/runbooks/consent-rule.md"
+
       - alert: WarifuBackupMissing
         expr: warifu_node_backup_missing == 1
         for: 1h

@@ -77,7 +77,10 @@ impl SignedReport {
     #[must_use]
     pub fn new(facts: Facts, roster_orders: Vec<Order>) -> Self {
         let program = env!("CARGO_PKG_VERSION").to_owned();
-        let report = Report { program, criteria: judge(&facts), facts, roster_orders };
+        let criteria = judge(&facts);
+        // The result equals what is read back from its file.
+        let facts = Facts { replacements_need_consent: None, ..facts };
+        let report = Report { program, criteria, facts, roster_orders };
         Self { format: FORMAT.to_owned(), report, attestations: Vec::new() }
     }
 

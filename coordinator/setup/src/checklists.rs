@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 use std::fmt::{Display, Write as _};
 
+use warifu_coordinator::config::ClientRole;
 use warifu_protocol::{Name, NodeId, OfficerRole};
 
 use crate::file::{Machine, Setup};
 use crate::person::{Duty, Person};
+use crate::run::PIN_FILE;
 
 const INSTALL: &str = "sudo apt install ./warifu.deb";
 const NEW_TLS_KEY: &str = "-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes";
@@ -28,7 +30,25 @@ pub(crate) fn of_person(setup: &Setup, person: &Person<'_>) -> String {
     };
     let machine = person.machine().map_or("your own machine", |machine| machine.address.host());
     let install = (format!("Install the organiser's package on {machine}."), vec![INSTALL.to_owned()]);
-    render(setup, &title, [install].into_iter().chain(steps))
+    let rule = setup.replacements_need_consent.then(|| consent_rule(setup, &person.duty)).flatten();
+    render(setup, &title, [install].into_iter().chain(steps).chain(rule.map(|text| (text, Vec::new()))))
+}
+
+/// Returns a person's part in the rule that replacements need consent.
+fn consent_rule(setup: &Setup, duty: &Duty<'_>) -> Option<String> {
+    let is_at_desk = match duty {
+        Duty::Officer(_) => true,
+        Duty::Client(client) => client.role == ClientRole::Ca,
+        Duty::Site(..) | Duty::Coordinator(_) => false,
+    };
+    is_at_desk.then(|| {
+        format!(
+            "Check that `{PIN_FILE}`, which comes with the signed genesis, holds the cluster id that the officers \
+             noted. Set `WARIFU_ROSTER_PIN` to it wherever you run `warifu`, and `roster_pin` in a registrar's settings. \
+             Enrol no key until `warifu status` says \"replacing a store needs the consent of {} sites\".",
+            setup.threshold
+        )
+    })
 }
 
 /// Returns the checklist of the person who runs the set-up.

@@ -7,12 +7,16 @@ use serde_json::json;
 use warifu_coordinator::config::ClientEntry;
 use warifu_protocol::{Name, NodeId};
 
-use crate::file::Machine;
+use crate::file::{Machine, Setup};
 
 /// Returns a node's configuration.
-pub(crate) fn node(id: NodeId, machine: &Machine, is_trial: bool) -> String {
-    let (etc, keys, data) =
-        if is_trial { ("", "keys", "data") } else { ("/etc/warifu/", "/etc/warifu/node/keys", "/var/lib/warifu-node") };
+pub(crate) fn node(setup: &Setup, id: NodeId, machine: &Machine) -> String {
+    let (etc, keys, data) = if setup.is_trial {
+        ("", "keys", "data")
+    } else {
+        ("/etc/warifu/", "/etc/warifu/node/keys", "/var/lib/warifu-node")
+    };
+    let consent = if setup.replacements_need_consent { "replacements_need_consent = true\n" } else { "" };
     let (quic, http) = (machine.address.listen(), machine.metrics.listen());
     format!(
         r#"# The sample deploy/config/node.toml describes every setting.
@@ -23,7 +27,7 @@ genesis = "{etc}genesis.toml"
 #roster = "{etc}roster.json"
 keys = "{keys}"
 data = "{data}"
-
+{consent}
 [listen]
 quic = "{quic}"
 http = "{http}"

@@ -37,6 +37,9 @@ pub struct Setup {
     pub(crate) liars: Option<u8>,
     #[serde(default)]
     pub(crate) minority_threshold: bool,
+    /// Gives every site the setting of this name, and everybody else the genesis as the roster pin.
+    #[serde(default)]
+    pub replacements_need_consent: bool,
     #[serde(deserialize_with = "sites")]
     pub sites: BTreeMap<NodeId, Machine>,
     pub coordinators: BTreeMap<Name, Machine>,

@@ -46,6 +46,13 @@ impl Setup {
         let mut warnings = Vec::from_iter(no_rsa.map(|error| {
             format!("this cluster cannot have RSA keys, which the national service requires, because {error}")
         }));
+        if !self.replacements_need_consent {
+            warnings.push(
+                "stores can be replaced without the consent of sites, so two security officers can collect every key; \
+                 put `replacements_need_consent = true` at the top of the set-up file"
+                    .to_owned(),
+            );
+        }
         if self.is_trial {
             return warnings;
         }

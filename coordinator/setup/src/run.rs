@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use warifu_client::files::{self, MODE_PUBLIC};
-use warifu_protocol::{ClusterId, Name};
+use warifu_protocol::{ClusterId, Name, Sha256, chain_hash};
 
 use crate::configs::{self, CoordinatorConfig, CoordinatorFiles};
 use crate::entries::{self, Entries};
@@ -19,6 +19,8 @@ use crate::{checklists, founding};
 pub const GENESIS_FILE: &str = "genesis.toml";
 /// The copy of the set-up file in a trial's directory.
 pub const SETUP_FILE: &str = "setup.toml";
+/// The roster pin of a new cluster, in the output directory and in those of officers and clients.
+pub(crate) const PIN_FILE: &str = "roster-pin.txt";
 const CHECKLIST_FILE: &str = "checklist.md";
 
 /// The progress of a set-up.
@@ -39,6 +41,9 @@ pub struct Report {
     pub stage: Stage,
     /// The cluster id, once there is a genesis.
     pub cluster: Option<ClusterId>,
+    /// The roster pin, once the genesis is signed and if replacements need consent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub roster_pin: Option<Sha256>,
     /// The entries that have not come back. Those of clients do not hold up the genesis.
     pub missing_entries: Vec<PathBuf>,
     /// The officers who have not signed the genesis.
@@ -78,15 +83,21 @@ pub fn run(setup: &Setup, directory: &Path) -> Result<Report, SetupError> {
         )
     }));
 
+    let cluster = genesis.map(|document| document.genesis.cluster());
+    let is_pinned = setup.replacements_need_consent && stage == Stage::Signed;
+    let roster_pin = cluster.filter(|_| is_pinned).map(|cluster| chain_hash(cluster, &[]));
+
     output::make_directory(&directory.join(ENTRIES))?;
-    let mut changes = output.write(texts(setup, &entries, text.as_deref().filter(|_| stage == Stage::Signed)))?;
+    let mut changes =
+        output.write(texts(setup, &entries, text.as_deref().filter(|_| stage == Stage::Signed), roster_pin))?;
     if let Some(text) = text.filter(|_| !is_drafted) {
         files::write_new(&genesis_file, text.as_bytes(), MODE_PUBLIC)?;
         changes.written.push(GENESIS_FILE.into());
     }
     Ok(Report {
         stage,
-        cluster: genesis.map(|document| document.genesis.cluster()),
+        cluster,
+        roster_pin,
         missing_entries: entries.missing,
         missing_signatures,
         written: changes.written,
@@ -95,7 +106,12 @@ pub fn run(setup: &Setup, directory: &Path) -> Result<Report, SetupError> {
 }
 
 /// Returns the generated files by their paths in the output directory.
-fn texts(setup: &Setup, entries: &Entries, signed_genesis: Option<&str>) -> BTreeMap<PathBuf, String> {
+fn texts(
+    setup: &Setup,
+    entries: &Entries,
+    signed_genesis: Option<&str>,
+    pin: Option<Sha256>,
+) -> BTreeMap<PathBuf, String> {
     let mut texts = BTreeMap::from([
         ("prometheus/warifu-node.json".into(), configs::targets("site", &setup.sites)),
         ("prometheus/warifu-coordinator.json".into(), configs::targets("coordinator", &setup.coordinators)),
@@ -106,10 +122,12 @@ fn texts(setup: &Setup, entries: &Entries, signed_genesis: Option<&str>) -> BTre
     } else {
         texts.insert(CHECKLIST_FILE.into(), checklists::of_organiser(setup));
     }
+    let pin = pin.map(|pin| format!("{pin}\n"));
+    texts.extend(pin.clone().map(|pin| (PIN_FILE.into(), pin)));
     for person in setup.people() {
         let mut add = |file: &str, text| texts.insert(Path::new(person.name.as_str()).join(file), text);
         match person.duty {
-            Duty::Site(id, machine) => add("node.toml", configs::node(id, machine, setup.is_trial)),
+            Duty::Site(id, machine) => add("node.toml", configs::node(setup, id, machine)),
             Duty::Coordinator(machine) => {
                 let config = CoordinatorConfig {
                     name: &person.name,
@@ -120,7 +138,7 @@ fn texts(setup: &Setup, entries: &Entries, signed_genesis: Option<&str>) -> BTre
                 };
                 add("coordinator.toml", config.to_string())
             }
-            Duty::Officer(_) | Duty::Client(_) => None,
+            Duty::Officer(_) | Duty::Client(_) => pin.clone().and_then(|pin| add(PIN_FILE, pin)),
         };
         if !setup.is_trial {
             add(CHECKLIST_FILE, checklists::of_person(setup, &person));

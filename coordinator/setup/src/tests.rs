@@ -153,6 +153,23 @@ fn the_first_run_gives_configurations_targets_and_checklists() {
 }
 
 #[test]
+fn the_consent_rule_gives_a_setting_a_pin_and_a_step_and_its_absence_a_warning() {
+    for has_rule in [true, false] {
+        let organiser = Organiser::signed();
+        organiser.edit("setup.toml", "need_consent = true", &format!("need_consent = {has_rule}"));
+        let report = organiser.run().expect("a run");
+        let node = NodeConfig::from_toml(&organiser.read("out/site-4/node.toml")).expect("a node accepts it");
+        assert_eq!(node.node.replacements_need_consent, has_rule);
+        assert_eq!(report.warnings.concat().contains("two security officers can collect every key"), !has_rule);
+        for person in ["so-1", "ca-desk"] {
+            let pin = fs::read_to_string(organiser.path(format!("out/{person}/roster-pin.txt"))).ok();
+            assert_eq!(pin, report.cluster.filter(|_| has_rule).map(|cluster| format!("{cluster}\n")));
+            assert_eq!(organiser.read(&format!("out/{person}/checklist.md")).contains("Enrol no key until"), has_rule);
+        }
+    }
+}
+
+#[test]
 fn the_genesis_is_written_once_and_handed_out_when_every_officer_has_signed() {
     let organiser = Organiser::with_entries();
     let drafted = organiser.run().expect("the second run");

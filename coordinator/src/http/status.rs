@@ -65,6 +65,7 @@ pub(super) async fn status(
         suites: is_v3.then_some(readiness.suites),
         warnings: is_v3.then_some(readiness.warnings),
         refresh: RefreshProgress::attested(refreshes, facts.liars).filter(|_| is_v3).cloned(),
+        consent_rule: app.nodes.consent_rule.lock().clone().filter(|_| version >= ApiVersion::V4),
         nodes,
     }))
 }

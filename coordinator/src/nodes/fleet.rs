@@ -14,11 +14,12 @@ use warifu_coordinator_core::{Fleet, MonotonicMillis, Rules, StopRules};
 use warifu_protocol::since::TREE_SIGNATURES_SINCE;
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CrlView, OrderCall, OrderReply};
-use warifu_protocol::{ClusterId, ClusterRecord, CredentialId, Name, NodeId, ReceiptQuorum, Threshold};
+use warifu_protocol::{ClusterId, ClusterRecord, ConsentRule, CredentialId, Name, NodeId, ReceiptQuorum, Threshold};
 
 use super::background;
 use super::batches::{self, Queued};
 use super::call::{CallFailure, CallNode, NodeRequest};
+use super::consent_rule::keep_consent_rule;
 use super::crls::keep_crls;
 use super::probe::keep_status;
 use super::roster::keep_roster;
@@ -62,6 +63,8 @@ pub(crate) struct Nodes {
     pub(super) crls: Mutex<Option<Vec<CrlView>>>,
     /// RSA keys by the number of nodes that have their shares, once enough nodes have agreed on them.
     pub(crate) rsa_keys: Mutex<Option<BTreeMap<u8, u64>>>,
+    /// Whether replacements need consent, once enough nodes have agreed on it.
+    pub(crate) consent_rule: Mutex<Option<ConsentRule>>,
     /// Notified when a CRL is uploaded through this coordinator.
     pub(crate) crls_brought: Notify,
     /// Keys whose shares made up no signature, with when that was last seen.
@@ -103,6 +106,7 @@ impl Nodes {
             rsa_turns: Semaphore::new(turns.clamp(*RSA_TURNS.start(), *RSA_TURNS.end())),
             crls: Mutex::default(),
             rsa_keys: Mutex::default(),
+            consent_rule: Mutex::default(),
             crls_brought: Notify::new(),
             faulty_keys: Mutex::default(),
             terminal_offset_millis: AtomicI64::new(0),
@@ -116,6 +120,7 @@ impl Nodes {
         tasks.spawn(stop.clone().run_until_cancelled_owned(keep_roster(Arc::clone(&nodes))));
         tasks.spawn(stop.clone().run_until_cancelled_owned(keep_crls(Arc::clone(&nodes))));
         tasks.spawn(stop.clone().run_until_cancelled_owned(keep_rsa_keys(Arc::clone(&nodes))));
+        tasks.spawn(stop.clone().run_until_cancelled_owned(keep_consent_rule(Arc::clone(&nodes))));
         nodes
     }
 

@@ -3,6 +3,7 @@
 mod background;
 mod batches;
 mod call;
+mod consent_rule;
 mod crls;
 mod evidence;
 mod facts;

@@ -22,6 +22,8 @@ async fn new_fields_go_only_to_callers_that_ask_for_them() {
     let status =
         async |version: &str| caller.get_with(paths::STATUS, &format!("{API_VERSION_HEADER}: {version}")).await;
     let newest = API_VERSION.number();
+    let knows_rule = async || Ok(fixture.client("watch").status().await?.consent_rule.is_some_and(|rule| rule.holds));
+    warifu_testkit::until("the coordinator knows the consent rule", knows_rule).await.unwrap();
     let unasked = caller.get(paths::STATUS).await;
     assert_eq!(fields(&unasked), FIRST_STATUS);
     assert!(!unasked.head.contains(API_VERSION_HEADER), "{}", unasked.head);
@@ -33,6 +35,7 @@ async fn new_fields_go_only_to_callers_that_ask_for_them() {
         assert!(fields(&answer).contains(&"login_reasons".to_owned()), "{answer:?}");
         assert!(answer.head.contains(&format!("{API_VERSION_HEADER}: {given}")), "{}", answer.head);
         let body = String::from_utf8_lossy(&answer.body);
+        assert_eq!(body.contains("consent_rule"), given >= 4);
         for field in ["suites", "warnings", "clock_wrong", "lag_millis"] {
             assert_eq!(body.contains(field), given >= 3, "{field} in version {given}");
         }

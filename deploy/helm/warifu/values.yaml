@@ -7,6 +7,8 @@ imagePullSecrets: []
 genesis: ""
 # The text of roster.json, for a member that was added or replaced by order.
 roster: ""
+# The text of roster.consents.json, if the export wrote one.
+rosterConsents: ""
 
 # The members of this release, by name. The name is also that of the member's Service.
 #

@@ -105,6 +105,11 @@ fn print(report: &Report, out: &Path, next: &str, console: Console) {
     console.data(report, || {
         let mut lines = vec![format!("{} file(s) written in {}", report.written.len(), out.display())];
         lines.extend(report.cluster.map(|cluster| format!("cluster {cluster}")));
+        lines.extend(
+            report
+                .roster_pin
+                .map(|pin| format!("roster pin {pin}: replacing a store needs consent once t sites have started")),
+        );
         if !report.missing_entries.is_empty() {
             let names = report.missing_entries.iter().filter_map(|entry| entry.file_name()?.to_str());
             lines.push(format!("missing entries: {}", names.collect::<Vec<_>>().join(", ")));

@@ -7,6 +7,7 @@ use warifu_api::ApiClient;
 use warifu_api::{NodeReport, RsaKeysAtSites, StatusAnswer};
 use warifu_client::connection::ConnectionError;
 use warifu_core::officer_reserve;
+use warifu_protocol::ConsentRule;
 use warifu_protocol::health::{LAG_MILLIS_MAX, RefreshProgress};
 
 use crate::args::ConnectionArgs;
@@ -41,6 +42,7 @@ fn text(status: &StatusAnswer) -> String {
         table(header, status.nodes.iter().map(row)),
     ];
     lines.extend(remarks(&status.nodes));
+    lines.push(consent_rule(status.consent_rule.as_ref(), status.threshold));
     lines.push(match status.reasons.as_slice() {
         [] if status.signers_ready < u64::from(status.threshold) => format!(
             "signing is possible in sessions that are already open; for new sessions, {} nodes are ready and {} are \
@@ -62,6 +64,18 @@ fn text(status: &StatusAnswer) -> String {
     lines.extend(status.rsa_keys.iter().flatten().map(|at| rsa_keys(*at, status.threshold)));
     lines.extend(status.refresh.iter().flat_map(refresh));
     lines.join("\n")
+}
+
+fn consent_rule(rule: Option<&ConsentRule>, threshold: u8) -> String {
+    let standing = match rule {
+        Some(rule) if rule.holds => return format!("replacing a store needs the consent of {threshold} sites"),
+        Some(rule) => format!(
+            "STORES CAN BE REPLACED WITHOUT CONSENT ({} of {threshold} sites demand it)",
+            rule.demanded_by.len()
+        ),
+        None => "NOT KNOWN whether replacing a store needs consent (never before version 0.4.0)".to_owned(),
+    };
+    format!("{standing}; without that rule, two security officers can collect every key: see the runbook consent-rule")
 }
 
 fn refresh(RefreshProgress { due, rsa_due, waits_for }: &RefreshProgress) -> Vec<String> {
@@ -209,6 +223,7 @@ mod tests {
             tree_signatures: None,
             suites: None,
             refresh: None,
+            consent_rule: None,
             warnings: None,
             nodes: nodes.collect(),
         }
@@ -288,6 +303,20 @@ mod tests {
             Some(1_000),
             "a terminal goes by the other sites"
         );
+    }
+
+    #[test]
+    fn warns_of_two_security_officers_unless_replacements_are_known_to_need_consent() {
+        for (holds, words) in [
+            (Some(true), "needs the consent of 3 sites"),
+            (Some(false), "WITHOUT CONSENT (1 of 3"),
+            (None, "NOT KNOWN"),
+        ] {
+            let consent_rule = holds.map(|holds| ConsentRule { holds, demanded_by: Vec::from_iter(NodeId::new(2)) });
+            let said = text(&StatusAnswer { consent_rule, ..answer(&[], 0) });
+            assert!(said.contains(words), "{said}");
+            assert_eq!(said.contains("two security officers can collect every key"), holds != Some(true), "{said}");
+        }
     }
 
     #[test]

@@ -181,6 +181,7 @@ mod tests {
             tree_signatures: None,
             suites: None,
             refresh: None,
+            consent_rule: None,
             warnings: None,
             nodes,
         }

@@ -29,7 +29,11 @@ async fn a_report_is_computed_from_the_sites_and_signed_in_turn() -> anyhow::Res
     check_facts(&signed.report.facts)?;
     let met = with_status(&signed, Status::Met);
     ensure!(met == "K6 K8 R4 R5 A2", "{met}: {:#?}", signed.report.criteria);
-    ensure!(with_status(&signed, Status::NotMet).starts_with("K5 K7"), "one administrator made a backup");
+    ensure!(
+        with_status(&signed, Status::NotMet).starts_with("K4 K5 K7"),
+        "stores need no consent, and one administrator made a backup"
+    );
+    ensure!(signed.to_html().contains("Replacing a store needs no consent of sites"));
     ensure!(!signed.to_html().contains(NAME) && signed.to_html().contains("=SUM(1) &lt;b&gt;"));
     for (code, officer, words, expected) in [
         (1, 2, "--from today --to today", "exists"),

@@ -84,6 +84,7 @@ pub(super) fn storage(facts: &Facts, found: &mut Findings) {
             "Each site protects its KEK file apart from its data, and nobody has access to the files of {threshold} sites."
         ));
     }
+    replacements(facts, found);
     let Some(refresh) = &facts.refresh else {
         let text = text!("シェアの更新状況を読み取れなかった。", "The progress of refreshes could not be read.");
         found.add(Outcome::Unknown, text);
@@ -94,6 +95,24 @@ pub(super) fn storage(facts: &Facts, found: &mut Findings) {
         "コーディネーターの報告によると、シェアの更新を待つ鍵は {due} 件、更新を妨げている拠点は {blocking} か所である。更新が済むまで、古いシェアは有効なままである。",
         "As the coordinator reports, keys due for a refresh: {due}; sites that block it: {blocking}. Old shares stay valid until their refresh."
     ));
+}
+
+fn replacements(facts: &Facts, found: &mut Findings) {
+    let threshold = facts.cluster.threshold.0;
+    match facts.replacements_need_consent {
+        Some(true) => found.add(Outcome::Passed, text!(
+            "報告書の作成時点で、ストアの交換には {threshold} 拠点の同意が必要である。",
+            "When this report was prepared, replacing a store needed the consent of {threshold} sites."
+        )),
+        Some(false) => found.add(Outcome::Failed, text!(
+            "ストアの交換に拠点の同意が不要であるため、セキュリティ責任者 2 名がすべての鍵を集められる。{threshold} 拠点が replacements_need_consent を設定する必要がある。",
+            "Replacing a store needs no consent of sites, so two security officers can collect every key. {threshold} sites must set replacements_need_consent."
+        )),
+        None => found.add(Outcome::Unknown, text!(
+            "ストアの交換に拠点の同意が必要かどうかを読み取れなかった。この規則がなければ、セキュリティ責任者 2 名がすべての鍵を集められる。",
+            "Whether replacing a store needs the consent of sites could not be read. Without that rule, two security officers can collect every key."
+        )),
+    }
 }
 
 pub(super) fn module(facts: &Facts, found: &mut Findings) {

@@ -32,6 +32,10 @@ pub struct Facts {
     pub crls: Option<Crls>,
     /// The refreshes that are due. This is the only fact that rests on the coordinator's word.
     pub refresh: Option<RefreshProgress>,
+    /// Whether replacing a store needs the consent of t sites. A report has it only as a finding, because the released
+    /// format takes no further fact.
+    #[serde(skip)]
+    pub replacements_need_consent: Option<bool>,
     pub bindings: Vec<Binding>,
     pub endings: Vec<Ending>,
     pub changes: Vec<ClusterChange>,

@@ -83,6 +83,7 @@ pub(super) fn facts() -> Facts {
         sites: (1..=5).map(|number| Site { node: node(number), status: Some(status(number)) }).collect(),
         gaps: Vec::new(),
         refresh: Some(RefreshProgress::default()),
+        replacements_need_consent: Some(true),
         keys: Some(Keys {
             groups: vec![
                 group(KeyOrigin::Dealt, CredentialState::Active, 1_204),

@@ -43,10 +43,11 @@ fn a_sound_cluster_fails_only_the_certified_module() {
 #[test]
 fn each_defect_fails_its_criteria_and_no_other() {
     type Case = (&'static str, fn(&mut Facts));
-    let cases: [Case; 34] = [
+    let cases: [Case; 35] = [
         ("K1 K5", |facts| keys(facts).without_dual_control = 1),
         ("K3 K5", |facts| facts.cluster.nodes[1].sealing_key = facts.cluster.nodes[0].sealing_key.clone()),
         ("K4 K5", |facts| facts.refresh.as_mut().expect("known").waits_for.push(node(2))),
+        ("K4 K5", |facts| facts.replacements_need_consent = Some(false)),
         ("K5 K6", |facts| keys(facts).repeated_holders = 1),
         ("K5 K6", |facts| keys(facts).repeated_keys = 1),
         ("K5 K7", |facts| incident(facts, IncidentKind::BackedUp)),
@@ -97,6 +98,15 @@ fn imported_keys_and_kek_files_need_a_person() {
     assert_eq!(with_status(facts.clone(), Status::Met), "K4 K6 K8 R4 R5 A2", "two files are fewer than t");
     site(&mut facts).kek_in_token = false;
     assert_eq!(with_status(facts, Status::Met), "K6 K8 R4 R5 A2");
+}
+
+#[test]
+fn an_unknown_consent_rule_is_not_met_and_the_rule_adds_no_field_to_the_file() {
+    let unknown = Facts { replacements_need_consent: None, ..facts() };
+    assert_eq!(with_status(unknown.clone(), Status::NotMet), "K4 K5");
+    let signed = unsigned(unknown);
+    assert!(signed.to_html().contains("two security officers can collect every key"));
+    assert!(!signed.to_json().contains("replacements_need_consent"));
 }
 
 #[test]

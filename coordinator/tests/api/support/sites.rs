@@ -488,7 +488,10 @@ impl Sites {
             Read::Directory(_) => Some(View::Directory(warifu_protocol::directory::DirectoryAnswer::Indexing)),
             Read::RsaKeys => Some(View::RsaKeys([(5, 3)].into())),
             Read::Ceremony(_) | Read::History(_) | Read::Dealing(_) | Read::Revocations(_) | Read::Inbox(_) => None,
-            Read::Facts(_) | Read::RosterConsents { .. } | Read::ConsentRule => None,
+            Read::Facts(_) | Read::RosterConsents { .. } => None,
+            Read::ConsentRule => {
+                Some(View::ConsentRule(warifu_protocol::ConsentRule { holds: true, demanded_by: Vec::new() }))
+            }
             Read::Crls => Some(View::Crls(self.said.lock().crls.clone())),
             Read::CrlsAfter(None) => {
                 let place = (SpkiHash::new([1; 32]), Sha256::new([2; 32]));

@@ -22,6 +22,7 @@ claims, each mounted at /NAME), and optionally `env` and `maintenance`.
 {{- $values := .root.Values -}}
 {{- $settings := get $values .role -}}
 {{- $files := list $values.genesis $values.roster -}}
+{{- with $values.rosterConsents }}{{ $files = append $files . }}{{ end -}}
 {{- range .members }}{{ $files = append $files .config }}{{ end -}}
 metadata:
   labels:

@@ -1,5 +1,6 @@
 {{- $files := dict "genesis.toml" .Values.genesis }}
 {{- with .Values.roster }}{{ $_ := set $files "roster.json" . }}{{ end }}
+{{- with .Values.rosterConsents }}{{ $_ := set $files "roster.consents.json" . }}{{ end }}
 {{- range include "warifu.members" . | fromJson }}
 {{- range . }}{{ $_ := set $files .file .config }}{{ end }}
 {{- end }}

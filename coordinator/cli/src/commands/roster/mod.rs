@@ -74,12 +74,12 @@ pub(crate) enum RosterCommand {
         order: Box<OrderArgs>,
     },
     /// Readmit a node with a new store after it lost its disk
-    #[command(after_help = "Needs two security officers, but no consent from sites.\n\n\
+    #[command(after_help = "Needs two security officers, and the consent of t sites if `warifu status` says so.\n\n\
         Examples:\n  \
         warifu-node init --replace data --genesis genesis.toml --dir keys-2 --id 3 \\\n    \
         --address site-3.example:7400 > replacement-3.toml\n  \
         warifu roster replace-store replacement-3.toml --genesis genesis.toml \\\n    \
-        --approve-with so-1.key so-2.key")]
+        --approve-with so-1.key --inbox")]
     ReplaceStore {
         /// Output of `warifu-node init --replace`
         file: PathBuf,

@@ -36,6 +36,7 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
     step.update("asking the sites");
     let sites = state::sites(&reader).await?;
     let (crls, refresh) = (state::crls(auditor, progress).await?, state::refresh(auditor).await);
+    let replacements_need_consent = state::replacements_need_consent(auditor).await;
     let keys = state::keys(auditor, &step, progress).await?;
     drop(step);
 
@@ -55,6 +56,7 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
         keys,
         crls,
         refresh,
+        replacements_need_consent,
         bindings,
         endings,
         changes: cluster_changes(history.records, orders, &history.times, period),

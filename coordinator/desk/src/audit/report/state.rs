@@ -69,6 +69,12 @@ pub(super) async fn refresh(auditor: &Auditor) -> Option<RefreshProgress> {
     auditor.api()?.status().await.ok()?.refresh
 }
 
+/// Older nodes and coordinators refuse the question, which must not fail the report.
+pub(super) async fn replacements_need_consent(auditor: &Auditor) -> Option<bool> {
+    let view = agreed(auditor, Read::ConsentRule, &crate::Silent).await.ok()??;
+    if let View::ConsentRule(rule) = view { Some(rule.holds) } else { None }
+}
+
 pub(super) async fn crls(auditor: &Auditor, progress: &dyn Progress) -> Result<Option<Crls>, AuditError> {
     let mut crls = Vec::new();
     let mut after = None;
