@@ -45,7 +45,7 @@ fn a_node_deals_only_with_its_own_threshold_and_members_and_for_the_whole_roster
         // Nodes 1 and 2 would get all seeds of node 3, whose exponent is the one share that they lack.
         ("2 of 4, for three", 2, &[1, 3, 4, 5], &[1, 3], &[1, 2, 3], false),
         ("2 of 4, for all", 2, &[1, 3, 4, 5], &[1, 3], roster, false),
-        ("4 of 6", 4, &[1, 2, 3, 4, 5, 6], &[1, 2, 3, 4], roster, false),
+        ("4 of 6", 4, &[1, 2, 3, 4, 5, 6], &[1, 2, 4, 5], roster, false),
         ("fewer new members", 3, roster, &[1, 2, 3], &[1, 2, 3, 4], false),
         ("other old members", 3, &[1, 2, 3, 4, 6], &[1, 2, 4], roster, false),
     ] {
