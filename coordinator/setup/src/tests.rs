@@ -266,7 +266,11 @@ fn doubtful_choices_get_a_warning() {
     let site = |id: u8| format!("{id} = {{ address = 's{id}:7400', metrics = 's{id}:7500' }}");
     let sites = (6..=11).map(site).collect::<Vec<_>>().join("\n");
     for (old, new, words) in [
-        (between("threshold = 3", "1 = {"), &*format!("threshold = 6\n[sites]\n{sites}\n"), "cannot have RSA keys"),
+        (
+            between("threshold = 3", "1 = {"),
+            &*format!("threshold = 6\nreplacements_need_consent = true\n[sites]\n{sites}\n"),
+            "cannot have RSA keys",
+        ),
         ("jpki-auth-ca.pem", "old.pem", "the certificate of `cas.jpki` expired at "),
         ("jpki-auth-ca.pem", "other.pem", "`cas.jpki.policies` has none of the certificate's own policies"),
         ("so-3 = \"security-officer\"", "", "security officer has no reserve"),
