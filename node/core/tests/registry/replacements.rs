@@ -98,7 +98,7 @@ fn replacement_waits_in_the_inbox_where_a_site_objects_until_it_consents() {
             world.must(demand(&world, site));
         }
         let order = world.order(replacement(3, 1));
-        world.must(post(&world, &order, "security-1"));
+        world.must(post(&world, &order, "op-1"));
         let declining = SiteDeclining { order: order.body.digest(), reason: "node 3 runs".parse().unwrap() };
         let objection = Command::Inbox(InboxCommand::Object(identity(world.cluster(), 1).sign(declining)));
         world.must(objection.clone());
