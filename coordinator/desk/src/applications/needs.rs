@@ -135,7 +135,9 @@ async fn find_notes(sites: &Sites, dossiers: &[Dossier], needs: &mut [Need]) -> 
     for (dossier, need) in dossiers.iter().zip(needs) {
         let Need::Orders(changes) = need else { continue };
         let (credential, first) = (changes.row.credential, claims.len());
-        claims.extend(dossier.possible_notes().map(|note| Claim::Noted(Annotation { credential, note })));
+        // Before a binding, the registrar must not hide an earlier note by naming another source of the licence.
+        let notes = if changes.bind { dossier.possible_notes().into() } else { vec![dossier.note()] };
+        claims.extend(notes.into_iter().map(|note| Claim::Noted(Annotation { credential, note })));
         open.push((dossier, changes, first..claims.len()));
     }
     let shown = sites.check(&claims).await?;

@@ -130,10 +130,10 @@ impl Sitting {
         let dossiers = loop {
             let mut dossiers = registrar.client.dossiers(&Stage::RUNNING).await?;
             dossiers.retain(|dossier| only.is_empty() || only.contains(&dossier.id()));
-            let needs = needs(inbox.sites(), &inbox.desk().cluster, suite, &dossiers).await?;
-            let is_coming =
-                |(dossier, need): &(&Dossier, Need)| matches!(need, Need::Certificate(_)) && dossier.problem.is_none();
-            let coming = dossiers.iter().zip(needs).filter(is_coming).count();
+            let may_come = |dossier: &&Dossier| dossier.issued.is_none() && dossier.problem.is_none();
+            let uncertified: Vec<Dossier> = dossiers.iter().filter(may_come).cloned().collect();
+            let needs = needs(inbox.sites(), &inbox.desk().cluster, suite, &uncertified).await?;
+            let coming = needs.iter().filter(|need| matches!(need, Need::Certificate(_))).count();
             if coming < fewest {
                 (fewest, until) = (coming, Instant::now() + CERTIFICATE_DEADLINE);
             }
