@@ -1,6 +1,8 @@
 //! Lies about applications that take more than one altered answer, and an operator who gets ahead of an application.
 
 use std::fs;
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
 
 use anyhow::{Context as _, ensure};
 use rcgen::{PublicKeyData as _, SigningKey as _};
@@ -8,6 +10,7 @@ use serde_json::{Value, json};
 use warifu_api::Problem;
 use warifu_application::{Application, RegistrarClient, Stage};
 use warifu_client::clock::now;
+use warifu_console::ConsoleConfig;
 use warifu_desk::applications::{Anchors, Sitting};
 use warifu_desk::{Request, Silent};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr};
@@ -133,11 +136,41 @@ async fn before_acceptance(office: &mut Office, real: &Signed, believed: &mut Be
     invent(office, real, &forged, "new").await?;
     believed.unless(office.prepare(Step::Accept, &forged).await, "anchors do not vouch");
     ensure!(office.prepare(Step::Refuse, &forged).await?.warning().is_none());
+    let page = offer_in_console(office).await?;
+    believed.0.extend((!page.contains("anchors do not vouch")).then(|| "the console offers a forgery".to_owned()));
     let anchors = office.registrar.anchors.take();
-    ensure!(office.prepare(Step::Accept, &forged).await?.warning().is_some());
+    let page = offer_in_console(office).await?;
+    believed.0.extend((!page.contains("トラストアンカーがありません")).then(|| "the console does not warn".to_owned()));
     office.registrar.anchors = anchors;
     office.desk_to_registrar.be_honest();
     Ok(())
+}
+
+/// Returns the page that a console shows before its officer accepts all applications.
+async fn offer_in_console(office: &Office) -> anyhow::Result<String> {
+    let (desk, officer_key) = (office.true_inbox.desk().clone(), office.run.cluster.officers.files[0].clone());
+    let registrar = Some(office.registrar.clone());
+    let console = warifu_console::start(ConsoleConfig { port: 0, desk, officer_key, registrar }).await?;
+    let invitation = console.invite();
+    let (host, entrance) = invitation.trim_start_matches("http://").split_once('/').context("an address")?;
+    let http = |request: &str, cookie: &str, form: &str| {
+        let (mut stream, mut response) = (TcpStream::connect(host)?, String::new());
+        write!(stream, "{request} HTTP/1.0\r\nhost: {host}\r\norigin: http://{host}\r\ncookie: {cookie}\r\n")?;
+        write!(
+            stream,
+            "content-type: application/x-www-form-urlencoded\r\ncontent-length: {}\r\n\r\n{form}",
+            form.len()
+        )?;
+        stream.read_to_string(&mut response).map(|_| response)
+    };
+    let after = |text: String, start: &str| {
+        let value = text.split(start).nth(1).and_then(|rest| rest.split([';', '"', '\r']).next());
+        value.map(str::to_owned).with_context(|| format!("no {start} in {text}"))
+    };
+    let cookie = after(http(&format!("GET /{entrance}"), "", "")?, "set-cookie: ")?;
+    let token = after(http("GET /applications", &cookie, "")?, r#"name="token" value=""#)?;
+    let offer = after(http("POST /applications/accept", &cookie, &format!("token={token}"))?, "location: ")?;
+    Ok(http(&format!("GET {offer}"), &cookie, "")?)
 }
 
 async fn after_acceptance(office: &Office, real: &Signed, believed: &mut Believed) -> anyhow::Result<()> {
@@ -306,6 +339,10 @@ async fn the_registrar_waits_for_facts_and_gives_the_ca_only_a_csr_that_they_pro
     });
     waits_for("does not have the holder's key").await?;
     ensure!(!office.csr_file(&signed).exists());
+    let genuine = eventually(async || Ok(office.true_inbox.sites().csr_of(signed.credential()).await?)).await?;
+    fs::write(office.csr_file(&signed), genuine.pem + &pem)?;
+    let is_gone = async || office.dossier(&signed).await.map(|_| !office.csr_file(&signed).exists());
+    until("a file with a second CSR is removed", is_gone).await?;
 
     relay.edit(move |_, body| edit_at(body, "/pem", &|value| *value = json!(pem)));
     office.complete(Step::Deal, &signed).await?;
