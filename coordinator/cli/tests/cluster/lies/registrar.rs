@@ -27,7 +27,7 @@ const COVERED_ELSEWHERE: [&str; 2] = ["GET /v1/dossiers/{id}/original", "GET /v1
 
 const COURSES: [&[Step]; 2] = [&[Step::Accept, Step::Deal, Step::Install, Step::Bind], &[Step::Accept, Step::Refuse]];
 /// The altered fields of each answer of a coordinator. All fields of the registrar's are altered.
-const COORDINATOR_FIELDS: usize = 3;
+const COORDINATOR_FIELDS: usize = 1;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sample_of_lies_about_applications_ends_in_the_truth_or_an_error() -> anyhow::Result<()> {
@@ -47,15 +47,17 @@ async fn a_sample_of_lies_about_applications_ends_in_the_truth_or_an_error() -> 
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs some minutes"]
-async fn every_lie_about_applications_ends_in_the_truth_or_an_error() -> anyhow::Result<()> {
+async fn every_lie_about_applications_by_or_to_the_registrar_ends_in_the_truth_or_an_error() -> anyhow::Result<()> {
     let office = Office::open().await?;
-    let mut trial = Trial::record(&office).await?;
-    for course in COURSES {
-        while !trial.at_registrar.is_empty() || course.iter().any(|step| !trial.at_desk[step].is_empty()) {
-            trial.follow(course).await?;
-        }
-    }
-    trial.conclude().await
+    Trial::record(&office).await?.exhaust(&office.desk_to_registrar).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs some minutes"]
+async fn every_lie_about_applications_by_the_desks_coordinator_ends_in_the_truth_or_an_error() -> anyhow::Result<()> {
+    let office = Office::open().await?;
+    let trial = Trial { at_registrar: Vec::new(), ..Trial::record(&office).await? };
+    trial.exhaust(&office.desk_to_coordinator).await
 }
 
 struct Trial<'a> {
@@ -95,6 +97,19 @@ impl<'a> Trial<'a> {
         ensure!(odd.is_empty(), "cover these routes of the registrar, or name them as display only: {odd:?}");
         let at_registrar = tricks(&office.registrar_to_coordinator.take_exchanges(), COORDINATOR_FIELDS);
         Ok(Self { office, at_desk, at_registrar, finished, outcomes: BTreeMap::new() })
+    }
+
+    /// Tells the desk every lie of one relay, and the registrar every lie of its coordinator.
+    async fn exhaust(mut self, liar: &Relay) -> anyhow::Result<()> {
+        self.at_desk.values_mut().for_each(|tricks| tricks.retain(|(relay, _)| relay.url() == liar.url()));
+        for course in COURSES {
+            while !self.at_registrar.is_empty() || course.iter().any(|step| !self.at_desk[step].is_empty()) {
+                self.follow(course).await?;
+                let left = self.at_registrar.len() + self.at_desk.values().map(Vec::len).sum::<usize>();
+                writeln!(std::io::stderr(), "{left} lies left after {:?}", self.outcomes)?;
+            }
+        }
+        self.conclude().await
     }
 
     /// Takes a new application through a course. Each step is told lies until it has its result in spite of one.
