@@ -1,7 +1,9 @@
 //! A coordinator or registrar that lies. Each run must end in the true result or in an error, judged at the nodes.
 
 mod applications;
+mod desk;
 mod office;
 mod registrar;
 mod relay;
 mod tamper;
+mod workflows;

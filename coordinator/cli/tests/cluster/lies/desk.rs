@@ -1,0 +1,368 @@
+//! Every answer in each of the desk's workflows is dropped, replayed, altered, and swapped for another holder's.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::io::Write as _;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, ensure};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use serde_json::{Value, json};
+use warifu_api::paths;
+use warifu_client::card::{Card as _, CardAlgorithm};
+use warifu_client::clock::now;
+use warifu_client::files::{self, MODE_SECRET};
+use warifu_client::keys::{KeyKind, TerminalKey};
+use warifu_desk::credential::card_of;
+use warifu_protocol::{InboxState, SubjectFields, UnixMillis};
+use warifu_testkit::eventually;
+use warifu_threshold::rsa::{KeySize, SecretKey};
+use warifu_trial::cluster::{Holder, LocalCluster, NewHolder};
+use warifu_trial::pki::list_times;
+
+use super::relay::{Answer, Exchange, Relay};
+use super::tamper::{Lie, Trick, edit_at, tricks};
+use super::workflows::{Given, Truth, WORKFLOWS, Workflow};
+use crate::commands::{Desk, Ended};
+use crate::{READY, Running, running};
+
+/// The coordinator's routes that no workflow calls, each with the reason why it needs no lies here.
+const OTHER_ROUTES: [(&[&str], &str); 5] = [
+    (&[paths::SESSIONS, paths::CRLS, paths::OFFICERS, paths::OPENAPI], "display only"),
+    (&[paths::OBJECT_VERSION], "used only where the result is called unverified"),
+    (&[paths::ROSTER_CONSENTS], "forged in the tests of `warifu_desk::facts`, as it needs a replaced store"),
+    (&[paths::AUDIT], "each node signs its answer, and nothing changes"),
+    (
+        &[
+            paths::SIGN,
+            paths::SESSION_CLOSE,
+            paths::SESSION_CLOSE_BY_CARD,
+            paths::SESSIONS_BY_CARD,
+            paths::CREDENTIAL_BY_CARD,
+            paths::CREDENTIAL_OF_HOLDER,
+        ],
+        "for terminals",
+    ),
+];
+/// Commands, each with the request that gets another holder's answer and is not carried out.
+const SAMPLE: [(&str, &str); 9] = [
+    ("credential import --rsa-key", "POST /v1/dealings/{id}"),
+    ("credential csr", "GET /v1/credentials/{id}/csr"),
+    ("credential install", "POST /v1/orders"),
+    ("credential bind ", "POST /v1/facts"),
+    ("credential revoke", "POST /v1/orders"),
+    ("receipts update", "GET /v1/stops/{id}"),
+    ("officer inbox approve {reference} --yes --no-wait", "POST /v1/orders"),
+    ("crl fetch", "POST /v1/crls/{id}"),
+    ("crl update", "POST /v1/crls/{id}/pieces/{id}"),
+];
+/// Workflows that run at once. They mostly wait.
+const AT_ONCE: usize = 3;
+/// A dealer waits for minutes for a dealing that never began. A command that is ended has claimed nothing.
+const LIE_DEADLINE: Duration = Duration::from_secs(45);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_route_is_covered_and_a_sample_of_lies_ends_in_the_truth_or_an_error() -> anyhow::Result<()> {
+    let run = running().await?;
+    let sample = async |workflow: &Workflow| {
+        let (other, recorded) = record(&run, workflow).await?;
+        for (_, route) in SAMPLE.iter().filter(|(command, _)| workflow.command.starts_with(command)) {
+            let is_it = |trick: &Trick| trick.lie == Lie::Replay && trick.route == *route;
+            let trick = tricks(&recorded, 0).into_iter().find(is_it).context(*route)?;
+            ensure!(tell(&run, workflow, &other, &trick).await? == "an error", "`{}` with {trick}", workflow.command);
+        }
+        Ok(Vec::from_iter(recorded.iter().map(|one| template(&one.request.route()))))
+    };
+    // A CRL is refused after a later one.
+    let (crls, others): (Vec<_>, Vec<_>) = WORKFLOWS.iter().partition(|one| one.command.starts_with("crl"));
+    let all = stream::iter(others).map(&sample).buffer_unordered(AT_ONCE).chain(stream::iter(crls).then(&sample));
+    let mut known = BTreeSet::from_iter(all.try_concat().await?);
+    known.extend(OTHER_ROUTES.iter().flat_map(|(paths, _)| paths.iter().map(|path| template(path))));
+    let description: Value = run.cluster.client(LocalCluster::CLIENT_CA, READY)?.get(paths::OPENAPI).await?;
+    let described = description["paths"].as_object().context("paths")?.keys();
+    let new = Vec::from_iter(described.filter(|path| !known.contains(&template(path))));
+    ensure!(new.is_empty(), "cover these routes by a workflow, or name them as display only: {new:?}");
+    run.cluster.stop();
+    Ok(())
+}
+
+/// `WARIFU_LIE_FIELDS` sets the number of fields that are altered in each answer.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs some minutes"]
+async fn every_lie_to_the_desk_ends_in_the_truth_or_an_error() -> anyhow::Result<()> {
+    let fields = std::env::var("WARIFU_LIE_FIELDS").map_or(Ok(1), |text| text.parse())?;
+    let sweep = async |workflow: &Workflow| {
+        let (mut next, mut outcomes) = (0, BTreeMap::<&str, usize>::new());
+        loop {
+            let run = running().await?;
+            let (other, recorded) = record(&run, workflow).await?;
+            let (all, mut abandoned) = (tricks(&recorded, fields), 0);
+            let uploads = all.iter().any(|trick| trick.route.contains("/dealings/") || trick.route.contains("/crls/"));
+            // Four abandoned dealings or uploads would make the nodes refuse the next, whatever the relay says.
+            while let Some(trick) = all.get(next).filter(|_| abandoned < 4) {
+                let outcome = tell(&run, workflow, &other, trick).await?;
+                abandoned += usize::from(uploads && outcome != "the truth");
+                *outcomes.entry(outcome).or_default() += 1;
+                next += 1;
+            }
+            run.cluster.stop();
+            if next >= all.len() {
+                return anyhow::Ok(writeln!(std::io::stderr(), "{outcomes:?}: {}", workflow.command)?);
+            }
+        }
+    };
+    let results: Vec<_> = stream::iter(WORKFLOWS).map(sweep).buffer_unordered(AT_ONCE).collect().await;
+    let failures = Vec::from_iter(results.into_iter().filter_map(Result::err).map(|error| format!("{error:#}")));
+    ensure!(failures.is_empty(), "{}", failures.join("\n\n"));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_holders_credential_is_neither_bound_nor_stopped() -> anyhow::Result<()> {
+    let mut run = running().await?;
+    let (here, absent) = (Case::new(&run, Given::Certificate).await?, Case::new(&run, Given::Certificate).await?);
+    let (relay, before) = (Relay::of_coordinator(&run.cluster)?, absent.row(&run).await?);
+    // One of three sites is down, which must change nothing.
+    run.cluster.stop_node(warifu_testkit::node(3));
+    for (other, has_facts) in
+        [(absent.fill("{credential}"), true), (absent.fill("{credential}"), false), ("ab".repeat(16), false)]
+    {
+        let own = here.fill("{credential}");
+        relay.behave(move |request, forward| {
+            let Answer { status, body } = forward(request).filter(|_| has_facts || request.path != paths::FACTS)?;
+            Some(Answer { status, body: body.to_string().replace(&own, &other).parse().ok()? })
+        });
+        for command in [
+            "credential bind {holder} --kind mnc --card own/card.json --pin-file own/pin +0 +1",
+            "credential revoke {holder} --no-wait +0",
+            "credential revoke --list list.csv --no-wait +0",
+        ] {
+            let Ended { code, out, err } = here.run(&run, command, Some(&relay), READY).await?;
+            ensure!(matches!(code, Some(1 | 3)) && absent.row(&run).await? == before, "{command}: {out}{err}");
+        }
+    }
+    eventually(async || here.must(&run, "credential note {holder} Checked +0").await).await?;
+    relay.behave(|request, forward| forward(request).filter(|_| request.path != paths::FACTS));
+    let stopped = here.run(&run, "credential revoke {holder} --no-wait +0", Some(&relay), READY).await?;
+    ensure!(stopped.code == Some(0), "a stop needs no facts: {}", stopped.err);
+    run.cluster.stop();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_that_the_coordinator_only_lists_as_made_is_not_believed() -> anyhow::Result<()> {
+    let run = running().await?;
+    let (mut case, relay) = (Case::new(&run, Given::RsaKey).await?, Relay::of_coordinator(&run.cluster)?);
+    case.keep_reference(&case.must(&run, "credential rename {holder} --common-name Renamed --inbox +0").await?);
+    for (command, state) in [
+        ("officer inbox approve {reference} --yes @1", InboxState::Done { at: UnixMillis(1) }),
+        ("officer inbox decline {reference} --reason No @1", InboxState::Expired),
+    ] {
+        let (state, is_dropped) = (serde_json::to_value(state)?, AtomicBool::new(false));
+        relay.behave(move |request, forward| {
+            if request.path == paths::INBOX {
+                is_dropped.store(true, Ordering::Relaxed);
+                return Some(Answer { status: 200, body: json!({ "index": 1 }) });
+            }
+            let mut answer = forward(request)?;
+            if is_dropped.load(Ordering::Relaxed) {
+                edit_at(&mut answer.body, "/entries/*/state", &|value| value.clone_from(&state));
+            }
+            Some(answer)
+        });
+        let Ended { code, out, err } = case.run(&run, command, Some(&relay), READY).await?;
+        ensure!(code == Some(3) && err.contains("the sites do not confirm it"), "{command}: {out}{err}");
+    }
+
+    let (from, until) = list_times(now());
+    let der = run.cluster.jpki.crl(2, &[], from, until)?;
+    let this_update = warifu_pki::Crl::parse(&der)?.this_update();
+    fs::write(case.directory.join("cards.crl"), der)?;
+    relay.edit(move |_, body| {
+        edit_at(body, "/crls/*/number", &|value| *value = json!("2"));
+        edit_at(body, "/crls/*/this_update", &|value| *value = json!(this_update));
+    });
+    let said = case.run(&run, "crl fetch cards.crl --dir crls +0", Some(&relay), READY).await?.out;
+    ensure!(said.contains("was applied"), "{said}");
+    run.cluster.stop();
+    Ok(())
+}
+
+/// Returns a route's path, with `{}` for each parameter.
+fn template(route: &str) -> String {
+    let parts = route.split('/').skip(1).map(|part| if part.starts_with('{') { "{}" } else { part });
+    parts.collect::<Vec<_>>().join("/")
+}
+
+/// Runs a workflow through an honest relay.
+async fn record(run: &Running, workflow: &Workflow) -> anyhow::Result<(Case, Vec<Exchange>)> {
+    let (mut case, relay) = (Case::prepared(run, workflow).await?, Relay::of_coordinator(&run.cluster)?);
+    let ended = case.run(run, workflow.command, Some(&relay), READY).await?;
+    let is_verified = ended.code == Some(0) && !ended.err.contains("UNVERIFIED");
+    ensure!(is_verified, "`{}` fails without a lie: {}{}", workflow.command, ended.out, ended.err);
+    case.keep_reference(&ended);
+    eventually(async || case.judge(run, &workflow.truth).await).await?;
+    Ok((case, relay.take_exchanges()))
+}
+
+/// Runs a workflow for a new holder with one lie, and names its outcome.
+async fn tell(run: &Running, workflow: &Workflow, other: &Case, trick: &Trick) -> anyhow::Result<&'static str> {
+    let (mut case, relay) = (Case::prepared(run, workflow).await?, Relay::of_coordinator(&run.cluster)?);
+    let (before, told) = (other.row(run).await?, trick.play(&relay));
+    let timeout = if workflow.command.starts_with("officer inbox") { "" } else { " --timeout 4" };
+    let ended = case.run(run, &format!("{}{timeout}", workflow.command), Some(&relay), LIE_DEADLINE).await?;
+    let context = format!("`{}` with {trick} said:\n{}{}", workflow.command, ended.out, ended.err);
+    case.keep_reference(&ended);
+    // A coordinator can hide an order from the inbox's listing.
+    let is_idle = ended.out.contains("the inbox has no such orders");
+    let is_written = matches!(workflow.truth, Truth::Csr(file) if case.directory.join(case.fill(file)).exists());
+    if (ended.code == Some(0) && !is_idle) || is_written || ended.out.contains("safe to destroy") {
+        eventually(async || case.judge(run, &workflow.truth).await).await.context(context.clone())?;
+    }
+    ensure!(other.row(run).await? == before, "another holder has changed: {context}");
+    Ok(match ended.code {
+        _ if !told.is_told() => "no lie",
+        Some(0) if is_idle => "nothing to sign",
+        Some(0) => "the truth",
+        Some(1..=3) => "an error",
+        None => "still waiting",
+        Some(_) => anyhow::bail!("a crash: {context}"),
+    })
+}
+
+/// The holder and the files of one run.
+struct Case {
+    directory: PathBuf,
+    values: BTreeMap<&'static str, String>,
+}
+
+impl Case {
+    async fn prepared(run: &Running, workflow: &Workflow) -> anyhow::Result<Self> {
+        let mut case = Self::new(run, workflow.given).await?;
+        if workflow.command.contains("--rsa-key") {
+            fs::create_dir(case.directory.join("keys"))?;
+            run.cluster.deposit_second_key(&case.directory.join("keys"), &case.fill("{holder}"))?;
+        }
+        for command in workflow.before {
+            case.keep_reference(&case.must(run, command).await?);
+        }
+        ensure!(
+            workflow.command.starts_with("receipts") || case.judge(run, &workflow.truth).await.is_err(),
+            "the result of `{}` holds beforehand",
+            workflow.command
+        );
+        Ok(case)
+    }
+
+    async fn new(run: &Running, given: Given) -> anyhow::Result<Self> {
+        static NUMBERS: AtomicU32 = AtomicU32::new(700_000);
+        let (cluster, number) = (&run.cluster, NUMBERS.fetch_add(1, Ordering::Relaxed).to_string());
+        let (holder, terminal) = (format!("dr-{number}"), TerminalKey::generate(KeyKind::Ed25519)?);
+        let (directory, id, key, clinic) =
+            (run.directory.path().join(&holder), terminal.terminal, terminal.public(), LocalCluster::CLINIC);
+        fs::create_dir(&directory)?;
+        for (file, text) in [
+            ("list.csv", format!("holder,common_name,serial_number\n{holder},Taro Mihon,{number}\n")),
+            ("names.csv", format!("holder,kanji\n{holder},見本\n")),
+            ("terminals.csv", format!("terminal,public_key,facility,name\n{id},{key},{clinic},{holder}\n")),
+            ("officer.toml", format!("id = '{holder}'\nrole = 'auditor'\nkey = '{key}'\n")),
+            ("seed", hex::encode(rand::random::<[u8; 32]>())),
+        ] {
+            files::write_new(&directory.join(file), text.as_bytes(), MODE_SECRET)?;
+        }
+        let new =
+            NewHolder { holder: holder.parse()?, subject: SubjectFields::new("JP", None, "Taro Mihon", &number)? };
+        let mut values = BTreeMap::from([("{holder}", holder), ("{number}", number), ("{terminal}", id.to_string())]);
+        if given >= Given::RsaKey {
+            let credential =
+                cluster.import(&new, SecretKey::generate(KeySize::Rsa2048, &mut rand::rngs::OsRng)).await?;
+            values.insert("{credential}", credential.to_string());
+            if given >= Given::Certificate {
+                cluster.certify(credential, &["Medical Doctor"]).await?;
+                let (own, algorithm, terminal) =
+                    (directory.join("own"), CardAlgorithm::EcdsaP384Sha384, TerminalKey::load(&run.clinic)?);
+                let doctor =
+                    Holder::equip(cluster, &own, credential, clinic, LocalCluster::CLIENT_CLINIC, algorithm, terminal)?;
+                values.insert("{card}", card_of(&doctor.card()?.certificate()?)?.to_string());
+                if given >= Given::Card {
+                    cluster.bind(credential, &mut doctor.card()?, &doctor.pin()?).await?;
+                }
+                if given >= Given::Session {
+                    let session = doctor.log_in(cluster, &own.join("session.json"), KeyKind::Ed25519, 5).await?;
+                    values.insert("{session}", session.session().to_string());
+                }
+            }
+        }
+        Ok(Self { directory, values })
+    }
+
+    fn fill(&self, text: &str) -> String {
+        self.values.iter().fold(text.to_owned(), |text, (name, value)| text.replace(name, value))
+    }
+
+    /// Keeps the reference of an order that a command has left in the inbox.
+    fn keep_reference(&mut self, ended: &Ended) {
+        if let Some((reference, _)) = ended.out.lines().find_map(|line| line.split_once("  waits for")) {
+            self.values.entry("{reference}").or_insert_with(|| reference.to_owned());
+        }
+    }
+
+    async fn run(&self, run: &Running, line: &str, relay: Option<&Relay>, deadline: Duration) -> anyhow::Result<Ended> {
+        let (officers, mut command) = (&run.cluster.officers, Desk { run }.command(&[]));
+        for word in self.fill(line).split(' ') {
+            match word.split_at(1) {
+                ("+", place) => command.arg("--approve-with").arg(&officers.files[place.parse::<usize>()?]),
+                ("@", place) => command.arg("--key").arg(&officers.files[place.parse::<usize>()?]),
+                _ => command.arg(word),
+            };
+        }
+        if line.contains(['+', '@']) {
+            command.arg("--passphrase-file").arg(&officers.passphrase_file).args(line.contains('+').then_some("--yes"));
+        }
+        let [out, err] = ["out", "err"].map(|file| self.directory.join(file));
+        command.current_dir(&self.directory).envs(relay.map(|relay| ("WARIFU_API", relay.url())));
+        let (mut child, until) = (
+            command.stdout(fs::File::create(&out)?).stderr(fs::File::create(&err)?).spawn()?,
+            Instant::now() + deadline,
+        );
+        while child.try_wait()?.is_none() && Instant::now() < until {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+        child.kill()?;
+        Ok(Ended { code: child.wait()?.code(), out: fs::read_to_string(out)?, err: fs::read_to_string(err)? })
+    }
+
+    async fn must(&self, run: &Running, line: &str) -> anyhow::Result<Ended> {
+        let ended = self.run(run, line, None, READY).await?;
+        ensure!(ended.code == Some(0), "`{line}`: {}{}", ended.out, ended.err);
+        Ok(ended)
+    }
+
+    /// Returns the holder's credential as the sites sign it.
+    async fn row(&self, run: &Running) -> anyhow::Result<String> {
+        let (desk, keys) =
+            (run.cluster.desk(READY), [warifu_desk::directory::Lookup::Holder(self.fill("{holder}").parse()?)]);
+        Ok(format!("{:?}", eventually(async || Ok(desk.sites()?.look_up(&keys).await?)).await?))
+    }
+
+    async fn judge(&self, run: &Running, truth: &Truth) -> anyhow::Result<()> {
+        match truth {
+            Truth::Csr(file) => {
+                ensure!(
+                    fs::read(self.directory.join(self.fill(file)))? == fs::read(self.directory.join("true.csr"))?,
+                    "a false CSR"
+                );
+            }
+            Truth::Shown(command, text) | Truth::Gone(command, text) => {
+                let (shown, text) = (self.must(run, command).await?.out.replace([' ', '\n'], ""), self.fill(text));
+                ensure!(
+                    shown.contains(&text) == matches!(truth, Truth::Shown(..)),
+                    "`{command}` and `{text}`: {shown}"
+                );
+            }
+        }
+        Ok(())
+    }
+}
