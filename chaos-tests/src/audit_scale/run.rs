@@ -13,7 +13,7 @@ use warifu_client::cluster::Trust;
 use warifu_desk::Silent;
 use warifu_desk::audit::{Auditor, Coverage, SearchResult};
 use warifu_protocol::audit_query::{Filter, Gap, KIND_SIGNATURE, Records};
-use warifu_protocol::{ClusterRecord, LogId, NodeId, OfficerRole, UnixMillis};
+use warifu_protocol::{LogId, NodeId, OfficerRole, UnixMillis};
 use warifu_testkit::DAY;
 use warifu_trial::cluster::LocalCluster;
 
