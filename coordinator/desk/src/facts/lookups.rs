@@ -5,7 +5,7 @@ use std::ops::Deref;
 use std::time::Duration;
 
 use warifu_protocol::directory::{FacilityRow, HolderRow, Lookup, TerminalRow};
-use warifu_protocol::facts::{Answer, OrderProgress, Question};
+use warifu_protocol::facts::{Answer, Question};
 use warifu_protocol::wire::ObjectRef;
 use warifu_protocol::{CredentialId, Name, NodeId, ObjectVersion, Sha256, SubjectFields, TerminalId};
 
@@ -85,12 +85,6 @@ impl Sites {
     pub(crate) async fn shares(&self, ids: &[CredentialId]) -> Result<Option<Vec<Fact<Vec<NodeId>>>>, FactsError> {
         let nodes = |answer| if let Answer::Shares(nodes) = answer { Some(Fact(nodes)) } else { None };
         self.typed(ids, Question::Shares, nodes).await
-    }
-
-    /// Returns the progress of the order with each digest, or `None` after a fallback.
-    pub async fn progress(&self, orders: &[Sha256]) -> Result<Option<Vec<Fact<OrderProgress>>>, FactsError> {
-        let progress = |answer| if let Answer::Order(progress) = answer { Some(Fact(progress)) } else { None };
-        self.typed(orders, Question::Order, progress).await
     }
 
     /// Returns those of the facilities that were enrolled.
