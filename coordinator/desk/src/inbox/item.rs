@@ -171,7 +171,7 @@ pub(super) fn false_entry(reason: &str) -> OrderError {
 
 #[cfg(test)]
 mod tests {
-    use warifu_protocol::{ClusterId, OfficerSignature, OrderCommand};
+    use warifu_protocol::{ClusterId, OfficerSignature};
     use warifu_testkit::{NOW, Officers, name, order_body, unapproved};
 
     use super::*;
