@@ -7,7 +7,7 @@ use std::time::Duration;
 use warifu_protocol::directory::{FacilityRow, HolderRow, Lookup, TerminalRow};
 use warifu_protocol::facts::{Answer, Question};
 use warifu_protocol::wire::ObjectRef;
-use warifu_protocol::{CredentialId, Name, NodeId, ObjectVersion, Sha256, SubjectFields, TerminalId};
+use warifu_protocol::{CredentialId, Name, NodeId, ObjectVersion, SubjectFields, TerminalId};
 
 use super::error::FactsError;
 use super::sites::Sites;
