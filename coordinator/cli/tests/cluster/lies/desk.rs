@@ -65,6 +65,8 @@ const LIE_DEADLINE: Duration = Duration::from_secs(45);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_route_is_covered_and_a_sample_of_lies_ends_in_the_truth_or_an_error() -> anyhow::Result<()> {
+    // It keeps the cores busy for a minute.
+    let _alone = crate::ALONE.lock().await;
     let run = running().await?;
     let sample = async |workflow: &Workflow| {
         let (other, recorded) = record(&run, workflow).await?;
