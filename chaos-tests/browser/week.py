@@ -21,7 +21,7 @@ from album import Album
 from chromium import TAB, Chromium, until
 
 DOCTORS, REVOKED = 20, 15
-STYLE = Path(__file__).resolve().parents[2] / "coordinator/console/src/style.css"
+STYLE = Path(__file__).resolve().parents[2] / "coordinator/ca/console/src/style.css"
 
 
 class Week:

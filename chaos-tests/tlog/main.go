@@ -1,5 +1,5 @@
 // Command tlog checks Warifu's checkpoints and proofs with the packages of Go's checksum database, which share no code
-// with Warifu. It follows coordinator/desk/evidence.md.
+// with Warifu. It follows coordinator/ca/desk/evidence.md.
 //
 // Usage: tlog GENESIS EVIDENCE [EARLIER LATER]...
 //

@@ -23,7 +23,7 @@ use machines::{Machines, PEOPLE};
 use walk::{Step, Walk};
 use warifu_document::sample;
 
-/// Runs each command of deploy/README.md, coordinator/desk/README.md and the runbooks, as written, on a simulated
+/// Runs each command of deploy/README.md, coordinator/ca/desk/README.md and the runbooks, as written, on a simulated
 /// cluster. Six sites, two coordinators, the CA's desk and a clinic each have their own files, users and network
 /// address.
 ///

@@ -10,7 +10,7 @@ use super::documents::{Written, commands, is_whole};
 
 pub(super) const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 /// Every Markdown file in these directories must have a file of steps.
-const DOCUMENT_DIRECTORIES: [&str; 3] = ["deploy", "deploy/runbooks", "coordinator/desk"];
+const DOCUMENT_DIRECTORIES: [&str; 3] = ["deploy", "deploy/runbooks", "coordinator/ca/desk"];
 /// The steps, in one file per document. The files run in the order of their names.
 const WALKS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/runbooks");
 

@@ -303,7 +303,7 @@ fn the_cloud_ehr_leads_to_a_login(command: &str) {
 
 /// The guide for vendors says that its lines run as they stand in the agent's folder.
 fn try_the_guides_lines(folder: &Path, said: &[String]) {
-    let guide = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../agent/README.md")).unwrap();
+    let guide = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../facility/agent/README.md")).unwrap();
     let lines = guide.split("```python\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
     // Another process may have the usual port.
     let address = said.iter().find_map(|line| line.strip_prefix("the agent")?.split('/').nth(2)).unwrap();

@@ -25,7 +25,7 @@ pub(super) async fn start_gateway(
     files::write_new(&directory.join("gateway.toml"), text.as_bytes(), MODE_PUBLIC)?;
     let running = start(config).await?;
     write_example_inputs(directory)?;
-    let example = include_bytes!("../../../agent/examples/cloud_ehr.py");
+    let example = include_bytes!("../../../facility/agent/examples/cloud_ehr.py");
     files::write_new(&directory.join(EXAMPLE_FILE), example, MODE_PUBLIC)?;
     Ok(running)
 }

@@ -607,7 +607,7 @@ async fn run_the_guides_examples(languages: &[(&'static str, &str, &[&str])]) ->
     let doctor = run.holder("dr-1", "Medical Doctor").await?;
     let agent = Agent::start(&configure(&run, "machine", &run.clinic, &[(&doctor, true)])?, None)?;
     ensure!(agent.log_in("dr-1")?.0 == 200);
-    let guide = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../agent/README.md"))?;
+    let guide = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../facility/agent/README.md"))?;
     let mut documents = std::collections::BTreeSet::new();
     // A proxy that hangs up, named in each language's way.
     let listener = std::net::TcpListener::bind("127.0.0.1:0")?;

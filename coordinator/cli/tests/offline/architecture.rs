@@ -187,7 +187,7 @@ fn the_libraries_have_no_command_line_and_no_terminal() {
 
 #[test]
 fn the_client_and_the_desk_name_no_option() {
-    for (path, code) in ["client", "desk"].into_iter().flat_map(product_code) {
+    for (path, code) in ["libs/client", "ca/desk"].into_iter().flat_map(product_code) {
         let names_option = |line: &&str| {
             line.split("--").skip(1).any(|rest| rest.starts_with(|first: char| first.is_ascii_lowercase()))
         };
@@ -201,15 +201,15 @@ fn no_module_of_the_coordinator_crates_imports_one_above_it() {
         ".",
         "core",
         "api",
-        "https",
-        "document",
-        "client",
-        "report",
-        "desk",
-        "agent",
-        "application",
-        "registrar",
-        "console",
+        "libs/https",
+        "libs/document",
+        "libs/client",
+        "ca/report",
+        "ca/desk",
+        "facility/agent",
+        "libs/application",
+        "ca/registrar",
+        "ca/console",
         "setup",
         "trial",
         "cli",

@@ -259,7 +259,7 @@ mod tests {
     /// `WRITE_GUIDE=1` regenerates the table.
     #[test]
     fn the_guide_for_vendors_has_every_code() {
-        const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../api/errors.md");
+        const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../api/errors.md");
         let rows = Code::ALL.iter().map(|code| {
             let (failure, retry) = (ErrorBody::new(*code), serde_json::to_value(code.row().retry).expect("a word"));
             format!(

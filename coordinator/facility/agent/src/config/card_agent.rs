@@ -109,7 +109,7 @@ pub(super) fn cards_default() -> Vec<PathBuf> {
 mod tests {
     use super::*;
 
-    const SAMPLE: &str = include_str!("../../../../deploy/config/agent-for-gateway.toml");
+    const SAMPLE: &str = include_str!("../../../../../deploy/config/agent-for-gateway.toml");
 
     fn load(text: &str) -> Result<AnyAgentConfig, AgentError> {
         let directory = tempfile::tempdir().expect("a temporary directory");
@@ -124,7 +124,7 @@ mod tests {
         let Ok(AnyAgentConfig::Card(config)) = load(&saved) else { panic!("no card agent") };
         assert_eq!((config.gateways[0].url.as_str(), config.cards), ("https://gateway.example.jp", cards_default()));
         assert!(config.genesis.is_absolute() && config.gateways[0].ca.is_absolute());
-        let terminal = include_str!("../../../../deploy/config/agent.toml");
+        let terminal = include_str!("../../../../../deploy/config/agent.toml");
         let both = format!("{terminal}[[gateways]]{}", SAMPLE.split_once("[[gateways]]").expect("a gateway").1);
         assert!(matches!(load(&both), Ok(AnyAgentConfig::Terminal(config)) if config.gateways.len() == 1));
     }

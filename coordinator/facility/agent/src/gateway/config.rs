@@ -241,7 +241,7 @@ const fn agent_port_default() -> u16 {
 mod tests {
     use super::*;
 
-    const SAMPLE: &str = include_str!("../../../../deploy/config/gateway.toml");
+    const SAMPLE: &str = include_str!("../../../../../deploy/config/gateway.toml");
 
     fn load(text: &str) -> Result<GatewayConfig, AgentError> {
         let directory = tempfile::tempdir().expect("a temporary directory");

@@ -1,5 +1,5 @@
 //! A holder's application for a credential: the file, its CMS signature, and the HTTP interface of the registrar that
-//! receives it. `coordinator/registrar/README.md` specifies the file.
+//! receives it. `coordinator/ca/registrar/README.md` specifies the file.
 //!
 //! [`Applicant::fill_in`] has the card sign its binding, and [`cms::sign`] has the card's signature key sign the file.
 //! [`RegistrarClient`] hands both in.

@@ -162,7 +162,8 @@ impl Office {
 
     /// Loads the sample configuration from this directory, after an edit.
     pub(super) fn config(&self, edit: impl FnOnce(&str) -> String) -> Result<Config, crate::StartError> {
-        let sample = include_str!("../../../../deploy/config/registrar.toml").replace("/var/lib/warifu-registrar", ".");
+        let sample =
+            include_str!("../../../../../deploy/config/registrar.toml").replace("/var/lib/warifu-registrar", ".");
         std::fs::write(self.path("registrar.toml"), edit(&sample)).unwrap();
         Config::load(&self.path("registrar.toml"))
     }

@@ -41,7 +41,7 @@ macro_rules! runbooks {
     ($($name:literal),* $(,)?) => {
         pub(super) fn text(name: &str) -> Option<&'static str> {
             match name {
-                $($name => Some(include_str!(concat!("../../../../deploy/runbooks/", $name, ".md"))),)*
+                $($name => Some(include_str!(concat!("../../../../../deploy/runbooks/", $name, ".md"))),)*
                 _ => None,
             }
         }
