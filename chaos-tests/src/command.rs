@@ -1,4 +1,4 @@
-//! Code shared by the test programs: options, running as their own clusters' daemons, progress output and exit codes.
+//! Code shared by the tools: options, progress output and exit codes.
 
 use std::fmt;
 use std::io::Write as _;
@@ -6,14 +6,14 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
-use clap::Parser;
 use serde::Serialize;
 use tempfile::TempDir;
 use tokio::signal::unix::{SignalKind, signal};
-use warifu_trial::cluster::{COORDINATOR_COMMAND, NODE_COMMAND};
 
 /// Hidden command of a program that founds clusters: what follows it goes to the code of `warifu`.
 pub(crate) const WARIFU_COMMAND: &str = "__warifu";
+/// Hidden command before the name of a tool, which `chaos` and its wrappers understand alike.
+pub(crate) const CHAOS_COMMAND: &str = "__chaos";
 
 /// The working directory and the output format.
 #[derive(Debug, Clone, clap::Args)]
@@ -49,12 +49,12 @@ pub struct Again {
 impl Again {
     /// This run, as it was asked for, with the seed that was drawn if none was given.
     pub(crate) fn new(program: &str, seed: u64) -> Self {
-        let mut arguments: Vec<String> = std::env::args().skip(1).collect();
+        let mut arguments: Vec<String> = std::env::args().skip(1).skip_while(|argument| argument == program).collect();
         if !arguments.iter().any(|argument| argument.starts_with("--seed")) {
             arguments.push(format!("--seed {seed}"));
         }
         let profile = if cfg!(debug_assertions) { "" } else { " --release" };
-        let command = format!("cargo run{profile} --locked -p warifu-chaos --bin {program} -- {}", arguments.join(" "));
+        let command = format!("cargo run{profile} --locked -p warifu-chaos -- {program} {}", arguments.join(" "));
         Self { commit: commit(), command }
     }
 }
@@ -130,29 +130,18 @@ async fn interrupted() -> anyhow::Result<anyhow::Error> {
     Ok(anyhow::anyhow!("interrupted"))
 }
 
-/// The `main` of a program that founds clusters: under hidden commands it is their daemons and `warifu` itself.
-pub fn main_with_cluster<O: Parser, R: Outcome>(
-    common: impl FnOnce(&O) -> &CommonOptions,
-    run: impl AsyncFnOnce(&O) -> anyhow::Result<R>,
+/// Runs a tool that founds clusters, and prints its outcome.
+pub(crate) fn run_until_interrupted<R: Outcome>(
+    common: &CommonOptions,
+    run: impl Future<Output = anyhow::Result<R>>,
 ) -> anyhow::Result<ExitCode> {
-    let mut arguments: Vec<_> = std::env::args_os().collect();
-    if let Some(command) = arguments.get(1) {
-        if command == WARIFU_COMMAND {
-            arguments.remove(1);
-            return Ok(warifu::run_main(arguments));
-        }
-        if command == NODE_COMMAND || command == COORDINATOR_COMMAND {
-            return Ok(warifu::run_main(arguments));
-        }
-    }
-    let options = O::parse();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     // Whatever was begun is dropped with the run: processes, directories, namespaces.
     let outcome = runtime.block_on(async {
         tokio::select! {
-            outcome = run(&options) => outcome,
+            outcome = run => outcome,
             interrupted = interrupted() => Err(interrupted?),
         }
     })?;
-    finish(&outcome, common(&options).json)
+    finish(&outcome, common.json)
 }

@@ -25,7 +25,9 @@ pub mod simulate;
 mod site;
 pub mod slow_links;
 pub mod state_size;
+mod tools;
 pub mod torment;
 pub mod years;
 
 pub use site::node_page;
+pub use tools::run_main;

@@ -48,7 +48,7 @@ impl Place {
     }
 
     fn writer(&self, more: &[&str]) -> Child {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_disk-faults"));
+        let mut command = Command::new(env!("CARGO_BIN_EXE_chaos"));
         command.arg(WRITER_COMMAND).arg(self.root.join("store")).args(more).envs(self.disk.environment());
         let printed = File::create(self.root.join(PRINTED)).expect("makes");
         command.stdout(Stdio::piped()).stderr(printed).spawn().expect("the program starts")

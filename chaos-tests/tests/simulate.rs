@@ -28,7 +28,8 @@ fn the_same_seed_gives_the_same_facts_and_another_one_others() {
 #[test]
 fn two_processes_get_the_same_facts_from_the_same_seeds() {
     let hash = || {
-        let output = Command::new(env!("CARGO_BIN_EXE_simulate"))
+        let output = Command::new(env!("CARGO_BIN_EXE_chaos"))
+            .arg("simulate")
             .args(["--seed", "40", "--iterations", "2", "--seconds", "3", "--json"])
             .output()
             .expect("the simulator runs");
@@ -49,8 +50,12 @@ fn replay_steps_through_the_log_of_a_run_and_says_by_its_exit_code_whether_anyth
     run_seed(7, 3_000, Some(&mut file)).expect("a run can be set up");
     drop(file);
     let replay = |arguments: &[&str]| {
-        let output =
-            Command::new(env!("CARGO_BIN_EXE_replay")).arg(&log).args(arguments).output().expect("replay runs");
+        let output = Command::new(env!("CARGO_BIN_EXE_chaos"))
+            .arg("replay")
+            .arg(&log)
+            .args(arguments)
+            .output()
+            .expect("replay runs");
         (output.status.code(), String::from_utf8_lossy(&output.stdout).lines().count())
     };
     assert_eq!(replay(&["--kind", "started", "--last", "2"]), (Some(0), 2));

@@ -7,7 +7,8 @@ use warifu_chaos::state_size::Report;
 
 #[test]
 fn a_small_load_is_applied_read_reopened_and_installed_with_one_root_and_daemons_sign_on_it() {
-    let output = Command::new(env!("CARGO_BIN_EXE_state-size"))
+    let output = Command::new(env!("CARGO_BIN_EXE_chaos"))
+        .arg("state-size")
         .args(["--credentials", "516", "--applied", "1", "--bound-every", "100", "--reads", "40", "--json"])
         .args(["--compare-with", "0", "--rate", "5", "--seconds", "1"])
         .output()

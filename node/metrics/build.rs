@@ -13,8 +13,7 @@ fn main() {
 
 /// Asks git in release builds only, because every new commit then recompiles the daemons.
 fn checked_out() -> Option<String> {
-    // The simulator's profile inherits from `release`, and optimizes less.
-    if env::var("PROFILE").ok()? != "release" || env::var("OPT_LEVEL").ok()? != "3" {
+    if env::var("PROFILE").ok()? != "release" {
         return None;
     }
     // Unpacked sources may lie inside another project's repository.

@@ -46,7 +46,7 @@ fn must_log_in(hsm: &SoftHsm, slot: Slot) -> Session {
 #[test]
 #[ignore = "needs SoftHSM2"]
 fn a_generation_is_made_in_the_token_cannot_leave_it_and_opens_nothing_once_destroyed() {
-    with_softhsm("a_generation_is_made_in_the_token_cannot_leave_it_and_opens_nothing_once_destroyed", |hsm| {
+    with_softhsm(|hsm| {
         let directory = tempfile::tempdir().unwrap();
         let slot = hsm.must_make_token("warifu");
         let kek = Pkcs11Kek::new(settings(hsm, directory.path()), CLUSTER, node(1));
@@ -104,7 +104,7 @@ fn a_generation_is_made_in_the_token_cannot_leave_it_and_opens_nothing_once_dest
 #[test]
 #[ignore = "needs SoftHSM2"]
 fn a_key_that_the_token_did_not_make_is_not_used() {
-    with_softhsm("a_key_that_the_token_did_not_make_is_not_used", |hsm| {
+    with_softhsm(|hsm| {
         let directory = tempfile::tempdir().unwrap();
         let slot = hsm.must_make_token("warifu");
         let kek = Pkcs11Kek::new(settings(hsm, directory.path()), CLUSTER, node(1));
@@ -135,7 +135,7 @@ fn a_key_that_the_token_did_not_make_is_not_used() {
 #[test]
 #[ignore = "needs SoftHSM2"]
 fn what_keeps_a_token_from_being_used_is_named_and_a_refused_pin_is_not_tried_again() {
-    with_softhsm("what_keeps_a_token_from_being_used_is_named_and_a_refused_pin_is_not_tried_again", |hsm| {
+    with_softhsm(|hsm| {
         let directory = tempfile::tempdir().unwrap();
         hsm.must_make_token("warifu");
         let good = settings(hsm, directory.path());
@@ -178,7 +178,7 @@ fn what_keeps_a_token_from_being_used_is_named_and_a_refused_pin_is_not_tried_ag
 #[test]
 #[ignore = "needs SoftHSM2"]
 fn a_store_is_sealed_under_a_token_and_its_copies_die_with_the_generation() {
-    with_softhsm("a_store_is_sealed_under_a_token_and_its_copies_die_with_the_generation", |hsm| {
+    with_softhsm(|hsm| {
         let directory = tempfile::tempdir().unwrap();
         hsm.must_make_token("warifu");
         let provider = || Arc::new(Pkcs11Kek::new(settings(hsm, directory.path()), CLUSTER, node(1)));

@@ -2,18 +2,15 @@
 //! key-encryption key.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-#[path = "support/thief.rs"]
-mod thief;
-
 use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::support::thief::Thief;
 use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
 use rand_core::OsRng;
 use redb::{ReadableDatabase as _, ReadableTable as _, TableDefinition};
-use thief::Thief;
 use warifu_core::signer::ShareRecord;
 use warifu_node::clock;
 use warifu_node::kek::{FileKek, KekGeneration, KekProvider, Pkcs11Kek, Pkcs11Settings};
@@ -131,7 +128,7 @@ fn nothing_opens_a_destroyed_share_in_raw_stores_and_backups_with_a_kek_in_files
 #[test]
 #[ignore = "needs SoftHSM2"]
 fn nothing_opens_a_destroyed_share_in_raw_stores_and_backups_with_a_kek_in_a_token() {
-    with_softhsm("nothing_opens_a_destroyed_share_in_raw_stores_and_backups_with_a_kek_in_a_token", |hsm| {
+    with_softhsm(|hsm| {
         let site = tempfile::tempdir().unwrap();
         hsm.must_make_token("warifu");
         let pin_file = site.path().join("pin");

@@ -1,10 +1,5 @@
-//! `audit-scale`: the cost of a long audit log for a node's start, its memory and an auditor's search.
+//! Another name for `chaos audit-scale`.
 
-use std::process::ExitCode;
-
-use warifu_chaos::audit_scale::{Options, run};
-use warifu_chaos::command::main_with_cluster;
-
-fn main() -> anyhow::Result<ExitCode> {
-    main_with_cluster(|options: &Options| &options.cluster.common, run)
+fn main() -> anyhow::Result<std::process::ExitCode> {
+    warifu_chaos::run_main(Some("audit-scale"))
 }

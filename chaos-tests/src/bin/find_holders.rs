@@ -1,10 +1,5 @@
-//! `find-holders`: the time of a search among many holders.
+//! Another name for `chaos find-holders`.
 
-use std::process::ExitCode;
-
-use warifu_chaos::command::main_with_cluster;
-use warifu_chaos::find_holders::{Options, run};
-
-fn main() -> anyhow::Result<ExitCode> {
-    main_with_cluster(|options: &Options| &options.cluster.common, run)
+fn main() -> anyhow::Result<std::process::ExitCode> {
+    warifu_chaos::run_main(Some("find-holders"))
 }

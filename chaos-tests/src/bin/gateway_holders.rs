@@ -1,10 +1,5 @@
-//! `gateway-holders`: the time of a document at a gateway with many holders.
+//! Another name for `chaos gateway-holders`.
 
-use std::process::ExitCode;
-
-use warifu_chaos::command::main_with_cluster;
-use warifu_chaos::gateway_holders::{Options, run};
-
-fn main() -> anyhow::Result<ExitCode> {
-    main_with_cluster(|options: &Options| &options.cluster.common, run)
+fn main() -> anyhow::Result<std::process::ExitCode> {
+    warifu_chaos::run_main(Some("gateway-holders"))
 }

@@ -1,10 +1,5 @@
-//! `raft-lines`: consensus on failing network links and disks, with every log and state checked afterwards.
+//! Another name for `chaos raft-lines`.
 
-use std::process::ExitCode;
-
-use warifu_chaos::command::main_with_cluster;
-use warifu_chaos::raft_lines::{Options, run};
-
-fn main() -> anyhow::Result<ExitCode> {
-    main_with_cluster(|options: &Options| &options.common, run)
+fn main() -> anyhow::Result<std::process::ExitCode> {
+    warifu_chaos::run_main(Some("raft-lines"))
 }

@@ -1,10 +1,5 @@
-//! `runbooks`: every command of the documents for operators, run at the machines of a cluster.
+//! Another name for `chaos runbooks`.
 
-use std::process::ExitCode;
-
-use warifu_chaos::command::main_with_cluster;
-use warifu_chaos::runbooks::{Options, run};
-
-fn main() -> anyhow::Result<ExitCode> {
-    main_with_cluster(|options: &Options| &options.common, run)
+fn main() -> anyhow::Result<std::process::ExitCode> {
+    warifu_chaos::run_main(Some("runbooks"))
 }

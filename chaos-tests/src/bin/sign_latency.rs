@@ -1,10 +1,5 @@
-//! `sign-latency`: the cost of one signature, as arithmetic alone and on a real cluster.
+//! Another name for `chaos sign-latency`.
 
-use std::process::ExitCode;
-
-use warifu_chaos::command::main_with_cluster;
-use warifu_chaos::sign_latency::{Options, run};
-
-fn main() -> anyhow::Result<ExitCode> {
-    main_with_cluster(|options: &Options| &options.cluster.common, run)
+fn main() -> anyhow::Result<std::process::ExitCode> {
+    warifu_chaos::run_main(Some("sign-latency"))
 }

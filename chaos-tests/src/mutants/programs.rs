@@ -16,8 +16,9 @@ use super::weakening::{Test, TestProgram, VARIABLE};
 /// Longest time of one test. One that hangs in a weakened program has noticed it.
 const TEST_DEADLINE: Duration = Duration::from_secs(240);
 
-/// The simulator, and its tests, with which cargo builds it.
-const SIMULATOR: &str = "simulate";
+/// The program that has the simulator, and tests with which cargo builds it.
+const SIMULATOR: &str = "chaos";
+const SIMULATOR_TESTS: &str = "fuzz";
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum TestOutcome {
@@ -37,7 +38,8 @@ impl Programs {
     pub(super) fn build(tree: &Tree, wanted: &BTreeSet<TestProgram>, with_simulator: bool) -> anyhow::Result<Self> {
         let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
         cargo.current_dir(&tree.root).env("CARGO_TARGET_DIR", &tree.target).env("WARIFU_WEAKENED", "1");
-        cargo.args(["test", "--workspace", "--locked", "--no-run", "--message-format=json-render-diagnostics"]);
+        cargo.args(["test", "--workspace", "--locked", "--no-default-features", "--no-run"]);
+        cargo.arg("--message-format=json-render-diagnostics");
         if wanted.iter().any(|program| matches!(program, TestProgram::Library(_))) {
             cargo.arg("--lib");
         }
@@ -45,7 +47,7 @@ impl Programs {
             TestProgram::Library(_) => None,
             TestProgram::Beside(_, target) => Some(target.as_str()),
         });
-        let targets: BTreeSet<&str> = beside.chain(with_simulator.then_some(SIMULATOR)).collect();
+        let targets: BTreeSet<&str> = beside.chain(with_simulator.then_some(SIMULATOR_TESTS)).collect();
         cargo.args(targets.into_iter().flat_map(|target| ["--test", target]));
         let mut running = cargo.stdout(Stdio::piped()).spawn().context("cannot run cargo")?;
         let out = running.stdout.take().context("cargo has an output")?;
@@ -112,6 +114,7 @@ impl Programs {
     /// The simulator, weakened so or not at all.
     pub(super) fn simulator(&self, weakening: Option<&str>) -> anyhow::Result<Command> {
         let mut command = Command::new(self.simulator.as_ref().context("the simulator was built")?);
+        command.arg("simulate");
         command.env_remove(VARIABLE).envs(weakening.map(|weakening| (VARIABLE, weakening)));
         Ok(command)
     }

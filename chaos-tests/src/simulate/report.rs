@@ -14,7 +14,7 @@ use super::invariants::Invariants;
 use super::plan::{Focus, Plan};
 use super::run::Outcome;
 use super::timeline::Timeline;
-use crate::command::commit;
+use crate::command::{Outcome, commit};
 use crate::plot::{escaped, page};
 
 #[derive(Clone, Debug, Default, Serialize)]
@@ -159,17 +159,13 @@ impl Report {
         self.hash = hex::encode(sha256(all.as_bytes()));
     }
 
-    pub fn passes(&self) -> bool {
-        self.failures.is_empty() && self.same_twice != Some(false)
-    }
-
     /// The command that shows a failure again.
     fn command(&self, seed: u64) -> String {
         let seconds = self.safety_millis / 1_000;
         let focus = self.focus.and_then(|focus| focus.to_possible_value());
         let focus = focus.map_or_else(String::new, |focus| format!(" --focus {}", focus.get_name()));
         format!(
-            "cargo run --release --locked -p warifu-chaos --bin simulate -- --reproduce {seed} --seconds {seconds}{focus} --log facts.jsonl"
+            "cargo run --release --locked -p warifu-chaos -- simulate --reproduce {seed} --seconds {seconds}{focus} --log facts.jsonl"
         )
     }
 
@@ -231,6 +227,12 @@ impl Report {
         writeln!(f, "{faults:?}\nlast events:")?;
         failure.last.iter().try_for_each(|line| writeln!(f, "  {line}"))?;
         writeln!(f, "again: {}", self.command(failure.seed))
+    }
+}
+
+impl Outcome for Report {
+    fn passes(&self) -> bool {
+        self.failures.is_empty() && self.same_twice != Some(false)
     }
 }
 

@@ -200,6 +200,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::command::Outcome as _;
 
     #[test]
     fn a_panic_in_a_seed_is_reported_with_the_seed_and_the_command_that_shows_it_again() {

@@ -19,7 +19,7 @@ use super::generator::{CEREMONY, Feed, Generator, is_bound};
 use super::options::{Options, Phase};
 use super::report::{HolderReport, Report};
 use super::{daemons, holder};
-use crate::command::Progress;
+use crate::command::{CHAOS_COMMAND, Progress};
 use crate::fixture::Fixture;
 use crate::measure::load_average;
 
@@ -168,6 +168,7 @@ fn certificate_size(frame: &Feed) -> Option<u64> {
 
 async fn in_own_process(options: &Options, phase: &str, directory: &Path) -> anyhow::Result<HolderReport> {
     let child = Command::new(std::env::current_exe()?)
+        .args([CHAOS_COMMAND, "state-size"])
         .args(["--credentials", &options.credentials.to_string(), "--reads", &options.reads.to_string()])
         .args(["--applied", &options.applied.to_string()])
         .args(["--bound-every", &options.bound_every.to_string(), &format!("__{phase}")])

@@ -16,10 +16,7 @@ use warifu_client::error::chain;
 use warifu_client::keys::{OfficerKey, OfficerKeyError, OfficerKeyFile, Passphrase};
 use warifu_protocol::{ClusterId, ObjectVersion, OfficerRole, OrderBody, OrderCommand, OrderId, UnixMillis};
 
-#[path = "support/softhsm.rs"]
-mod softhsm;
-
-use softhsm::{
+use crate::support::softhsm::{
     CardKey, KeyNames, SoftHsm, USER_PIN, must_certify, must_certify_for, must_hide_public_keys, must_make_p384,
     must_make_p384_called, must_make_rsa, must_make_rsa_called, pin, with_softhsm,
 };
@@ -42,7 +39,7 @@ const fn called(id: &'static [u8], label: &'static str) -> KeyNames<'static> {
 #[test]
 #[ignore = "needs SoftHSM2"]
 fn an_rsa_card_signs_with_the_bare_mechanism_and_our_digest_info() {
-    with_softhsm("an_rsa_card_signs_with_the_bare_mechanism_and_our_digest_info", |hsm| {
+    with_softhsm(|hsm| {
         let (_, session) = softhsm::must_make_card(hsm, "JPKI");
         let key = must_make_rsa(&session, 1, 2048);
         let certificate = must_certify(&session, 1, "User Authentication Certificate", &key);
@@ -64,7 +61,7 @@ fn an_rsa_card_signs_with_the_bare_mechanism_and_our_digest_info() {
 #[test]
 #[ignore = "needs SoftHSM2"]
 fn a_p384_card_signs_raw_r_and_s() {
-    with_softhsm("a_p384_card_signs_raw_r_and_s", |hsm| {
+    with_softhsm(|hsm| {
         let (session, key) = must_make_p384_card(hsm);
         drop(session);
         let mut card = softhsm::open(hsm, "JPKI").unwrap();
@@ -78,7 +75,7 @@ fn a_p384_card_signs_raw_r_and_s() {
 #[test]
 #[ignore = "needs SoftHSM2"]
 fn a_wrong_pin_is_refused_and_counted_even_right_after_a_right_one() {
-    with_softhsm("a_wrong_pin_is_refused_and_counted_even_right_after_a_right_one", |hsm| {
+    with_softhsm(|hsm| {
         let (session, _) = must_make_p384_card(hsm);
         // The session stays open and logged in: another user of the same token in this process must not lend its login.
         let mut card = softhsm::open(hsm, "JPKI").unwrap();
@@ -95,7 +92,7 @@ fn a_wrong_pin_is_refused_and_counted_even_right_after_a_right_one() {
 #[test]
 #[ignore = "needs SoftHSM2"]
 fn an_officers_key_stays_on_its_token_and_its_pin_reaches_no_other() {
-    with_softhsm("an_officers_key_stays_on_its_token_and_its_pin_reaches_no_other", |hsm| {
+    with_softhsm(|hsm| {
         hsm.must_make_token("desk");
         let other = hsm.must_make_token("other");
         let directory = tempfile::tempdir().unwrap();
@@ -134,7 +131,7 @@ fn an_officers_key_stays_on_its_token_and_its_pin_reaches_no_other() {
 #[test]
 #[ignore = "needs SoftHSM2"]
 fn a_pin_too_short_for_the_token_is_not_tried() {
-    with_softhsm("a_pin_too_short_for_the_token_is_not_tried", |hsm| {
+    with_softhsm(|hsm| {
         must_make_p384_card(hsm);
         let mut card = softhsm::open(hsm, "JPKI").unwrap();
         let short = card.sign(&pin("471"), MESSAGE);
@@ -146,7 +143,7 @@ fn a_pin_too_short_for_the_token_is_not_tried() {
 #[test]
 #[ignore = "needs SoftHSM2"]
 fn absent_modules_tokens_and_objects_are_named() {
-    with_softhsm("absent_modules_tokens_and_objects_are_named", |hsm| {
+    with_softhsm(|hsm| {
         let readers = readers(&hsm.module).unwrap();
         assert!(readers.iter().any(|name| name.contains("SoftHSM")), "a reader without a card is seen");
         let none = softhsm::open(hsm, "JPKI").map(|_| ());
@@ -179,7 +176,7 @@ fn absent_modules_tokens_and_objects_are_named() {
 #[test]
 #[ignore = "needs SoftHSM2"]
 fn of_several_matching_tokens_the_one_with_the_certificate_is_taken() {
-    with_softhsm("of_several_matching_tokens_the_one_with_the_certificate_is_taken", |hsm| {
+    with_softhsm(|hsm| {
         let (_, authentication) = softhsm::must_make_card(hsm, "JPKI (User Authentication PIN)");
         let (signature_slot, signature) = softhsm::must_make_card(hsm, "JPKI (Digital Signature PIN)");
         let neither = softhsm::open(hsm, "JPKI").map(|_| ());
@@ -211,7 +208,7 @@ fn of_several_matching_tokens_the_one_with_the_certificate_is_taken() {
 #[test]
 #[ignore = "needs SoftHSM2"]
 fn the_certificates_label_selects_its_key() {
-    with_softhsm("the_certificates_label_selects_its_key", |hsm| {
+    with_softhsm(|hsm| {
         let (_, session) = softhsm::must_make_card(hsm, "HPKI");
         for (id, label) in [(1, "one"), (2, "two")] {
             let key = must_make_p384(&session, id);
@@ -229,7 +226,7 @@ fn the_certificates_label_selects_its_key() {
 #[test]
 #[ignore = "needs SoftHSM2"]
 fn a_key_that_is_not_the_certificates_or_too_weak_is_refused() {
-    with_softhsm("a_key_that_is_not_the_certificates_or_too_weak_is_refused", |hsm| {
+    with_softhsm(|hsm| {
         let (_, session) = softhsm::must_make_card(hsm, "HPKI");
         must_make_p384(&session, 1);
         let (_, elsewhere) = softhsm::must_make_card(hsm, "another card");
@@ -251,7 +248,7 @@ fn a_key_that_is_not_the_certificates_or_too_weak_is_refused() {
 #[test]
 #[ignore = "needs SoftHSM2"]
 fn a_key_is_found_that_does_not_share_the_certificates_id() {
-    with_softhsm("a_key_is_found_that_does_not_share_the_certificates_id", |hsm| {
+    with_softhsm(|hsm| {
         let (_, session) = softhsm::must_make_card(hsm, "HPKI Application");
         let hpki = KeyNames { public_id: &[0x0b], private_id: &[0x0c], private_label: "Private key of HPKI" };
         let key = must_make_rsa_called(&session, hpki, 2048);
@@ -283,7 +280,7 @@ fn a_key_is_found_that_does_not_share_the_certificates_id() {
 #[test]
 #[ignore = "needs SoftHSM2"]
 fn a_key_that_is_not_clear_is_asked_for_with_all_that_there_are() {
-    with_softhsm("a_key_that_is_not_clear_is_asked_for_with_all_that_there_are", |hsm| {
+    with_softhsm(|hsm| {
         let (_, session) = softhsm::must_make_card(hsm, "HPKI");
         let key = must_make_p384_called(&session, called(&[5], "first"));
         must_make_p384_called(&session, called(&[5], "second"));
@@ -311,7 +308,7 @@ fn a_key_that_is_not_clear_is_asked_for_with_all_that_there_are() {
 #[test]
 #[ignore = "needs SoftHSM2"]
 fn of_several_certificates_the_one_that_logs_in_is_taken() {
-    with_softhsm("of_several_certificates_the_one_that_logs_in_is_taken", |hsm| {
+    with_softhsm(|hsm| {
         let (_, session) = softhsm::must_make_card(hsm, "HPKI");
         let key = must_make_p384(&session, 3);
         must_certify_for(&session, &[1], "signature", &key, &[KeyUsagePurpose::ContentCommitment]);
@@ -332,7 +329,7 @@ fn of_several_certificates_the_one_that_logs_in_is_taken() {
 #[test]
 #[ignore = "needs SoftHSM2"]
 fn a_module_that_tells_little_will_do_and_gets_the_pin_once() {
-    with_softhsm("a_module_that_tells_little_will_do_and_gets_the_pin_once", |hsm| {
+    with_softhsm(|hsm| {
         let directory = tempfile::tempdir().unwrap();
         let module = softhsm::odd_module(&hsm.module, directory.path());
         let (_, session) = softhsm::must_make_card(hsm, "HPKI");
@@ -353,7 +350,7 @@ fn a_module_that_tells_little_will_do_and_gets_the_pin_once() {
 #[test]
 #[ignore = "needs SoftHSM2"]
 fn a_signature_key_is_found_on_its_own_token_and_its_hidden_certificate_is_read() {
-    with_softhsm("a_signature_key_is_found_on_its_own_token_and_its_hidden_certificate_is_read", |hsm| {
+    with_softhsm(|hsm| {
         let options = Pkcs11Options { token: None, ..softhsm::options(hsm, "") };
         let (_, session) = softhsm::must_make_card(hsm, "JPKI (User Authentication PIN)");
         must_certify(&session, 1, "User Authentication Certificate", &must_make_p384(&session, 1));

@@ -1,6 +1,5 @@
 //! The command line's messages and exit codes, without a cluster.
 
-#![cfg(feature = "embedded")]
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 use std::fs;

@@ -1,10 +1,6 @@
 //! The quickstart with real processes, none of which outlives its parent.
 
-#![cfg(feature = "embedded")]
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-#[path = "support/independent.rs"]
-mod independent_verifiers;
 
 use std::fs;
 use std::io::{self, BufRead as _, BufReader};
@@ -14,10 +10,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use base64::Engine as _;
-use der::{Decode as _, Encode as _};
-use independent_verifiers::{jdk_verdicts, xml_sec_accepts};
 use warifu_testkit::must_signal;
+
+use crate::support::independent::jdk_verdicts;
 
 /// Serializes the full runs: a small machine cannot do two at once.
 fn alone() -> MutexGuard<'static, ()> {
@@ -98,7 +93,11 @@ fn interrupt(parent: &Child) {
 const OWN_DOCUMENT: &str = include_str!("documents/prescription-as-an-ehr-makes-it.xml");
 
 /// The key in the certificate of the signature with this id, as SubjectPublicKeyInfo.
+#[cfg(feature = "xml-sec")]
 fn signers_key(xml: &str, signature: &str) -> Vec<u8> {
+    use base64::Engine as _;
+    use der::{Decode as _, Encode as _};
+
     let (_, from_signature) = xml.split_once(&format!("Id=\"{signature}\"")).unwrap();
     let (_, from_certificate) = from_signature.split_once("X509Certificate>").unwrap();
     let (text, _) = from_certificate.split_once('<').unwrap();
@@ -186,6 +185,7 @@ fn every_promise_of_quickstart_comes_true_for_a_document_of_ones_own_with_the_de
     assert!(result("the dentist logs in and signs").starts_with("valid, by Dentist"), "{steps:?}");
     assert!(result("sign and verify the prescription").ends_with(ids("PrescriptionId")), "{steps:?}");
     assert!(result("sign and verify the dispensing").ends_with(ids("DispensingId")), "{steps:?}");
+    #[cfg(feature = "xml-sec")]
     xml_sec_agrees(&prescription, &dispensing);
 }
 
@@ -197,7 +197,10 @@ fn altered(xml: &str, element: &str) -> String {
 }
 
 /// A verifier that shares no code with ours accepts what the cluster signed, and not with a byte of it changed.
+#[cfg(feature = "xml-sec")]
 fn xml_sec_agrees(prescription: &str, dispensing: &str) {
+    use crate::support::independent::xml_sec_accepts;
+
     let [doctor, pharmacist] =
         ["PrescriptionSign", "DispensingSign"].map(|signature| (signature, signers_key(dispensing, signature)));
     let (one, two) = ([doctor.clone()], [doctor, pharmacist]);

@@ -1,7 +1,6 @@
 //! Compatibility with earlier releases: their stores open with the current binaries, their CLI works against the
 //! current daemons, and their daemons work beside the current ones during an upgrade.
 
-#![cfg(feature = "embedded")]
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::fs::{self, File};

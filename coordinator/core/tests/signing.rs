@@ -1,15 +1,11 @@
 //! One document, t of n nodes, and everything that can go wrong on the way.
 
-#![expect(unreachable_pub, reason = "tests and their support are no API")]
-
-mod support;
-
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use crate::support::{Behaviour, World, node};
 use proptest::prelude::*;
 use rand_core::SeedableRng as _;
-use support::{Behaviour, World, node};
 use warifu_coordinator_core::limits::{
     ANNOUNCED_MILLIS, BUSY_LOOK_MILLIS, BUSY_MILLIS_MAX, EXCLUSION_MILLIS, HEDGE_MILLIS_MAX, HEDGE_MILLIS_MIN,
     SHARED_SET_DOCUMENTS_MAX, SHARED_SET_MILLIS, SIGNING_DEADLINE_MILLIS, SPARE_COMMITMENTS,

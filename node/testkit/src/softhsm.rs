@@ -5,12 +5,13 @@
 use std::env;
 use std::fs;
 use std::path::PathBuf;
-use std::process::Command;
 
 use cryptoki::context::{CInitializeArgs, CInitializeFlags, Pkcs11};
 use cryptoki::session::UserType;
 use cryptoki::slot::Slot;
 use cryptoki::types::AuthPin;
+
+use crate::must_pass_with;
 
 pub const USER_PIN: &str = "4711";
 
@@ -35,7 +36,7 @@ pub struct SoftHsm {
 }
 
 /// Runs `body` in a process whose SoftHSM2 has a fresh, empty token directory.
-pub fn with_softhsm(test: &str, body: impl FnOnce(&SoftHsm)) {
+pub fn with_softhsm(body: impl FnOnce(&SoftHsm)) {
     let module = MODULES.iter().map(PathBuf::from).find(|path| path.exists());
     let module = module.expect("SoftHSM2 is installed (Debian: softhsm2)");
     if let Some(tokens) = env::var_os(CHILD) {
@@ -50,15 +51,7 @@ pub fn with_softhsm(test: &str, body: impl FnOnce(&SoftHsm)) {
     let configuration = directory.path().join("softhsm2.conf");
     fs::write(&configuration, format!("directories.tokendir = {}\nlog.level = ERROR\n", tokens.display()))
         .expect("a configuration");
-    let output = Command::new(env::current_exe().expect("this program"))
-        .args(["--exact", test, "--include-ignored", "--nocapture"])
-        .env("SOFTHSM2_CONF", configuration)
-        .env(CHILD, tokens)
-        .output()
-        .expect("the child runs");
-    let text = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
-    assert!(text.contains("1 passed"), "the child must run exactly this test: {text}");
+    must_pass_with([("SOFTHSM2_CONF", configuration.into()), (CHILD, tokens.into())]);
 }
 
 impl SoftHsm {

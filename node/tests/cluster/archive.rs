@@ -13,8 +13,8 @@ use warifu_protocol::{
 };
 use warifu_testkit::eventually;
 
-use crate::clinic::Clinic;
-use crate::support::{TestCluster, node_id};
+use crate::cluster::clinic::Clinic;
+use crate::cluster::support::{TestCluster, node_id};
 
 async fn ask(cluster: &TestCluster, node: NodeId, request: ArchiveRequest) -> anyhow::Result<ArchiveStatus> {
     match admin::ask(&cluster.config(node).admin_socket(), &AdminRequest::Archive(request)).await? {

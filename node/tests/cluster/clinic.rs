@@ -21,8 +21,8 @@ use warifu_protocol::{
 use warifu_testkit::{Card, HOUR, Signer, statement};
 use warifu_threshold::ed25519::{Commitments, identifier};
 
-use crate::signing::{answer, commitments};
-use crate::support::{TestCluster, name, node_id};
+use crate::cluster::signing::{answer, commitments};
+use crate::cluster::support::{TestCluster, name, node_id};
 
 /// Sessions with odd nonces are at the second, so that two of one holder can be open: a login takes the place of the
 /// one before at its terminal.

@@ -18,11 +18,11 @@ use warifu_testkit::{eventually, until, until_some};
 use warifu_threshold::PublicKeyBytes;
 use warifu_threshold::rsa::{Gathering, KeySize, KeyState, Members, PartialSignature, SecretKey, SiteSet};
 
-use crate::health::until_counted;
-use crate::kek::custody;
-use crate::roster::lose_and_replace;
-use crate::signing::{CREDENTIAL, answer, until_credential};
-use crate::support::{TestCluster, name, node_id};
+use crate::cluster::health::until_counted;
+use crate::cluster::kek::custody;
+use crate::cluster::roster::lose_and_replace;
+use crate::cluster::signing::{CREDENTIAL, answer, until_credential};
+use crate::cluster::support::{TestCluster, name, node_id};
 
 const ORDER: OrderId = OrderId::new([1; 16]);
 

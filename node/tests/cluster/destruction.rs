@@ -10,9 +10,9 @@ use warifu_node::kek::FileKek;
 use warifu_protocol::wire::{CredentialState, OrderCall, OrderReply, StopAnswer};
 use warifu_protocol::{Command, NodeId, OrderCommand, Policy, StopCommand, StopKind, check_gone, check_receipts};
 
-use crate::signing::{CREDENTIAL, enrol, until_credential, until_generated_at};
-use crate::support::{TestCluster, node_id};
-use crate::thief::Thief;
+use crate::cluster::signing::{CREDENTIAL, enrol, until_credential, until_generated_at};
+use crate::cluster::support::{TestCluster, node_id};
+use crate::support::thief::Thief;
 
 const DELAY_MILLIS: u64 = 2_000;
 
@@ -76,7 +76,7 @@ async fn a_policy_that_destroys_revoked_keys_does_it_at_every_node_with_the_revo
     cluster.write(node_id(2), 3).await?;
     for node in all {
         until_credential(&cluster, node, "destroyed", |view| view.state == CredentialState::Destroyed).await?;
-        let gone = crate::stops::gone(&cluster, node, stop.id()).await?;
+        let gone = crate::cluster::stops::gone(&cluster, node, stop.id()).await?;
         check_gone(id, nodes, &stop, &gone)?;
         assert_eq!(gone.body.destroyed, [1]);
     }

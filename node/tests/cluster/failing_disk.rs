@@ -19,7 +19,7 @@ use warifu_node::store::{Database, DatabaseOptions, StoreHealth};
 use warifu_protocol::wire::{SignAnswer, SignCall, SignItem, SignWork};
 use warifu_protocol::{CredentialId, Epoch, Policy, Refusal};
 
-use crate::support::{TestCluster, name, node_id};
+use crate::cluster::support::{TestCluster, name, node_id};
 
 #[derive(Debug, Clone)]
 struct Disk {

@@ -9,8 +9,8 @@ use warifu_protocol::transport::{CallError, Role, RpcRefusal};
 use warifu_protocol::wire::OrderReply;
 use warifu_protocol::{Blob, Command, OrderCommand, Policy};
 
-use crate::corrupt_members::client;
-use crate::support::{CALL, TestCluster, name, node_id};
+use crate::cluster::corrupt_members::client;
+use crate::cluster::support::{CALL, TestCluster, name, node_id};
 
 /// Commands beyond the budget.
 const BEYOND: u64 = 60;

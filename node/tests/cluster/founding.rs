@@ -6,7 +6,7 @@ use warifu_node::config::NodeConfig;
 use warifu_node::{founding, start_files};
 use warifu_protocol::Policy;
 
-use crate::support::{TestCluster, node_id};
+use crate::cluster::support::{TestCluster, node_id};
 
 /// Returns the reason for which both `found` and `check` refuse.
 fn refusal(config: &NodeConfig) -> String {

@@ -6,9 +6,9 @@ use warifu_protocol::health::{KeyAlgorithm, KeyGroup};
 use warifu_protocol::wire::{OrderCall, OrderReply};
 use warifu_testkit::until;
 
-use crate::roster::admin_status;
-use crate::signing::{enrolled, until_generated_at};
-use crate::support::{TestCluster, node_id};
+use crate::cluster::roster::admin_status;
+use crate::cluster::signing::{enrolled, until_generated_at};
+use crate::cluster::support::{TestCluster, node_id};
 
 /// Waits until the node counts exactly one key, of this algorithm and with these holders.
 pub(crate) async fn until_counted(

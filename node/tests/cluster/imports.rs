@@ -10,8 +10,8 @@ use warifu_protocol::{
 };
 use warifu_testkit::{until, until_some};
 
-use crate::signing::CREDENTIAL;
-use crate::support::{TestCluster, name, node_id};
+use crate::cluster::signing::CREDENTIAL;
+use crate::cluster::support::{TestCluster, name, node_id};
 
 fn seed() -> anyhow::Result<ImportSeed> {
     Ok(ImportSeed::parse(&canonical::sha256(b"a key of many years"))?)

@@ -10,8 +10,8 @@ use warifu_node::kek::KekGeneration;
 use warifu_protocol::wire::{SignAnswer, SignCall};
 use warifu_testkit::until;
 
-use crate::signing::{answer, csr_item, enrolled, sign, until_generated_at};
-use crate::support::node_id;
+use crate::cluster::signing::{answer, csr_item, enrolled, sign, until_generated_at};
+use crate::cluster::support::node_id;
 
 pub(crate) async fn custody(socket: &Path, request: AdminRequest) -> anyhow::Result<CustodyStatus> {
     match admin::ask(socket, &request).await? {

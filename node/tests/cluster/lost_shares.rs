@@ -8,8 +8,8 @@ use warifu_node::admin::{self, AdminReply, AdminRequest};
 use warifu_protocol::{AuditEvent, NodeId};
 use warifu_testkit::until;
 
-use crate::signing::{csr, enrolled, until_credential, until_generated_at};
-use crate::support::{TestCluster, node_id};
+use crate::cluster::signing::{csr, enrolled, until_credential, until_generated_at};
+use crate::cluster::support::{TestCluster, node_id};
 
 const SHARES: TableDefinition<'static, &[u8], &[u8]> = TableDefinition::new("shares");
 

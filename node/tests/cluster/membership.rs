@@ -2,7 +2,7 @@
 
 use anyhow::Context as _;
 
-use crate::support::{TestCluster, name, node_id};
+use crate::cluster::support::{TestCluster, name, node_id};
 use warifu_protocol::{Command, OrderCommand};
 
 #[tokio::test(flavor = "multi_thread")]

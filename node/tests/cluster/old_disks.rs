@@ -11,11 +11,11 @@ use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, SignAnswer};
 use warifu_protocol::{BootId, NodeId, Policy};
 
-use crate::corrupt_members::client;
-use crate::membership::copy_directory;
-use crate::roster::replace;
-use crate::signing::{answer, csr, csr_item, enrol, enrolled, until_credential, until_generated_at};
-use crate::support::{CALL, TestCluster, node_id};
+use crate::cluster::corrupt_members::client;
+use crate::cluster::membership::copy_directory;
+use crate::cluster::roster::replace;
+use crate::cluster::signing::{answer, csr, csr_item, enrol, enrolled, until_credential, until_generated_at};
+use crate::cluster::support::{CALL, TestCluster, node_id};
 
 /// Changes bytes in the middle of what the file holds, so that pages that are in use are among them.
 fn must_damage(path: &Path) {

@@ -17,10 +17,10 @@ use warifu_protocol::wire::{NotYet, OrderCall, OrderReply, Read, SignAnswer, Vie
 use warifu_protocol::{AuthenticatorKind, CertificateHash, NodeId, OrderCommand, Policy, Sha256, SpkiHash};
 use warifu_testkit::{rebuilt_root, until};
 
-use crate::corrupt_members::{changed, client};
-use crate::roster::{must, must_in_time, roster};
-use crate::signing::{CREDENTIAL, answer, csr_item, enrol, until_generated_at};
-use crate::support::{CALL, TestCluster, node_id};
+use crate::cluster::corrupt_members::{changed, client};
+use crate::cluster::roster::{must, must_in_time, roster};
+use crate::cluster::signing::{CREDENTIAL, answer, csr_item, enrol, until_generated_at};
+use crate::cluster::support::{CALL, TestCluster, node_id};
 
 /// Entries after which these nodes make a snapshot.
 pub(crate) const SNAPSHOT_ENTRIES: u64 = 12;

@@ -18,11 +18,11 @@ use warifu_protocol::{
     SignedRequest, StopCommand,
 };
 
-use crate::clinic::{Clinic, LISTS_AGE_MILLIS};
-use crate::corrupt_members::client;
-use crate::lost_shares::events;
-use crate::signing::{csr, enrolled, sign, until_generated_at};
-use crate::support::{CALL, TestCluster, name, node_id};
+use crate::cluster::clinic::{Clinic, LISTS_AGE_MILLIS};
+use crate::cluster::corrupt_members::client;
+use crate::cluster::lost_shares::events;
+use crate::cluster::signing::{csr, enrolled, sign, until_generated_at};
+use crate::cluster::support::{CALL, TestCluster, name, node_id};
 
 /// More refused stops than a node records in the seconds that they take, of which it records 50 each.
 const MANY: u64 = 1000;
@@ -323,7 +323,7 @@ async fn a_nonce_that_is_asked_for_twice_and_a_session_that_nobody_opened_are_on
     let nodes = [1, 2].map(node_id);
     let session = clinic.log_in(physician, 1).await?;
     let first = clinic.item(physician, &nodes, &session.prescription(1, 1)?).await?;
-    let answer = crate::signing::answer(cluster, nodes[0], &first).await?;
+    let answer = crate::cluster::signing::answer(cluster, nodes[0], &first).await?;
     ensure!(matches!(answer, SignAnswer::CommittedShare { .. }), "{answer:?}");
 
     let (mut again, twice) = (first.clone(), session.prescription(2, 2)?);
@@ -332,7 +332,7 @@ async fn a_nonce_that_is_asked_for_twice_and_a_session_that_nobody_opened_are_on
     let unknown = clinic.item(physician, &nodes, &unopened).await?;
     for (item, request, reason) in [(again, twice, NotYet::NonceUnknown), (unknown, unopened, NotYet::StateBehind)] {
         let before = refusals(cluster, nodes[0]).await?.len();
-        let answer = crate::signing::answer(cluster, nodes[0], &item).await?;
+        let answer = crate::cluster::signing::answer(cluster, nodes[0], &item).await?;
         ensure!(matches!(answer, SignAnswer::NotYet { reason: why, .. } if why == reason), "{reason:?}: {answer:?}");
         let nonce = Some(item.signers[0].nonce);
         let expected = AuditEvent::ShareNotYet {

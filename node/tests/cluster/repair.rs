@@ -6,8 +6,8 @@ use anyhow::Context as _;
 use warifu_protocol::wire::CredentialView;
 use warifu_protocol::{Epoch, NodeId};
 
-use crate::signing::{csr, enrol, until_credential};
-use crate::support::{TestCluster, node_id};
+use crate::cluster::signing::{csr, enrol, until_credential};
+use crate::cluster::support::{TestCluster, node_id};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_was_away_in_the_key_generation_is_completed_when_it_returns() -> anyhow::Result<()> {

@@ -14,11 +14,11 @@ use warifu_protocol::{
 };
 use warifu_testkit::{eventually, node_entry, until, until_some};
 
-use crate::corrupt_members::changed;
-use crate::pushed_snapshots::{Parts, SNAPSHOT_ENTRIES, log_until_snapshot, newest_snapshot};
-use crate::roster::{export, must, must_in_time, roster};
-use crate::support::{TestCluster, node_id};
-use crate::vouching::{ask, refusal_of};
+use crate::cluster::corrupt_members::changed;
+use crate::cluster::pushed_snapshots::{Parts, SNAPSHOT_ENTRIES, log_until_snapshot, newest_snapshot};
+use crate::cluster::roster::{export, must, must_in_time, roster};
+use crate::cluster::support::{TestCluster, node_id};
+use crate::cluster::vouching::{ask, refusal_of};
 
 /// Entries between two snapshots, so that a replacement fits in.
 const SELDOM: u64 = 4 * SNAPSHOT_ENTRIES;

@@ -20,7 +20,7 @@ use warifu_protocol::{
 };
 use warifu_testkit::until_some;
 
-use crate::support::{TestCluster, name, node_id};
+use crate::cluster::support::{TestCluster, name, node_id};
 
 pub(crate) fn roster(cluster: &TestCluster, nodes: Vec<NodeEntry>) -> OrderCommand {
     let body = cluster.genesis.body();

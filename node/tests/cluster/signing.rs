@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::clinic::load_lists;
-use crate::support::{CALL, TestCluster, name, node_id, page};
+use crate::cluster::clinic::load_lists;
+use crate::cluster::support::{CALL, TestCluster, name, node_id, page};
 use anyhow::{Context as _, bail};
 use frost_ed25519::keys::PublicKeyPackage;
 use frost_ed25519::round1::SigningCommitments;

@@ -10,9 +10,9 @@ use warifu_protocol::wire::{CredentialView, OrderCall, SignAnswer};
 use warifu_protocol::{Epoch, NodeEntry, NodeId, Order, Refusal, verify_roster_chain};
 use warifu_testkit::until;
 
-use crate::roster::{admin_status, export, lose_and_replace, must, must_in_time, roster};
-use crate::signing::{answer, csr, csr_item, enrolled, until_credential, until_generated_at};
-use crate::support::{CALL, TestCluster, node_id, peer_entries};
+use crate::cluster::roster::{admin_status, export, lose_and_replace, must, must_in_time, roster};
+use crate::cluster::signing::{answer, csr, csr_item, enrolled, until_credential, until_generated_at};
+use crate::cluster::support::{CALL, TestCluster, node_id, peer_entries};
 
 /// Waits until each of these nodes sees that exactly these hold shares of this epoch.
 async fn until_held(cluster: &TestCluster, at: &[NodeId], epoch: Epoch, by: &[u8]) -> anyhow::Result<CredentialView> {

@@ -1,7 +1,7 @@
 //! Stops sent directly to a node are enforced immediately, with or without a leader, and logged when there is one.
 
-use crate::signing::{CREDENTIAL, answer, csr_item, enrolled, until_generated_at};
-use crate::support::{CALL, TestCluster, node_id};
+use crate::cluster::signing::{CREDENTIAL, answer, csr_item, enrolled, until_generated_at};
+use crate::cluster::support::{CALL, TestCluster, node_id};
 use anyhow::{Context as _, bail};
 use warifu_node::keys::NodeKeys;
 use warifu_node::local::LocalStore;

@@ -6,8 +6,8 @@ use anyhow::{Context as _, bail, ensure};
 use warifu_node::vm_clone::FILE_INTERVAL;
 use warifu_protocol::wire::{NotYet, SignAnswer};
 
-use crate::signing::{answer, csr, csr_item, enrol, until_generated_at};
-use crate::support::{TestCluster, node_id};
+use crate::cluster::signing::{answer, csr, csr_item, enrol, until_generated_at};
+use crate::cluster::support::{TestCluster, node_id};
 
 /// How often it is tried whether nonces of before are still there: for a few times as long as a busy machine takes to
 /// look at a file.

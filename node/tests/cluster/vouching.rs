@@ -15,11 +15,11 @@ use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEvent, NodeId, Sha256, StateMark};
 use warifu_testkit::until_some;
 
-use crate::corrupt_members::changed;
-use crate::pushed_snapshots::{Parts, SNAPSHOT_ENTRIES, cluster, log_until_snapshot, newest_snapshot};
-use crate::replacements;
-use crate::roster::lose_and_replace;
-use crate::support::{TestCluster, node_id, peer_entries};
+use crate::cluster::corrupt_members::changed;
+use crate::cluster::pushed_snapshots::{Parts, SNAPSHOT_ENTRIES, cluster, log_until_snapshot, newest_snapshot};
+use crate::cluster::replacements;
+use crate::cluster::roster::lose_and_replace;
+use crate::cluster::support::{TestCluster, node_id, peer_entries};
 
 /// A site that signs this mark for whatever position it is asked about.
 struct FalseWitness(NodeIdentity, Sha256);

@@ -11,8 +11,8 @@ use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEntry, AuditEvent, ClusterRecord, LogFault, NodeId, Policy, Sha256};
 use warifu_testkit::eventually;
 
-use crate::corrupt_members::client;
-use crate::support::{CALL, TestCluster, node_id, page};
+use crate::cluster::corrupt_members::client;
+use crate::cluster::support::{CALL, TestCluster, node_id, page};
 
 async fn ask(cluster: &TestCluster, node: NodeId, request: &AdminRequest) -> anyhow::Result<AdminReply> {
     Ok(admin::ask(&cluster.config(node).admin_socket(), request).await?)

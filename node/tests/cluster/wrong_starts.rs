@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use warifu_node::keys::NodeKeys;
 use warifu_protocol::{NodeId, Policy};
 
-use crate::support::{TestCluster, node_id};
+use crate::cluster::support::{TestCluster, node_id};
 
 /// Starts a node that must end by itself, and says why it did.
 async fn refused(cluster: &mut TestCluster, node: NodeId, found: bool) -> anyhow::Result<String> {

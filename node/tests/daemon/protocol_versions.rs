@@ -80,10 +80,7 @@ async fn a_server_that_speaks_no_version_of_its_caller_is_named_with_the_version
 #[tokio::test]
 async fn a_newer_caller_falls_back_to_an_older_server_once_for_each_connection() {
     if !is_next() {
-        let name = "a_newer_caller_falls_back_to_an_older_server_once_for_each_connection";
-        let run = std::process::Command::new(std::env::current_exe().unwrap()).arg(name).env(VARIABLE, "next").output();
-        let out = String::from_utf8(run.unwrap().stdout).unwrap();
-        assert!(out.contains("1 passed"), "{out}");
+        warifu_testkit::must_pass_with([(VARIABLE, "next".into())]);
     }
     let (newest, older) = (protocol_version(), protocol_version() - 1);
     assert_eq!(newest, PROTOCOL_VERSION + u8::from(is_next()));

@@ -13,10 +13,10 @@ use warifu_protocol::{NodeId, OrderCommand, Policy};
 use warifu_testkit::{node, until};
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions};
 
-use crate::hammer::{Hammer, SharedSession};
-use crate::partition::Partition;
-use crate::rogue_coordinator::{Begun, RogueCoordinator};
-use crate::{ALONE, Running};
+use crate::cluster::hammer::{Hammer, SharedSession};
+use crate::cluster::partition::Partition;
+use crate::cluster::rogue_coordinator::{Begun, RogueCoordinator};
+use crate::cluster::{ALONE, Running};
 
 const NODES: u8 = 5;
 const THRESHOLD: u8 = 3;
@@ -105,8 +105,10 @@ async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_ack
     let _alone = ALONE.lock().await;
     let (directory, options) = Running::options(NODES, THRESHOLD)?;
     // What is hoarded is not to fail for its age.
-    let options =
-        LocalClusterOptions { policy: Policy { session_signatures_max: SIGNATURES, ..crate::patient() }, ..options };
+    let options = LocalClusterOptions {
+        policy: Policy { session_signatures_max: SIGNATURES, ..crate::cluster::patient() },
+        ..options
+    };
     let cluster = LocalCluster::found_with_coordinators(&options, COORDINATORS)?;
     let partition = Partition::around(&cluster, node(LOST), usize::from(COORDINATORS)).await?;
     let run = Running::start(cluster, directory).await?;

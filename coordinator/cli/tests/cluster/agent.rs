@@ -26,7 +26,7 @@ use warifu_document::sample;
 use warifu_pki::Certificate;
 use warifu_trial::cluster::{Holder, LocalCluster};
 
-use crate::{READY, Running, patient};
+use crate::cluster::{READY, Running, patient};
 
 /// A running `warifu terminal serve`, killed when it is dropped.
 struct Agent {
@@ -222,7 +222,7 @@ fn wait_for<T>(what: &str, look: impl Fn() -> Option<T>) -> anyhow::Result<T> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Result<()> {
-    let (directory, options) = Running::options(crate::NODES, crate::THRESHOLD.0)?;
+    let (directory, options) = Running::options(crate::cluster::NODES, crate::cluster::THRESHOLD.0)?;
     let options = warifu_trial::cluster::LocalClusterOptions { policy: patient(), ..options };
     let mut run = Running::start(LocalCluster::found_with_coordinators(&options, 2)?, directory).await?;
     let (first, second) = (run.holder("dr-1", "Medical Doctor").await?, run.holder("dr-2", "Medical Doctor").await?);
@@ -398,7 +398,7 @@ fn die_at_every_moment(agent: &mut Agent) -> anyhow::Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -> anyhow::Result<()> {
-    let run = crate::running().await?;
+    let run = crate::cluster::running().await?;
     let doctor = run.holder("dr-1", "Medical Doctor").await?;
     let config = configure(&run, "machine", &run.clinic, &[(&doctor, true)])?;
     let agent = Agent::start(&config, None)?;
@@ -603,7 +603,7 @@ async fn the_guides_example_in_csharp_signs_past_a_proxy() -> anyhow::Result<()>
 /// Runs the examples of the vendor guide in these languages, each with its file and interpreter. Each has at most ten
 /// lines, and all get the same document. After a refusal, each prints the reason and leaves no file.
 async fn run_the_guides_examples(languages: &[(&'static str, &str, &[&str])]) -> anyhow::Result<()> {
-    let run = crate::running().await?;
+    let run = crate::cluster::running().await?;
     let doctor = run.holder("dr-1", "Medical Doctor").await?;
     let agent = Agent::start(&configure(&run, "machine", &run.clinic, &[(&doctor, true)])?, None)?;
     ensure!(agent.log_in("dr-1")?.0 == 200);

@@ -24,8 +24,8 @@ use warifu_testkit::{eventually, until};
 use warifu_trial::cluster::{Holder, LocalCluster, TrialRegistrar};
 use warifu_trial::pki::{Resident, list_times, signing_validity};
 
-use crate::commands::{Desk, Ended};
-use crate::{Running, running};
+use crate::cluster::commands::{Desk, Ended};
+use crate::cluster::{Running, running};
 
 const ADDRESS: &str = "東京都千代田区架空町一丁目2番3号";
 const BORN: &str = "1985-04-12";

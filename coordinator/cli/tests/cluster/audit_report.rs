@@ -12,15 +12,15 @@ use warifu_report::{SignedReport, Status, Verdict, verify};
 use warifu_testkit::{node, until};
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND, document_id};
 
-use crate::Running;
-use crate::audit_search::{NAME, rsa_doctor};
-use crate::commands::{Desk, Ended};
+use crate::cluster::Running;
+use crate::cluster::audit_search::{NAME, rsa_doctor};
+use crate::cluster::commands::{Desk, Ended};
 
 const APPLICATION: Sha256 = Sha256::new([0xa7; 32]);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_report_is_computed_from_the_sites_and_signed_in_turn() -> anyhow::Result<()> {
-    let mut run = crate::running().await?;
+    let mut run = crate::cluster::running().await?;
     make_history(&run).await?;
 
     let written = audit(&run, 0, 2, "report --from yesterday --to today --json")?;

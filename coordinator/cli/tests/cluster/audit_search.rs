@@ -22,8 +22,8 @@ use warifu_testkit::node;
 use warifu_threshold::rsa::{KeySize, SecretKey};
 use warifu_trial::cluster::{Holder, LocalCluster, NODE_COMMAND, NewHolder, document_id};
 
-use crate::commands::{Desk, Ended};
-use crate::{READY, Running};
+use crate::cluster::commands::{Desk, Ended};
+use crate::cluster::{READY, Running};
 
 const CALL: Duration = Duration::from_secs(15);
 /// A site that lags behind the log answers "not yet" and logs that, so a search by document may find this kind too.
@@ -33,7 +33,7 @@ pub(crate) const NAME: &str = "=SUM(1) <b>";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn auditors_and_holders_find_signatures_and_learn_which_sites_were_not_heard() -> anyhow::Result<()> {
-    let mut run = crate::running().await?;
+    let mut run = crate::cluster::running().await?;
     let (doctor, other) = (rsa_doctor(&run).await?, run.holder("suzuki", "Medical Doctor").await?);
     for (holder, count) in [(&other, 1), (&doctor, 2)] {
         let file = run.directory.path().join(format!("{}.json", holder.credential));

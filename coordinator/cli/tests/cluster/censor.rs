@@ -8,7 +8,7 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{NodeId, OrderCommand};
 use warifu_trial::cluster::LocalCluster;
 
-use crate::{READY, Running};
+use crate::cluster::{READY, Running};
 
 /// Time for the censor to be elected.
 const ELECTED: Duration = Duration::from_secs(90);

@@ -8,7 +8,7 @@ use serde_json::Value;
 use warifu_protocol::NodeId;
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
 
-use crate::Running;
+use crate::cluster::Running;
 
 /// The exit code and output of a command.
 pub(crate) struct Ended {
@@ -141,7 +141,7 @@ fn read(path: &Path) -> anyhow::Result<Value> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_officer_ends_a_key_and_anybody_verifies_it_offline() -> anyhow::Result<()> {
-    let run = crate::running().await?;
+    let run = crate::cluster::running().await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let session = doctor
         .log_in(&run.cluster, &run.directory.path().join("session.json"), warifu_client::keys::KeyKind::Ed25519, 5)
@@ -226,7 +226,7 @@ async fn security_officers_and_sites_change_policy_anchors_and_roster_and_termin
     let kept: String = policy.lines().filter(|line| !changed(line)).map(|line| format!("{line}\n")).collect();
     let new = format!(
         "session_signatures_max = 77\nclock_skew_millis_max = {}\ndestroy_after_revocation_millis = 0\n",
-        crate::PATIENT_SKEW_MILLIS
+        crate::cluster::PATIENT_SKEW_MILLIS
     );
     std::fs::write(desk.path("policy.toml"), format!("{new}{kept}"))?;
     let cluster = desk.change("policy", &["policy", "set", "policy.toml"])?;
@@ -253,7 +253,7 @@ async fn security_officers_and_sites_change_policy_anchors_and_roster_and_termin
         (warifu_client::clock::now().minus(60_000), warifu_client::clock::now().plus(24 * 60 * 60 * 1000));
     let list = card_ca.crl(1, &[], from, until)?;
     run.cluster.order(warifu_desk::crl::crl_command(&list, None)?, Some(&list)).await?;
-    crate::terminal::follows_policy_and_anchors(&run).await?;
+    crate::cluster::terminal::follows_policy_and_anchors(&run).await?;
     let desk = Desk { run: &run };
 
     let made =
@@ -272,7 +272,7 @@ async fn security_officers_and_sites_change_policy_anchors_and_roster_and_termin
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_card_without_a_bound_cards_approval_needs_four_officers_and_a_delay() -> anyhow::Result<()> {
-    let run = crate::running().await?;
+    let run = crate::cluster::running().await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let desk = Desk { run: &run };
     let credential = doctor.credential.to_string();

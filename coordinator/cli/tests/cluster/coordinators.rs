@@ -14,8 +14,8 @@ use warifu_pki::{Certificate, TrustAnchor};
 use warifu_protocol::DocumentKind;
 use warifu_trial::cluster::{LocalCluster, LocalClusterOptions};
 
-use crate::hammer::{Hammer, SharedSession};
-use crate::{ALONE, NODES, Running, THRESHOLD};
+use crate::cluster::hammer::{Hammer, SharedSession};
+use crate::cluster::{ALONE, NODES, Running, THRESHOLD};
 
 const COORDINATORS: u8 = 2;
 const SIGNATURES: u32 = 2_000;
@@ -57,7 +57,7 @@ async fn what_one_coordinator_answered_the_other_answers_too_and_goes_on_answeri
     let _alone = ALONE.lock().await;
     let (directory, options) = Running::options(NODES, THRESHOLD.0)?;
     // One request is sent again after everything else.
-    let options = LocalClusterOptions { policy: crate::patient(), ..options };
+    let options = LocalClusterOptions { policy: crate::cluster::patient(), ..options };
     let mut run = Running::start(LocalCluster::found_with_coordinators(&options, COORDINATORS)?, directory).await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let session =

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
-use crate::commands::{Desk, Ended};
+use crate::cluster::commands::{Desk, Ended};
 
 const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 const PATIENCE: Duration = Duration::from_secs(90);
@@ -43,7 +43,7 @@ impl Drop for Watcher {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn crls_are_fetched_once_and_kept_fresh_by_a_watcher_that_survives_an_outage_of_the_ca() -> anyhow::Result<()> {
-    let run = crate::running().await?;
+    let run = crate::cluster::running().await?;
     let desk = Desk { run: &run };
     let now = warifu_client::clock::now();
     let list = |number| run.cluster.jpki.crl(number, &[], now.minus(60_000), now.plus(DAY_MILLIS));

@@ -4,11 +4,11 @@
 use anyhow::{Context as _, ensure};
 use warifu_protocol::Policy;
 
-use crate::commands::Desk;
+use crate::cluster::commands::Desk;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_officer_sees_the_holder_before_stopping_a_key() -> anyhow::Result<()> {
-    let run = crate::running().await?;
+    let run = crate::cluster::running().await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let session = doctor
         .log_in(&run.cluster, &run.directory.path().join("session.json"), warifu_client::keys::KeyKind::Ed25519, 5)
@@ -40,7 +40,8 @@ async fn an_officer_sees_the_holder_before_stopping_a_key() -> anyhow::Result<()
 #[tokio::test(flavor = "multi_thread")]
 async fn a_list_longer_than_an_order_is_enrolled_and_who_has_a_key_is_named() -> anyhow::Result<()> {
     // Keys are generated at the lowest priority: on a full machine 256 take longer than the usual attempts last.
-    let run = crate::running_under(Policy { ceremony_millis_max: 60 * 60 * 1000, ..Policy::default() }).await?;
+    let run =
+        crate::cluster::running_under(Policy { ceremony_millis_max: 60 * 60 * 1000, ..Policy::default() }).await?;
     let desk = Desk { run: &run };
     let list =
         |count: usize| (1..=count).map(|number| format!("h-{number},Holder {number},{number}\n")).collect::<String>();

@@ -15,8 +15,8 @@ use warifu_testkit::{eventually, node};
 use warifu_threshold::rsa::{KeySize, SecretKey};
 use warifu_trial::cluster::{Holder, LocalCluster, NODE_COMMAND, NewHolder};
 
-use crate::commands::{Desk, Ended, words};
-use crate::{READY, Running};
+use crate::cluster::commands::{Desk, Ended, words};
+use crate::cluster::{READY, Running};
 
 /// Entries between two snapshots: so few that the Raft log soon loses the login.
 const SNAPSHOT_ENTRIES: i64 = 8;

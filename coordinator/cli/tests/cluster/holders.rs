@@ -9,8 +9,8 @@ use warifu_protocol::limits::SESSIONS_OPEN_MAX;
 use warifu_protocol::{DocumentKind, OrderCommand};
 use warifu_trial::cluster::{Holder, LocalCluster};
 
-use crate::commands::{Desk, Ended};
-use crate::{Running, token};
+use crate::cluster::commands::{Desk, Ended};
+use crate::cluster::{Running, token};
 
 fn prescription(number: u32) -> String {
     sample::prescription(&format!("00000000-0000-4000-8000-{number:012}"))
@@ -31,7 +31,7 @@ fn ids(sessions: &Value) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_terminal_may_crash_all_day_and_a_session_left_elsewhere_is_ended_with_the_card() -> anyhow::Result<()> {
-    let run = crate::running().await?;
+    let run = crate::cluster::running().await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let colleague = run.holder("colleague", "Medical Doctor").await?;
     let path = |file: &str| run.directory.path().join(file);
@@ -107,7 +107,7 @@ fn run_again(holder: &Holder) -> anyhow::Result<Holder> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_certificate_is_renewed_and_a_name_changed_while_documents_are_signed() -> anyhow::Result<()> {
-    let run = crate::running().await?;
+    let run = crate::cluster::running().await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let other = run.holder("other", "Dentist").await?;
     let desk = Desk { run: &run };

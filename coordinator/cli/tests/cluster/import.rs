@@ -14,8 +14,8 @@ use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_protocol::{CredentialId, DocumentKind, OfficerRole};
 use warifu_trial::cluster::{Holder, LocalCluster};
 
-use crate::token::{must_run, warifu};
-use crate::{Running, running};
+use crate::cluster::token::{must_run, warifu};
+use crate::cluster::{Running, running};
 
 const SEED: [u8; 32] = *b"\x8a\x01irregular as a die would have\xff";
 

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use warifu_protocol::NodeId;
 use warifu_trial::cluster::NODE_COMMAND;
 
-use crate::commands::{Desk, Ended, words};
-use crate::{READY, running};
+use crate::cluster::commands::{Desk, Ended, words};
+use crate::cluster::{READY, running};
 
 /// The operator who replaces operator-2.
 const SUCCESSOR: &str = "operator-3";

@@ -10,8 +10,8 @@ use warifu_client::terminal::{Prepared, TerminalError};
 use warifu_document::sample;
 use warifu_protocol::{DocumentKind, NodeId};
 
-use crate::commands::Desk;
-use crate::{Running, running};
+use crate::cluster::commands::Desk;
+use crate::cluster::{Running, running};
 
 const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 /// Until a short list is stale: longer than it takes to bring it in.
@@ -41,7 +41,7 @@ async fn until_all_say(run: &Running, possible: bool) -> anyhow::Result<String> 
     };
     let metric = format!("warifu_coordinator_signing_possible {}\n", u8::from(possible));
     loop {
-        let told = crate::commands::Ended::of(&mut desk.command(&["status"]))?;
+        let told = crate::cluster::commands::Ended::of(&mut desk.command(&["status"]))?;
         let (ready, metrics) = (page(run, "/readyz").await?, page(run, "/metrics").await?);
         let is_told = told.code == Some(exit) && told.out.contains(verdict);
         if is_told && ready.contains(status) && metrics.contains(&metric) {

@@ -10,7 +10,7 @@ use warifu_testkit::until;
 use warifu_trial::cluster::Load;
 use warifu_trial::cluster::LocalCluster;
 
-use crate::{ALONE, running_under};
+use crate::cluster::{ALONE, running_under};
 
 /// Longer than several elections, shorter than an attempt at the refresh.
 const DOWN: Duration = Duration::from_secs(4);

@@ -15,9 +15,9 @@ use warifu_protocol::{CredentialId, DocumentKind};
 use warifu_trial::cluster::{Holder, LocalCluster};
 use warifu_trial::pki::list_times;
 
-use crate::commands::{Desk, Ended, words};
-use crate::token::{must_run, warifu};
-use crate::{Running, running};
+use crate::cluster::commands::{Desk, Ended, words};
+use crate::cluster::token::{must_run, warifu};
+use crate::cluster::{Running, running};
 
 /// A key of a holder in a file of its own, with the certificate that it has beside it; in the place of the one that was
 /// there.

@@ -6,8 +6,8 @@ use warifu_document::sample;
 use warifu_protocol::{DocumentKind, UnixMillis};
 use warifu_trial::cluster::LocalCluster;
 
-use crate::coordinators::code;
-use crate::{running, running_under};
+use crate::cluster::coordinators::code;
+use crate::cluster::{running, running_under};
 
 const HOUR_MILLIS: u64 = 60 * 60 * 1000;
 
@@ -19,7 +19,7 @@ fn prescription(number: u32) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_session_signs_what_it_may_and_nothing_else() -> anyhow::Result<()> {
     // All documents have the signing time of the first.
-    let run = running_under(crate::patient()).await?;
+    let run = running_under(crate::cluster::patient()).await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let pharmacist = run.holder("pharmacist", "Pharmacist").await?;
     let path = |file: &str| run.directory.path().join(file);

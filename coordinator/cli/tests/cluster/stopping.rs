@@ -11,8 +11,8 @@ use warifu_node::store::{Database, DatabaseOptions};
 use warifu_protocol::{AuditEntry, AuditEvent, NodeId};
 use warifu_trial::cluster::LocalCluster;
 
-use crate::hammer::{Hammer, SharedSession};
-use crate::{ALONE, NODES, Running, THRESHOLD};
+use crate::cluster::hammer::{Hammer, SharedSession};
+use crate::cluster::{ALONE, NODES, Running, THRESHOLD};
 
 const COORDINATORS: u8 = 2;
 /// Documents of one call: so many that it is still being worked on when the coordinator is told to stop.

@@ -11,9 +11,9 @@ use warifu_document::sample;
 use warifu_pki::Certificate;
 use warifu_trial::cluster::{Holder, LocalCluster};
 
-use crate::Running;
-use crate::commands::{Desk, Ended};
-use crate::token::warifu;
+use crate::cluster::Running;
+use crate::cluster::commands::{Desk, Ended};
+use crate::cluster::token::warifu;
 
 /// Exit code of a command that does not reach the cluster.
 const UNREACHABLE: i32 = 3;
@@ -117,7 +117,7 @@ pub(crate) async fn follows_policy_and_anchors(run: &Running) -> anyhow::Result<
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_document_whose_answer_was_lost_is_signed_under_the_number_that_it_had() -> anyhow::Result<()> {
-    let run = crate::running_under(crate::patient()).await?;
+    let run = crate::cluster::running_under(crate::cluster::patient()).await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let terminal = Terminal(&run);
     terminal.log_in(&doctor, &[])?;
@@ -169,7 +169,7 @@ async fn a_document_whose_answer_was_lost_is_signed_under_the_number_that_it_had
 #[tokio::test(flavor = "multi_thread")]
 async fn a_clinic_s_own_document_is_signed_under_its_reference_and_one_that_cannot_be_signed_costs_nothing()
 -> anyhow::Result<()> {
-    let run = crate::running_under(crate::patient()).await?;
+    let run = crate::cluster::running_under(crate::cluster::patient()).await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let terminal = Terminal(&run);
     terminal.log_in(&doctor, &[])?;

@@ -12,13 +12,13 @@ use warifu_pki::CertificateSerial;
 use warifu_trial::cluster::LocalCluster;
 use warifu_trial::pki::Validity;
 
-use crate::softhsm::{SoftHsm, USER_PIN, must_make_rsa, must_store, pin, with_softhsm};
-use crate::{Running, running};
+use crate::cluster::{Running, running};
+use crate::support::softhsm::{SoftHsm, USER_PIN, must_make_rsa, must_store, pin, with_softhsm};
 
 #[test]
 #[ignore = "needs SoftHSM2"]
 fn a_token_over_pkcs11_logs_in_and_its_prescription_verifies() {
-    with_softhsm("token::a_token_over_pkcs11_logs_in_and_its_prescription_verifies", |hsm| {
+    with_softhsm(|hsm| {
         let runtime = tokio::runtime::Runtime::new().expect("a runtime");
         runtime.block_on(scenario(hsm)).expect("the scenario succeeds");
     });
@@ -28,7 +28,7 @@ async fn scenario(hsm: &SoftHsm) -> anyhow::Result<()> {
     let run = running().await?;
     let credential = run.certified("doctor-with-a-token", "Medical Doctor").await?;
     make_card(hsm, &run)?;
-    let mut card = crate::softhsm::open(hsm, "JPKI")?;
+    let mut card = crate::support::softhsm::open(hsm, "JPKI")?;
     run.cluster.bind(credential, &mut card, &pin(USER_PIN)).await?;
     anyhow::ensure!(!card.describe().trial, "a token is no trial card");
     drop(card);
@@ -90,7 +90,7 @@ async fn scenario(hsm: &SoftHsm) -> anyhow::Result<()> {
 }
 
 fn make_card(hsm: &SoftHsm, run: &Running) -> anyhow::Result<()> {
-    let (_, session) = crate::softhsm::must_make_card(hsm, "JPKI");
+    let (_, session) = crate::support::softhsm::must_make_card(hsm, "JPKI");
     let key = must_make_rsa(&session, 1, 2048);
     let spki = key.subject_public_key_info();
     let spki: SubjectPublicKeyInfoOwned = der::Decode::from_der(&spki).context("the token's key")?;

@@ -10,8 +10,8 @@ use warifu_testkit::node;
 use warifu_testkit::until;
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions};
 
-use crate::hammer::{Hammer, SharedSession};
-use crate::{ALONE, READY, Running};
+use crate::cluster::hammer::{Hammer, SharedSession};
+use crate::cluster::{ALONE, READY, Running};
 
 /// More documents than the load comes to while five sites are upgraded.
 const SIGNATURES: u32 = 10_000;

@@ -15,7 +15,7 @@ use warifu_protocol::limits::NONCE_LIFE_MILLIS;
 use warifu_trial::cluster::{Holder, LocalCluster};
 use warifu_trial::pki::signing_validity;
 
-use crate::commands::{Desk, Ended, words};
+use crate::cluster::commands::{Desk, Ended, words};
 
 /// Runs a command that the officers at these places approve: 0 and 1 are operators, 2 and 3 security officers.
 fn approved(desk: &Desk<'_>, places: &[usize], command: &str) -> anyhow::Result<Ended> {
@@ -44,7 +44,7 @@ fn found(desk: &Desk<'_>, arguments: &str) -> anyhow::Result<Vec<String>> {
 async fn a_week_of_doctors_cards_terminals_and_revocations_takes_one_command_for_each_batch() -> anyhow::Result<()> {
     let is_full = std::env::var_os("WARIFU_FULL_WEEK").is_some();
     let (doctors, revoked) = if is_full { (20, 15) } else { (3, 2) };
-    let run = crate::running().await?;
+    let run = crate::cluster::running().await?;
     let desk = Desk { run: &run };
     enrol_and_certify(&desk, doctors)?;
     find_doctors(&desk, doctors)?;

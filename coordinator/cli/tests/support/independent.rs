@@ -1,13 +1,9 @@
 //! Verifiers that share no code with ours: the JDK's, and a Rust library with its own parser and canonicalizer.
 
+#![cfg_attr(feature = "xml-sec", expect(clippy::unwrap_used, reason = "a test fails by panicking"))]
+
 use std::path::Path;
 use std::process::Command;
-
-use xml_sec::api::Operation;
-use xml_sec::policy::{PolicyCompileContext, PolicyCompiler, PolicyProfile};
-use xml_sec::provider::RustCryptoProvider;
-use xml_sec::xmldsig::{CallerTrustedSignatureKey, SignatureAlgorithm, VerificationKey, VerificationRequest};
-use xml_sec::{IdAttributeRegistration, XmlSecurity};
 
 /// Returns the JDK's verdicts on these files in `directory`: a line `FILE valid SIGNATURES` or `FILE invalid` for each.
 pub(crate) fn jdk_verdicts(directory: &Path, files: &[&str]) -> String {
@@ -23,7 +19,14 @@ pub(crate) fn jdk_verdicts(directory: &Path, files: &[&str]) -> String {
 
 /// Returns whether all these signatures, each given by its id and its Ed25519 or RSA key (SubjectPublicKeyInfo), verify
 /// and cover the element with the id `target`.
+#[cfg(feature = "xml-sec")]
 pub(crate) fn xml_sec_accepts(xml: &str, signers: &[(&str, Vec<u8>)], target: &str) -> bool {
+    use xml_sec::api::Operation;
+    use xml_sec::policy::{PolicyCompileContext, PolicyCompiler, PolicyProfile};
+    use xml_sec::provider::RustCryptoProvider;
+    use xml_sec::xmldsig::{CallerTrustedSignatureKey, SignatureAlgorithm, VerificationKey, VerificationRequest};
+    use xml_sec::{IdAttributeRegistration, XmlSecurity};
+
     let provider = RustCryptoProvider;
     let context = PolicyCompileContext { external_resources: false, target_evidence: true };
     let policies = PolicyCompiler::new(PolicyProfile::Xades, &provider, None).unwrap().compile(&context).unwrap();

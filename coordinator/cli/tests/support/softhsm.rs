@@ -1,6 +1,5 @@
 //! Cards on tokens of SoftHSM2.
 #![expect(clippy::unwrap_used, reason = "a test that cannot prepare its token has failed")]
-#![allow(dead_code, clippy::allow_attributes, reason = "each test program uses a part")]
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-pub use warifu_testkit::node;
+pub(crate) use warifu_testkit::node;
 use warifu_threshold::PublicKeyBytes;
 
 use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
@@ -21,7 +21,7 @@ const FIRST: MonotonicMillis = MonotonicMillis(10_000);
 
 /// How a node behaves.
 #[derive(Clone, PartialEq, Debug)]
-pub enum Behaviour {
+pub(crate) enum Behaviour {
     Honest,
     /// Answers after this time.
     Slow(u64),
@@ -45,27 +45,27 @@ pub enum Behaviour {
     SessionBehind(MonotonicMillis),
 }
 
-pub struct Node {
-    pub behaviour: Behaviour,
+pub(crate) struct Node {
+    pub(crate) behaviour: Behaviour,
     key: KeyPackage,
     nonces: BTreeMap<NonceId, SigningNonces>,
     made: u64,
 }
 
-pub struct World {
-    pub rules: Rules,
-    pub key: Arc<GroupKey>,
-    pub nodes: BTreeMap<NodeId, Node>,
-    pub fleet: Fleet,
-    pub now: MonotonicMillis,
-    pub notes: Vec<(NodeId, NodeNote)>,
-    pub nonces_used: BTreeSet<(NodeId, NonceId)>,
-    pub sent: Vec<NodeId>,
+pub(crate) struct World {
+    pub(crate) rules: Rules,
+    pub(crate) key: Arc<GroupKey>,
+    pub(crate) nodes: BTreeMap<NodeId, Node>,
+    pub(crate) fleet: Fleet,
+    pub(crate) now: MonotonicMillis,
+    pub(crate) notes: Vec<(NodeId, NodeNote)>,
+    pub(crate) nonces_used: BTreeSet<(NodeId, NonceId)>,
+    pub(crate) sent: Vec<NodeId>,
     rng: ChaCha20Rng,
 }
 
 impl World {
-    pub fn new(nodes: u8, threshold: u8, liars: u8, seed: u64) -> Self {
+    pub(crate) fn new(nodes: u8, threshold: u8, liars: u8, seed: u64) -> Self {
         let mut rng = ChaCha20Rng::seed_from_u64(seed);
         let (shares, package) =
             generate_with_dealer(u16::from(nodes), u16::from(threshold), IdentifierList::Default, &mut rng)
@@ -96,20 +96,20 @@ impl World {
         world
     }
 
-    pub fn behave(&mut self, number: u8, behaviour: Behaviour) {
+    pub(crate) fn behave(&mut self, number: u8, behaviour: Behaviour) {
         self.nodes.get_mut(&node(number)).expect("a node").behaviour = behaviour;
     }
 
-    pub fn all_behave(&mut self, numbers: impl IntoIterator<Item = u8>, behaviour: &Behaviour) {
+    pub(crate) fn all_behave(&mut self, numbers: impl IntoIterator<Item = u8>, behaviour: &Behaviour) {
         numbers.into_iter().for_each(|number| self.behave(number, behaviour.clone()));
     }
 
-    pub fn behaviour(&self, number: u8) -> &Behaviour {
+    pub(crate) fn behaviour(&self, number: u8) -> &Behaviour {
         &self.nodes[&node(number)].behaviour
     }
 
     /// Every reachable node sends the commitments that are wanted of it.
-    pub fn refill(&mut self) {
+    pub(crate) fn refill(&mut self) {
         for (id, node) in &mut self.nodes {
             let wanted = self.fleet.commitments_wanted(*id, self.now);
             let fresh = match node.behaviour {
@@ -125,7 +125,7 @@ impl World {
     }
 
     /// Runs one job to its end on virtual time.
-    pub fn sign(&mut self) -> Result<Signed, SignFailure> {
+    pub(crate) fn sign(&mut self) -> Result<Signed, SignFailure> {
         enum Event {
             Answer(SignAnswer),
             Failure,
@@ -194,14 +194,14 @@ impl World {
     }
 
     /// Starts a job.
-    pub fn start(&mut self) -> Signing {
+    pub(crate) fn start(&mut self) -> Signing {
         let mut signing = Signing::new(self.job(), self.rules, self.now);
         signing.launch(&mut self.fleet, self.now, &mut self.rng);
         signing
     }
 
     /// Starts so many jobs before any node has answered, and says who is asked.
-    pub fn must_launch(&mut self, jobs: usize) -> Vec<NodeId> {
+    pub(crate) fn must_launch(&mut self, jobs: usize) -> Vec<NodeId> {
         let mut asked = Vec::new();
         for _ in 0..jobs {
             let mut signing = self.start();
@@ -212,7 +212,7 @@ impl World {
         asked
     }
 
-    pub fn must_sign(&mut self) -> Signed {
+    pub(crate) fn must_sign(&mut self) -> Signed {
         let signed = self.sign().expect("a signature");
         let PublicKeyBytes::Ed25519(key) = self.key.public_key() else { panic!("an Ed25519 key") };
         let key = ed25519_dalek::VerifyingKey::from_bytes(&key).expect("a key");
@@ -222,7 +222,7 @@ impl World {
     }
 
     /// One document after the other, with fresh commitments after each.
-    pub fn must_sign_many(&mut self, documents: usize) {
+    pub(crate) fn must_sign_many(&mut self, documents: usize) {
         for _ in 0..documents {
             self.must_sign();
             self.refill();

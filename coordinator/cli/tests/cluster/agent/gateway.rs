@@ -10,11 +10,11 @@ use warifu_client::terminal::close_by_card;
 use super::hospital::{CLINIC, FROM_EHR, Hospital, PHARMACY, Served, stalling_link, wrong_pin};
 use super::web::Browser;
 use super::*;
-use crate::audit_search::rsa_doctor;
+use crate::cluster::audit_search::rsa_doctor;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_gateway_signs_for_those_who_logged_in_and_for_nobody_else() -> anyhow::Result<()> {
-    let mut run = crate::running_under(patient()).await?;
+    let mut run = crate::cluster::running_under(patient()).await?;
     let (sato, colleague) = (rsa_doctor(&run).await?, run.holder("dr-2", "Medical Doctor").await?);
     let has_stalled = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&has_stalled);

@@ -10,7 +10,7 @@ use warifu_client::keys::TerminalKey;
 use warifu_protocol::Policy;
 
 use super::*;
-use crate::token::{must_run, warifu};
+use crate::cluster::token::{must_run, warifu};
 
 /// Signatures of a session; the page warns at the last one.
 const SIGNATURES: u32 = 20;
@@ -124,7 +124,7 @@ fn reconfigure(path: &Path, change: impl FnOnce(&mut warifu_agent::AgentConfig))
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_mistake_leads_to_a_signature_that_nobody_wanted() -> anyhow::Result<()> {
-    let run = crate::running_under(Policy { session_signatures_max: SIGNATURES, ..Policy::default() }).await?;
+    let run = crate::cluster::running_under(Policy { session_signatures_max: SIGNATURES, ..Policy::default() }).await?;
     let doctor = rsa_doctor(&run).await?;
     let colleague = run.holder("dr-2", "Medical Doctor").await?;
     let (link, url) = Link::start(&run.cluster.url())?;
@@ -315,7 +315,7 @@ fn a_name_belongs_to_one_credential(agent: &mut Agent, doctor: &Holder, colleagu
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs libfaketime"]
 async fn a_clock_that_rsa_keys_refuse_is_named_at_the_login_and_on_the_page() -> anyhow::Result<()> {
-    let run = crate::running().await?;
+    let run = crate::cluster::running().await?;
     let doctor = rsa_doctor(&run).await?;
     let colleague = run.holder("dr-2", "Medical Doctor").await?;
     let config = configure(&run, "machine", &run.clinic, &[(&doctor, true), (&colleague, true)])?;
@@ -327,7 +327,7 @@ async fn a_clock_that_rsa_keys_refuse_is_named_at_the_login_and_on_the_page() ->
     without_agent.env("LD_PRELOAD", faketime().context("no libfaketime")?).env("FAKETIME", "+15s");
     without_agent.args(["terminal", "login", "--facility", LocalCluster::CLINIC, "--terminal-key"]).arg(&run.clinic);
     without_agent.arg("--card").arg(&doctor.card_file).arg("--out").arg(run.directory.path().join("session.json"));
-    let refused = crate::commands::Ended::of(&mut without_agent)?;
+    let refused = crate::cluster::commands::Ended::of(&mut without_agent)?;
     ensure!(refused.code == Some(1) && refused.err.contains("clock"), "before the PIN is asked for: {}", refused.err);
     let page = ahead.page("/?lang=en")?;
     ensure!(page.contains("clock is wrong") && !page.contains("All is well"), "{page}");

@@ -25,8 +25,8 @@ use warifu_trial::pki::list_times;
 use super::relay::{Answer, Exchange, Relay};
 use super::tamper::{Lie, Trick, edit_at, tricks};
 use super::workflows::{Given, Truth, WORKFLOWS, Workflow};
-use crate::commands::{Desk, Ended};
-use crate::{READY, Running, running};
+use crate::cluster::commands::{Desk, Ended};
+use crate::cluster::{READY, Running, running};
 
 /// The coordinator's routes that no workflow calls, each with the reason why it needs no lies here.
 const OTHER_ROUTES: [(&[&str], &str); 5] = [
@@ -66,7 +66,7 @@ const LIE_DEADLINE: Duration = Duration::from_secs(45);
 #[tokio::test(flavor = "multi_thread")]
 async fn every_route_is_covered_and_a_sample_of_lies_ends_in_the_truth_or_an_error() -> anyhow::Result<()> {
     // It keeps the cores busy for a minute.
-    let _alone = crate::ALONE.lock().await;
+    let _alone = crate::cluster::ALONE.lock().await;
     let run = running().await?;
     let sample = async |workflow: &Workflow| {
         let (other, recorded) = record(&run, workflow).await?;

@@ -26,8 +26,8 @@ use warifu_trial::cluster::{LocalCluster, TrialRegistrar};
 use warifu_trial::pki::{Resident, TrialJpkiSignature, signing_validity};
 
 use super::relay::Relay;
-use crate::applications::Held;
-use crate::{Running, running};
+use crate::cluster::applications::Held;
+use crate::cluster::{Running, running};
 
 pub(super) const NAME: &str = "高橋花子";
 const BORN: &str = "1985-04-12";

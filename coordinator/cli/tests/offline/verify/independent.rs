@@ -3,9 +3,9 @@
 use warifu_document::sample;
 use warifu_protocol::DocumentKind;
 
-use super::independent_verifiers::{jdk_verdicts, xml_sec_accepts};
 use super::support::{Ca, PRESCRIPTION_ID, signed_dispensing, signed_prescription};
 use super::tampering::replace_byte;
+use crate::support::independent::jdk_verdicts;
 
 /// The document with one character of its last signed content changed.
 fn tampered(xml: &str, element: &str) -> String {
@@ -52,7 +52,10 @@ fn the_jdk_accepts_our_documents_and_refuses_their_tampered_twins() {
 }
 
 #[test]
+#[cfg(feature = "xml-sec")]
 fn xml_sec_accepts_our_documents_and_refuses_their_tampered_twins() {
+    use crate::support::independent::xml_sec_accepts;
+
     let ca = Ca::new("Trial CA");
     let (doctor, pharmacist) = (ca.doctor(), ca.pharmacist());
     let prescription = signed_prescription(&doctor);

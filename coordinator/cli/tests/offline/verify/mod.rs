@@ -11,6 +11,3 @@ mod roles_and_trust;
 mod sample;
 mod support;
 mod tampering;
-
-#[path = "../../support/independent.rs"]
-mod independent_verifiers;

@@ -45,25 +45,15 @@ fn daemons_do_all_their_work_under_what_their_units_let_them() {
     }
     // The kernel's events are sent to a whole network: nobody else is in this one.
     let mut inside = Command::new("unshare");
-    inside
-        .args(["--net", "sh", "-c", "ip link set lo up && exec \"$0\" \"$@\""])
-        .arg(std::env::current_exe().expect("this program"));
-    inside
-        .args([
-            "--exact",
-            "daemons_do_all_their_work_under_what_their_units_let_them",
-            "--include-ignored",
-            "--nocapture",
-        ])
-        .env(INSIDE, "1");
-    assert!(inside.status().expect("it runs").success());
+    inside.args(["--net", "sh", "-c", "ip link set lo up && exec \"$0\" \"$@\""]).args(warifu_testkit::this_test());
+    warifu_testkit::must_pass(inside.env(INSIDE, "1"));
 }
 
 /// Three sites of which two sign: the first is no more than company, the second has its KEK in files, the third in a
 /// token.
 async fn scenario() -> anyhow::Result<()> {
     let directory = tempfile::tempdir()?;
-    let program = Path::new(env!("CARGO_BIN_EXE_torment"));
+    let program = Path::new(env!("CARGO_BIN_EXE_chaos"));
     let [company, in_files, in_token] = [1, 2, 3].map(|id| NodeId::new(id).expect("a node"));
     let confined = [in_files, in_token];
     let mut cluster = found(directory.path(), program)?;

@@ -30,9 +30,6 @@ mod token;
 mod versions;
 mod week;
 
-#[path = "../support/softhsm.rs"]
-mod softhsm;
-
 use std::path::PathBuf;
 use std::time::Duration;
 

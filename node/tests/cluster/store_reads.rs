@@ -1,20 +1,23 @@
 //! Async code never reads a store: a whole cluster runs through its lifecycle, and every read happens on a thread that
 //! may block.
 
-#[path = "cluster/support.rs"]
-#[expect(dead_code, reason = "a small part of what whole nodes are tested with")]
-mod support;
-
 use std::time::Duration;
 
-use support::{TestCluster, name, node_id, page};
 use warifu_node::admin::{self, AdminRequest};
 use warifu_node::blocking::reads_by_async_code;
 use warifu_protocol::wire::{CredentialView, ObjectRef, OrderCall, Read};
 use warifu_protocol::{Command, CredentialId, Enrolment, OrderCommand, SubjectFields};
 
+use crate::cluster::support::{TestCluster, name, node_id, page};
+
 #[tokio::test(flavor = "multi_thread")]
 async fn no_store_is_read_by_async_code() -> anyhow::Result<()> {
+    // Reads are noted for the whole process, and other tests read stores from async code.
+    const ALONE: &str = "WARIFU_TEST_ALONE";
+    if std::env::var_os(ALONE).is_none() {
+        warifu_testkit::must_pass_with([(ALONE, "1".into())]);
+        return Ok(());
+    }
     if !cfg!(debug_assertions) {
         return Ok(());
     }

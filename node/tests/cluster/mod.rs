@@ -23,10 +23,8 @@ mod roster;
 mod signing;
 mod sites_change;
 mod stops;
+mod store_reads;
 mod support;
-#[path = "../support/thief.rs"]
-#[expect(dead_code, reason = "known bytes are looked for elsewhere")]
-mod thief;
 mod vm_clone;
 mod vouching;
 mod witnessing;

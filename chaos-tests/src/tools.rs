@@ -1,0 +1,111 @@
+//! The command line of `chaos`. Under hidden commands, the program is also its own clusters' daemons and `warifu`.
+
+use std::ffi::OsString;
+use std::io::{self, BufReader, Write as _};
+use std::process::ExitCode;
+
+use clap::Parser;
+use warifu_trial::cluster::{COORDINATOR_COMMAND, NODE_COMMAND};
+
+use crate::command::{CHAOS_COMMAND, WARIFU_COMMAND, finish, run_until_interrupted};
+use crate::preload::{WRITER_COMMAND, run_writer};
+use crate::simulate::{ReplayError, ReplayOptions};
+use crate::{
+    audit_scale, crl_lists, custody, disk_faults, find_holders, gateway_holders, mutants, raft_lines, runbooks,
+    sign_latency, simulate, state_size, torment, years,
+};
+
+/// Simulate, disturb and measure Warifu clusters.
+#[derive(Parser)]
+#[command(version, after_help = "Example:\n  chaos simulate --iterations 20")]
+enum Tool {
+    Simulate(simulate::Options),
+    Replay(ReplayOptions),
+    Torment(torment::Options),
+    RaftLines(raft_lines::Options),
+    DiskFaults(disk_faults::Options),
+    Years(years::Options),
+    Runbooks(runbooks::Options),
+    Mutants(mutants::Options),
+    SignLatency(sign_latency::Options),
+    GatewayHolders(gateway_holders::Options),
+    Custody(custody::Options),
+    StateSize(state_size::Options),
+    FindHolders(find_holders::Options),
+    CrlLists(crl_lists::Options),
+    AuditScale(audit_scale::Options),
+}
+
+/// Runs the given tool, or else the one that the first argument names.
+pub fn run_main(tool: Option<&str>) -> anyhow::Result<ExitCode> {
+    let mut arguments: Vec<OsString> = std::env::args_os().collect();
+    match arguments.get(1).and_then(|command| command.to_str()) {
+        Some(NODE_COMMAND | COORDINATOR_COMMAND) => return Ok(warifu::run_main(arguments)),
+        Some(WARIFU_COMMAND) => {
+            arguments.remove(1);
+            return Ok(warifu::run_main(arguments));
+        }
+        Some(WRITER_COMMAND) => {
+            run_writer(&Vec::from_iter(std::env::args().skip(2)))?;
+            return Ok(ExitCode::SUCCESS);
+        }
+        Some(CHAOS_COMMAND) => drop(arguments.remove(1)),
+        _ => drop(arguments.splice(..1, ["chaos"].into_iter().chain(tool).map(OsString::from))),
+    }
+    match Tool::parse_from(arguments) {
+        Tool::Simulate(options) => finish(&simulate::run(&options)?, options.json),
+        Tool::Replay(options) => replay(&options),
+        Tool::Mutants(options) => finish(&mutants::run(&options)?, options.json),
+        Tool::StateSize(options) => match &options.phase {
+            Some(phase) => state_size::run_phase(&options, phase).map(|()| ExitCode::SUCCESS),
+            None => run_until_interrupted(&options.cluster.common, state_size::run(&options)),
+        },
+        Tool::Torment(options) => run_until_interrupted(&options.cluster.common, torment::run(&options)),
+        Tool::RaftLines(options) => run_until_interrupted(&options.common, raft_lines::run(&options)),
+        Tool::DiskFaults(options) => run_until_interrupted(&options.cluster.common, disk_faults::run(&options)),
+        Tool::Years(options) => run_until_interrupted(&options.cluster.common, years::run(&options)),
+        Tool::Runbooks(options) => run_until_interrupted(&options.common, runbooks::run(&options)),
+        Tool::SignLatency(options) => run_until_interrupted(&options.cluster.common, sign_latency::run(&options)),
+        Tool::GatewayHolders(options) => run_until_interrupted(&options.cluster.common, gateway_holders::run(&options)),
+        Tool::Custody(options) => run_until_interrupted(&options.cluster.common, custody::run(&options)),
+        Tool::FindHolders(options) => run_until_interrupted(&options.cluster.common, find_holders::run(&options)),
+        Tool::CrlLists(options) => run_until_interrupted(&options.cluster.common, crl_lists::run(&options)),
+        Tool::AuditScale(options) => run_until_interrupted(&options.cluster.common, audit_scale::run(&options)),
+    }
+}
+
+fn replay(options: &ReplayOptions) -> anyhow::Result<ExitCode> {
+    let file = std::fs::File::open(&options.file).map_err(ReplayError::from);
+    Ok(
+        match file
+            .and_then(|file| simulate::replay(options, BufReader::new(file), io::stdin().lock(), io::stdout().lock()))
+        {
+            Ok(0) => ExitCode::from(1),
+            Ok(_) => ExitCode::SUCCESS,
+            // The reader has seen enough.
+            Err(ReplayError::Io(error)) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
+            Err(error) => {
+                writeln!(io::stderr(), "replay: {}: {error}", options.file.display())?;
+                ExitCode::from(2)
+            }
+        },
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory as _;
+
+    use super::*;
+
+    #[test]
+    fn each_wrapper_runs_the_tool_of_its_name() {
+        let command = Tool::command();
+        for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/bin")).expect("a directory").flatten() {
+            let name = file.file_name().to_string_lossy().trim_end_matches(".rs").replace('_', "-");
+            let source = std::fs::read_to_string(file.path()).expect("a source");
+            assert!(command.find_subcommand(&name).is_some() && source.contains(&format!("Some({name:?})")), "{name}");
+        }
+        command.debug_assert();
+    }
+}

@@ -1,0 +1,7 @@
+//! The crate's integration tests. They are one program, which is compiled and linked once.
+
+mod preload;
+mod simulate;
+mod state_size;
+mod torment_cluster;
+mod units_cluster;

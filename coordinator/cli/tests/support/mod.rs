@@ -1,0 +1,4 @@
+//! Tools that several groups of tests use.
+
+pub(crate) mod independent;
+pub(crate) mod softhsm;

@@ -1,0 +1,6 @@
+//! The crate's integration tests. They are one program, which is compiled and linked once.
+
+mod rsa;
+mod signing;
+mod stop;
+mod support;

@@ -1,0 +1,3 @@
+//! Tools that several groups of tests use.
+
+pub(crate) mod thief;
