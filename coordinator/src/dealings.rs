@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use tokio::time::{Instant, sleep};
-use warifu_api::{DealKeyBody, Problem};
+use warifu_api::{DealKeyBody, Problem, ProblemCode};
 use warifu_coordinator_core::{GroupKey, Job};
 use warifu_protocol::wire::{OrderCall, Read, View};
 use warifu_protocol::{
@@ -23,7 +23,7 @@ impl Nodes {
             Some(View::Dealing(view)) if view.order == order => Ok(*view),
             Some(_) | None => {
                 let detail = "no node knows this dealing yet; a dealing has the identifier of its order";
-                Err(Problem::new(404, "dealing-unknown", Fault::Request, detail).retry_after(1))
+                Err(Problem::of(404, ProblemCode::DealingUnknown, Fault::Request, detail).retry_after(1))
             }
         }
     }
@@ -65,7 +65,7 @@ impl Nodes {
                     "nodes {missing} have not confirmed that they hold their shares; check these nodes, and send the \
                      same request again"
                 );
-                return Err(Problem::new(503, "packet-pending", Fault::Node, detail).retry_after(1));
+                return Err(Problem::of(503, ProblemCode::PacketPending, Fault::Node, detail).retry_after(1));
             }
             sleep(PACKET_PAUSE).await;
         };
@@ -80,7 +80,7 @@ impl Nodes {
         if view.ended && !key.in_use {
             let detail =
                 "the dealing was abandoned before this key came into use; create a new order and deal the key again";
-            return Err(Problem::new(409, "dealing-over", Fault::Order, detail));
+            return Err(Problem::of(409, ProblemCode::DealingOver, Fault::Order, detail));
         }
         Ok(key)
     }
@@ -93,7 +93,7 @@ impl Nodes {
         state: &Blob,
     ) -> Result<Blob, Problem> {
         let unusable = |error: &dyn std::error::Error| {
-            Problem::new(503, "key-unusable", Fault::Cluster, error.to_string()).retry_after(1)
+            Problem::of(503, ProblemCode::KeyUnusable, Fault::Cluster, error.to_string()).retry_after(1)
         };
         let key = GroupKey::parse(state.as_slice(), self.facts.threshold).map_err(|error| unusable(&error))?;
         let line = KeyState::decode(state.as_slice()).map_err(|error| unusable(&error))?.test_line().into_bytes();

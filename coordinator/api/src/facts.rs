@@ -5,9 +5,6 @@ use utoipa::ToSchema;
 use warifu_protocol::facts::Answers;
 use warifu_protocol::{Consent, NodeId, NodeSigned};
 
-/// The code of the problem for a cluster whose log has no facts yet.
-pub const FACTS_UNSUPPORTED: &str = "facts-unsupported";
-
 /// The nodes' answers to a query of facts. The client counts them itself.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct FactsAnswer {

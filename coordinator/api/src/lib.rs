@@ -19,6 +19,7 @@ mod officers;
 mod open;
 pub mod paths;
 mod problem;
+mod problem_code;
 mod refusal_problem;
 pub mod schema;
 mod suites;
@@ -27,17 +28,18 @@ pub mod version;
 mod views;
 
 pub use audit::{AuditAnswers, AuditBody, AuditFailure};
-pub use client::{ApiClient, ApiClientConfig, ApiError, Proxy, ProxyError};
+pub use client::{ApiClient, ApiClientConfig, ApiError, Proxy, ProxyError, retry};
 pub use crls::{
     ActiveCrl, CrlDetailsAnswer, CrlDetailsQuery, CrlPieceAnswer, RefusedCrl, RevocationsAnswer, RevocationsBody,
 };
-pub use facts::{FACTS_UNSUPPORTED, FactsAnswer, FactsFailure, RosterConsentsAnswer};
+pub use facts::{FactsAnswer, FactsFailure, RosterConsentsAnswer};
 pub use holders::{CardShown, HolderCredential};
 pub use inbox::InboxChanged;
 pub use messages::*;
 pub use officers::OfficersAnswer;
 pub use open::Open;
 pub use problem::{PROBLEM_CONTENT_TYPE, PROBLEM_TYPE_PREFIX, Problem};
+pub use problem_code::ProblemCode;
 pub use suites::SuiteReport;
 pub use tls_key::read_tls_key;
 pub use version::{API_VERSION, API_VERSION_HEADER, ApiVersion};

@@ -6,6 +6,8 @@ use serde_json::{Map, Value};
 use utoipa::ToSchema;
 use warifu_protocol::Fault;
 
+use crate::ProblemCode;
+
 /// Media type of a problem document.
 pub const PROBLEM_CONTENT_TYPE: &str = "application/problem+json";
 /// The prefix of the code in [`Problem::kind`].
@@ -53,6 +55,12 @@ impl Problem {
         }
     }
 
+    /// Creates a problem with a code that this version knows.
+    #[must_use]
+    pub fn of(status: u16, code: ProblemCode, fault: Fault, detail: impl Into<String>) -> Self {
+        Self::new(status, code.as_str(), fault, detail)
+    }
+
     /// Adds the time to wait before a retry.
     #[must_use]
     pub const fn retry_after(mut self, seconds: u32) -> Self {
@@ -64,6 +72,18 @@ impl Problem {
     #[must_use]
     pub fn code(&self) -> &str {
         self.kind.strip_prefix(PROBLEM_TYPE_PREFIX).unwrap_or(&self.kind)
+    }
+
+    /// Returns the code, if this version knows it.
+    #[must_use]
+    pub fn known_code(&self) -> Option<ProblemCode> {
+        ProblemCode::parse(self.code())
+    }
+
+    /// Returns true if the problem has this code.
+    #[must_use]
+    pub fn is(&self, code: ProblemCode) -> bool {
+        self.code() == code.as_str()
     }
 }
 

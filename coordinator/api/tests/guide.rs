@@ -17,7 +17,7 @@ fn refusals() -> Vec<Refusal> {
         Refusal::WrongCluster { found: ClusterId::new([0; 32]) },
         Refusal::Malformed { what: text(), reason: text() },
         Refusal::SignatureInvalid { signer: text() },
-        Refusal::FacilityUnknown { facility: "facility".parse().unwrap() },
+        Refusal::FacilityUnknown { facility: "1310000001".parse().unwrap() },
         Refusal::TerminalUnknown { terminal: TerminalId::new([0; 16]) },
         Refusal::KeyAlgorithm { what: text() },
         Refusal::StatementTimes { reason: text() },

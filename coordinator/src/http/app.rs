@@ -7,7 +7,7 @@ use governor::clock::Clock as _;
 use governor::{DefaultKeyedRateLimiter, Quota};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
-use warifu_api::Problem;
+use warifu_api::{Problem, ProblemCode};
 use warifu_https::Validity;
 use warifu_protocol::{Fault, Name};
 
@@ -58,9 +58,9 @@ impl App {
         self.rates.check_key(client).map_err(|not_until| {
             let wait = not_until.wait_time_from(governor::clock::DefaultClock::default().now());
             let seconds = u32::try_from(wait.as_secs()).unwrap_or(u32::MAX).saturating_add(1);
-            Problem::new(
+            Problem::of(
                 429,
-                "rate-limited",
+                ProblemCode::RateLimited,
                 Fault::Request,
                 "this client exceeded its rate limit; wait for the time in `retry-after`",
             )

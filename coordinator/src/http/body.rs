@@ -10,8 +10,8 @@ use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use serde::de::DeserializeOwned;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
-use warifu_api::Problem;
 use warifu_api::limits::BODY_BYTES_MAX;
+use warifu_api::{Problem, ProblemCode};
 use warifu_protocol::Fault;
 
 use super::app::App;
@@ -42,7 +42,7 @@ impl UnreadBody {
         let Received { value, permits } = self.bytes(app, client, "application/json").await?;
         let value = serde_json::from_slice(&value).or_else(|_| serde_json::from_slice(&with_plain_numbers(&value)));
         let value = value.map_err(|error| {
-            Problem::new(400, "malformed", Fault::Request, format!("the request body is invalid: {error}"))
+            Problem::of(400, ProblemCode::Malformed, Fault::Request, format!("the request body is invalid: {error}"))
         })?;
         Ok(Received { value, permits })
     }
@@ -60,7 +60,7 @@ impl UnreadBody {
         if !is_wanted {
             let detail =
                 format!("the request body must be {media_type}, and the `content-type` header must declare it");
-            return Err(Problem::new(415, "media-type", Fault::Request, detail));
+            return Err(Problem::of(415, ProblemCode::MediaType, Fault::Request, detail));
         }
         let announced =
             request.headers().get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse::<usize>().ok());
@@ -81,7 +81,7 @@ impl UnreadBody {
                 "the request body did not arrive within {CLIENT_BODY_DEADLINE:?}; send it again, in smaller requests \
                  if the link is slow"
             );
-            Err(Problem::new(408, "body-too-slow", Fault::Request, detail))
+            Err(Problem::of(408, ProblemCode::BodyTooSlow, Fault::Request, detail))
         })
     }
 }
@@ -133,7 +133,7 @@ async fn read(body: Body, bytes_max: usize) -> Result<Bytes, Problem> {
     let mut kept = BytesMut::new();
     while let Some(chunk) = stream.next().await {
         let chunk = chunk.map_err(|error| {
-            Problem::new(400, "malformed", Fault::Request, format!("the request body is incomplete: {error}"))
+            Problem::of(400, ProblemCode::Malformed, Fault::Request, format!("the request body is incomplete: {error}"))
         })?;
         if kept.len() + chunk.len() > bytes_max {
             return Err(too_large());
@@ -144,9 +144,9 @@ async fn read(body: Body, bytes_max: usize) -> Result<Bytes, Problem> {
 }
 
 fn too_large() -> Problem {
-    Problem::new(
+    Problem::of(
         413,
-        "body-too-large",
+        ProblemCode::BodyTooLarge,
         Fault::Request,
         format!("the request body exceeds {BODY_BYTES_MAX} bytes; send fewer documents in one request"),
     )

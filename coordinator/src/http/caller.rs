@@ -7,7 +7,7 @@ use axum::extract::FromRequestParts;
 use axum_server::tls::TlsInfo;
 use http::request::Parts;
 use rustls::pki_types::CertificateDer;
-use warifu_api::Problem;
+use warifu_api::{Problem, ProblemCode};
 use warifu_protocol::Fault;
 
 use super::app::App;
@@ -65,7 +65,7 @@ impl<R: Serves> FromRequestParts<Arc<App>> for Caller<R> {
                 client.name,
                 client.role.word()
             );
-            return Err(Problem::new(403, "wrong-role", Fault::Request, detail).into());
+            return Err(Problem::of(403, ProblemCode::WrongRole, Fault::Request, detail).into());
         }
         Ok(Self { client, role: PhantomData })
     }
@@ -79,9 +79,9 @@ fn identify(parts: &Parts, app: &App) -> Result<Arc<Client>, Problem> {
         .and_then(|tls| tls.peer_certificates.first())
         .and_then(|certificate| app.clients.by_certificate(&CertificateDer::from(certificate.as_slice())))
         .ok_or_else(|| {
-            Problem::new(
+            Problem::of(
                 401,
-                "unauthenticated",
+                ProblemCode::Unauthenticated,
                 Fault::Request,
                 "connect with the certificate of a client that is listed in the coordinator's configuration",
             )

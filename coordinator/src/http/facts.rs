@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
-use warifu_api::{FACTS_UNSUPPORTED, FactsAnswer, Problem, RosterConsentsAnswer};
+use warifu_api::{FactsAnswer, Problem, ProblemCode, RosterConsentsAnswer};
 use warifu_protocol::Fault;
 use warifu_protocol::facts::{FactQuery, QUESTIONS_MAX};
 use warifu_protocol::limits::ROSTER_CONSENTS_PER_REPLY_MAX;
@@ -36,7 +36,7 @@ pub(super) async fn facts(
     }
     let too_old = || {
         let detail = "the nodes sign facts only once all of them run version 0.4.0; upgrade the remaining nodes";
-        Problem::new(409, FACTS_UNSUPPORTED, Fault::Cluster, detail)
+        Problem::of(409, ProblemCode::FactsUnsupported, Fault::Cluster, detail)
     };
     Ok(Json(app.nodes.gather_facts(&query).await.ok_or_else(too_old)?))
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
-use warifu_api::{ApiVersion, CardShown, HolderCredential, Problem};
+use warifu_api::{ApiVersion, CardShown, HolderCredential, Problem, ProblemCode};
 use warifu_pki::{Certificate, named_issuers, serial_digest};
 use warifu_protocol::limits::INTERMEDIATES_MAX;
 use warifu_protocol::wire::{CredentialSelector, CredentialView, HolderView, Read, View};
@@ -41,7 +41,7 @@ pub(super) async fn credential_by_card(
     }
     let detail = "this card is not bound to any credential; use another card of the holder, or ask the CA's desk to bind this \
          one";
-    Err(Problem::new(404, "card-unknown", Fault::Card, detail).into())
+    Err(Problem::of(404, ProblemCode::CardUnknown, Fault::Card, detail).into())
 }
 
 /// Returns the credential of a holder who has logged in at one of the client's facilities within the last year.
@@ -65,7 +65,7 @@ pub(super) async fn credential_of_holder(
                 "no holder {holder} has logged in at a facility of this client within the last year; look the \
                  credential up by the holder's card, or correct the identifier"
             );
-            Err(Problem::new(404, "holder-unknown", Fault::Request, detail).into())
+            Err(Problem::of(404, ProblemCode::HolderUnknown, Fault::Request, detail).into())
         }
     }
 }

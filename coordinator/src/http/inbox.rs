@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use warifu_api::{InboxChanged, Problem};
+use warifu_api::{InboxChanged, Problem, ProblemCode};
 use warifu_protocol::limits::INBOX_COMMAND_ORDERS_MAX;
 use warifu_protocol::wire::{Read, View};
 use warifu_protocol::{Command, Fault, InboxCommand, InboxPage, InboxQuery, InboxSelection, Refusal};
@@ -48,7 +48,7 @@ pub(super) async fn read_inbox(
         Some(View::Inbox(page)) => Ok(Json(page)),
         Some(_) | None => {
             let detail = "the nodes did not return the inbox; check that every node runs the current release";
-            Err(Problem::new(503, "inbox-unavailable", Fault::Cluster, detail).into())
+            Err(Problem::of(503, ProblemCode::InboxUnavailable, Fault::Cluster, detail).into())
         }
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, State};
 use tokio::time::{Instant, sleep};
-use warifu_api::{OrderAnswer, Problem, schema};
+use warifu_api::{OrderAnswer, Problem, ProblemCode, schema};
 use warifu_protocol::limits::{CRL_BYTES_MAX, CRL_CHUNK_BYTES};
 use warifu_protocol::wire::{Applied, Read, View};
 use warifu_protocol::{
@@ -112,7 +112,7 @@ async fn confirm_applied(app: &App, order: Sha256) -> Result<(), Problem> {
         if Instant::now() >= end {
             let detail = "one node reports that the order was applied, but too few others confirm it; check the result, and \
                  send the same order again";
-            return Err(Problem::new(503, "outcome-unknown", Fault::Cluster, detail).retry_after(1));
+            return Err(Problem::of(503, ProblemCode::OutcomeUnknown, Fault::Cluster, detail).retry_after(1));
         }
         sleep(APPLIED_PAUSE).await;
     }

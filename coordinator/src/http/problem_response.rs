@@ -4,7 +4,7 @@ use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderValue, StatusCode};
-use warifu_api::{PROBLEM_CONTENT_TYPE, Problem};
+use warifu_api::{PROBLEM_CONTENT_TYPE, Problem, ProblemCode};
 use warifu_protocol::Fault;
 
 /// A problem that converts to a response. It is also stored in the response's extensions, where [`super::trace`] adds
@@ -43,5 +43,5 @@ pub(super) fn document(problem: &Problem) -> Body {
 
 /// Returns the problem for a request that cannot be parsed.
 pub(super) fn malformed(detail: impl Into<String>) -> Problem {
-    Problem::new(400, "malformed", Fault::Request, detail)
+    Problem::of(400, ProblemCode::Malformed, Fault::Request, detail)
 }

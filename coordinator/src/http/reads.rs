@@ -7,8 +7,8 @@ use axum::{Extension, Json};
 use warifu_api::limits::{CREDENTIALS_PAGE_DEFAULT, CREDENTIALS_PAGE_MAX};
 use warifu_api::{
     ApiVersion, CeremonyAnswer, CredentialAnswer, CredentialEvent, CredentialView, CredentialsAnswer, CredentialsQuery,
-    CrlsAnswer, CsrAnswer, HistoryAnswer, OfficersAnswer, Problem, RevocationsAnswer, RevocationsBody, RosterAnswer,
-    VersionAnswer,
+    CrlsAnswer, CsrAnswer, HistoryAnswer, OfficersAnswer, Problem, ProblemCode, RevocationsAnswer, RevocationsBody,
+    RosterAnswer, VersionAnswer,
 };
 use warifu_pki::Certificate;
 use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
@@ -135,9 +135,9 @@ pub(super) async fn ceremony(
 ) -> Result<Json<CeremonyAnswer>, ProblemResponse> {
     match read(&app, Read::Ceremony(parse_id(&ceremony)?)).await? {
         Some(View::Ceremony(ceremony)) => Ok(Json(CeremonyAnswer { ceremony })),
-        _ => Err(Problem::new(
+        _ => Err(Problem::of(
             404,
-            "ceremony-unknown",
+            ProblemCode::CeremonyUnknown,
             Fault::Request,
             "no node knows this ceremony; use the identifier from the response to the order that started it",
         )

@@ -8,7 +8,7 @@ use tower_http::catch_panic::CatchPanicLayer;
 use utoipa::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
-use warifu_api::{Problem, paths};
+use warifu_api::{Problem, ProblemCode, paths};
 use warifu_protocol::Fault;
 
 use super::app::App;
@@ -42,17 +42,17 @@ pub(crate) fn router(app: Arc<App>) -> Router {
             }),
         )
         .fallback(async || {
-            ProblemResponse(Problem::new(
+            ProblemResponse(Problem::of(
                 404,
-                "not-found",
+                ProblemCode::NotFound,
                 Fault::Request,
                 "this path does not exist; `/openapi.json` lists all paths",
             ))
         })
         .method_not_allowed_fallback(async || {
-            ProblemResponse(Problem::new(
+            ProblemResponse(Problem::of(
                 405,
-                "method-not-allowed",
+                ProblemCode::MethodNotAllowed,
                 Fault::Request,
                 "this path does not support this method; the `allow` header lists the supported methods",
             ))

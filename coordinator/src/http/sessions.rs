@@ -7,7 +7,9 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query, State};
 use http::StatusCode;
 use tokio::time::{Instant, sleep, timeout};
-use warifu_api::{OpenSessionsAnswer, OpenSessionsQuery, OrderAnswer, Problem, SessionAnswer, SessionOpened};
+use warifu_api::{
+    OpenSessionsAnswer, OpenSessionsQuery, OrderAnswer, Problem, ProblemCode, SessionAnswer, SessionOpened,
+};
 use warifu_pki::enquiry;
 use warifu_protocol::wire::{Read, View};
 use warifu_protocol::{
@@ -49,7 +51,7 @@ async fn log_in(app: &App, client: &Client, opening: SessionOpening) -> Result<S
     }
     if !client.has_facility(&statement.facility) {
         let detail = format!("facility {} is not one of this client's facilities", statement.facility);
-        return Err(Problem::new(403, "facility-not-yours", Fault::Request, detail));
+        return Err(Problem::of(403, ProblemCode::FacilityNotYours, Fault::Request, detail));
     }
     let cluster = app.nodes.cluster();
     let majority_clocks = || app.nodes.blame_clocks(&cluster.node_ids(), cluster.nodes.len() / 2 + 1, None);
@@ -62,7 +64,7 @@ async fn log_in(app: &App, client: &Client, opening: SessionOpening) -> Result<S
     let session = statement.session();
     let Ok(turn) = timeout(PROPOSE_DEADLINE, app.logins.acquire()).await else {
         let detail = "the nodes are busy with other logins, and this login was not made; send the same request again";
-        return Err(Problem::new(503, "busy", Fault::Cluster, detail).retry_after(1));
+        return Err(Problem::of(503, ProblemCode::Busy, Fault::Cluster, detail).retry_after(1));
     };
     let proposed = app.nodes.log(Command::SessionOpened(opening)).await?;
     drop(turn);
@@ -161,8 +163,8 @@ pub(super) async fn close_session_by_card(
     let Received { value: closing, .. } = body.json::<CardClosing>(&app, &caller.client).await?;
     check_same(session, closing.session)?;
     let closed = stops::carry_out(&app, StopCommand::CardClosing(closing)).await;
-    Ok(Json(closed.map_err(|problem| match problem.code() {
-        "log-version-unused" => {
+    Ok(Json(closed.map_err(|problem| match problem.known_code() {
+        Some(ProblemCode::LogVersionUnused) => {
             Problem { detail: format!("{}; until then an operator can close the session", problem.detail), ..problem }
         }
         _ => problem,
@@ -183,5 +185,5 @@ async fn is_open(app: &App, session: SessionId) -> Result<bool, Problem> {
     }
     let detail =
         "one node reports that this login succeeded, but too few others confirm it yet; send the same request again";
-    Err(Problem::new(503, "outcome-unknown", Fault::Cluster, detail).retry_after(1))
+    Err(Problem::of(503, ProblemCode::OutcomeUnknown, Fault::Cluster, detail).retry_after(1))
 }

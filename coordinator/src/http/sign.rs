@@ -7,7 +7,7 @@ use axum::Json;
 use axum::extract::State;
 use tokio::sync::Semaphore;
 use warifu_api::limits::DOCUMENTS_MAX;
-use warifu_api::{DocumentsToSign, Problem, SignAnswerBody, SignResult};
+use warifu_api::{DocumentsToSign, Problem, ProblemCode, SignAnswerBody, SignResult};
 use warifu_protocol::Fault;
 
 use super::app::App;
@@ -36,7 +36,7 @@ pub(super) async fn sign(
     let Some(of_documents) = permits else {
         let detail =
             "this coordinator has reached its limit of documents in flight; try again, or use another coordinator";
-        let problem = Problem::new(503, "busy", Fault::Cluster, detail).retry_after(1);
+        let problem = Problem::of(503, ProblemCode::Busy, Fault::Cluster, detail).retry_after(1);
         app.nodes.metrics.count_unsigned_documents(&problem, count);
         return Err(problem.into());
     };
@@ -65,9 +65,9 @@ pub(super) async fn sign(
     let mut results = Vec::with_capacity(count);
     for (task, (session, seq)) in tasks.into_iter().zip(addresses) {
         results.push(task.await.unwrap_or_else(|_| {
-            let problem = Problem::new(
+            let problem = Problem::of(
                 500,
-                "internal",
+                ProblemCode::Internal,
                 Fault::Coordinator,
                 "an internal error occurred; see the coordinator's log",
             );

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
-use warifu_api::{OrderAnswer, Problem, StopAnswerBody};
+use warifu_api::{OrderAnswer, Problem, ProblemCode, StopAnswerBody};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{Fault, Refusal, StopCommand, StopId, StopObject};
 
@@ -25,9 +25,9 @@ pub(super) async fn stop(
 ) -> Result<Json<StopAnswerBody>, ProblemResponse> {
     let id: StopId = parse_id(&stop)?;
     let unknown = || {
-        Problem::new(
+        Problem::of(
             404,
-            "stop-unknown",
+            ProblemCode::StopUnknown,
             Fault::Request,
             "no node knows this stop; use the identifier from the response to the order or to the closing of the \
              session",
@@ -58,13 +58,15 @@ pub(super) async fn carry_out(app: &App, stop: StopCommand) -> Result<OrderAnswe
             Err(refusal) => Err(Problem::from(&refusal)),
         },
         Some(Err(_)) | None if !outcome.report.receipts.is_empty() => answer(None, Applied::Done),
-        Some(Err(error)) => Err(Problem::new(503, "outcome-unknown", Fault::Cluster, error.to_string()).retry_after(1)),
+        Some(Err(error)) => {
+            Err(Problem::of(503, ProblemCode::OutcomeUnknown, Fault::Cluster, error.to_string()).retry_after(1))
+        }
         None => match outcome.refused {
             Some(refusal) => Err(Problem::from(&refusal)),
             None => {
                 let detail = "the nodes and the log have not responded yet, and the coordinator keeps sending the stop; check \
                      its progress, or send the same request again";
-                Err(Problem::new(503, "outcome-unknown", Fault::Cluster, detail).retry_after(1))
+                Err(Problem::of(503, ProblemCode::OutcomeUnknown, Fault::Cluster, detail).retry_after(1))
             }
         },
     }

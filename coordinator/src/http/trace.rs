@@ -12,7 +12,7 @@ use http::{HeaderName, HeaderValue};
 use rand::RngCore;
 use tokio::time::Instant;
 use tracing::Instrument;
-use warifu_api::Problem;
+use warifu_api::{Problem, ProblemCode};
 use warifu_protocol::Fault;
 
 use super::app::App;
@@ -51,7 +51,7 @@ pub(crate) async fn trace(State(app): State<Arc<App>>, request: Request, next: N
 
 pub(crate) fn panic_answer(_: Box<dyn Any + Send + 'static>) -> Response {
     tracing::error!("a handler panicked");
-    ProblemResponse(Problem::new(500, "internal", Fault::Coordinator, INTERNAL)).into_response()
+    ProblemResponse(Problem::of(500, ProblemCode::Internal, Fault::Coordinator, INTERNAL)).into_response()
 }
 
 /// Converts the framework's own rejections, such as a path that is not valid text, to problem documents.
@@ -65,9 +65,12 @@ async fn as_problem(response: Response) -> Response {
         "" => status.canonical_reason().unwrap_or("refused").to_owned(),
         said => said.to_owned(),
     };
-    let (code, fault) =
-        if status.is_client_error() { ("malformed", Fault::Request) } else { ("internal", Fault::Coordinator) };
-    ProblemResponse(Problem::new(status.as_u16(), code, fault, detail)).into_response()
+    let (code, fault) = if status.is_client_error() {
+        (ProblemCode::Malformed, Fault::Request)
+    } else {
+        (ProblemCode::Internal, Fault::Coordinator)
+    };
+    ProblemResponse(Problem::of(status.as_u16(), code, fault, detail)).into_response()
 }
 
 fn with_id(response: Response, id: &str) -> Response {

@@ -3,7 +3,7 @@
 use axum::extract::Request;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use warifu_api::{API_VERSION, API_VERSION_HEADER, ApiVersion, Problem};
+use warifu_api::{API_VERSION, API_VERSION_HEADER, ApiVersion, Problem, ProblemCode};
 use warifu_protocol::Fault;
 
 use super::problem_response::ProblemResponse;
@@ -19,7 +19,7 @@ pub(super) async fn agree(mut request: Request, next: Next) -> Response {
         let newest = API_VERSION.number();
         let detail =
             format!("the header `{API_VERSION_HEADER}` must be a number from 1 to {newest}; omit it to use version 1");
-        return ProblemResponse(Problem::new(400, "api-version", Fault::Request, detail)).into_response();
+        return ProblemResponse(Problem::of(400, ProblemCode::ApiVersion, Fault::Request, detail)).into_response();
     };
     request.extensions_mut().insert(version);
     let mut response = next.run(request).await;

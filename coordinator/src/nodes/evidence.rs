@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use warifu_api::Problem;
+use warifu_api::{Problem, ProblemCode};
 use warifu_protocol::health::{KeyAlgorithm, clock_offset_millis};
 use warifu_protocol::{CredentialId, Fault, NodeId, UnixMillis};
 
@@ -79,7 +79,7 @@ impl Nodes {
                 "{}: the operators of these nodes must correct their clocks; try again later",
                 wrong.join(", ")
             );
-            Problem::new(503, "signers-unavailable", Fault::Cluster, detail)
+            Problem::of(503, ProblemCode::SignersUnavailable, Fault::Cluster, detail)
         })
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use tokio::time::{Instant, sleep, timeout_at};
-use warifu_api::{PacketDelivery, PacketState, Problem};
+use warifu_api::{PacketDelivery, PacketState, Problem, ProblemCode};
 use warifu_protocol::wire::{OrderCall, OrderReply, PacketAnswer};
 use warifu_protocol::{Fault, ImportPacket, NodeId};
 
@@ -53,7 +53,8 @@ impl Nodes {
             }
             sleep(PACKET_PAUSE).await;
         }
-        let problem = Problem::new(503, "packet-pending", Fault::Node, format!("node {node}: {reason}")).retry_after(1);
+        let problem =
+            Problem::of(503, ProblemCode::PacketPending, Fault::Node, format!("node {node}: {reason}")).retry_after(1);
         PacketDelivery { node, state: PacketState::Pending, problem: Some(problem) }
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout_at};
-use warifu_api::Problem;
+use warifu_api::{Problem, ProblemCode};
 use warifu_protocol::transport::transfer_time;
 use warifu_protocol::wire::{Applied, OrderCall, OrderReply, Verdict};
 use warifu_protocol::{Command, Fault, LogEntry, NodeId, Refusal, UnixMillis};
@@ -53,11 +53,11 @@ impl Nodes {
     /// Brings a command into the log if an entry can hold it.
     pub(crate) async fn log(self: &Arc<Self>, command: Command) -> Result<Proposed, Problem> {
         if let Err(error) = LogEntry::new(UnixMillis(0), command.clone()).encode() {
-            return Err(Problem::new(400, "too-large", Fault::Request, error.to_string()));
+            return Err(Problem::of(400, ProblemCode::TooLarge, Fault::Request, error.to_string()));
         }
-        self.propose(command)
-            .await
-            .map_err(|error| Problem::new(503, "outcome-unknown", Fault::Cluster, error.to_string()).retry_after(1))
+        self.propose(command).await.map_err(|error| {
+            Problem::of(503, ProblemCode::OutcomeUnknown, Fault::Cluster, error.to_string()).retry_after(1)
+        })
     }
 
     /// Asks node after node until one gives the verdict, the leader first if one is known: the next when one fails,

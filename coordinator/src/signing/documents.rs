@@ -4,7 +4,7 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Instant;
 
-use warifu_api::{CsrAnswer, DocumentToSign, Problem, SignResult};
+use warifu_api::{CsrAnswer, DocumentToSign, Problem, ProblemCode, SignResult};
 use warifu_coordinator_core::{DocumentJob, Job, SignFailure, Signed};
 use warifu_pki::{Certificate, CertificateKey, assemble_csr, render_csr};
 use warifu_protocol::health::KeyAlgorithm;
@@ -36,7 +36,7 @@ pub(crate) async fn sign_document(
         let size = request.signature.len();
         if size > SIGNATURE_BYTES_MAX {
             let detail = format!("the request's signature has {size} bytes, more than {SIGNATURE_BYTES_MAX}");
-            return Err(Problem::new(400, "malformed", Fault::Request, detail));
+            return Err(Problem::of(400, ProblemCode::Malformed, Fault::Request, detail));
         }
         let statement = views.statement(session, facility).await?;
         let is_doctor_checked = request.request.kind == DocumentKind::Dispensing && !accept_unverified_prescription;
@@ -85,7 +85,7 @@ pub(crate) async fn csr(
     })
     .await?;
     let der = assemble_csr(&info, &signed.signature).map_err(|error| {
-        Problem::new(500, "internal", Fault::Coordinator, format!("the CSR cannot be assembled: {error}"))
+        Problem::of(500, ProblemCode::Internal, Fault::Coordinator, format!("the CSR cannot be assembled: {error}"))
     })?;
     let pem = pem::encode(&pem::Pem::new("CERTIFICATE REQUEST", der.clone()));
     Ok(CsrAnswer { credential, pem, der: der.into() })
@@ -153,7 +153,7 @@ async fn inspect(xml: String, request: Request, cluster: Option<Arc<ClusterRecor
                 request.kind.signed_element_id(),
                 request.digest
             );
-            return Err(Problem::new(400, "digest-mismatch", Fault::Request, detail));
+            return Err(Problem::of(400, ProblemCode::DigestMismatch, Fault::Request, detail));
         }
         embedding.check(request.hash()).map_err(|error| document_problem(&error))?;
         if let Some(cluster) = cluster {
@@ -169,5 +169,5 @@ async fn inspect(xml: String, request: Request, cluster: Option<Arc<ClusterRecor
 }
 
 fn panicked() -> Problem {
-    Problem::new(500, "internal", Fault::Coordinator, "an internal error occurred; see the coordinator's log")
+    Problem::of(500, ProblemCode::Internal, Fault::Coordinator, "an internal error occurred; see the coordinator's log")
 }

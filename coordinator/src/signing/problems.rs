@@ -1,6 +1,6 @@
 //! Conversion of signing errors to problem documents.
 
-use warifu_api::Problem;
+use warifu_api::{Problem, ProblemCode};
 use warifu_coordinator_core::{JobError, SignFailure};
 use warifu_protocol::Fault;
 
@@ -14,32 +14,31 @@ const RETRY_AFTER_SECONDS: u32 = 1;
 pub(crate) fn sign_problem(failure: &SignFailure) -> Problem {
     match failure {
         SignFailure::Refused { refusal, .. } => Problem::from(refusal),
-        SignFailure::ViewStale => {
-            Problem::new(503, "credential-moved", Fault::Cluster, failure.to_string()).retry_after(RETRY_AFTER_SECONDS)
-        }
+        SignFailure::ViewStale => Problem::of(503, ProblemCode::CredentialMoved, Fault::Cluster, failure.to_string())
+            .retry_after(RETRY_AFTER_SECONDS),
         SignFailure::Unavailable { .. } => {
-            Problem::new(503, "signers-unavailable", Fault::Cluster, failure.to_string())
+            Problem::of(503, ProblemCode::SignersUnavailable, Fault::Cluster, failure.to_string())
                 .retry_after(RETRY_AFTER_SECONDS)
         }
     }
 }
 
 pub(crate) fn read_problem(error: &ReadError) -> Problem {
-    Problem::new(503, "nodes-disagree", Fault::Cluster, error.to_string()).retry_after(RETRY_AFTER_SECONDS)
+    Problem::of(503, ProblemCode::NodesDisagree, Fault::Cluster, error.to_string()).retry_after(RETRY_AFTER_SECONDS)
 }
 
 pub(super) fn document_problem(error: &DocumentError) -> Problem {
     let code = match error {
-        DocumentError::TooLarge { .. } => "document-too-large",
-        DocumentError::WrongKind { .. } => "document-kind",
-        DocumentError::AlreadySigned { .. } => "document-signed",
-        _ => "document-refused",
+        DocumentError::TooLarge { .. } => ProblemCode::DocumentTooLarge,
+        DocumentError::WrongKind { .. } => ProblemCode::DocumentKind,
+        DocumentError::AlreadySigned { .. } => ProblemCode::DocumentSigned,
+        _ => ProblemCode::DocumentRefused,
     };
-    Problem::new(400, code, Fault::Request, causes(error))
+    Problem::of(400, code, Fault::Request, causes(error))
 }
 
 pub(super) fn job_problem(error: &JobError) -> Problem {
-    Problem::new(400, "malformed", Fault::Request, causes(error))
+    Problem::of(400, ProblemCode::Malformed, Fault::Request, causes(error))
 }
 
 pub(super) fn prescription_problem(error: &PrescriptionProblem) -> Problem {
@@ -48,7 +47,7 @@ pub(super) fn prescription_problem(error: &PrescriptionProblem) -> Problem {
          anyway with `accept_unverified_prescription` (`warifu terminal sign --accept-unverified-prescription`)",
         causes(error)
     );
-    Problem::new(400, "prescription-unverified", Fault::Request, detail)
+    Problem::of(400, ProblemCode::PrescriptionUnverified, Fault::Request, detail)
 }
 
 fn causes(error: &(dyn std::error::Error + 'static)) -> String {

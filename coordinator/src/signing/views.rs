@@ -6,7 +6,7 @@ use std::sync::Arc;
 use moka::sync::Cache;
 use parking_lot::Mutex;
 use tokio::time::sleep;
-use warifu_api::Problem;
+use warifu_api::{Problem, ProblemCode};
 use warifu_coordinator_core::{GroupKey, MonotonicMillis, is_view_due, lacks_holders};
 use warifu_protocol::wire::{CredentialView, Read, SessionView, View};
 use warifu_protocol::{
@@ -152,7 +152,9 @@ impl Views {
         };
         let key = GroupKey::parse(package.as_slice(), self.nodes.facts.threshold)
             .and_then(|key| key.held_by(&view.holders))
-            .map_err(|error| Problem::new(503, "key-unusable", Fault::Cluster, error.to_string()).retry_after(1))?;
+            .map_err(|error| {
+                Problem::of(503, ProblemCode::KeyUnusable, Fault::Cluster, error.to_string()).retry_after(1)
+            })?;
         let CredentialView { version, epoch, subject, certificate, .. } = view;
         let asked_at = Mutex::new(self.nodes.clock.now());
         let view = Arc::new(SigningView { version, epoch, key: Arc::new(key), subject, certificate, asked_at });

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::Problem;
+use crate::{PROBLEM_TYPE_PREFIX, Problem, ProblemCode};
 
 /// A request that did not get the expected response.
 #[derive(Debug, thiserror::Error)]
@@ -62,6 +62,27 @@ impl ApiError {
     #[must_use]
     pub fn was_never_sent(&self) -> bool {
         matches!(self, Self::Unreachable { reason, .. } if reason.starts_with(NOT_CONNECTED))
+    }
+
+    /// Returns true if the request may have been executed: its response was lost, or a server failed on the way.
+    #[must_use]
+    pub fn is_outcome_unknown(&self) -> bool {
+        match self {
+            Self::Problem(problem) => {
+                let is_of_proxy = !problem.kind.starts_with(PROBLEM_TYPE_PREFIX);
+                problem.status >= 500
+                    && (is_of_proxy || problem.is(ProblemCode::OutcomeUnknown) || problem.is(ProblemCode::Internal))
+            }
+            Self::Unreachable { .. } => !self.was_never_sent(),
+            Self::Deadline { .. } | Self::Unexpected { .. } => true,
+            Self::Url { .. } | Self::Tls { .. } => false,
+        }
+    }
+
+    /// Returns true if the server sent a problem with this code.
+    #[must_use]
+    pub fn is(&self, code: ProblemCode) -> bool {
+        self.problem().is_some_and(|problem| problem.is(code))
     }
 
     /// Returns true if another coordinator, or the same one later, may succeed.

@@ -3,7 +3,9 @@
 mod calls;
 mod connect;
 mod error;
+mod failover;
 mod proxy;
+pub mod retry;
 mod tls;
 mod transport;
 

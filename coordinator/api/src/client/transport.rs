@@ -13,17 +13,21 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::rt::TokioExecutor;
-use serde::Serialize;
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize as _, Serialize};
+use serde_json::Value;
 
 use super::connect::Connector;
 use super::error::{ApiError, NOT_CONNECTED, causes};
+use super::failover::{Outcome, ask_each, resend};
 use super::proxy::Proxy;
 use super::tls;
 use crate::limits::ANSWER_BYTES_MAX;
-use crate::{API_VERSION, API_VERSION_HEADER, lenient};
+use crate::{API_VERSION, API_VERSION_HEADER, Problem, lenient};
 
-type Exchange<'a> = Pin<Box<dyn Future<Output = Result<(StatusCode, Bytes), ApiError>> + Send + 'a>>;
+type Exchange<'a> = Pin<Box<dyn Future<Output = Outcome> + Send + 'a>>;
+type Pool = Client<HttpsConnector<Connector>, Full<Bytes>>;
 
 /// The coordinator's address and the client's TLS identity.
 ///
@@ -63,7 +67,9 @@ pub struct ApiClient {
     /// The index of the coordinator that is tried first.
     first: Arc<AtomicUsize>,
     deadline: Duration,
-    client: Client<HttpsConnector<Connector>, Full<Bytes>>,
+    resend_after: Option<Duration>,
+    connector: HttpsConnector<Connector>,
+    pool: Arc<Mutex<Pool>>,
 }
 
 impl fmt::Debug for ApiClient {
@@ -114,8 +120,17 @@ impl ApiClient {
             bases,
             first: Arc::default(),
             deadline: config.deadline,
-            client: Client::builder(TokioExecutor::new()).build(connector),
+            resend_after: None,
+            pool: Arc::new(Mutex::new(empty_pool(&connector))),
+            connector,
         })
+    }
+
+    /// Returns the same client, which sends a request again on a new connection if its connection is lost or stays
+    /// silent for this long. Pooled connections break unnoticed when a machine sleeps or changes networks.
+    #[must_use]
+    pub fn resending_after(&self, silence: Duration) -> Self {
+        Self { resend_after: Some(silence), ..self.clone() }
     }
 
     /// Returns the URL of the coordinator that is tried first.
@@ -128,10 +143,14 @@ impl ApiClient {
     /// responses, and must go on to the next coordinator after a false one.
     #[must_use]
     pub fn each(&self) -> Vec<Self> {
-        let (first, count) = (self.first.load(Ordering::Relaxed), self.bases.len());
         let only =
             |index: usize| Self { bases: [self.bases[index].clone()].into(), first: Arc::default(), ..self.clone() };
-        (0..count).map(|step| only((first + step) % count)).collect()
+        self.sequence().map(only).collect()
+    }
+
+    fn sequence(&self) -> impl Iterator<Item = usize> + use<> {
+        let first = self.first.load(Ordering::Relaxed);
+        (first..self.bases.len()).chain(0..first)
     }
 
     /// Tries the coordinator of one of the clients from [`Self::each`] first from now on.
@@ -154,8 +173,18 @@ impl ApiClient {
 
     /// Posts JSON to a path and reads the response; see [`Self::get`].
     pub async fn post<B: Serialize + Sync, A: DeserializeOwned>(&self, path: &str, body: &B) -> Result<A, ApiError> {
+        self.post_for_problem(path, body).await.map_err(|(error, _)| error)
+    }
+
+    /// As [`Self::post`]. An error comes with its whole problem document, or with `null`, so that the caller can read
+    /// extension members.
+    pub async fn post_for_problem<B: Serialize + Sync, A: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &B,
+    ) -> Result<A, (ApiError, Value)> {
         let bytes = serde_json::to_vec(body).expect("bodies of calls serialize to JSON");
-        self.call(Method::POST, path, Some("application/json"), bytes.into()).await
+        self.read(self.send(Method::POST, path, Some("application/json"), bytes.into()).await)
     }
 
     /// Sends a request unchanged and reads a JSON response.
@@ -166,92 +195,95 @@ impl ApiClient {
         content_type: Option<&str>,
         body: Bytes,
     ) -> Result<A, ApiError> {
-        let (status, body) = self.ask_each(method, path, content_type, body).await?;
-        serde_json::from_slice(&body)
-            .and_then(lenient::read)
-            .map_err(|error| ApiError::Unexpected { status: status.as_u16(), reason: error.to_string() })
+        self.read(self.send(method, path, content_type, body).await).map_err(|(error, _)| error)
     }
 
-    /// Asks each coordinator until one succeeds or refuses. If none does, it prefers an error after which the request
-    /// may have taken effect. That error also replaces a later refusal of a replay, which the first attempt may have
-    /// caused.
-    ///
+    fn read<A: DeserializeOwned>(&self, outcome: Outcome) -> Result<A, (ApiError, Value)> {
+        let (status, body) = outcome?;
+        lenient::read(body).map_err(|error| {
+            // The next request goes to another coordinator.
+            self.first.store(self.sequence().nth(1).unwrap_or(0), Ordering::Relaxed);
+            (ApiError::Unexpected { status: status.as_u16(), reason: error.to_string() }, Value::Null)
+        })
+    }
+
     /// The future is boxed so that the HTTP stack is compiled here, and not again in every crate that awaits a request.
-    fn ask_each<'a>(
-        &'a self,
-        method: Method,
-        path: &'a str,
-        content_type: Option<&'a str>,
-        body: Bytes,
-    ) -> Exchange<'a> {
+    fn send<'a>(&'a self, method: Method, path: &'a str, content_type: Option<&'a str>, body: Bytes) -> Exchange<'a> {
         Box::pin(async move {
-            let (first, count) = (self.first.load(Ordering::Relaxed), self.bases.len());
-            let mut worst: Option<ApiError> = None;
-            for index in (0..count).map(|step| (first + step) % count) {
-                let base = &self.bases[index];
+            let ask = |index: usize| {
+                let url = format!("{}{path}", self.bases[index]);
                 let mut request = Request::builder()
                     .method(method.clone())
-                    .uri(format!("{base}{path}"))
+                    .uri(&url)
                     .header(ACCEPT, "application/json")
                     .header(API_VERSION_HEADER, API_VERSION.number());
                 if let Some(content_type) = content_type {
                     request = request.header(CONTENT_TYPE, content_type);
                 }
-                let request = request
-                    .body(Full::new(body.clone()))
-                    .map_err(|_| ApiError::Url { url: format!("{base}{path}") })?;
-                let outcome = tokio::time::timeout(self.deadline, self.exchange(base, request)).await;
-                match outcome.unwrap_or_else(|_| Err(ApiError::Deadline { url: base.clone(), deadline: self.deadline }))
-                {
-                    Err(error) if error.is_transient() => {
-                        if worst.as_ref().is_none_or(ApiError::was_never_sent) {
-                            worst = Some(error);
-                        }
-                    }
-                    outcome => {
-                        self.first.store(index, Ordering::Relaxed);
-                        return match (outcome, worst) {
-                            (Err(error), Some(earlier)) if is_replay(&error) && !earlier.was_never_sent() => {
-                                Err(earlier)
-                            }
-                            (outcome, _) => outcome,
-                        };
-                    }
-                }
+                let request = request.body(Full::new(body.clone())).map_err(|_| (ApiError::Url { url }, Value::Null));
+                async move { self.ask(&self.bases[index], request?).await }
+            };
+            let (responder, outcome) = ask_each(self.sequence(), ask).await;
+            if let Some(index) = responder {
+                self.first.store(index, Ordering::Relaxed);
             }
-            Err(worst.expect("a client has at least one coordinator"))
+            outcome
         })
     }
 
-    /// Sends one request, and returns the response if it is a success.
+    /// Asks one coordinator.
+    async fn ask(&self, base: &str, request: Request<Full<Bytes>>) -> Outcome {
+        let Some(silence) = self.resend_after else { return self.attempt(base, request).await };
+        let first = self.attempt(base, request.clone());
+        let second = async {
+            tracing::warn!(coordinator = base, "the connection was lost or is not responding; reconnecting");
+            self.drop_connections();
+            self.attempt(base, request).await
+        };
+        resend(first, silence, second).await
+    }
+
+    /// Sends a request once, and returns the response if it is a success.
+    async fn attempt(&self, base: &str, request: Request<Full<Bytes>>) -> Outcome {
+        let late = |_| Err(ApiError::Deadline { url: base.to_owned(), deadline: self.deadline });
+        let response = tokio::time::timeout(self.deadline, self.exchange(base, request)).await.unwrap_or_else(late);
+        if response.as_ref().is_err_and(ApiError::is_outcome_unknown) {
+            self.drop_connections();
+        }
+        let (status, body) = response.map_err(|error| (error, Value::Null))?;
+        let unexpected = |reason| (ApiError::Unexpected { status: status.as_u16(), reason }, Value::Null);
+        let body = serde_json::from_slice::<Value>(&body);
+        if status.is_success() {
+            return Ok((status, body.map_err(|error| unexpected(error.to_string()))?));
+        }
+        let body = body.unwrap_or_default();
+        Err(match Problem::deserialize(&body) {
+            Ok(problem) => (ApiError::Problem(Box::new(problem)), body),
+            Err(_) => unexpected(NO_PROBLEM.to_owned()),
+        })
+    }
+
     async fn exchange(&self, base: &str, request: Request<Full<Bytes>>) -> Result<(StatusCode, Bytes), ApiError> {
         let unreachable = |prefix: &str, error: &(dyn std::error::Error + 'static)| ApiError::Unreachable {
             url: base.to_owned(),
             reason: format!("{prefix}{}", causes(error).replace(CA_SHOWN, CA_SHOWN_IN_WORDS)),
         };
-        let response = self.client.request(request).await;
+        let response = self.pool.lock().request(request);
         let response =
-            response.map_err(|error| unreachable(if error.is_connect() { NOT_CONNECTED } else { "" }, &error))?;
+            response.await.map_err(|error| unreachable(if error.is_connect() { NOT_CONNECTED } else { "" }, &error))?;
         let status = response.status();
         let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
-        let body = body.map_err(|error| unreachable("", error.as_ref()))?.to_bytes();
-        if status.is_success() {
-            return Ok((status, body));
-        }
-        Err(match serde_json::from_slice(&body) {
-            Ok(problem) => ApiError::Problem(Box::new(problem)),
-            Err(_) => {
-                let reason =
-                    "the body is not a problem document, so it may come from a proxy in front of the coordinator";
-                ApiError::Unexpected { status: status.as_u16(), reason: reason.to_owned() }
-            }
-        })
+        Ok((status, body.map_err(|error| unreachable("", error.as_ref()))?.to_bytes()))
+    }
+
+    /// Whatever broke one pooled connection has probably broken the others. Running requests keep theirs.
+    fn drop_connections(&self) {
+        *self.pool.lock() = empty_pool(&self.connector);
     }
 }
 
-/// Returns true if the cluster refuses a request because it has executed it before.
-fn is_replay(error: &ApiError) -> bool {
-    error.problem().is_some_and(|problem| matches!(problem.code(), "order-replayed" | "statement-used"))
+fn empty_pool(connector: &HttpsConnector<Connector>) -> Pool {
+    Client::builder(TokioExecutor::new()).build(connector.clone())
 }
 
 /// Checks that `text` is `https://host[:port]`, and removes surrounding spaces and a trailing slash.
@@ -269,6 +301,7 @@ fn base_url(text: &str) -> Result<String, ApiError> {
     }
 }
 
+const NO_PROBLEM: &str = "the body is not a problem document, so it may come from a proxy in front of the coordinator";
 /// The message of rustls for a server that presents a CA certificate, such as `openssl req -x509` creates.
 const CA_SHOWN: &str = "Other(OtherError(CaUsedAsEndEntity))";
 const CA_SHOWN_IN_WORDS: &str = "it is a CA certificate; the coordinator needs a server certificate issued by a CA";

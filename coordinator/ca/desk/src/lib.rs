@@ -40,7 +40,6 @@ pub mod orders;
 mod progress;
 pub mod receipts;
 mod remedy;
-mod retry;
 pub mod roster;
 pub mod rsa_keys;
 pub mod spreadsheet;

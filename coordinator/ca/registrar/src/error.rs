@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use warifu_api::ProblemCode;
 use warifu_application::{Reason, Refusal};
 use warifu_client::cluster::ClusterFileError;
 use warifu_client::connection::ConnectionError;
@@ -43,7 +44,7 @@ pub(crate) enum Failure {
     Unavailable(String),
     /// The client must correct its request.
     #[error("{detail}")]
-    Request { status: u16, code: &'static str, detail: String },
+    Request { status: u16, code: ProblemCode, detail: String },
 }
 
 impl Failure {
@@ -51,7 +52,7 @@ impl Failure {
         Self::Unavailable(chain(&error))
     }
 
-    pub(crate) fn request(status: u16, code: &'static str, detail: impl Into<String>) -> Self {
+    pub(crate) fn request(status: u16, code: ProblemCode, detail: impl Into<String>) -> Self {
         Self::Request { status, code, detail: detail.into() }
     }
 }

@@ -10,9 +10,9 @@ use axum::extract::{FromRequestParts, Path, Query, State};
 use axum::response::{IntoResponse, Response};
 use axum::{Json, Router};
 use axum_server::tls::TlsInfo;
-use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use http::request::Parts;
+use http::{HeaderMap, StatusCode};
 use http_body_util::BodyExt as _;
 use rustls::pki_types::CertificateDer;
 use serde::de::DeserializeOwned;
@@ -21,7 +21,7 @@ use utoipa::openapi::{Content, Ref, RefOr, ResponseBuilder};
 use utoipa::{IntoResponses, OpenApi, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
-use warifu_api::{PROBLEM_CONTENT_TYPE, Problem};
+use warifu_api::{API_VERSION_HEADER, ApiVersion, PROBLEM_CONTENT_TYPE, Problem, ProblemCode};
 use warifu_application::{
     Dossier, DossierPage, ErasurePage, HolderAnswer, KeyTerms, Licence, ORIGINALS_MAX, Originals, OriginalsQuery,
     Reason, Refusal, SignedDecision, Stage, Standing, Submission,
@@ -75,10 +75,10 @@ pub(crate) fn router(registrar: Arc<Registrar>) -> Router {
     router
         .route("/openapi.json", axum::routing::get(move |_: Caller| std::future::ready(Json(description.clone()))))
         .fallback(async || {
-            Failure::request(404, "not-found", "this path does not exist; `/openapi.json` lists all paths")
+            Failure::request(404, ProblemCode::NotFound, "this path does not exist; `/openapi.json` lists all paths")
         })
         .method_not_allowed_fallback(async || {
-            Failure::request(405, "method-not-allowed", "this path does not support this method")
+            Failure::request(405, ProblemCode::MethodNotAllowed, "this path does not support this method")
         })
         .with_state(registrar)
 }
@@ -86,13 +86,19 @@ pub(crate) fn router(registrar: Arc<Registrar>) -> Router {
 /// Hands in a signed application. The same application again gets the state of the first.
 #[utoipa::path(post, path = "/v1/applications", tag = "portal", request_body = Submission,
     responses((status = 200, description = "The request succeeded.", body = Standing), Failure))]
-async fn submit(State(registrar): App, Caller(portal, _): Caller, body: Body) -> Reply<Standing> {
+async fn submit(
+    State(registrar): App,
+    Caller(portal, _): Caller,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Json<Standing>, Response> {
     let outcome = async { registrar.submit(&portal, &read_json(body).await?).await }.await;
     if let Err(Failure::Refused(refusal)) = &outcome {
         // The particulars may quote the application.
         tracing::info!(%portal, code = refusal.reason.code(), "refused an application");
     }
-    outcome.map(Json)
+    let version = headers.get(API_VERSION_HEADER).and_then(ApiVersion::asked_for).unwrap_or(ApiVersion::V1);
+    outcome.map(Json).map_err(|failure| failure.response(version))
 }
 
 /// Returns the state of an application.
@@ -230,7 +236,7 @@ async fn read_json<T: DeserializeOwned>(mut body: Body) -> Result<T, Failure> {
 }
 
 fn malformed(error: impl std::fmt::Display) -> Failure {
-    Failure::request(400, "malformed", format!("the request is invalid: {error}"))
+    Failure::request(400, ProblemCode::Malformed, format!("the request is invalid: {error}"))
 }
 
 /// A configured client of any role.
@@ -245,8 +251,9 @@ impl FromRequestParts<Arc<Registrar>> for Caller {
         let certificate = parts.extensions.get::<Arc<TlsInfo>>().and_then(|tls| tls.peer_certificates.first());
         let key = certificate.and_then(|der| spki_hash(&CertificateDer::from(der.as_slice())).ok());
         let client = registrar.config.clients.iter().find(|client| Some(client.spki) == key);
-        let unknown =
-            || Failure::request(401, "unauthenticated", "connect with the certificate of a configured client");
+        let unknown = || {
+            Failure::request(401, ProblemCode::Unauthenticated, "connect with the certificate of a configured client")
+        };
         client.map(|client| Self(client.name.clone(), client.role)).ok_or_else(unknown)
     }
 }
@@ -259,7 +266,7 @@ impl FromRequestParts<Arc<Registrar>> for Desk {
             Caller(name, Role::Desk) => Ok(Self(name)),
             Caller(name, Role::Portal) => Err(Failure::request(
                 403,
-                "wrong-role",
+                ProblemCode::WrongRole,
                 format!("client {name} is a portal, but this request is for a desk"),
             )),
         }
@@ -274,25 +281,36 @@ struct ProblemBody {
     /// For a refused application: the text for the applicant in Japanese.
     #[serde(skip_serializing_if = "Option::is_none")]
     ja: Option<String>,
+    /// For a refused application: its reason and particulars. Only for clients that send `warifu-api-version: 4` or later.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refusal: Option<Refusal>,
 }
 
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
-        let (problem, ja) = match self {
+        self.response(ApiVersion::V1)
+    }
+}
+
+impl Failure {
+    fn response(self, version: ApiVersion) -> Response {
+        let (problem, refusal) = match self {
             Self::Refused(refusal) => {
                 let Refusal { reason, particulars } = &refusal;
                 let status = if *reason == Reason::TooLarge { 413 } else { 422 };
                 let detail = format!("{} {}", reason.texts().1, particulars.as_deref().unwrap_or_default());
-                (Problem::new(status, reason.code(), Fault::Request, detail.trim_end()), Some(refusal.japanese()))
+                (Problem::new(status, reason.code(), Fault::Request, detail.trim_end()), Some(refusal))
             }
             Self::Unavailable(detail) => {
                 tracing::warn!(detail, "cannot serve a request");
-                (Problem::new(503, "unavailable", Fault::Cluster, detail).retry_after(RETRY_SECONDS), None)
+                (Problem::of(503, ProblemCode::Unavailable, Fault::Cluster, detail).retry_after(RETRY_SECONDS), None)
             }
-            Self::Request { status, code, detail } => (Problem::new(status, code, Fault::Request, detail), None),
+            Self::Request { status, code, detail } => (Problem::of(status, code, Fault::Request, detail), None),
         };
         let status = StatusCode::from_u16(problem.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        (status, [(CONTENT_TYPE, PROBLEM_CONTENT_TYPE)], Json(ProblemBody { problem, ja })).into_response()
+        let ja = refusal.as_ref().map(Refusal::japanese);
+        let refusal = refusal.filter(|_| version >= ApiVersion::V4);
+        (status, [(CONTENT_TYPE, PROBLEM_CONTENT_TYPE)], Json(ProblemBody { problem, ja, refusal })).into_response()
     }
 }
 

@@ -3,7 +3,7 @@
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 use tokio::task::block_in_place;
-use warifu_api::RevocationsBody;
+use warifu_api::{ProblemCode, RevocationsBody};
 use warifu_application::{
     Application, Dossier, Reason, SignedDecision, Stage, Standing, Submission, Task, Verdict, cms,
 };
@@ -145,10 +145,14 @@ impl Registrar {
         let cluster = self.cluster().await?;
         if !signed.is_authorized(&cluster) {
             let detail = "the decision is not signed by an operator or security officer of the cluster";
-            return Err(Failure::request(403, "decision-unauthorized", detail));
+            return Err(Failure::request(403, ProblemCode::DecisionUnauthorized, detail));
         }
         if signed.decision.at.distance(now()) > SKEW_MILLIS {
-            return Err(Failure::request(422, "decision-expired", "the decision is not current; check the clock"));
+            return Err(Failure::request(
+                422,
+                ProblemCode::DecisionExpired,
+                "the decision is not current; check the clock",
+            ));
         }
         let waiting = self.store(|store| store.find(&id.to_string()))?;
         if waiting.standing.stage == Stage::Review && matches!(signed.decision.verdict, Verdict::Accept { .. }) {
@@ -186,11 +190,11 @@ pub(crate) fn record(dossier: &mut Dossier, signed: SignedDecision) -> Result<()
     match (&signed.decision.verdict, standing.stage) {
         (Verdict::Accept { .. }, Stage::Refused) | (Verdict::Refuse { .. }, Stage::Done) => {
             let detail = format!("the application is {} already", standing.stage.word());
-            return Err(Failure::request(409, "application-closed", detail));
+            return Err(Failure::request(409, ProblemCode::ApplicationClosed, detail));
         }
         (Verdict::Accept { checked: None }, Stage::Review) if !dossier.doubts.is_empty() => {
             let detail = "a person must check this application; state what was checked";
-            return Err(Failure::request(422, "check-needed", detail));
+            return Err(Failure::request(422, ProblemCode::CheckNeeded, detail));
         }
         (Verdict::Accept { .. }, Stage::Review) => {
             standing.stage = match dossier.task {

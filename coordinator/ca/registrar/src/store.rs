@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use rusqlite::{Connection, OptionalExtension as _, Params, params};
+use warifu_api::ProblemCode;
 use warifu_application::{Dossier, DossierPage, Erasure, ErasurePage, Reason, Stage, Submission};
 use warifu_client::files::{self, FileLock};
 use warifu_pki::Certificate;
@@ -157,12 +158,16 @@ impl Store {
         let mut found = self.select("id >= ?1 AND id < ?1 || 'g' LIMIT 2", [prefix])?;
         match (found.pop(), found.is_empty()) {
             (Some((_, dossier)), true) => Ok(dossier),
-            (Some(_), false) => {
-                Err(Failure::request(409, "application-ambiguous", "several applications begin so; give more digits"))
-            }
-            (None, _) => {
-                Err(Failure::request(404, "application-unknown", "no such application exists, or it was erased"))
-            }
+            (Some(_), false) => Err(Failure::request(
+                409,
+                ProblemCode::ApplicationAmbiguous,
+                "several applications begin so; give more digits",
+            )),
+            (None, _) => Err(Failure::request(
+                404,
+                ProblemCode::ApplicationUnknown,
+                "no such application exists, or it was erased",
+            )),
         }
     }
 

@@ -1,5 +1,6 @@
 //! Remedies for the errors of `warifu-desk`.
 
+use warifu_api::ProblemCode;
 use warifu_desk::Remedy;
 use warifu_desk::batch::BatchError;
 use warifu_desk::credential::CredentialError;
@@ -64,7 +65,7 @@ impl Hint for OrderError {
             Self::Connection(error) => return error.hint(),
             Self::Facts(error) => return error.hint(),
             Self::RsaKeys(error) => return error.hint(),
-            Self::Api(error) if error.problem().is_some_and(|problem| problem.code() == "approvals-missing") => {
+            Self::Api(error) if error.is(ProblemCode::ApprovalsMissing) => {
                 "to let the order wait in the cluster for the other officers, write it with `--approve-with KEY --inbox`"
             }
             Self::OfficerUnknown { .. } | Self::OneTimeKeysRefused { .. } | Self::RosterUnknown { .. } => {

@@ -3,7 +3,7 @@
 mod client;
 mod desk;
 
-use warifu_agent::AgentClientError;
+use warifu_agent::{AgentClientError, Code};
 use warifu_application::RegistrarError;
 use warifu_client::error::chain;
 use warifu_console::ConsoleError;
@@ -25,7 +25,7 @@ impl Hint for CommandError {
             _ if chain(self).contains(CLIENT_REFUSED) => Some(
                 "the server does not know this client: check `--cert`, or ask its administrator to list it under `[[clients]]`",
             ),
-            Self::AgentClient(AgentClientError::ErrorBody { body }) if body.code == "prescription-unverified" => {
+            Self::AgentClient(AgentClientError::ErrorBody { body }) if body.is(Code::PrescriptionUnverified) => {
                 Some(client::ACCEPT_UNVERIFIED)
             }
             Self::Card(error) | Self::Audit(warifu_desk::audit::AuditError::Card(error)) => error.hint(),

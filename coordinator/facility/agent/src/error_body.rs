@@ -7,7 +7,7 @@ use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use warifu_api::{ApiError, Problem};
+use warifu_api::{ApiError, Problem, ProblemCode};
 use warifu_client::card::{CardError, PinShape, TriesLeft};
 use warifu_client::error::chain;
 use warifu_client::files::FileError;
@@ -101,7 +101,9 @@ impl ErrorBody {
         Self { ja: put(ja_text, ja), en: put(en_text, en), ..Self::new(Code::PinWrong) }
     }
 
-    pub(crate) fn is(&self, code: Code) -> bool {
+    /// Returns true if the error has this code.
+    #[must_use]
+    pub fn is(&self, code: Code) -> bool {
         self.code == code.row().code
     }
 
@@ -178,11 +180,16 @@ impl From<&DocumentError> for ErrorBody {
 
 impl From<&Problem> for ErrorBody {
     fn from(problem: &Problem) -> Self {
-        let code = match problem.code() {
-            "signing-time-skew" | "statement-times" => Code::ClockWrong,
-            "role-missing" => Code::WrongRole,
-            "session-unknown" | "session-closed" | "session-not-valid" | "seq-out-of-range" => Code::LoginNeeded,
-            "prescription-unverified" => Code::PrescriptionUnverified,
+        let code = match problem.known_code() {
+            Some(ProblemCode::SigningTimeSkew | ProblemCode::StatementTimes) => Code::ClockWrong,
+            Some(ProblemCode::RoleMissing) => Code::WrongRole,
+            Some(
+                ProblemCode::SessionUnknown
+                | ProblemCode::SessionClosed
+                | ProblemCode::SessionNotValid
+                | ProblemCode::SeqOutOfRange,
+            ) => Code::LoginNeeded,
+            Some(ProblemCode::PrescriptionUnverified) => Code::PrescriptionUnverified,
             _ => match problem.fault {
                 Fault::Card => Code::CardRefused,
                 Fault::Request if problem.status == 409 || problem.status == 403 || problem.status == 404 => {

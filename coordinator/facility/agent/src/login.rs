@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 use tokio::task::block_in_place;
-use warifu_api::{CardShown, HolderCredential};
+use warifu_api::{CardShown, HolderCredential, ProblemCode};
 use warifu_client::card::Pin;
 use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_SECRET};
@@ -100,13 +100,13 @@ impl Agent {
     pub(crate) async fn holder_of_card(&self) -> Result<Name, ErrorBody> {
         let (_, shown) = read_card(block_in_place(|| present(&self.config.cards)))?;
         let shown = &shown;
-        let found = self.coordinators.ask(|client| async move { client.credential_by_card(shown).await }).await;
+        let found = self.coordinators.credential_by_card(shown).await;
         Ok(found.map_err(|error| ErrorBody::from(&error))?.holder)
     }
 
     /// Refuses a clock that the policy does not allow. Returns the milliseconds by which it is ahead of the nodes'.
     pub(crate) async fn check_clock(&self) -> Result<i64, ErrorBody> {
-        let status = self.coordinators.ask(|client| async move { client.status().await });
+        let status = self.coordinators.status();
         let status = status.await.map_err(|error| ErrorBody::from(&error))?;
         check_clock(&status, now(), self.cluster.policy.clock_skew_millis_max)
             .map_err(|error| self.name_clock(ErrorBody::from(&error)))?;
@@ -160,12 +160,12 @@ impl Agent {
         state: &HolderState,
         card: &CardShown,
     ) -> Result<(Signer, Option<HolderCredential>), ErrorBody> {
-        let found = self.coordinators.ask(|client| async move { client.credential_by_card(card).await }).await;
+        let found = self.coordinators.credential_by_card(card).await;
         // A name that is the CA's identifier follows the holder to a new credential.
         let (signer, found) = match (state.signer.current().filter(|_| !state.by_card), found) {
             // A coordinator of the first release cannot look up cards. The nodes still refuse a card of another
             // credential.
-            (Some(own), Err(error)) if error.problem().is_some_and(|problem| problem.code() == "not-found") => {
+            (Some(own), Err(error)) if error.is(ProblemCode::NotFound) => {
                 return Ok((own, None));
             }
             (_, Err(error)) => return Err(ErrorBody::from(&error)),
@@ -213,7 +213,7 @@ impl Agent {
             let card = files::json_bytes(&card_hash(&opening.card_certificate));
             block_in_place(|| files::replace(&card_path(&path), &card, MODE_SECRET))?;
         }
-        let call = self.coordinators.ask(|client| async move { client.open_session(opening).await });
+        let call = self.coordinators.open_session(opening);
         let outcome = open_session(&secret, &path, call).await.map_err(|error| ErrorBody::from(&error));
         if !path.exists() {
             let _ = files::remove(&card_path(&path));

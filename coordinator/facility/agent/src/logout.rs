@@ -30,7 +30,7 @@ impl Agent {
     /// Sends the cluster the logouts that it has not confirmed.
     pub(crate) async fn send_closings(&self) {
         for Closing { request, not_after } in &self.closings.pending() {
-            let send = self.coordinators.ask(|client| async move { client.close_session(request).await });
+            let send = self.coordinators.close_session(request);
             let is_closed = *not_after < now()
                 || match send.await {
                     Ok(answer) => check_ended(request.session, &answer).is_ok(),

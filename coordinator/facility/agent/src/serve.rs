@@ -14,7 +14,6 @@ use warifu_client::cluster::{load_cluster, load_genesis};
 use warifu_client::keys::TerminalKey;
 
 use crate::config::{AgentConfig, AnyAgentConfig, CardAgentConfig};
-use crate::coordinators::Coordinators;
 use crate::error::AgentError;
 use crate::folder;
 use crate::guard::Guard;
@@ -72,7 +71,7 @@ pub fn check(config: &AnyAgentConfig) -> Result<(), AgentError> {
         AnyAgentConfig::Terminal(config) => {
             let cluster = load_cluster(&load_genesis(&config.genesis)?, config.roster.as_deref())?;
             TerminalKey::load(&config.terminal_key)?;
-            Coordinators::new(&config.coordinators)?;
+            config.coordinators.client()?;
             Relay::new(cluster, config.cards.clone(), config.gateways.clone()).map(drop)
         }
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::task::block_in_place;
+use warifu_api::ApiClient;
 use warifu_client::card::{CardDescription, CardError, open_card, readers_for};
 use warifu_client::clock::now;
 use warifu_client::cluster::{load_cluster, load_genesis};
@@ -18,7 +19,6 @@ use crate::activity::{FolderState, Refusals};
 use crate::cards::present;
 use crate::closings::Closings;
 use crate::config::{AgentConfig, FolderConfig};
-use crate::coordinators::Coordinators;
 use crate::error::AgentError;
 use crate::error_body::{Code, ErrorBody};
 use crate::error_texts::GATEWAY_CLOCK;
@@ -36,7 +36,7 @@ pub struct Agent {
     pub(crate) at_gateway: bool,
     pub(crate) cluster: ClusterRecord,
     pub(crate) terminal: TerminalKey,
-    pub(crate) coordinators: Coordinators,
+    pub(crate) coordinators: ApiClient,
     pub(crate) results: ResultCache,
     /// Locks on the documents that are being signed.
     pub(crate) in_flight: KeyedLock<Reference>,
@@ -60,7 +60,7 @@ impl Agent {
             problem: "refers to a genesis with an unreadable CA certificate".to_owned(),
         })?;
         let terminal = TerminalKey::load(&config.terminal_key)?;
-        let coordinators = Coordinators::new(&config.coordinators)?;
+        let coordinators = config.coordinators.client()?;
         let lock = lock_state(&config.state, "agent")?.ok_or(AgentError::Running)?;
         let results = ResultCache::open(config.state.join("documents"), now())?;
         let closings = Closings::open(config.state.join("logouts"))?;
@@ -143,7 +143,7 @@ impl Agent {
 
     /// Reports the state of the cluster, clock, readers, cards, sessions and folders.
     pub(crate) async fn status(&self) -> StatusResponse {
-        let status = self.coordinators.ask(|client| async move { client.status().await });
+        let status = self.coordinators.status();
         let status = match tokio::time::timeout(STATUS_WAIT, status).await {
             Ok(answer) => answer.map_err(|error| warifu_client::error::chain(&error)),
             Err(_) => Err(format!("no coordinator responded within {STATUS_WAIT:?}")),

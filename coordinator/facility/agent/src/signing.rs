@@ -15,6 +15,7 @@ use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::SIGN_BATCH_MAX;
 use warifu_protocol::{Blob, DocumentId, DocumentKind, Name};
 
+use crate::coordinators::RECONNECT_AFTER;
 use crate::error_body::{Code, ErrorBody};
 use crate::holder_state::{HolderState, has_logged_out};
 use crate::messages::{DocumentRequest, SignedResponse, SigningOutcome};
@@ -304,7 +305,7 @@ impl Agent {
     /// Asks once per session if the nodes accept tree signatures. Without a response, each request is signed on its
     /// own.
     async fn accepts_tree_signatures(&self, session: &Session) -> bool {
-        let ask = || self.coordinators.ask(|client| async move { client.status().await });
+        let ask = || self.coordinators.status();
         let known = session
             .tree_signatures
             .get_or_try_init(async || ask().await.map(|status| status.tree_signatures.unwrap_or_default()));
@@ -399,31 +400,23 @@ impl Agent {
         let mut was_sent = false;
         loop {
             let batch: Vec<&Prepared> = open.iter().map(|index| &documents[*index].1).collect();
-            let answered = self.coordinators.ask_for(time_for(&batch), |client| {
-                let batch = &batch;
-                async move {
-                    match sign_all(&client, batch, &session.anchors, &[]).await {
-                        Err(TerminalError::Api(error)) => Err(error),
-                        outcome => Ok(outcome),
-                    }
-                }
-            });
-            match answered.await {
-                Ok(Ok(answers)) => {
+            let client = self.coordinators.resending_after(RECONNECT_AFTER + time_for(&batch));
+            match sign_all(&client, &batch, &session.anchors, &[]).await {
+                Ok(answers) => {
                     was_sent = true;
                     for (index, answer) in open.iter().zip(answers) {
                         outcomes[*index] = answer.map_err(|error| ErrorBody::from(&error));
                     }
                 }
-                Ok(Err(error)) => {
-                    was_sent = true;
-                    open.iter().for_each(|index| outcomes[*index] = Err(ErrorBody::from(&error)));
-                }
-                Err(error) => {
+                Err(TerminalError::Api(error)) => {
                     was_sent |= !error.was_never_sent();
                     let failure =
                         if was_sent && error.was_never_sent() { unknown(&error) } else { ErrorBody::from(&error) };
                     open.iter().for_each(|index| outcomes[*index] = Err(failure.clone()));
+                }
+                Err(error) => {
+                    was_sent = true;
+                    open.iter().for_each(|index| outcomes[*index] = Err(ErrorBody::from(&error)));
                 }
             }
             open.retain(|index| {

@@ -1,6 +1,8 @@
 //! The client of a registrar.
 
-use warifu_api::{ApiClient, ApiError, Problem};
+use serde::Deserialize as _;
+use serde_json::Value;
+use warifu_api::{ApiClient, ApiError, Problem, ProblemCode};
 use warifu_client::connection::{Connection, ConnectionError};
 use warifu_client::error::ErrorKind;
 use warifu_protocol::{CredentialId, Sha256};
@@ -53,14 +55,7 @@ impl RegistrarError {
 impl From<ApiError> for RegistrarError {
     fn from(error: ApiError) -> Self {
         match error {
-            ApiError::Problem(problem) => match Reason::ALL.iter().find(|reason| reason.code() == problem.code()) {
-                Some(&reason) => {
-                    let particulars = problem.detail.strip_prefix(reason.texts().1).map(str::trim);
-                    let particulars = particulars.filter(|text| !text.is_empty()).map(str::to_owned);
-                    Self::Refused(Refusal { reason, particulars })
-                }
-                None => Self::Problem(problem),
-            },
+            ApiError::Problem(problem) => Self::Problem(problem),
             ApiError::Unreachable { url, reason } => Self::Unreachable { url, reason },
             ApiError::Deadline { url, deadline } => {
                 Self::Unreachable { url, reason: format!("it did not respond within {deadline:?}") }
@@ -68,6 +63,13 @@ impl From<ApiError> for RegistrarError {
             other => Self::Connection(other.into()),
         }
     }
+}
+
+/// Returns the refusal that a problem document reports. A registrar of version 0.3.0 has the particulars only in `detail`.
+fn refusal_in(problem: &Problem, document: &Value) -> Option<Refusal> {
+    let reason = *Reason::ALL.iter().find(|reason| reason.code() == problem.code())?;
+    let from_detail = |_| Refusal { reason, particulars: Some(problem.detail.clone()) };
+    Some(Refusal::deserialize(&document["refusal"]).unwrap_or_else(from_detail))
 }
 
 impl RegistrarClient {
@@ -88,7 +90,10 @@ impl RegistrarClient {
         if submission.cms.len() > CMS_BYTES_MAX || file_bytes > APPLICATION_BYTES_MAX {
             return Err(Refusal::from(Reason::TooLarge).into());
         }
-        Ok(self.0.post("/v1/applications", submission).await?)
+        self.0.post_for_problem("/v1/applications", submission).await.map_err(|(error, document)| {
+            let refusal = error.problem().and_then(|problem| refusal_in(problem, &document));
+            refusal.map_or_else(|| error.into(), RegistrarError::Refused)
+        })
     }
 
     /// Asks for the state of an application.
@@ -146,7 +151,7 @@ impl RegistrarClient {
                 Ok(Originals { originals }) if originals.len() == part.len() => all.extend(originals),
                 Ok(_) => return Err(self.false_answer("it did not return one signed file for each application")),
                 // A registrar of version 0.3.0 returns them only one by one.
-                Err(ApiError::Problem(problem)) if problem.code() == "not-found" => {
+                Err(ApiError::Problem(problem)) if problem.is(ProblemCode::NotFound) => {
                     for id in part {
                         all.push(self.original(*id).await?);
                     }

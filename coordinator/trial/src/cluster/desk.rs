@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use warifu_api::OrderAnswer;
+use warifu_api::{OrderAnswer, ProblemCode};
 use warifu_client::card::{Card, Pin};
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
@@ -49,8 +49,7 @@ impl LocalCluster {
             };
             match self.carry_out(request, ORDER_DEADLINE).await {
                 Err(LocalClusterError::Order(OrderError::Api(error)))
-                    if moved < VERSION_TRIES
-                        && error.problem().is_some_and(|problem| problem.code() == VERSION_MOVED) =>
+                    if moved < VERSION_TRIES && error.is(ProblemCode::ObjectVersionMoved) =>
                 {
                     moved += 1;
                     tokio::time::sleep(VERSION_PAUSE).await;
@@ -205,8 +204,6 @@ const DEALING_DEADLINE: Duration = Duration::from_secs(40);
 const CEREMONY_DEADLINE: Duration = Duration::from_secs(45);
 /// Interval at which a ceremony is polled.
 const CEREMONY_POLL: Duration = Duration::from_millis(100);
-/// Code of the refusal of an order for a version that has moved on.
-const VERSION_MOVED: &str = "object-version-moved";
 /// Most retries of an order whose version has moved. The version may have been read from nodes that lag a little.
 const VERSION_TRIES: u32 = 10;
 /// Time for such nodes to catch up.

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use warifu_api::{ApiClient, AuditAnswers, AuditBody};
+use warifu_api::retry::patiently;
+use warifu_api::{ApiClient, AuditAnswers, AuditBody, ProblemCode};
 use warifu_client::clock::now;
 use warifu_client::keys::LocalKey;
 use warifu_protocol::audit_query::{AuditCall, AuditRefusal, AuditReply, CallBody, SignedCall, SignedGrant};
@@ -12,7 +13,6 @@ use warifu_protocol::{Challenge, ClusterRecord, NodeId, ObjectVersion, Sha256};
 
 use super::coverage::Answers;
 use super::error::AuditError;
-use crate::retry::patiently;
 
 /// Attempts at one call. The first may only fetch the nodes' challenges, and a node may restart or be busy.
 const ATTEMPTS_MAX: usize = 4;
@@ -104,10 +104,7 @@ impl Remote {
 
     async fn relay(&self, body: &AuditBody) -> Result<AuditAnswers, AuditError> {
         patiently(|| self.client.audit(body)).await.map_err(|error| {
-            match error.problem().map(|problem| problem.code()) {
-                Some("not-found") => AuditError::CoordinatorOutdated,
-                Some(_) | None => error.into(),
-            }
+            if error.is(ProblemCode::NotFound) { AuditError::CoordinatorOutdated } else { error.into() }
         })
     }
 

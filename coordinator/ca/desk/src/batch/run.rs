@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use futures::future::join_all;
-use warifu_api::{ApiClient, ApiError, StopReport, StopReportState};
+use warifu_api::retry::{patiently, until_known};
+use warifu_api::{ApiClient, ApiError, ProblemCode, StopReport, StopReportState};
 use warifu_client::error::{ErrorKind, chain};
 use warifu_client::keys::OfficerKey;
 use warifu_core::describe;
@@ -15,12 +16,10 @@ use super::error::BatchError;
 use super::line::{Line, Report, Status};
 use crate::facts::{Claim, Sites};
 use crate::orders::{
-    Attachment, OrderError, OrderFile, REPLAYED, STOP_DEADLINE, STOP_PAUSE, SentStop, StopVerifier, approvals_text,
-    stop_text,
+    Attachment, OrderError, OrderFile, STOP_DEADLINE, STOP_PAUSE, SentStop, StopVerifier, approvals_text, stop_text,
 };
 use crate::progress::Activity;
 use crate::receipts::ReceiptsFile;
-use crate::retry::{patiently, until_known};
 use crate::{Desk, Plan, Progress, StopWait};
 
 /// Requests in flight at once: enough to share the nodes' disk writes, and few beside signing.
@@ -211,9 +210,13 @@ async fn send(
 ) -> Result<Option<StopReport>, ApiError> {
     match until_known(|| client.order(order)).await {
         // A replayed stop stays an error: the log refuses it only if the stop has been lifted since.
-        Err(ApiError::Problem(problem)) if problem.code() == REPLAYED && !order.body.command.is_stopping() => Ok(None),
+        Err(ApiError::Problem(problem))
+            if problem.is(ProblemCode::OrderReplayed) && !order.body.command.is_stopping() =>
+        {
+            Ok(None)
+        }
         // The log refuses to stop a credential that has ended, but the nodes give receipts.
-        Err(ApiError::Problem(problem)) if is_repeat && problem.code() == "credential-state" => {
+        Err(ApiError::Problem(problem)) if is_repeat && problem.is(ProblemCode::CredentialState) => {
             let stop = StopCommand::Order(order.clone()).id();
             match patiently(|| client.stop(stop)).await {
                 Ok(report) if !report.receipts.is_empty() => Ok(Some(report)),

@@ -2,6 +2,7 @@
 //!
 //! The rows come from the coordinator alone. So each stop names its holder, and no row is a reason to leave a stop out.
 
+use warifu_api::retry::patiently;
 use warifu_protocol::directory::{Annotation, HolderRow};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialChange, NamedHolder, Note, ObjectVersion, OrderCommand};
@@ -11,7 +12,6 @@ use super::draft::{Changes, Draft, Repeat};
 use super::error::BatchError;
 use super::selection::{Holders, Selected, Source};
 use crate::facts::Sites;
-use crate::retry::patiently;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Stop {

@@ -1,6 +1,7 @@
 //! The queries, with their paging and retries.
 
-use warifu_api::{ApiClient, ApiError};
+use warifu_api::retry::patiently;
+use warifu_api::{ApiClient, ApiError, ProblemCode};
 use warifu_client::clock::now;
 use warifu_protocol::directory::{
     DirectoryAnswer, DirectoryQuery, FacilityRow, HolderPage, HolderRow, LOOKUP_KEYS_MAX, Lookup, PAGE_ROWS_MAX,
@@ -9,7 +10,6 @@ use warifu_protocol::directory::{
 use warifu_protocol::{Blob, Name, TerminalId};
 
 use super::error::DirectoryError;
-use crate::retry::patiently;
 
 /// Returns one page of a search. `after` is the `next` of the previous page, and `limit` is at most [`PAGE_ROWS_MAX`].
 pub async fn find(
@@ -149,7 +149,7 @@ async fn list<T>(
 async fn ask(client: &ApiClient, query: &DirectoryQuery) -> Result<DirectoryAnswer, DirectoryError> {
     match patiently(|| client.directory(query)).await {
         Ok(DirectoryAnswer::Indexing) => Err(DirectoryError::Indexing),
-        Err(ApiError::Problem(problem)) if problem.code() == "not-found" => Err(DirectoryError::Unsupported),
+        Err(ApiError::Problem(problem)) if problem.is(ProblemCode::NotFound) => Err(DirectoryError::Unsupported),
         answer => Ok(answer?),
     }
 }

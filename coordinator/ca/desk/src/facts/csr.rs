@@ -1,5 +1,6 @@
 //! Certificate signing requests (CSRs) whose key and subject the sites have signed for.
 
+use warifu_api::retry::patiently;
 use warifu_api::{ApiClient, CsrAnswer};
 use warifu_pki::{CertificateKey, verify_csr};
 use warifu_protocol::directory::HolderRow;
@@ -12,7 +13,6 @@ use super::error::{FactsError, Failure};
 use super::lookups::Fact;
 use super::sites::{Sites, from_any};
 use crate::directory::CredentialRef;
-use crate::retry::patiently;
 
 impl Sites {
     /// Has the cluster sign a CSR, and returns it if it has this credential's key and subject.

@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use warifu_api::{ApiClient, ApiError, FACTS_UNSUPPORTED, FactsAnswer};
+use warifu_api::retry::patiently;
+use warifu_api::{ApiClient, ApiError, FactsAnswer, ProblemCode};
 use warifu_client::cluster::Trust;
 use warifu_client::connection::{Connection, ConnectionError};
 use warifu_client::error::chain;
@@ -15,7 +16,6 @@ use warifu_protocol::{Challenge, ClusterRecord, ConsentsFile, NodeId, OrderComma
 
 use super::error::{FactsError, Failure};
 use super::memory::Memory;
-use crate::retry::patiently;
 
 /// Further rounds through all coordinators while nodes are merely behind. The error is returned after the last.
 const REPEATS_MAX: u32 = 3;
@@ -279,7 +279,7 @@ async fn roster_of(client: ApiClient, trust: &Trust) -> Result<RosterChain, Fail
 
 fn is_too_old(error: &ApiError) -> bool {
     match error {
-        ApiError::Problem(problem) => problem.status == 404 || problem.code() == FACTS_UNSUPPORTED,
+        ApiError::Problem(problem) => problem.status == 404 || problem.is(ProblemCode::FactsUnsupported),
         other => matches!(other, ApiError::Unexpected { status: 404, .. }),
     }
 }

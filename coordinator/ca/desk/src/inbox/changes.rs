@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use warifu_api::retry::until_known;
 use warifu_client::clock::now;
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::OfficerKey;
@@ -17,7 +18,6 @@ use super::reads::{Inbox, unsupported};
 use crate::facts::Claim;
 use crate::orders::{Attachment, OrderError, OrderFile, Plan, StopVerifier, StopWait};
 use crate::progress::{Activity, Progress, Silent};
-use crate::retry::until_known;
 
 /// The time for the cluster to make some progress with the orders: longer than an election.
 const PROGRESS_DEADLINE: Duration = Duration::from_secs(30);

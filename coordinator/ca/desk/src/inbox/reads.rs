@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use warifu_api::ApiError;
+use warifu_api::{ApiError, ProblemCode};
 use warifu_client::clock::now;
 use warifu_protocol::limits::{INBOX_COMMAND_ORDERS_MAX, INBOX_ORDERS_PER_OFFICER_MAX};
 use warifu_protocol::{InboxQuery, InboxSelection, Reference, Sha256};
@@ -108,7 +108,7 @@ impl Inbox {
 
 /// Explains the response of a coordinator of an earlier release.
 pub(super) fn unsupported(error: ApiError) -> OrderError {
-    if error.problem().is_some_and(|problem| problem.code() == "not-found") {
+    if error.is(ProblemCode::NotFound) {
         return OrderError::Unfit {
             reason: "this coordinator has no inbox: upgrade it, or use order files".to_owned(),
         };

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use warifu_api::{ApiClient, ApiError, CrlPieceAnswer, OrderAnswer, RefusedCrl};
+use warifu_api::{ApiClient, ApiError, CrlPieceAnswer, OrderAnswer, ProblemCode, RefusedCrl};
 use warifu_client::error::chain;
 use warifu_pki::Crl;
 use warifu_protocol::canonical::sha256;
@@ -32,7 +32,7 @@ pub(super) async fn submit_set(client: &ApiClient, order: &OrderFile, der: &[u8]
         let answer = match upload(client, order.0.body.id, piece, bytes).await {
             // Resubmitting a set that is already active succeeds.
             Err(ApiError::Problem(problem))
-                if piece == 0 && problem.code() == UNEXPECTED && are_active(client, &ders).await? =>
+                if piece == 0 && problem.is(ProblemCode::CrlChunkUnexpected) && are_active(client, &ders).await? =>
             {
                 break;
             }
@@ -57,7 +57,7 @@ pub(super) async fn submit_set(client: &ApiClient, order: &OrderFile, der: &[u8]
 /// Drops the refusals of CRLs that a newer CRL of the same set supersedes. A directory of CRLs often has both, and the
 /// nodes process them in any order.
 fn drop_superseded(ders: &[&[u8]], refused: &mut Vec<RefusedCrl>) {
-    if refused.iter().all(|one| one.problem.code() != OLDER) {
+    if refused.iter().all(|one| !one.problem.is(ProblemCode::CrlOlder)) {
         return;
     }
     let crls: BTreeMap<Sha256, Crl> =
@@ -69,7 +69,7 @@ fn drop_superseded(ders: &[&[u8]], refused: &mut Vec<RefusedCrl>) {
         *number = crl.number().max(*number);
     }
     refused.retain(|one| {
-        let older = crls.get(&one.hash).filter(|_| one.problem.code() == OLDER);
+        let older = crls.get(&one.hash).filter(|_| one.problem.is(ProblemCode::CrlOlder));
         older.is_none_or(|older| newest.get(&older.series()).is_none_or(|number| *number <= older.number()))
     });
 }
@@ -113,10 +113,6 @@ pub fn crl_name(crl: &Crl) -> String {
     format!("number {} of {}{of}", crl.number(), crl.issuer())
 }
 
-/// The log's refusal of a CRL whose number is not above the active one's.
-const OLDER: &str = "crl-older";
-/// The log's refusal of a piece that it does not expect.
-const UNEXPECTED: &str = "crl-chunk-unexpected";
 /// Longer than an election takes.
 const PIECE_DEADLINE: Duration = Duration::from_secs(60);
 const PIECE_PAUSE: Duration = Duration::from_millis(500);

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use futures::{StreamExt as _, stream};
 use rand_core::OsRng;
-use warifu_api::{ApiClient, ApiError, DealKeyBody, OrderAnswer};
+use warifu_api::{ApiClient, ApiError, DealKeyBody, OrderAnswer, ProblemCode};
 use warifu_client::error::chain;
 use warifu_protocol::limits::DEALING_MILLIS_MAX;
 use warifu_protocol::{
@@ -41,7 +41,7 @@ pub(super) async fn submit_dealing(
     check_roster(order, cluster, progress)?;
     check_recipients(sites, cluster).await?;
     let submitted = submit_again(client, order).await.map_err(|error| match error {
-        OrderError::Api(ApiError::Problem(problem)) if problem.code() == ROSTER_MOVED => {
+        OrderError::Api(ApiError::Problem(problem)) if problem.is(ProblemCode::ObjectVersionMoved) => {
             OrderError::RosterOutdated { written: cluster.roster_version }
         }
         other => other,
@@ -250,8 +250,6 @@ fn may_be_repeated(error: &ApiError) -> bool {
     }
 }
 
-/// The nodes' refusal of a dealing that names another roster version.
-const ROSTER_MOVED: &str = "object-version-moved";
 /// The number of keys that are dealt concurrently: the nodes work on one while this process splits another. More would
 /// delay signatures in the meantime.
 const AT_ONCE: usize = 2;

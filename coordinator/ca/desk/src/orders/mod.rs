@@ -24,6 +24,5 @@ pub use file::OrderFile;
 pub use holder_lookup::{HolderLookup, LOOKUP_SECONDS};
 pub use import::read_packets;
 pub use plan::{Attachment, Outcome, Plan, RsaKeys, SubmitError};
-pub(crate) use send::REPLAYED;
 pub(crate) use stop::{STOP_DEADLINE, STOP_PAUSE, SentStop, StopVerifier};
 pub use stop::{StopWait, stop_report, stop_text};

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use warifu_api::{ApiClient, ApiError, OrderAnswer, StopReportState};
+use warifu_api::{ApiClient, ApiError, OrderAnswer, ProblemCode, StopReportState};
 use warifu_pki::Crl;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{CeremonyId, ClusterRecord, CrlSet, ImportPacket, OrderCommand, OrderId, Sha256};
@@ -12,7 +12,7 @@ use super::dealing::submit_dealing;
 use super::error::{AttachmentKind, OrderError};
 use super::file::OrderFile;
 use super::import::submit_import;
-use super::send::{REPLAYED, applied_before, submit_crl};
+use super::send::{applied_before, submit_crl};
 use super::stop::{StopVerifier, StopWait};
 use crate::facts::{Claim, Sites};
 use crate::progress::{Activity, Progress};
@@ -169,7 +169,7 @@ impl Plan {
                 Ok(answer) => answer,
                 // A replayed stop stays an error: the log refuses it only if the stop has been lifted since.
                 Err(OrderError::Api(ApiError::Problem(problem)))
-                    if problem.code() == REPLAYED && !command.is_stopping() =>
+                    if problem.is(ProblemCode::OrderReplayed) && !command.is_stopping() =>
                 {
                     progress.note(&format!("the coordinator reports that order {id} was applied before"));
                     applied_before(order)

@@ -1,6 +1,7 @@
 //! Sending one order, in a way that may be repeated when the outcome is unknown.
 
-use warifu_api::{ApiClient, ApiError, OrderAnswer};
+use warifu_api::retry::until_known;
+use warifu_api::{ApiClient, ApiError, OrderAnswer, ProblemCode};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::CRL_CHUNK_BYTES;
 use warifu_protocol::wire::Applied;
@@ -8,7 +9,6 @@ use warifu_protocol::{CeremonyId, OrderCommand, OrderId, Sha256};
 
 use super::error::OrderError;
 use super::file::OrderFile;
-use crate::retry::until_known;
 
 /// Submits an order that announces one CRL with this hash, and then the CRL.
 pub(super) async fn submit_crl(
@@ -28,15 +28,15 @@ pub(super) async fn submit_crl(
 /// Uploads an announced CRL. If it has several chunks and the outcome is unknown, the upload is repeated and resumes
 /// where the log is: on a slow link the leader may change during the upload.
 async fn upload_crl(client: &ApiClient, order: OrderId, der: &[u8]) -> Result<OrderAnswer, ApiError> {
-    let has_code = |answer: &Result<_, ApiError>, code: &str| matches!(answer, Err(ApiError::Problem(problem)) if problem.code() == code);
+    let has_code = |answer: &Result<_, ApiError>, code| answer.as_ref().is_err_and(|error| error.is(code));
     let mut answer = client.upload_crl(order, der.to_vec()).await;
     for _ in 0..CRL_REPEATS_MAX {
-        if der.len() <= CRL_CHUNK_BYTES || !has_code(&answer, "outcome-unknown") {
+        if der.len() <= CRL_CHUNK_BYTES || !has_code(&answer, ProblemCode::OutcomeUnknown) {
             break;
         }
         let again = client.upload_crl(order, der.to_vec()).await;
         // The last piece may be the one that was applied without a response; the outcome is then still unknown.
-        if has_code(&again, "crl-chunk-unexpected") {
+        if has_code(&again, ProblemCode::CrlChunkUnexpected) {
             break;
         }
         answer = again;
@@ -53,7 +53,7 @@ pub(super) fn other_crls() -> OrderError {
 /// Submits an order that has an attachment, and accepts that it may have been applied before.
 pub(super) async fn submit_again(client: &ApiClient, order: &OrderFile) -> Result<OrderAnswer, OrderError> {
     match until_known(|| client.order(&order.0)).await {
-        Err(ApiError::Problem(problem)) if problem.code() == REPLAYED => Ok(applied_before(order)),
+        Err(ApiError::Problem(problem)) if problem.is(ProblemCode::OrderReplayed) => Ok(applied_before(order)),
         answer => Ok(answer?),
     }
 }
@@ -71,5 +71,3 @@ pub(super) fn applied_before(OrderFile(order, _): &OrderFile) -> OrderAnswer {
 
 /// The maximum number of retries of a CRL upload. Each attempt outlasts an election.
 const CRL_REPEATS_MAX: u32 = 3;
-/// The log's refusal of an order that was applied before.
-pub(crate) const REPLAYED: &str = "order-replayed";

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use warifu_api::retry::patiently;
 use warifu_api::{MissingReceipt, OrderAnswer, StopReport, StopReportState};
 use warifu_client::clock::now;
 use warifu_coordinator_core::{StopProgress, StopRules, StopState};
@@ -11,7 +12,6 @@ use super::error::OrderError;
 use super::file::OrderFile;
 use crate::facts::Sites;
 use crate::progress::{Activity, Progress};
-use crate::retry::patiently;
 
 /// The wait after an order that stops a credential, card, session or terminal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

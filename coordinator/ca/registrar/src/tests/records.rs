@@ -1,5 +1,6 @@
 //! The store, and the decisions in it.
 
+use warifu_api::ProblemCode;
 use warifu_application::{Application, Decision, Dossier, Issued, Reason, SignedDecision, Stage, Verdict};
 use warifu_client::keys::{OfficerKeyFile, Passphrase};
 use warifu_protocol::{Blob, ClusterId, OfficerRole};
@@ -144,10 +145,10 @@ async fn only_an_officer_decides_and_a_doubt_needs_her_word() {
     assert!(!accept.is_authorized(&office.cluster), "an auditor");
 
     let silent = record(&mut dossier, signed(Verdict::Accept { checked: None }));
-    assert!(matches!(silent, Err(Failure::Request { code: "check-needed", .. })));
+    assert!(matches!(silent, Err(Failure::Request { code: ProblemCode::CheckNeeded, .. })));
     for (decision, stage, count) in [(&accept, Stage::Key, 1), (&accept, Stage::Key, 1), (&refuse, Stage::Refused, 2)] {
         record(&mut dossier, decision.clone()).unwrap();
         assert_eq!((dossier.standing.stage, dossier.decisions.len()), (stage, count));
     }
-    assert!(matches!(record(&mut dossier, accept), Err(Failure::Request { code: "application-closed", .. })));
+    assert!(matches!(record(&mut dossier, accept), Err(Failure::Request { code: ProblemCode::ApplicationClosed, .. })));
 }

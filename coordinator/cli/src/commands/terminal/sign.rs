@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use warifu_api::ApiClient;
+use warifu_api::{ApiClient, ProblemCode};
 use warifu_client::clock::now;
 use warifu_client::cluster::{load_cluster, load_genesis};
 use warifu_client::error::chain;
@@ -192,7 +192,8 @@ async fn send(
         if error.is_definite() {
             file.settle(&prepared.request)?;
             // For an RSA key, nodes accept less clock skew than the policy allows.
-            let is_skew = matches!(&error, TerminalError::Refused { problem } if problem.code() == "signing-time-skew");
+            let is_skew =
+                matches!(&error, TerminalError::Refused { problem } if problem.is(ProblemCode::SigningTimeSkew));
             if is_skew && numbering == Numbering::Again {
                 report_too_old(seq);
                 continue;

@@ -8,6 +8,7 @@ use axum::routing::get;
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use parking_lot::Mutex;
+use warifu_api::ApiClient;
 use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::terminal::{TerminalError, check_clock, clock_ahead, suite_refuses_clock};
@@ -15,7 +16,6 @@ use warifu_https::Validity;
 use warifu_protocol::UnixMillis;
 
 use super::state::Gateway;
-use crate::coordinators::Coordinators;
 
 /// The gateway's readiness.
 pub(super) struct Health {
@@ -50,9 +50,9 @@ impl Health {
     }
 
     /// Asks the coordinators for the cluster's status, forever. Probes read the last answer, and so never wait.
-    pub(super) async fn follow(self: Arc<Self>, coordinators: Coordinators, skew_millis_max: u64) {
+    pub(super) async fn follow(self: Arc<Self>, coordinators: ApiClient, skew_millis_max: u64) {
         loop {
-            let reasons = match coordinators.ask(|client| async move { client.status().await }).await {
+            let reasons = match coordinators.status().await {
                 Ok(status) => {
                     let for_rsa =
                         clock_ahead(&status, now()).filter(|ahead| suite_refuses_clock(Some("rsa-2048"), *ahead));

@@ -36,7 +36,6 @@ use super::{agents, applications, browsers};
 use crate::api::with_fallbacks;
 use crate::body::Bodies;
 use crate::config::inconsistent;
-use crate::coordinators::Coordinators;
 use crate::description::{self, OPENAPI_PATH};
 use crate::error::AgentError;
 use crate::error_body::ErrorBody;
@@ -76,10 +75,10 @@ pub fn check(config: &GatewayConfig) -> Result<(), AgentError> {
     read_cluster(config)?;
     tls_config(&config.https.certificate, &config.https.key, None)?;
     Applications::open(&config.applications, None)?;
-    Coordinators::new(&config.coordinators)?;
+    config.coordinators.client()?;
     let mut terminals = BTreeMap::new();
     for facility in &config.facilities {
-        Coordinators::new(&config.terminal(facility).coordinators)?;
+        config.terminal(facility).coordinators.client()?;
         if let Some(other) = terminals.insert(TerminalKey::load(&facility.terminal_key)?.terminal, &facility.id) {
             let id = &facility.id;
             return Err(inconsistent(format!("gives {other} and {id} the same terminal key; each needs its own")));
@@ -126,9 +125,7 @@ fn spawn(
         follower: JoinSet::new(),
         _lock: lock,
     };
-    running
-        .follower
-        .spawn(health.follow(Coordinators::new(&config.coordinators)?, cluster.policy.clock_skew_millis_max));
+    running.follower.spawn(health.follow(config.coordinators.client()?, cluster.policy.clock_skew_millis_max));
     for Facility { agent, span, .. } in gateway.facilities.values() {
         running.tasks.spawn(Arc::clone(agent).maintain().instrument(span.clone()));
     }

@@ -155,7 +155,7 @@ pub async fn open_session(
     let answer = match call.await {
         Ok(answer) => answer,
         Err(error) => {
-            if error.problem().is_some_and(is_refusal) {
+            if error.problem().is_some() && !error.is_outcome_unknown() {
                 undo()?;
             }
             return Err(error.into());
@@ -167,12 +167,6 @@ pub async fn open_session(
         return Err(TerminalError::SessionMismatch { found: answer.session, expected });
     }
     Ok(answer)
-}
-
-/// Returns whether the cluster or an intermediary refused the login. After a server's own failure the session may or
-/// may not be open.
-fn is_refusal(problem: &Problem) -> bool {
-    problem.status < SERVER_ERROR_STATUS || !["outcome-unknown", "internal", "about:blank"].contains(&problem.code())
 }
 
 /// The session key's request to end its session.

@@ -2,15 +2,13 @@
 
 use std::time::Duration;
 
-use warifu_api::ApiError;
+use crate::{ApiError, ProblemCode};
 
 /// Repeats a request while the coordinator says that this client is too fast, which a long list may well be.
-pub(crate) async fn patiently<T, F: Future<Output = Result<T, ApiError>>>(
-    request: impl Fn() -> F,
-) -> Result<T, ApiError> {
+pub async fn patiently<T, F: Future<Output = Result<T, ApiError>>>(request: impl Fn() -> F) -> Result<T, ApiError> {
     for _ in 0..RETRIES_MAX {
         match request().await {
-            Err(ApiError::Problem(problem)) if matches!(problem.code(), "rate-limited" | "busy") => {}
+            Err(error) if error.is(ProblemCode::RateLimited) || error.is(ProblemCode::Busy) => {}
             result => return result,
         }
         tokio::time::sleep(RETRY_PAUSE).await;
@@ -20,12 +18,10 @@ pub(crate) async fn patiently<T, F: Future<Output = Result<T, ApiError>>>(
 
 /// Repeats a change while the coordinator does not know its outcome. The log must apply the change only once. Giving up
 /// costs the officer another approval, and a dealer the keys in her machine's memory.
-pub(crate) async fn until_known<T, F: Future<Output = Result<T, ApiError>>>(
-    change: impl Fn() -> F,
-) -> Result<T, ApiError> {
+pub async fn until_known<T, F: Future<Output = Result<T, ApiError>>>(change: impl Fn() -> F) -> Result<T, ApiError> {
     for _ in 0..UNKNOWN_REPEATS_MAX {
         match patiently(&change).await {
-            Err(ApiError::Problem(problem)) if problem.code() == "outcome-unknown" => {}
+            Err(ApiError::Problem(problem)) if problem.is(ProblemCode::OutcomeUnknown) => {}
             result => return result,
         }
     }
@@ -43,10 +39,10 @@ mod tests {
     use std::cell::Cell;
     use std::future::ready;
 
-    use warifu_api::Problem;
     use warifu_protocol::Fault;
 
     use super::*;
+    use crate::Problem;
 
     #[tokio::test]
     async fn a_change_is_repeated_a_few_times_and_only_while_its_outcome_is_unknown() {
