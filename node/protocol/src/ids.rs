@@ -339,6 +339,28 @@ impl fmt::Display for ObjectVersion {
 pub struct UnixMillis(pub u64);
 
 impl UnixMillis {
+    /// Japan Standard Time is this far ahead of UTC all year.
+    pub const JAPAN_MILLIS: u64 = 9 * 60 * 60 * 1000;
+    const JAPAN: jiff::tz::Offset = jiff::tz::Offset::constant((Self::JAPAN_MILLIS / (60 * 60 * 1000)) as i8);
+
+    /// Returns the instant of a date and time in Japan, or `None` before 1970.
+    #[must_use]
+    pub fn from_japan(time: jiff::civil::DateTime) -> Option<Self> {
+        Some(Self(Self::JAPAN.to_timestamp(time).ok()?.as_millisecond().try_into().ok()?))
+    }
+
+    /// Returns the date and time in Japan, or `None` after the year 9999.
+    #[must_use]
+    pub fn in_japan(self) -> Option<jiff::civil::DateTime> {
+        Some(Self::JAPAN.to_datetime(jiff::Timestamp::from_millisecond(self.0.try_into().ok()?).ok()?))
+    }
+
+    /// Formats the time in Japan, by a `strftime` format.
+    #[must_use]
+    pub fn format_in_japan(self, format: &str) -> String {
+        self.in_japan().map_or_else(|| self.to_string(), |time| time.strftime(format).to_string())
+    }
+
     /// This instant and `millis` more, or the largest instant.
     #[must_use]
     pub const fn plus(self, millis: u64) -> Self {

@@ -6,8 +6,9 @@ use std::str::FromStr;
 use axum::extract::FromRequestParts;
 use http::request::Parts;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode, utf8_percent_encode};
+use warifu_client::clock::now;
 use warifu_client::text::half_width;
-use warifu_desk::directory::parse_date;
+use warifu_client::time::{parse_end, parse_start};
 use warifu_protocol::UnixMillis;
 use warifu_report::Text;
 use zeroize::Zeroizing;
@@ -57,9 +58,14 @@ impl Fields {
             .ok_or_else(|| Failure::input(Text::new("未入力の必須項目があります。", "A required field is empty.")))
     }
 
-    /// Returns the start of a day in Japan.
-    pub(crate) fn day(&self, name: &str) -> Result<Option<UnixMillis>, Failure> {
-        Ok(Some(self.text(name)).filter(|text| !text.is_empty()).map(parse_date).transpose()?)
+    /// Returns the first instant of a day or month in Japan.
+    pub(crate) fn start(&self, name: &str) -> Result<Option<UnixMillis>, Failure> {
+        Ok(Some(self.text(name)).filter(|text| !text.is_empty()).map(|text| parse_start(text, now())).transpose()?)
+    }
+
+    /// Returns the first instant after it.
+    pub(crate) fn end(&self, name: &str) -> Result<Option<UnixMillis>, Failure> {
+        Ok(Some(self.text(name)).filter(|text| !text.is_empty()).map(|text| parse_end(text, now())).transpose()?)
     }
 
     pub(crate) fn set(&mut self, name: &str, value: &str) {
@@ -116,7 +122,7 @@ mod tests {
 
     #[test]
     fn a_day_begins_at_midnight_in_japan_and_may_be_typed_in_full_width() {
-        let day = |text: &str| Fields::parse(format!("day={}", encode(text)).as_bytes()).day("day").ok();
+        let day = |text: &str| Fields::parse(format!("day={}", encode(text)).as_bytes()).start("day").ok();
         assert_eq!(day("１９７０－０１－０２"), Some(Some(UnixMillis(15 * 3_600_000))));
         assert_eq!((day(" "), day("2027-02-30")), (Some(None), None));
     }

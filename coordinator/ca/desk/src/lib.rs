@@ -43,7 +43,6 @@ mod remedy;
 pub mod roster;
 pub mod rsa_keys;
 pub mod spreadsheet;
-mod time;
 
 pub use orders::{Desk, Outcome, Plan, Request, StopWait};
 pub use progress::{Progress, Silent};

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use warifu_protocol::UnixMillis;
 
 use crate::language::{Text, grouped};
-use crate::time::{DAY, HOUR, JAPAN_HOURS, MINUTE, duration, format_in_japan};
+use crate::time::{DAY, HOUR, MINUTE, duration};
 
 /// Bars in a plot; more would be too thin to print.
 const BUCKETS_MAX: u64 = 100;
@@ -40,7 +40,7 @@ impl Buckets {
         let longest = STEPS[STEPS.len() - 1];
         let step_millis =
             STEPS.into_iter().find(|step| *step >= least).unwrap_or_else(|| least.next_multiple_of(longest));
-        let start = from.minus(from.plus(u64::from(JAPAN_HOURS) * HOUR).0 % step_millis.min(DAY));
+        let start = from.minus(from.plus(UnixMillis::JAPAN_MILLIS).0 % step_millis.min(DAY));
         Self { start, step_millis, count: to.0.saturating_sub(start.0).div_ceil(step_millis).max(1) as usize }
     }
 
@@ -115,7 +115,7 @@ impl Render for TimePlot<'_> {
         let x = |index: usize| LEFT + slot * index as f64;
         let bar = (slot * 0.8).min(48.0);
         let format = if self.buckets.step_millis < DAY { "%m-%d %H:%M" } else { "%Y-%m-%d" };
-        let time = |index| format_in_japan(self.buckets.start_of(index), format);
+        let time = |index| self.buckets.start_of(index).format_in_japan(format);
         html! {
             svg viewBox={ "0 0 " (WIDTH) " " (HEIGHT) } width="100%" role="img" aria-label=(self.title)
                 font-size="11" fill="currentColor" {

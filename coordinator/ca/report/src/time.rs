@@ -1,7 +1,5 @@
 //! Periods, and times and durations as the console, the commands and new findings show them.
 
-use jiff::Timestamp;
-use jiff::tz::Offset;
 use serde::{Deserialize, Serialize};
 use warifu_protocol::UnixMillis;
 
@@ -11,8 +9,6 @@ pub(crate) const SECOND: u64 = 1000;
 pub(crate) const MINUTE: u64 = 60 * SECOND;
 pub(crate) const HOUR: u64 = 60 * MINUTE;
 pub(crate) const DAY: u64 = 24 * HOUR;
-/// Japan Standard Time is UTC+9 all year.
-pub(crate) const JAPAN_HOURS: u8 = 9;
 
 /// The time that a report covers: from `from`, up to but not including `to`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -45,14 +41,7 @@ impl Period {
 /// Formats a time in Japan Standard Time, as in `2027-04-01 09:30:05`.
 #[must_use]
 pub fn japan_time(at: UnixMillis) -> String {
-    format_in_japan(at, "%Y-%m-%d %H:%M:%S")
-}
-
-pub(crate) fn format_in_japan(at: UnixMillis, format: &str) -> String {
-    match i64::try_from(at.0).ok().and_then(|millis| Timestamp::from_millisecond(millis).ok()) {
-        Some(instant) => Offset::constant(JAPAN_HOURS as i8).to_datetime(instant).strftime(format).to_string(),
-        None => at.to_string(),
-    }
+    at.format_in_japan("%Y-%m-%d %H:%M:%S")
 }
 
 /// Formats a duration in its largest unit, with one decimal where that is not zero.

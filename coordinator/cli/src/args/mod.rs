@@ -10,6 +10,7 @@ mod passphrase;
 mod registrar;
 mod rows;
 mod stop;
+mod time;
 mod trust;
 
 pub(crate) use batch::{BatchArgs, ListArgs};
@@ -22,4 +23,5 @@ pub(crate) use passphrase::PassphraseArgs;
 pub(crate) use registrar::{ApplicationAnchorsArg, RegistrarArgs};
 pub(crate) use rows::RowsArgs;
 pub(crate) use stop::StopArgs;
+pub(crate) use time::{end_time, start_time};
 pub(crate) use trust::{RosterPinArg, TrustArgs, required_genesis};

@@ -37,10 +37,10 @@ pub(crate) struct ApplyArgs {
     #[arg(long)]
     number: RegistrationNumber,
     /// Date of registration, such as 2010-04-01 or 平成22年4月1日
-    #[arg(long, value_name = "DATE")]
+    #[arg(long, value_name = "DATE", value_parser = Date::parse_typed)]
     registered: Date,
     /// Date of birth; needed only if an HPKI certificate signs
-    #[arg(long, value_name = "DATE", required_if_eq("card", "hpki"))]
+    #[arg(long, value_name = "DATE", required_if_eq("card", "hpki"), value_parser = Date::parse_typed)]
     born: Option<Date>,
     /// Card to bind and to sign with: `mnc` (My Number Card), `hpki` (HPKI card) or a trial card file
     #[arg(long, value_name = "mnc|hpki|FILE")]

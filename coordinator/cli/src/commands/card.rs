@@ -104,7 +104,7 @@ pub(crate) struct AddSignatureArgs {
     #[arg(long, value_name = "CHARACTERS")]
     substitutes: Option<String>,
     /// Date of birth
-    #[arg(long, value_name = "DATE")]
+    #[arg(long, value_name = "DATE", value_parser = Date::parse_typed)]
     born: Date,
     /// Address
     #[arg(long)]

@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::Context as _;
-use jiff::Timestamp;
 use warifu_client::verify::{VerifyOptions, load_anchors, verify};
 use warifu_core::printable;
 use warifu_document::DOCUMENT_FILE_BYTES_MAX;
 use warifu_protocol::UnixMillis;
 
+use crate::args::start_time;
 use crate::console::Console;
 use crate::hints::Hint as _;
 
@@ -31,8 +31,8 @@ pub(crate) struct VerifyArgs {
     /// checked
     #[arg(long, value_name = "FILE_OR_DIR")]
     pub(crate) trust: Vec<PathBuf>,
-    /// Validate certificates at this time (RFC 3339) instead of each signature's claimed signing time
-    #[arg(long, value_name = "TIME", value_parser = parse_instant)]
+    /// Validate certificates at this time, such as "2026-04-01 09:30" in Japan, instead of each signature's claimed signing time
+    #[arg(long, value_name = "TIME", value_parser = start_time)]
     pub(crate) at: Option<UnixMillis>,
     /// Print the report as JSON
     #[arg(long)]
@@ -83,24 +83,4 @@ fn read_document(path: &Path) -> anyhow::Result<Vec<u8>> {
         .and_then(|file| file.take(DOCUMENT_FILE_BYTES_MAX as u64 + 1).read_to_end(&mut xml))
         .with_context(|| format!("cannot read {}", path.display()))?;
     Ok(xml)
-}
-
-fn parse_instant(text: &str) -> Result<UnixMillis, String> {
-    let instant: Timestamp = text.parse().map_err(|error: jiff::Error| error.to_string())?;
-    u64::try_from(instant.as_millisecond())
-        .map(UnixMillis)
-        .map_err(|_| "times before 1970 are not supported".to_owned())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn times_are_read_in_rfc_3339_and_nothing_else() {
-        assert_eq!(parse_instant("2026-04-01T09:00:00+09:00"), Ok(UnixMillis(1_775_001_600_000)));
-        for bad in ["yesterday", "", "2026-04-01", "1969-12-31T23:59:59Z"] {
-            assert!(parse_instant(bad).is_err(), "{bad}");
-        }
-    }
 }

@@ -273,13 +273,12 @@ pub(crate) fn refusal(language: Language, failure: &ErrorBody) -> Markup {
 
 /// Returns the hours and minutes in Japan.
 pub(crate) fn clock_time(at: UnixMillis) -> String {
-    let minutes = at.0 / 60_000 + 9 * 60;
-    format!("{:02}:{:02}", minutes / 60 % 24, minutes % 60)
+    at.format_in_japan("%H:%M")
 }
 
 /// Returns the day in Japan.
 pub(crate) fn day(at: UnixMillis) -> String {
-    at.plus(9 * 60 * 60 * 1000).to_string().chars().take_while(|character| *character != 'T').collect()
+    at.format_in_japan("%Y-%m-%d")
 }
 
 pub(crate) async fn style() -> impl IntoResponse {

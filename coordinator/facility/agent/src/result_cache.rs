@@ -250,12 +250,10 @@ fn open(path: &Path) -> io::Result<File> {
     File::options().read(true).write(true).open(path)
 }
 
-/// Japan has one time zone and no summer time.
-const JAPAN_MILLIS: u64 = 9 * 60 * 60 * 1000;
 const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 
 pub(crate) fn is_same_day(one: UnixMillis, other: UnixMillis) -> bool {
-    let day = |at: UnixMillis| at.plus(JAPAN_MILLIS).0 / DAY_MILLIS;
+    let day = |at: UnixMillis| at.plus(UnixMillis::JAPAN_MILLIS).0 / DAY_MILLIS;
     day(one) == day(other)
 }
 

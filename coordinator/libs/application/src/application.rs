@@ -7,6 +7,7 @@ use utoipa::ToSchema;
 use warifu_client::card::{Card, CardError, Pin};
 use warifu_client::files;
 use warifu_client::text::half_width;
+use warifu_client::time::Date;
 use warifu_pki::Certificate;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{
@@ -14,7 +15,6 @@ use warifu_protocol::{
     Note, SubjectFields, UnixMillis,
 };
 
-use crate::date::Date;
 use crate::licence::{Licence, RegistrationNumber};
 use crate::refusal::{Reason, Refusal};
 

@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use warifu_client::time::Date;
 use warifu_protocol::{Blob, CertificateHash, Name, Note, Sha256};
 
 use crate::application::Application;
-use crate::date::Date;
 use crate::messages::{Decision, SignedDecision, Standing, Verdict};
 use crate::signer::{Signer, SignerKind};
 

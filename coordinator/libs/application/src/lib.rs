@@ -8,7 +8,6 @@ mod anchor;
 mod application;
 mod client;
 pub mod cms;
-mod date;
 mod dossier;
 mod licence;
 mod messages;
@@ -21,7 +20,6 @@ mod tests;
 pub use anchor::SignerAnchor;
 pub use application::{APPLICATION_BYTES_MAX, Applicant, Application, FieldError};
 pub use client::{RegistrarClient, RegistrarError};
-pub use date::{Date, DateError};
 pub use dossier::{Dossier, DossierPage, Doubt, Issued, LicenceAnswer, LicenceSource, LicenceVerdict, Task};
 pub use licence::{Licence, LicenceError, RegistrationNumber};
 pub use messages::{
@@ -30,3 +28,4 @@ pub use messages::{
 };
 pub use refusal::{Reason, Refusal};
 pub use signer::{Identity, JPKI_NAMES, Signer, SignerKind};
+pub use warifu_client::time::{Date, DateError};

@@ -6,12 +6,11 @@ use der::Decode as _;
 use der::asn1::Utf8StringRef;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use warifu_client::time::Date;
 use warifu_pki::Certificate;
 use warifu_protocol::{CertificateHash, Sha256};
 use x509_cert::ext::pkix::SubjectAltName;
 use x509_cert::ext::pkix::name::GeneralName;
-
-use crate::date::Date;
 
 /// The arc of the otherNames in a JPKI signature certificate: 1 is the name, 2 marks its substitute characters, 3 is
 /// the sex, 4 the birth date, 5 the address, and 6 marks the address's substitutes.

@@ -15,4 +15,5 @@ pub mod keys;
 pub mod loopback;
 pub mod terminal;
 pub mod text;
+pub mod time;
 pub mod verify;

@@ -144,8 +144,8 @@ async fn search(State(app): State<Arc<App>>, page: Page) -> Reply {
 
 fn filter(query: &Fields) -> Result<Filter, Failure> {
     Ok(Filter {
-        from: query.day("from")?,
-        to: query.day("to")?.map(|start| start.plus(DAY_MILLIS)),
+        from: query.start("from")?,
+        to: query.end("to")?,
         kinds: query.optional::<String>("kind")?.into_iter().collect(),
         holder: query.optional("holder")?,
         credential: query.optional("credential")?,

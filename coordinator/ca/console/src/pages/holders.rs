@@ -50,7 +50,7 @@ fn search(query: &Fields) -> Result<Search, Failure> {
         text: query.text("q").to_owned(),
         states: STATES.into_iter().filter(|state| state.to_string() == query.text("state")).collect(),
         suite: query.optional("suite")?,
-        ends_before: query.day("ends")?,
+        ends_before: query.start("ends")?,
         without_card: !query.text("without-card").is_empty(),
     })
 }

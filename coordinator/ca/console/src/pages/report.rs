@@ -42,10 +42,10 @@ async fn ask_for_period(State(app): State<Arc<App>>, page: Page) -> Reply {
 
 async fn prepare(State(app): State<Arc<App>>, page: Page, form: Submission) -> Reply {
     let auditor = app.auditor().ok_or_else(Failure::gone)?;
-    let (Some(from), Some(last)) = (form.day("from")?, form.day("to")?) else {
+    let (Some(from), Some(to)) = (form.start("from")?, form.end("to")?) else {
         return Err(Failure::input(Text::new("期間を入力してください。", "Enter the period.")));
     };
-    let period = Period::new(from, last.plus(DAY_MILLIS).min(page.now))?;
+    let period = Period::new(from, to.min(page.now))?;
     app.start(Tab::Audit, Text::new("報告書", "Report"), move |job| async move {
         let signed = report::prepare(&auditor, period, &job).await?;
         let Tally { met, not_met, to_attest } = signed.report.tally();

@@ -15,7 +15,6 @@ mod search;
 #[cfg(test)]
 mod tests;
 
-pub use crate::time::{TimeError, parse_end, parse_start};
 pub use auditor::{Auditor, Counted};
 pub use copies::ArchiveCopy;
 pub use coverage::{Answers, Coverage, HeardLog, UnheardLog};

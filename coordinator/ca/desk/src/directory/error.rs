@@ -11,8 +11,6 @@ pub enum DirectoryError {
     Unknown { id: String },
     #[error("`{text}` is neither a holder's identifier (a-z 0-9 - _ .) nor a credential's (32 hexadecimal digits)")]
     Reference { text: String },
-    #[error("`{text}` is neither a date such as 2027-03-31 nor a number of days such as 30d")]
-    Date { text: String },
     #[error("the nodes are still building their search index after a start; try again in a minute")]
     Indexing,
     #[error("this coordinator is too old to look up holders: name credentials by their identifiers, or upgrade it")]
@@ -32,7 +30,7 @@ impl DirectoryError {
         match self {
             Self::Api(error) => ErrorKind::of_api(error),
             Self::Connection(error) => error.kind(),
-            Self::Reference { .. } | Self::Date { .. } => ErrorKind::Usage,
+            Self::Reference { .. } => ErrorKind::Usage,
             Self::Indexing | Self::Unexpected => ErrorKind::Unknown,
             Self::Unknown { .. } | Self::Unsupported => ErrorKind::Refused,
         }

@@ -9,7 +9,7 @@ mod tables;
 pub use error::DirectoryError;
 pub use queries::{facilities, find, find_all, look_up, pending_bindings, sessions, terminals};
 pub(crate) use queries::{facilities_by_id, terminals_by_id};
-pub use reference::{CredentialRef, parse_date};
+pub use reference::CredentialRef;
 pub(crate) use tables::card_kind;
 pub use tables::{Tabular, csv};
 pub use warifu_protocol::directory::{

@@ -1,18 +1,16 @@
-//! Credentials and dates as people type them.
+//! Credentials as people type them.
 
 use std::fmt;
 use std::str::FromStr;
 
 use warifu_api::ApiClient;
-use warifu_client::clock::now;
 use warifu_client::connection::Connection;
 use warifu_client::text::half_width;
 use warifu_protocol::directory::{HolderRow, Lookup};
-use warifu_protocol::{CredentialId, Name, UnixMillis};
+use warifu_protocol::{CredentialId, Name};
 
 use super::error::DirectoryError;
 use super::queries::look_up;
-use crate::time::parse_start;
 
 /// A credential, named by its own identifier or by its holder's.
 ///
@@ -70,26 +68,9 @@ impl fmt::Display for CredentialRef {
     }
 }
 
-/// Reads a day as `2027-03-31`, `2027/3/31` or `2027年3月31日` and returns its start in Japan, or reads `30d` and returns
-/// the time that many days from now.
-pub fn parse_date(text: &str) -> Result<UnixMillis, DirectoryError> {
-    let plain = narrow(text);
-    if let Some(days) = plain.strip_suffix('d').and_then(|days| days.parse::<u16>().ok()) {
-        return Ok(now().plus(u64::from(days) * DAY_MILLIS));
-    }
-    let day = || {
-        let parts: Vec<&str> = plain.trim_end_matches('日').split(['-', '/', '年', '月']).collect();
-        let [year, month, day] = parts[..] else { return None };
-        parse_start(&format!("{year}-{month}-{day}"), now()).ok()
-    };
-    day().ok_or_else(|| DirectoryError::Date { text: text.escape_debug().to_string() })
-}
-
 fn narrow(text: &str) -> String {
     text.trim().chars().map(half_width).collect()
 }
-
-const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 
 #[cfg(test)]
 mod tests {
@@ -103,17 +84,5 @@ mod tests {
         assert_eq!(read(&format!("holder:{digits}")), holder(&digits));
         assert_eq!(read(" ＤＲ－１"), holder("dr-1"));
         assert_eq!([read(""), read("高橋"), read("a b")], [None, None, None]);
-    }
-
-    #[test]
-    fn a_date_is_the_start_of_that_day_in_japan() {
-        for text in ["2027-04-01", "2027/4/1", "２０２７年４月１日"] {
-            let time = parse_date(text).expect(text);
-            assert_eq!(time.to_string(), "2027-03-31T15:00:00Z");
-        }
-        assert!(parse_date("30d").expect("days") > now().plus(29 * DAY_MILLIS));
-        for text in ["", "4/1/2027", "27-04-01", "2027-02-30", "2027-04", "-1d"] {
-            assert!(parse_date(text).is_err(), "{text}");
-        }
     }
 }

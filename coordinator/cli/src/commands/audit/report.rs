@@ -7,7 +7,8 @@ use warifu_desk::audit::report::{prepare, sign_as_preparer};
 use warifu_protocol::UnixMillis;
 use warifu_report::{Criterion, Outcome, Period, SignedReport, Status, japan_time};
 
-use super::source::{AuditSource, end_time, start_time};
+use super::source::AuditSource;
+use crate::args::{end_time, start_time};
 use crate::console::{Console, table};
 use crate::error::{CommandError, Exit};
 

@@ -12,8 +12,8 @@ use warifu_protocol::audit_query::{Filter, Gap};
 use warifu_protocol::{CredentialId, DocumentDigest, DocumentId, Name, OrderId, SessionId, UnixMillis};
 use warifu_report::japan_time;
 
-use super::source::{AuditSource, end_time, start_time};
-use crate::args::CardArgs;
+use super::source::AuditSource;
+use crate::args::{CardArgs, end_time, start_time};
 use crate::console::{Console, put, table};
 use crate::error::{CommandError, Exit};
 

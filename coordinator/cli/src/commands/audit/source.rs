@@ -6,7 +6,7 @@ use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_client::keys::OfficerKey;
 use warifu_client::terminal::show;
-use warifu_desk::audit::{ArchiveCopy, Auditor, TimeError, parse_end, parse_start};
+use warifu_desk::audit::{ArchiveCopy, Auditor};
 use warifu_protocol::{CredentialId, UnixMillis};
 
 use crate::args::{CardArgs, ConnectionArgs, PassphraseArgs, RosterPinArg};
@@ -102,14 +102,4 @@ impl AuditSource {
         };
         Ok(self.archive.iter().enumerate().map(copy).collect())
     }
-}
-
-/// Parses the value of `--from`.
-pub(crate) fn start_time(text: &str) -> Result<UnixMillis, TimeError> {
-    parse_start(text, now())
-}
-
-/// Parses the value of `--to`.
-pub(crate) fn end_time(text: &str) -> Result<UnixMillis, TimeError> {
-    parse_end(text, now())
 }

@@ -2,11 +2,11 @@
 
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use serde::Serialize;
-use warifu_desk::directory::{HolderRow, Search, find_all, parse_date};
+use warifu_desk::directory::{HolderRow, Search, find_all};
 use warifu_protocol::UnixMillis;
 use warifu_protocol::wire::CredentialState;
 
-use crate::args::{ConnectionArgs, RowsArgs};
+use crate::args::{ConnectionArgs, RowsArgs, start_time};
 use crate::console::Console;
 use crate::error::CommandError;
 
@@ -22,7 +22,7 @@ pub(crate) struct FindArgs {
     #[arg(long, value_parser = ["rsa", "rsa-2048", "rsa-3072", "rsa-4096", "ed25519"])]
     suite: Option<String>,
     /// Show only certificates that end before this day in Japan (2027-04-01) or within this many days (30d)
-    #[arg(long, value_name = "DATE", value_parser = parse_date)]
+    #[arg(long, value_name = "DATE", value_parser = start_time)]
     ends_before: Option<UnixMillis>,
     /// Show only credentials that have no usable card
     #[arg(long)]

@@ -6,11 +6,11 @@ use warifu_api::CsrAnswer;
 use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_desk::batch::Holders;
-use warifu_desk::directory::{CredentialRef, Search, parse_date};
+use warifu_desk::directory::{CredentialRef, Search};
 use warifu_protocol::{CredentialId, OrderCommand, SubjectFields, UnixMillis};
 
 use super::batches::write_csrs;
-use crate::args::{BatchArgs, ConnectionArgs, ListArgs, OrderArgs, TrustArgs};
+use crate::args::{BatchArgs, ConnectionArgs, ListArgs, OrderArgs, TrustArgs, start_time};
 use crate::console::Console;
 use crate::error::CommandError;
 
@@ -20,7 +20,7 @@ pub(crate) struct CsrArgs {
     #[arg(value_name = "CREDENTIAL", required_unless_present_any = ["list", "ends_before"], conflicts_with_all = ["list", "ends_before"])]
     credentials: Vec<CredentialRef>,
     /// Request a CSR for every certificate that ends before this day in Japan (2027-04-01) or within this many days (60d)
-    #[arg(long, value_name = "DATE", value_parser = parse_date, conflicts_with = "list")]
+    #[arg(long, value_name = "DATE", value_parser = start_time, conflicts_with = "list")]
     ends_before: Option<UnixMillis>,
     /// Write the CSR (PEM) to this file, or one file per credential to this directory [default: print it]
     #[arg(long, value_name = "PATH")]

@@ -2,7 +2,6 @@
 
 use jiff::Timestamp;
 use jiff::civil::DateTime;
-use jiff::tz::Offset;
 use warifu_pki::{Certificate, KeyUsage};
 use warifu_protocol::{DocumentKind, UnixMillis};
 
@@ -27,7 +26,7 @@ impl SigningTime {
         let without_zone = || {
             let (_, time) = text.split_once('T')?;
             let time: DateTime = if time.contains(['+', '-', 'Z']) { None } else { text.parse().ok() }?;
-            JAPAN.to_timestamp(time).ok().and_then(millis).map(Self::WithoutZone)
+            UnixMillis::from_japan(time).map(Self::WithoutZone)
         };
         with_zone()
             .or_else(without_zone)
@@ -49,7 +48,7 @@ impl SigningTime {
         match self {
             Self::At(instant) => instant,
             Self::WithoutZone(in_japan) => {
-                let in_utc = in_japan.plus(JAPAN_MILLIS);
+                let in_utc = in_japan.plus(UnixMillis::JAPAN_MILLIS);
                 if !certificate.is_valid_at(in_japan) && certificate.is_valid_at(in_utc) { in_utc } else { in_japan }
             }
             Self::Unsaid => certificate.not_before(),
@@ -85,9 +84,6 @@ pub(super) fn check_signer(
 pub fn instant(at: UnixMillis) -> Timestamp {
     i64::try_from(at.0).ok().and_then(|millis| Timestamp::from_millisecond(millis).ok()).unwrap_or(Timestamp::MAX)
 }
-
-const JAPAN: Offset = Offset::constant(9);
-const JAPAN_MILLIS: u64 = 9 * 60 * 60 * 1000;
 
 #[cfg(test)]
 mod tests {

@@ -6,14 +6,15 @@ use std::str::FromStr;
 use jiff::civil;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use warifu_client::text::half_width;
+
+use crate::text::half_width;
 
 /// A day, written as `1985-04-01`.
 // It may be a birth date, so `Debug` hides it and no error quotes it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(try_from = "String", into = "String")]
 #[schema(value_type = String, format = Date)]
-pub struct Date(civil::Date);
+pub struct Date(pub(super) civil::Date);
 
 /// A text is not a date.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
@@ -40,7 +41,14 @@ impl FromStr for Date {
         // A spreadsheet adds midnight to a cell that is formatted as a time.
         let midnight = [" 0:00", " 0:00:00", " 00:00", " 00:00:00"];
         let text = midnight.iter().find_map(|time| text.strip_suffix(time)).unwrap_or(text);
-        let text: String = text.split_whitespace().collect::<String>().replace("元年", "1年");
+        let words: Vec<&str> = text.split_whitespace().collect();
+        // "4/1 9" is not the 19th.
+        if words.windows(2).any(|pair| pair[0].ends_with(char::is_numeric) && pair[1].starts_with(char::is_numeric))
+            && !words.concat().chars().all(char::is_numeric)
+        {
+            return Err(DateError);
+        }
+        let text = words.concat().replace("元年", "1年");
         let era = ERAS.iter().enumerate().find_map(|(index, (names, _))| {
             names.iter().find_map(|name| text.strip_prefix(name)).map(|rest| (index, rest))
         });

@@ -1,0 +1,15 @@
+//! Options that name a time.
+
+use warifu_client::clock::now;
+use warifu_client::time::{TimeError, parse_end, parse_start};
+use warifu_protocol::UnixMillis;
+
+/// Parses the value of `--from`.
+pub(crate) fn start_time(text: &str) -> Result<UnixMillis, TimeError> {
+    parse_start(text, now())
+}
+
+/// Parses the value of `--to`.
+pub(crate) fn end_time(text: &str) -> Result<UnixMillis, TimeError> {
+    parse_end(text, now())
+}
