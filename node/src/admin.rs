@@ -11,8 +11,8 @@ use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, Buf
 use tokio::net::unix::OwnedWriteHalf;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{Semaphore, mpsc, watch};
-use warifu_core::printable::error_chain;
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
+use warifu_protocol::printable::error_chain;
 use warifu_protocol::wire::NodeStatus;
 use warifu_protocol::{ArchiveStatus, AuditEntry, Checkpoint, Consent, NodeSigned, Order, Sha256, WitnessedLog};
 

@@ -8,8 +8,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::{CommandFactory as _, Parser, Subcommand};
-use warifu_core::printable;
-use warifu_protocol::{NodeId, Sha256, probe};
+use warifu_protocol::{NodeId, Sha256, printable, probe};
 
 use crate::admin::{self, AUDIT_PAGE_MAX, AdminReply, AdminRequest, ArchiveRequest, RotationOutcome};
 use crate::cluster::replacement;

@@ -5,9 +5,8 @@ use std::os::unix::fs::{MetadataExt as _, fchown};
 use std::path::Path;
 
 use anyhow::Context as _;
-use warifu_core::printable;
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
-use warifu_protocol::{Order, text};
+use warifu_protocol::{Order, printable, text};
 
 use crate::admin::{self, AdminReply, AdminRequest};
 

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use serde::Serialize;
-use warifu_core::printable::error_chain;
+use warifu_protocol::printable::error_chain;
 
 use crate::config::NodeConfig;
 use crate::kek::manager::connect;

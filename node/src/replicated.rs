@@ -22,10 +22,10 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
-use warifu_core::printable::error_chain;
 use warifu_core::registry::EntryOutcome;
 use warifu_core::site::{OwnStart, Watcher};
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
+use warifu_protocol::printable::error_chain;
 use warifu_protocol::wire::Verdict;
 use warifu_protocol::{Command, Genesis, LogEntry, LogEntryError, NodeId, Sha256};
 

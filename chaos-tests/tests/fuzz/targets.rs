@@ -402,5 +402,5 @@ pub(crate) fn snapshot(bytes: &[u8]) -> bool {
 }
 
 pub(crate) fn enrolment_rows(bytes: &[u8]) -> bool {
-    warifu_desk::holders::read_holders(bytes, false).is_ok_and(|list| !list.holders.is_empty())
+    warifu_sheet::read_holders(bytes, false).is_ok_and(|list| !list.holders.is_empty())
 }

@@ -85,7 +85,6 @@ codes! {
         CardBoundAlready = "card-bound-already",
         CardRevoked = "card-revoked",
         CardUnbound = "card-unbound",
-        CertificateRefused = "certificate-refused",
         ConsentsMissing = "consents-missing",
         CredentialInCeremony = "credential-in-ceremony",
         CredentialState = "credential-state",

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser};
 use warifu_client::error::chain;
-use warifu_core::printable;
+use warifu_protocol::printable;
 
 use crate::args::ConnectionArgs;
 use crate::commands::anchors::{self, AnchorsCommand};

@@ -11,8 +11,8 @@ use indicatif::{ProgressBar, ProgressStyle};
 use parking_lot::Mutex;
 use serde::Serialize;
 use warifu_client::text::half_width;
-use warifu_core::printable;
 use warifu_desk::Progress;
+use warifu_protocol::printable;
 
 /// A confirmation prompt was declined or failed.
 #[derive(Debug, thiserror::Error)]

@@ -6,7 +6,7 @@ use std::io::IsTerminal as _;
 use tracing::field::Field;
 use tracing_subscriber::field::MakeExt as _;
 use tracing_subscriber::fmt::format::{Writer, debug_fn};
-use warifu_core::printable;
+use warifu_protocol::printable;
 
 /// Sends the log to standard error.
 pub(crate) fn start_log() {

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 use warifu_core::audit::open_cosigned;
-use warifu_core::printable::error_chain;
+use warifu_protocol::printable::error_chain;
 use warifu_protocol::{AuditEvent, ClusterRecord, Genesis, NodeId, Period, StoreId, UnixMillis, verify_roster_chain};
 
 use crate::directory::{Archive, ROSTER_FILE, StoreInfo};

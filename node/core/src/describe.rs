@@ -2,11 +2,10 @@
 //! before approving.
 
 use warifu_protocol::limits::INTERMEDIATES_MAX;
-use warifu_protocol::{AuthenticatorKind, Blob, ClusterRecord, OrderBody, OrderCertificates};
+use warifu_protocol::{AuthenticatorKind, Blob, ClusterRecord, OrderBody, OrderCertificates, printable};
 
 use warifu_pki::{Certificate, CertificateError, DistinguishedName};
 
-use crate::printable;
 use crate::registry::rsa_misfit;
 
 /// The order in words, one fact a line: [`OrderBody::describe`] with the names, dates and roles of the certificates

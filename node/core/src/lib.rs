@@ -8,7 +8,6 @@ pub mod directory;
 pub mod identity;
 pub mod import;
 pub mod officer_reserve;
-pub mod printable;
 pub mod registry;
 pub mod signer;
 pub mod site;

@@ -33,6 +33,7 @@ pub mod order_spec;
 pub mod packet;
 pub mod peer;
 pub mod policy;
+pub mod printable;
 #[cfg(feature = "transport")]
 pub mod probe;
 pub mod refresh;

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use warifu_archive::{ArchiveError, CheckProgress};
-use warifu_core::printable::error_chain;
 use warifu_protocol::Genesis;
+use warifu_protocol::printable::error_chain;
 
 use crate::local::{LocalStoreError, Mark};
 use crate::service::NodeContext;

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
-use warifu_core::printable::error_chain;
 use warifu_core::registry::{StateStoreError, inbox_revision, next_to_submit};
 use warifu_protocol::Command;
+use warifu_protocol::printable::error_chain;
 
 use crate::clock;
 use crate::service::OrderService;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, watch};
-use warifu_core::printable::error_chain;
+use warifu_protocol::printable::error_chain;
 use warifu_protocol::{ClusterId, NodeId};
 
 use crate::clock;

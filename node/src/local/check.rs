@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use redb::{ReadTransaction, ReadableTable as _};
 use warifu_core::audit as tree;
-use warifu_core::printable::error_chain;
 use warifu_core::signer::ShareRecord;
+use warifu_protocol::printable::error_chain;
 use warifu_protocol::{AuditEntry, ClusterId, NodeId};
 
 use super::audit::{ENTRIES, HASHES, Reader};

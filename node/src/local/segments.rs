@@ -10,7 +10,7 @@ use std::path::Path;
 use redb::{ReadTransaction, ReadableTable as _, ReadableTableMetadata as _};
 use tlog_tiles::tlog::stored_hash_count;
 use warifu_archive::{ArchiveError, AuditLog, Kept, LoggedEntry, StoreArchive, frontier_indexes};
-use warifu_core::printable::error_chain;
+use warifu_protocol::printable::error_chain;
 use warifu_protocol::{ArchiveStatus, AuditEntry, Retention, Sha256};
 
 use super::audit::{ENTRIES, HASHES, next_position};

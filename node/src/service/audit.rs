@@ -7,12 +7,12 @@ use parking_lot::Mutex;
 use rand_core::{OsRng, RngCore as _};
 use tokio::sync::Semaphore;
 use warifu_archive::query::{self, IndexedLog, LogView};
-use warifu_core::printable::error_chain;
 use warifu_core::registry;
 use warifu_core::site::QueryGuard;
 use warifu_protocol::audit_query::{
     AuditAnswer, AuditCall, AuditRefusal, AuditReply, CallBody, LogId, SignedCall, SiteFacts,
 };
+use warifu_protocol::printable::error_chain;
 use warifu_protocol::wire::OrderReply;
 use warifu_protocol::{AuditEntry, AuditEvent, Challenge, Name, NodeSigned, PeerId, Refusal};
 

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use redb::{Database, Durability, WriteTransaction};
 use tokio::sync::mpsc;
-use warifu_core::printable::error_chain;
+use warifu_protocol::printable::error_chain;
 
 use super::acknowledged::{Acknowledged, count};
 use super::error::StoreError;

@@ -8,8 +8,8 @@ use std::net::SocketAddr;
 use http::header::{COOKIE, ORIGIN};
 use http::{HeaderMap, HeaderValue, Method};
 use parking_lot::Mutex;
-use warifu_client::loopback::OwnNames;
-use warifu_protocol::canonical::sha256;
+use warifu_pages::forms::{is_same_secret, secret};
+use warifu_pages::loopback::OwnNames;
 
 /// The secrets that admit a browser.
 pub(crate) struct Access {
@@ -85,16 +85,6 @@ pub(crate) fn cookies<'a>(headers: &'a HeaderMap, name: &'a str) -> impl Iterato
 pub(crate) fn set_cookie(name: &str, value: &str) -> HeaderValue {
     HeaderValue::try_from(format!("{name}={value}; Path=/; HttpOnly; SameSite=Strict"))
         .expect("the console's cookies are ASCII")
-}
-
-/// Compares hashes, so that the timing reveals nothing.
-pub(crate) fn is_same_secret(expected: &str, given: &str) -> bool {
-    sha256(expected.as_bytes()) == sha256(given.as_bytes())
-}
-
-/// Returns 128 random bits as text.
-pub(crate) fn secret() -> String {
-    hex::encode(rand::random::<[u8; 16]>())
 }
 
 /// The path of the one-time address, before its secret.

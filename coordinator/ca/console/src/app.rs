@@ -13,8 +13,8 @@ use warifu_desk::applications::Registrar;
 use warifu_desk::audit::Auditor;
 use warifu_desk::facts::Sites;
 use warifu_desk::inbox::{Inbox, Item, Scope};
+use warifu_pages::Text;
 use warifu_protocol::OfficerEntry;
-use warifu_report::Text;
 
 use crate::access::Access;
 use crate::config::{ConsoleConfig, ConsoleError};

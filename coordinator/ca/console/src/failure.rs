@@ -4,17 +4,17 @@ use axum::Extension;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use warifu_client::error::chain;
-use warifu_report::Text;
+use warifu_pages::{Explain, Text};
 
 /// The result of a handler.
 pub(crate) type Reply = Result<Response, Failure>;
 
-/// A failure in the officer's words. Any error converts to it.
+/// A failure in the officer's words. The libraries' errors convert to it.
 #[derive(Clone, Debug)]
 pub(crate) struct Failure {
     pub(crate) status: StatusCode,
     pub(crate) text: Text,
-    /// The underlying error. The libraries and the cluster word their errors in English.
+    /// The underlying error, in English.
     pub(crate) cause: Option<String>,
 }
 
@@ -43,9 +43,12 @@ impl Failure {
     }
 }
 
-impl<E: std::error::Error> From<E> for Failure {
+impl<E: Explain> From<E> for Failure {
     fn from(error: E) -> Self {
-        let text = Text::new("処理を完了できませんでした。", "The request could not be completed.");
+        let text = Text::new(
+            format!("処理を完了できませんでした。{}", error.japanese().unwrap_or_default()),
+            "The request could not be completed.",
+        );
         Self { status: StatusCode::UNPROCESSABLE_ENTITY, text, cause: None }.because(&error)
     }
 }
@@ -54,5 +57,22 @@ impl<E: std::error::Error> From<E> for Failure {
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
         (self.status, Extension(self)).into_response()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use warifu_api::{ApiError, Problem};
+    use warifu_desk::batch::BatchError;
+    use warifu_protocol::Refusal;
+
+    use super::*;
+
+    #[test]
+    fn refusal_of_the_cluster_is_explained_in_japanese() {
+        let refused = ApiError::Problem(Box::new(Problem::from(&Refusal::CardRevoked)));
+        let failure = Failure::from(BatchError::Order(refused.into()));
+        assert!(failure.text.ja.contains("このカードは失効しています"), "{failure:?}");
+        assert!(failure.cause.is_some_and(|cause| cause.contains("the card is revoked")));
     }
 }

@@ -9,8 +9,8 @@ use percent_encoding::{NON_ALPHANUMERIC, percent_decode, utf8_percent_encode};
 use warifu_client::clock::now;
 use warifu_client::text::half_width;
 use warifu_client::time::{parse_end, parse_start};
+use warifu_pages::Text;
 use warifu_protocol::UnixMillis;
-use warifu_report::Text;
 use zeroize::Zeroizing;
 
 use crate::failure::Failure;

@@ -10,10 +10,10 @@ use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 use warifu_client::clock::now;
 use warifu_desk::Progress;
+use warifu_pages::Text;
+use warifu_pages::forms::secret;
 use warifu_protocol::UnixMillis;
-use warifu_report::Text;
 
-use crate::access::secret;
 use crate::failure::Failure;
 use crate::page::{Page, Tab, View};
 use crate::widgets::Tone;

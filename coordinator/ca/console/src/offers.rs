@@ -12,9 +12,9 @@ use futures::future::LocalBoxFuture;
 use maud::Markup;
 use parking_lot::Mutex;
 use warifu_client::keys::OfficerKey;
-use warifu_report::Text;
+use warifu_pages::Text;
+use warifu_pages::forms::secret;
 
-use crate::access::secret;
 use crate::failure::Failure;
 use crate::jobs::{Done, Job};
 use crate::page::{Page, Tab, View};

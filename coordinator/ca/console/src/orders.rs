@@ -8,8 +8,8 @@ use warifu_desk::directory::{self, HolderRow, Lookup};
 use warifu_desk::inbox::{Inbox, Item, Submission};
 use warifu_desk::orders::{HolderLookup, OrderError, OrderFile, Review};
 use warifu_desk::{Desk, Plan, Request, Silent, StopWait};
+use warifu_pages::{Language, Text};
 use warifu_protocol::{ApprovalRule, CredentialId, InboxState, Name, OrderCommand};
-use warifu_report::{Language, Text};
 
 use crate::app::App;
 use crate::failure::{Failure, Reply};
@@ -41,7 +41,7 @@ impl Offer {
         let mut lookup = HolderLookup::ask(desk, orders, &[]).await?;
         if let Some(error) = lookup.take_failure() {
             let text = Text::new(
-                "指示の対象者をサイトの署名で確認できないため、承認できません。何も署名していません。",
+                "指示の対象者を拠点の署名で確認できないため、承認できません。何も署名していません。",
                 "The sites' signatures do not show whom the orders affect, so they cannot be approved. Nothing was signed.",
             );
             return Err(Failure { text, ..error.into() });
@@ -127,7 +127,7 @@ fn one_order(page: &Page, ShownOrder { kind, review, japanese, holder, .. }: &Sh
                         span.quiet {
                             // One operator can record a name in kanji, whereas the subject needs two.
                             (row.subject.common_name()) " · " (row.holder) " · " (row.subject.serial_number()) " · "
-                            @if *is_signed { (page.t("氏名はサイトの署名で確認済みです", "name signed by the sites")) }
+                            @if *is_signed { (page.t("氏名は拠点の署名で確認済みです", "name signed by the sites")) }
                         }
                         @if !is_signed {
                             (badge(Tone::Warning, page.t("氏名はコーディネーターの回答で、未確認です", "Name not verified: only the coordinator says so")))

@@ -4,8 +4,8 @@ use axum::extract::FromRequestParts;
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
 use maud::{DOCTYPE, Markup, html};
+use warifu_pages::{Language, Text};
 use warifu_protocol::{OfficerEntry, UnixMillis};
-use warifu_report::{Language, Text};
 
 use crate::failure::Failure;
 use crate::fields::Fields;

@@ -10,10 +10,10 @@ use futures::StreamExt as _;
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use multer::{Constraints, Multipart, SizeLimit};
-use warifu_report::Text;
+use warifu_pages::Text;
+use warifu_pages::forms::is_same_secret;
 use zeroize::{Zeroize as _, Zeroizing};
 
-use crate::access::is_same_secret;
 use crate::failure::Failure;
 use crate::fields::Fields;
 use crate::page::{Page, TOKEN_FIELD};

@@ -1,8 +1,8 @@
 //! A summary of each order in Japanese. The full text of an order is English, the same on every page and terminal.
 
+use warifu_pages::Language;
 use warifu_protocol::directory::Naming;
 use warifu_protocol::{ClusterRecord, Enrolment, KeyMaking, OfficerEntry, OrderCommand, RetentionOrder};
-use warifu_report::Language;
 
 use crate::widgets::joined;
 use crate::words;
@@ -52,7 +52,7 @@ pub(crate) fn japanese(cluster: &ClusterRecord, command: &OrderCommand) -> Strin
         Order::Suspend { .. } => "この加入者の署名を再開まで止め、セッションを終了します。".into(),
         Order::Resume { .. } => "この加入者の一時停止を解除します。".into(),
         Order::Revoke { .. } => "この加入者の署名を永久に止め、セッションを終了します。".into(),
-        Order::Destroy { .. } => "この加入者の鍵を全ノードで破棄し、セッションとカードのひも付けを終了します。".into(),
+        Order::Destroy { .. } => "この加入者の鍵を全ノードで廃棄し、セッションとカードのひも付けを終了します。".into(),
         Order::Rename { subject, .. } => format!("この加入者の名義を {subject} に変更します。"),
         Order::Annotate { note, .. } => format!("この加入者の履歴にメモ「{note}」を残します。"),
         Order::AnnotateAll { notes } => format!("加入者の履歴にメモを {} 件残します。", notes.len()),

@@ -3,9 +3,9 @@
 use std::fmt::Display;
 
 use maud::{Markup, html};
-use warifu_core::printable;
-use warifu_protocol::UnixMillis;
-use warifu_report::{Language, japan_time};
+use warifu_pages::Language;
+use warifu_protocol::{UnixMillis, printable};
+use warifu_report::japan_time;
 
 use crate::fields::Fields;
 

@@ -22,7 +22,7 @@
 //! ```
 //!
 //! Results are returned as values, and a long step reports through [`Progress`]. The other modules prepare requests:
-//! [`credential`], [`crl`] and [`roster`], from the files that [`holders`] and [`rsa_keys`] read.
+//! [`credential`], [`crl`] and [`roster`], from the files that [`warifu_sheet`] and [`rsa_keys`] read.
 //! [`directory`] finds holders, and [`batch`] makes one change for each line of a list. All of them act on
 //! [`facts`], and not on what a coordinator says.
 
@@ -32,9 +32,7 @@ pub mod batch;
 pub mod credential;
 pub mod crl;
 pub mod directory;
-pub mod facts;
 pub mod genesis;
-pub mod holders;
 pub mod inbox;
 pub mod orders;
 mod progress;
@@ -42,8 +40,10 @@ pub mod receipts;
 mod remedy;
 pub mod roster;
 pub mod rsa_keys;
-pub mod spreadsheet;
+#[cfg(test)]
+mod tests;
 
 pub use orders::{Desk, Outcome, Plan, Request, StopWait};
 pub use progress::{Progress, Silent};
 pub use remedy::Remedy;
+pub use warifu_facts as facts;

@@ -17,3 +17,11 @@ pub enum Remedy {
     /// Use the current roster, which may pin more CAs.
     UseCurrentRoster,
 }
+
+impl Remedy {
+    /// Returns the remedy for a line of a list.
+    #[must_use]
+    pub fn of_line(fault: &warifu_sheet::LineFault) -> Option<Self> {
+        fault.reason.is_suspicion().then_some(Self::AcceptAsWritten)
+    }
+}

@@ -11,8 +11,8 @@ use warifu_application::{Dossier, Issued, Licence};
 use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
-use warifu_desk::directory::HolderRow;
-use warifu_desk::facts::is_csr_of;
+use warifu_facts::directory::HolderRow;
+use warifu_facts::is_csr_of;
 use warifu_pki::{Certificate, TrustAnchor, check_signing_certificate, verify_csr};
 
 use crate::command;

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use warifu_application::{Dossier, Doubt, Licence, Reason, Refusal, RegistrationNumber};
-use warifu_desk::applications::{has_card, has_licence, has_number, placement};
-use warifu_desk::directory::{HolderRow, Lookup};
-use warifu_desk::facts::Sites;
+use warifu_facts::Sites;
+use warifu_facts::applications::{has_card, has_licence, has_number, placement};
+use warifu_facts::directory::{HolderRow, Lookup};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::AUTHENTICATORS_MAX;
 use warifu_protocol::wire::CredentialState;

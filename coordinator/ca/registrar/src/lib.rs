@@ -2,7 +2,7 @@
 //!
 //! It checks the applications that portals hand in, keeps them sealed, records officers' decisions, and gets
 //! certificates from the CA. It has no officer's key: officers order every change to the cluster, through
-//! [`warifu_desk::applications`].
+//! the desk, which it does not link.
 //!
 //! Read the modules in this order:
 //!

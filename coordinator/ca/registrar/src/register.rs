@@ -7,9 +7,9 @@ use std::path::Path;
 use warifu_application::{Date, Licence, RegistrationNumber};
 use warifu_client::error::chain;
 use warifu_client::files;
-use warifu_desk::holders::{Column, SheetRow, read_sheet};
 use warifu_protocol::Sha256;
 use warifu_protocol::canonical::sha256;
+use warifu_sheet::{Column, SheetRow, read_sheet};
 
 /// All licences of a register file.
 pub(crate) struct Register {

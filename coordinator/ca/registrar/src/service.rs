@@ -10,8 +10,8 @@ use warifu_application::{
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_client::files;
-use warifu_desk::directory::Lookup;
-use warifu_desk::facts::{Fallback, Sites};
+use warifu_facts::directory::Lookup;
+use warifu_facts::{Fallback, Sites};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::RevocationQuery;
 use warifu_protocol::{Blob, ClusterRecord, Name, Sha256, SpkiHash};

@@ -10,9 +10,9 @@ use tokio::task::block_in_place;
 use warifu_application::{Dossier, Stage};
 use warifu_client::clock::now;
 use warifu_client::error::{ErrorKind, chain};
-use warifu_desk::applications::{Changes, Need, needs};
-use warifu_desk::directory::HolderRow;
-use warifu_desk::facts::{Fact, FactsError};
+use warifu_facts::applications::{Changes, Need, needs};
+use warifu_facts::directory::HolderRow;
+use warifu_facts::{Fact, FactsError};
 use warifu_pki::TrustAnchor;
 use warifu_protocol::Sha256;
 

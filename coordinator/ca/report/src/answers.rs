@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use warifu_core::printable;
+use warifu_protocol::printable;
 
 use crate::criteria::{Criterion, Outcome};
 use crate::page::v1::is_hidden;

@@ -1,4 +1,4 @@
-//! The assessment report, without I/O, and the plots, times and languages that other pages share.
+//! The assessment report, without I/O, and the plots and times that other pages share.
 //!
 //! 1. The desk reads [`facts`] from the sites.
 //! 2. [`SignedReport::new`] judges the criteria from them.
@@ -7,18 +7,17 @@
 //!
 //! # Compatibility
 //! Signatures cover the JSON of a report, and [`verify`] renders that again to compare it with the page. So a release
-//! freezes the serialized types (also those of `warifu_protocol` among them), the rules for attestations, and the page
+//! freezes the serialized types (also those of other crates among them), the rules for attestations, and the page
 //! in `page/v1`; changing any of them takes a new format beside this one. The reports in `fixtures/v1` enforce this.
 //!
 //! The criteria, the wording of findings and the program's version are data in the file, and may change freely. So may
-//! [`plot`], [`japan_time`] and [`Language`], which the page does not use.
+//! [`plot`] and [`japan_time`], which the page does not use.
 
 mod answers;
 mod attestation;
 mod criteria;
 pub mod facts;
 mod file;
-mod language;
 mod page;
 mod party;
 pub mod plot;
@@ -32,7 +31,6 @@ pub use answers::{ANSWERS_BYTES_MAX, Answer, Answers, AnswersError, Opinion, ans
 pub use attestation::{Attestation, AttestationBody, ChainError};
 pub use criteria::{Criterion, Finding, Outcome, Part, Status};
 pub use file::{Form, REPORT_BYTES_MAX, ReadError, is_report};
-pub use language::{Language, Text};
 pub use party::Party;
 pub use report::{Report, SignedReport, Tally};
 pub use time::{Period, PeriodError, japan_time};

@@ -3,9 +3,9 @@
 
 use maud::{Markup, Render, html};
 use serde::{Deserialize, Serialize};
+use warifu_pages::{Text, grouped};
 use warifu_protocol::UnixMillis;
 
-use crate::language::{Text, grouped};
 use crate::time::{DAY, HOUR, MINUTE, duration};
 
 /// Bars in a plot; more would be too thin to print.

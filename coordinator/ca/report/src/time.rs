@@ -1,9 +1,8 @@
 //! Periods, and times and durations as the console, the commands and new findings show them.
 
 use serde::{Deserialize, Serialize};
+use warifu_pages::{Text, text};
 use warifu_protocol::UnixMillis;
-
-use crate::language::{Text, text};
 
 pub(crate) const SECOND: u64 = 1000;
 pub(crate) const MINUTE: u64 = 60 * SECOND;

@@ -1,7 +1,7 @@
 //! Checks with verdicts, and the offline check of a report file.
 
 use serde::Serialize;
-use warifu_core::printable::{self, error_chain};
+use warifu_protocol::printable::{self, error_chain};
 use warifu_protocol::{ClusterRecord, Genesis};
 
 use crate::answers::Opinion;

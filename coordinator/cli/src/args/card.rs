@@ -9,8 +9,7 @@ use std::str::FromStr;
 use warifu_client::card::{
     Card, CardError, ObjectSelector, Pin, PinError, Pkcs11Card, Pkcs11Options, TokenSelector, open_card, pin_from,
 };
-use warifu_core::printable;
-use warifu_protocol::AuthenticatorKind;
+use warifu_protocol::{AuthenticatorKind, printable};
 
 /// Selects a card. The PIN comes from a prompt or a file, never from an argument.
 #[derive(clap::Args, Clone, Debug)]

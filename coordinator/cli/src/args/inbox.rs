@@ -5,10 +5,9 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use warifu_client::hardening::harden_for_keys;
 use warifu_client::keys::OfficerKey;
-use warifu_core::printable;
 use warifu_desk::Plan;
 use warifu_desk::inbox::{Inbox, InboxState, Item, Reference, is_shown_in_full};
-use warifu_protocol::OfficerEntry;
+use warifu_protocol::{OfficerEntry, printable};
 
 use super::order::NewCredential;
 use crate::console::Console;

@@ -5,7 +5,7 @@ use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
 
 use warifu_client::keys::{OfficerKey, OfficerKeyFile, Passphrase, PassphraseError};
-use warifu_core::printable;
+use warifu_protocol::printable;
 
 use crate::error::CommandError;
 

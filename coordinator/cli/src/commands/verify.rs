@@ -7,9 +7,8 @@ use std::process::ExitCode;
 
 use anyhow::Context as _;
 use warifu_client::verify::{VerifyOptions, load_anchors, verify};
-use warifu_core::printable;
 use warifu_document::DOCUMENT_FILE_BYTES_MAX;
-use warifu_protocol::UnixMillis;
+use warifu_protocol::{UnixMillis, printable};
 
 use crate::args::start_time;
 use crate::console::Console;

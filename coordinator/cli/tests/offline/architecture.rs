@@ -7,6 +7,28 @@ use std::process::Command;
 
 use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, PackageId};
 
+/// The directories of the crates under `coordinator`.
+const CRATES: &[&str] = &[
+    ".",
+    "core",
+    "api",
+    "libs/https",
+    "libs/document",
+    "libs/client",
+    "ca/report",
+    "ca/desk",
+    "facility/agent",
+    "libs/application",
+    "ca/registrar",
+    "ca/console",
+    "libs/sheet",
+    "ca/facts",
+    "libs/pages",
+    "setup",
+    "trial",
+    "cli",
+];
+
 /// For this machine's platform only: crates of others are not fetched by a build, and a test does not use the network.
 fn metadata() -> Metadata {
     let options = ["--locked", "--offline", "--filter-platform", &host()].map(str::to_owned);
@@ -65,10 +87,13 @@ fn dependencies_point_downward_only() {
         "warifu-coordinator-core",
         "warifu-api",
         "warifu-https",
+        "warifu-pages",
         "warifu-document",
         "warifu-coordinator",
         "warifu-client",
+        "warifu-sheet",
         "warifu-application",
+        "warifu-facts",
         "warifu-agent",
         "warifu-report",
         "warifu-desk",
@@ -185,9 +210,15 @@ fn the_libraries_have_no_command_line_and_no_terminal() {
     assert!(!closure(&metadata, "warifu-agent").contains("warifu-desk"), "the agent stands on the client alone");
 }
 
+/// The registrar faces portals, so it must not contain the code that opens and deals private keys.
+#[test]
+fn the_registrar_does_not_link_the_desk() {
+    assert!(!closure(&metadata(), "warifu-registrar").contains("warifu-desk"));
+}
+
 #[test]
 fn the_client_and_the_desk_name_no_option() {
-    for (path, code) in ["libs/client", "ca/desk"].into_iter().flat_map(product_code) {
+    for (path, code) in ["libs/client", "libs/sheet", "ca/facts", "ca/desk"].into_iter().flat_map(product_code) {
         let names_option = |line: &&str| {
             line.split("--").skip(1).any(|rest| rest.starts_with(|first: char| first.is_ascii_lowercase()))
         };
@@ -197,23 +228,7 @@ fn the_client_and_the_desk_name_no_option() {
 
 #[test]
 fn no_module_of_the_coordinator_crates_imports_one_above_it() {
-    for directory in [
-        ".",
-        "core",
-        "api",
-        "libs/https",
-        "libs/document",
-        "libs/client",
-        "ca/report",
-        "ca/desk",
-        "facility/agent",
-        "libs/application",
-        "ca/registrar",
-        "ca/console",
-        "setup",
-        "trial",
-        "cli",
-    ] {
+    for directory in CRATES {
         let mut imports = BTreeMap::<String, BTreeSet<String>>::new();
         for (path, code) in product_code(directory) {
             let top = path.iter().next().and_then(|top| Path::new(top).file_stem()).expect("a file has a name");
@@ -234,6 +249,22 @@ fn no_module_of_the_coordinator_crates_imports_one_above_it() {
             imports.remove(&lowest);
         }
         assert!(imports.is_empty(), "coordinator/{directory} has an import cycle: {imports:#?}");
+    }
+}
+
+#[test]
+fn japanese_texts_use_the_glossary() {
+    // A released page is frozen, and lists may name their columns as they like.
+    let is_exempt = |path: &Path| {
+        ["page/v1", "columns.rs", "batch/columns.rs", "glossary.rs"].iter().any(|start| path.starts_with(start))
+    };
+    for (path, code) in CRATES.iter().copied().flat_map(product_code).filter(|(path, _)| !is_exempt(path)) {
+        // This is the official name of a My Number Card's certificate.
+        let code = code.replace("利用者証明", "");
+        for (term, japanese, others) in warifu_pages::glossary::TERMS {
+            let found = others.iter().find(|other| code.contains(**other));
+            assert_eq!(found, None, "{}: `{term}` is {japanese}", path.display());
+        }
     }
 }
 

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use tracing::Instrument as _;
+use warifu_pages::forms::Forms;
 
 use crate::error_body::{Code, ErrorBody};
-use crate::forms::Forms;
 use crate::guard::Guard;
 use crate::sessions::Agent;
 

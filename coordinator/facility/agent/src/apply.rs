@@ -17,13 +17,14 @@ use warifu_client::card::{CardError, Pin, kind_of_card, open_card, open_signatur
 use warifu_client::clock::now;
 use warifu_client::connection::Connection;
 use warifu_client::error::chain;
+use warifu_pages::Language;
 use warifu_protocol::{Blob, Sha256};
 use zeroize::Zeroizing;
 
 use crate::app::App;
 use crate::cards::present;
 use crate::error_body::{Code, ErrorBody};
-use crate::page_texts::Language;
+use crate::page_texts::Texts;
 use crate::pages::{PageQuery, home_address, label, localized, notice, page};
 
 /// A text in Japanese and in English.
@@ -63,13 +64,13 @@ pub(crate) struct Fields {
 /// Renders the link to the page, if a registrar is configured.
 pub(crate) fn link(app: &App, language: Language) -> Markup {
     html! {
-        @if app.agent.config.registrar.is_some() { p { a href={ "/apply?lang=" (language.code()) } { (language.pick(TITLE)) } } }
+        @if app.agent.config.registrar.is_some() { p { a href={ "/apply?lang=" (language.code()) } { (language.of_pair(TITLE)) } } }
     }
 }
 
 /// Shows the empty form.
 pub(crate) async fn ask(State(app): State<Arc<App>>, Query(query): Query<PageQuery>, headers: HeaderMap) -> Response {
-    let language = Language::of(query.lang.as_deref(), &headers);
+    let language = Language::negotiate(query.lang.as_deref(), &headers);
     match registrar(&app, language) {
         Ok(_) => form(&app, language, &Fields::default(), None).into_response(),
         Err(text) => (StatusCode::NOT_FOUND, notice(language, &text)).into_response(),
@@ -78,10 +79,10 @@ pub(crate) async fn ask(State(app): State<Arc<App>>, Query(query): Query<PageQue
 
 /// Signs and sends an application. Each PIN is tried once.
 pub(crate) async fn send(State(app): State<Arc<App>>, headers: HeaderMap, Form(fields): Form<Fields>) -> Response {
-    let language = Language::of(fields.lang.as_deref(), &headers);
+    let language = Language::negotiate(fields.lang.as_deref(), &headers);
     let outcome = match app.forms.take(&fields.form) {
         true => apply(&app, language, &fields).await,
-        false => Err(language.texts().form_used.to_owned()),
+        false => Err(Texts::of(language).form_used.to_owned()),
     };
     match outcome {
         Ok(standing) => Redirect::to(&format!("/apply/{}?lang={}", standing.id, language.code())).into_response(),
@@ -91,8 +92,10 @@ pub(crate) async fn send(State(app): State<Arc<App>>, headers: HeaderMap, Form(f
 
 async fn apply(app: &App, language: Language, fields: &Fields) -> Result<Standing, String> {
     let wrong = |field: Text| {
-        language
-            .pick((format!("「{}」の入力内容を確認してください。", field.0), format!("Check the field “{}”.", field.1)))
+        language.of_pair((
+            format!("「{}」の入力内容を確認してください。", field.0),
+            format!("Check the field “{}”.", field.1),
+        ))
     };
     let unknown = || localized(language, &ErrorBody::new(Code::HolderUnknown));
     let path = &match fields.holder.parse().ok().and_then(|name| app.agent.holder(&name).ok()) {
@@ -120,7 +123,7 @@ async fn apply(app: &App, language: Language, fields: &Fields) -> Result<Standin
     let credential = registrar.credential_of(applicant.licence, &applicant.registration_number).await;
     let credential = credential.map_err(|error| failure(language, &error))?;
     let of_card = |field: Text, error: &CardError| {
-        format!("{}: {}", language.pick(field), localized(language, &ErrorBody::from(error)))
+        format!("{}: {}", language.of_pair(field), localized(language, &ErrorBody::from(error)))
     };
     let application = block_in_place(|| {
         let mut card = open_card(path, None)?;
@@ -140,25 +143,25 @@ pub(crate) async fn standing(
     Query(query): Query<PageQuery>,
     headers: HeaderMap,
 ) -> Markup {
-    let language = Language::of(query.lang.as_deref(), &headers);
+    let language = Language::negotiate(query.lang.as_deref(), &headers);
     let ask = async { registrar(&app, language)?.standing(id).await.map_err(|error| failure(language, &error)) };
     let standing = match ask.await {
         Ok(standing) => standing,
         Err(text) => return notice(language, &text),
     };
     let content = html! {
-        h2 { (language.pick(("申請の状況", "Your application"))) }
+        h2 { (language.pick("申請の状況", "Your application")) }
         @if let Some(refusal) = &standing.refusal {
-            p.banner.bad role="alert" { (language.pick((refusal.japanese(), refusal.english()))) }
+            p.banner.bad role="alert" { (language.of_pair((refusal.japanese(), refusal.english()))) }
         } @else {
-            p.banner.good role="status" { (language.pick(("受付済み：", "Received: "))) (language.pick(standing.stage.texts())) }
-            p { (language.pick((
+            p.banner.good role="status" { (language.pick("受付済み：", "Received: ")) (language.of_pair(standing.stage.texts())) }
+            p { (language.of_pair((
                 "ほかに手続きは要りません。完了すると、同じカードでログインして署名できます。",
                 "You need do nothing more. When it is ready, log in with the same card and sign.",
             ))) }
         }
-        p.quiet { (language.pick(("受付番号 ", "Reference "))) code { (id) } }
-        p { a href=(home_address(language)) { (language.texts().go_back) } }
+        p.quiet { (language.pick("受付番号 ", "Reference ")) code { (id) } }
+        p { a href=(home_address(language)) { (Texts::of(language).go_back) } }
     };
     let path = format!("/apply/{id}");
     let again = format!("{path}?lang={}", language.code());
@@ -168,7 +171,7 @@ pub(crate) async fn standing(
 
 fn form(app: &App, language: Language, fields: &Fields, failure: Option<&str>) -> Markup {
     let by_card = app.agent.config.holders_by_card;
-    let caption = |title: Text, help: Text| html! { (language.pick(title)) span.quiet { (language.pick(help)) } };
+    let caption = |title: Text, help: Text| html! { (language.of_pair(title)) span.quiet { (language.of_pair(help)) } };
     let input = |title: Text, help: Text, name: &str, value: &str| {
         html! { label { (caption(title, help)) input name=(name) value=(value) maxlength="100" required[title != BORN]; } }
     };
@@ -177,9 +180,9 @@ fn form(app: &App, language: Language, fields: &Fields, failure: Option<&str>) -
     };
     let content = html! {
         @if let Some(text) = failure { p.banner.bad role="alert" { (text) } }
-        h2 { (language.pick(TITLE)) }
+        h2 { (language.of_pair(TITLE)) }
         form.sheet.apply method="post" action="/apply" autocomplete="off" {
-            p { (language.pick((
+            p { (language.of_pair((
                 "カードで申請書に電子署名し、登録局に送ります。署名用電子証明書に記録された住所と生年月日も登録局に届きます。",
                 "Your card signs the application, and the agent sends it to the registration authority. That authority also \
                  receives the address and the birth date in your signature certificate.",
@@ -187,9 +190,9 @@ fn form(app: &App, language: Language, fields: &Fields, failure: Option<&str>) -
             input type="hidden" name="lang" value=(language.code());
             input type="hidden" name="form" value=(app.forms.issue());
             label {
-                (language.pick(("申請者", "Applicant")))
+                (language.pick("申請者", "Applicant"))
                 select name="holder" required[!by_card] {
-                    option value="" { @if by_card { (language.pick(("リーダー上のカードの本人", "The owner of the card on the reader"))) } }
+                    option value="" { @if by_card { (language.pick("リーダー上のカードの本人", "The owner of the card on the reader")) } }
                     @for holder in app.agent.config.holders.iter().map(|holder| &holder.name) {
                         option value=(holder) selected[holder.as_str() == fields.holder] { (label(app, holder)) }
                     }
@@ -198,11 +201,11 @@ fn form(app: &App, language: Language, fields: &Fields, failure: Option<&str>) -
             (input(NAME, ("免許証のとおりに", "As on your licence"), "name", &fields.name))
             (input(LATIN_NAME, ("例：Hanako Shiken", "For example, Hanako Shiken"), "latin_name", &fields.latin_name))
             label {
-                (language.pick(LICENCE))
+                (language.of_pair(LICENCE))
                 select name="licence" required {
                     option value="" {}
                     @for licence in Licence::ALL {
-                        option value=(licence) selected[licence.texts().1 == fields.licence] { (language.pick(licence.texts())) }
+                        option value=(licence) selected[licence.texts().1 == fields.licence] { (language.of_pair(licence.texts())) }
                     }
                 }
             }
@@ -211,9 +214,9 @@ fn form(app: &App, language: Language, fields: &Fields, failure: Option<&str>) -
             (input(BORN, ("HPKI カードの場合のみ", "Only with an HPKI card"), "born", &fields.born))
             (secret(PIN, ("マイナンバーカードでは数字4桁", "4 digits on a My Number Card"), "pin"))
             (secret(PASSWORD, ("マイナンバーカードでは英大文字と数字の6～16文字", "6 to 16 capital letters and digits on a My Number Card"), "password"))
-            button { (language.pick(("署名して申請する", "Sign and apply"))) }
+            button { (language.pick("署名して申請する", "Sign and apply")) }
         }
-        p { a href=(home_address(language)) { (language.texts().go_back) } }
+        p { a href=(home_address(language)) { (Texts::of(language).go_back) } }
     };
     page(language, None, ("/apply", &[]), &content)
 }
@@ -221,7 +224,7 @@ fn form(app: &App, language: Language, fields: &Fields, failure: Option<&str>) -
 fn registrar(app: &App, language: Language) -> Result<RegistrarClient, String> {
     let config = &app.agent.config;
     let absent = ("この端末には申請先が設定されていません。", "No registrar is configured on this machine.");
-    let registrar = config.registrar.as_ref().ok_or_else(|| language.pick(absent).to_owned())?;
+    let registrar = config.registrar.as_ref().ok_or_else(|| language.of_pair(absent).to_owned())?;
     let connection = Connection {
         url: Some(registrar.url.clone()),
         ca: Some(registrar.ca.clone()),
@@ -235,11 +238,11 @@ fn registrar(app: &App, language: Language) -> Result<RegistrarClient, String> {
 
 fn failure(language: Language, error: &RegistrarError) -> String {
     if let RegistrarError::Refused(refusal) = error {
-        return language.pick((refusal.japanese(), refusal.english()));
+        return language.of_pair((refusal.japanese(), refusal.english()));
     }
     let text = (
         "登録局で処理できませんでした。しばらくしてからもう一度お試しください。",
         "The registrar could not serve the request. Try again later.",
     );
-    format!("{} ({})", language.pick(text), chain(error))
+    format!("{} ({})", language.of_pair(text), chain(error))
 }

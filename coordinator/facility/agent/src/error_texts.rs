@@ -11,7 +11,7 @@ pub(crate) const SESSION_USED_UP: Message = (
 );
 
 pub(crate) const CARD_OF_ANOTHER: Message = (
-    "このカードは別の方のものです。暗証番号は送信されていません。この署名者のカードを置いてください。",
+    "このカードは別の方のものです。暗証番号は送信されていません。この加入者のカードを置いてください。",
     "This card belongs to someone else. The PIN was not sent to it. Put this signer's own card on the reader.",
 );
 

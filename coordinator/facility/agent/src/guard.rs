@@ -16,7 +16,7 @@ use http::header::{
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use parking_lot::Mutex;
 use warifu_client::files::{self, FileError, MODE_SECRET};
-use warifu_client::loopback::{OwnNames, protect_page, protect_response};
+use warifu_pages::loopback::{OwnNames, protect_page, protect_response};
 use warifu_protocol::Name;
 use warifu_protocol::canonical::sha256;
 

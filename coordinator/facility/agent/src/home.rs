@@ -6,19 +6,20 @@ use axum::extract::{Query, State};
 use http::HeaderMap;
 use maud::{Markup, html};
 use warifu_client::clock::now;
+use warifu_pages::Language;
 use warifu_protocol::{DocumentId, DocumentKind, Name};
 
 use crate::activity::Wait;
 use crate::app::App;
 use crate::error_body::ErrorBody;
 use crate::messages::StatusResponse;
-use crate::page_texts::Language;
+use crate::page_texts::Texts;
 use crate::pages::{HOME, PageQuery, certificate, clock_time, day, home_address, label, localized, page};
 use crate::result_cache::Metadata;
 use crate::{apply, relay};
 
 pub(crate) async fn home(State(app): State<Arc<App>>, Query(query): Query<PageQuery>, headers: HeaderMap) -> Markup {
-    let language = Language::of(query.lang.as_deref(), &headers);
+    let language = Language::negotiate(query.lang.as_deref(), &headers);
     let (status, signed) = (app.agent.status().await, app.agent.results.signed_today(now()));
     let mut waiting = Vec::new();
     for (folder, state) in &app.agent.folders {
@@ -42,7 +43,7 @@ type Waiting<'a> = (&'a Name, Option<DocumentId>, Wait);
 
 /// Renders a banner for each problem that blocks signing or soon will, or one that says that there is none.
 fn banners(app: &App, status: &StatusResponse, waiting: &[Waiting<'_>], language: Language) -> Markup {
-    let texts = language.texts();
+    let texts = Texts::of(language);
     let for_support = |detail: &str| html! { details { summary { (texts.for_support) } (detail) } };
     let mut problems = Vec::new();
     if !status.cluster.reachable {
@@ -80,7 +81,7 @@ fn banners(app: &App, status: &StatusResponse, waiting: &[Waiting<'_>], language
 }
 
 fn signers(app: &App, status: &StatusResponse, language: Language) -> Markup {
-    let texts = language.texts();
+    let texts = Texts::of(language);
     // All forms share one token, because the page refreshes often and must not evict the tokens of PIN pages.
     let form = app.forms.issue();
     html! {
@@ -124,13 +125,13 @@ fn signers(app: &App, status: &StatusResponse, language: Language) -> Markup {
             }
         }
         @if app.agent.config.holders_by_card {
-            p { a.button href={ "/login?lang=" (language.code()) } { (language.pick(("カードでログイン", "Log in with your card"))) } }
+            p { a.button href={ "/login?lang=" (language.code()) } { (language.pick("カードでログイン", "Log in with your card")) } }
         }
     }
 }
 
 fn waiting_files(app: &App, waiting: &[Waiting<'_>], language: Language) -> Markup {
-    let texts = language.texts();
+    let texts = Texts::of(language);
     html! {
         @if !waiting.is_empty() {
             h2 { (texts.waiting) }
@@ -156,7 +157,7 @@ fn waiting_files(app: &App, waiting: &[Waiting<'_>], language: Language) -> Mark
 }
 
 fn not_signed(app: &App, waiting: &[Waiting<'_>], language: Language) -> Markup {
-    let texts = language.texts();
+    let texts = Texts::of(language);
     let mut refusals = app.agent.refusals.today(now());
     refusals.retain(|refusal| {
         !waiting
@@ -184,7 +185,7 @@ fn not_signed(app: &App, waiting: &[Waiting<'_>], language: Language) -> Markup 
 }
 
 fn today(app: &App, signed: &[Metadata], language: Language) -> Markup {
-    let texts = language.texts();
+    let texts = Texts::of(language);
     html! {
         h2 { (texts.signed_today) }
         @if signed.is_empty() {

@@ -6,12 +6,12 @@ use axum::extract::DefaultBodyLimit;
 use axum::routing::{get, post};
 use axum::{Router, middleware};
 use tower::limit::GlobalConcurrencyLimitLayer;
+use warifu_pages::forms::Forms;
 
 use crate::api::{REQUESTS_MAX, with_fallbacks};
 use crate::app::App;
 use crate::body::SMALL_BYTES_MAX;
 use crate::description::OPENAPI_PATH;
-use crate::forms::Forms;
 use crate::guard::{Guard, guard};
 use crate::home::home;
 use crate::relay::Relay;

@@ -32,7 +32,6 @@ mod error;
 mod error_body;
 mod error_texts;
 mod folder;
-mod forms;
 #[cfg(feature = "gateway")]
 pub mod gateway;
 mod guard;

@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use warifu_pages::forms::FORM_LIFE;
+
 /// The parameters that applications requested for the next login.
 #[derive(Debug, Default)]
 pub(crate) struct LoginRequests {
@@ -20,6 +22,7 @@ impl LoginRequests {
         });
     }
 
+    /// A request lives as long as a form, because an application that does not wait sends its user to the PIN page.
     pub(crate) fn hours(&self, now: Instant) -> Option<u64> {
         self.hours.filter(|(_, until)| now < *until + FORM_LIFE).map(|(hours, _)| hours)
     }
@@ -36,9 +39,6 @@ impl LoginRequests {
     }
 }
 
-/// Lifetime of a PIN page's form. A login request lives as long, because an application that does not wait sends its
-/// user to that page.
-pub(crate) const FORM_LIFE: Duration = Duration::from_secs(60 * 60);
 /// Least time between two PIN pages of one holder that the agent opens.
 const PAGE_PAUSE: Duration = Duration::from_secs(10);
 

@@ -1,45 +1,10 @@
 //! The texts of the agent's pages, in Japanese and English.
 
-use http::HeaderMap;
-use http::header::ACCEPT_LANGUAGE;
+use warifu_pages::Language;
 
-/// A page's language.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Language {
-    Japanese,
-    English,
-}
-
-impl Language {
-    /// Returns the language that the URL requests, or else the browser's. The default is Japanese.
-    pub(crate) fn of(asked: Option<&str>, headers: &HeaderMap) -> Self {
-        let browser = headers.get(ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok());
-        match asked.or(browser) {
-            Some(language) if language.starts_with("en") => Self::English,
-            _ => Self::Japanese,
-        }
-    }
-
-    pub(crate) const fn code(self) -> &'static str {
-        match self {
-            Self::Japanese => "ja",
-            Self::English => "en",
-        }
-    }
-
-    /// Chooses between a Japanese and an English text.
-    pub(crate) fn pick<T>(self, (japanese, english): (T, T)) -> T {
-        match self {
-            Self::Japanese => japanese,
-            Self::English => english,
-        }
-    }
-
-    pub(crate) const fn texts(self) -> &'static Texts {
-        match self {
-            Self::Japanese => &JAPANESE,
-            Self::English => &ENGLISH,
-        }
+impl Texts {
+    pub(crate) fn of(language: Language) -> &'static Self {
+        language.pick(&JAPANESE, &ENGLISH)
     }
 }
 

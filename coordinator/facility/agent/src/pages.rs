@@ -11,13 +11,14 @@ use maud::{DOCTYPE, Markup, html};
 use serde::Deserialize;
 use tokio::task::block_in_place;
 use warifu_client::card::{PinEntry, PinState, open_card};
+use warifu_pages::Language;
 use warifu_protocol::{AuthenticatorKind, Name, UnixMillis};
 use zeroize::Zeroizing;
 
 use crate::app::{App, run_to_completion};
 use crate::cards::typed_pin;
 use crate::error_body::{Code, ErrorBody};
-use crate::page_texts::Language;
+use crate::page_texts::Texts;
 
 /// Query of the pages.
 #[derive(Deserialize)]
@@ -37,7 +38,7 @@ pub(crate) fn page(
     here: (&str, &[(&str, &str)]),
     content: &Markup,
 ) -> Markup {
-    let texts = language.texts();
+    let texts = Texts::of(language);
     let (name, code) = match language {
         Language::Japanese => ("English", "en"),
         Language::English => ("日本語", "ja"),
@@ -80,7 +81,7 @@ pub(crate) fn label(app: &App, holder: &Name) -> String {
 /// Renders the owner of the certificate that signs under a holder's name, once that is known.
 pub(crate) fn certificate(app: &App, holder: &Name, language: Language) -> Markup {
     let signer = app.agent.holder(holder).ok().and_then(|state| state.signer.current());
-    html! { @if let Some(signer) = signer { p.quiet { (language.texts().certificate_of) (signer.display_name()) } } }
+    html! { @if let Some(signer) = signer { p.quiet { (Texts::of(language).certificate_of) (signer.display_name()) } } }
 }
 
 /// The page on which a PIN is typed.
@@ -89,7 +90,7 @@ pub(crate) async fn ask_for_pin(
     Query(query): Query<PageQuery>,
     headers: HeaderMap,
 ) -> Response {
-    let language = Language::of(query.lang.as_deref(), &headers);
+    let language = Language::negotiate(query.lang.as_deref(), &headers);
     let holder = match query.holder {
         None if app.agent.config.holders_by_card => app.agent.holder_of_card().await,
         name => name.unwrap_or_default().parse().map_err(|_| ErrorBody::new(Code::HolderUnknown)),
@@ -115,7 +116,7 @@ pub(crate) struct PinPrompt {
 impl PinPrompt {
     /// Looks at the card with this name or file, without using a try.
     pub(crate) fn of(name: &Path, language: Language, failure: Option<&str>, is_required: bool) -> Self {
-        let texts = language.texts();
+        let texts = Texts::of(language);
         let card = block_in_place(|| open_card(name, None).map(|card| card.describe()));
         let (on_reader, pin_state) = match &card {
             Ok(card) => (card.pin_entry == PinEntry::Reader, card.pin_state),
@@ -153,7 +154,7 @@ pub(crate) fn reload_button(language: Language, here: (&str, &[(&str, &str)]), t
 }
 
 fn pin_page(app: &App, holder: &Name, back: Option<&str>, language: Language, failure: Option<&str>) -> Markup {
-    let texts = language.texts();
+    let texts = Texts::of(language);
     let Ok(state) = app.agent.holder(holder) else {
         return notice(language, &localized(language, &ErrorBody::new(Code::HolderUnknown)));
     };
@@ -195,8 +196,8 @@ pub(crate) struct PageForm {
 
 /// Tries the PIN once.
 pub(crate) async fn log_in(State(app): State<Arc<App>>, headers: HeaderMap, Form(form): Form<PageForm>) -> Response {
-    let language = Language::of(form.lang.as_deref(), &headers);
-    let texts = language.texts();
+    let language = Language::negotiate(form.lang.as_deref(), &headers);
+    let texts = Texts::of(language);
     let back = form.back.as_deref().filter(|url| app.guard.may_return_to(url));
     let again =
         |text: &str| (StatusCode::FORBIDDEN, pin_page(&app, &form.holder, back, language, Some(text))).into_response();
@@ -221,7 +222,7 @@ pub(crate) async fn log_in(State(app): State<Arc<App>>, headers: HeaderMap, Form
 }
 
 fn logged_in(app: &App, holder: &Name, language: Language, back: Option<&str>) -> Response {
-    let (texts, home) = (language.texts(), home_address(language));
+    let (texts, home) = (Texts::of(language), home_address(language));
     let next = back.unwrap_or(&home);
     let content = html! {
         p.banner.good role="status" { (texts.logged_in) }
@@ -233,10 +234,10 @@ fn logged_in(app: &App, holder: &Name, language: Language, back: Option<&str>) -
 
 /// Ends a holder's session.
 pub(crate) async fn log_out(State(app): State<Arc<App>>, headers: HeaderMap, Form(form): Form<PageForm>) -> Response {
-    let language = Language::of(form.lang.as_deref(), &headers);
+    let language = Language::negotiate(form.lang.as_deref(), &headers);
     // A page from before a sleep or a restart must still log out. The guard has checked its origin, if it gave one.
     if !app.forms.take(&form.form) && !headers.contains_key(ORIGIN) {
-        return (StatusCode::FORBIDDEN, notice(language, language.texts().not_logged_out)).into_response();
+        return (StatusCode::FORBIDDEN, notice(language, Texts::of(language).not_logged_out)).into_response();
     }
     match run_to_completion(async move { app.agent.log_out(&form.holder).await }).await {
         Ok(()) => Redirect::to(&home_address(language)).into_response(),
@@ -245,16 +246,13 @@ pub(crate) async fn log_out(State(app): State<Arc<App>>, headers: HeaderMap, For
 }
 
 pub(crate) fn localized(language: Language, failure: &ErrorBody) -> String {
-    match language {
-        Language::Japanese => failure.ja.clone(),
-        Language::English => failure.en.clone(),
-    }
+    language.pick(&failure.ja, &failure.en).clone()
 }
 
 pub(crate) fn notice(language: Language, text: &str) -> Markup {
     let content = html! {
         p.banner.bad role="alert" { (text) }
-        p { a href=(home_address(language)) { (language.texts().go_back) } }
+        p { a href=(home_address(language)) { (Texts::of(language).go_back) } }
     };
     page(language, None, HOME, &content)
 }

@@ -1,6 +1,7 @@
 //! Helpers for the errors of all client crates.
 
 use warifu_api::ApiError;
+pub use warifu_pages::chain;
 use warifu_protocol::Fault;
 
 /// The meaning of a failure for its caller. The CLI derives its exit code from it.
@@ -34,20 +35,4 @@ impl ErrorKind {
             Fault::Coordinator | Fault::Node | Fault::Cluster => Self::Unknown,
         }
     }
-}
-
-/// Joins an error and its causes with `: `, skipping a cause that the text already ends with.
-#[must_use]
-pub fn chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        let more = error.to_string();
-        if !text.ends_with(&more) {
-            text.push_str(": ");
-            text.push_str(&more);
-        }
-        cause = error.source();
-    }
-    text
 }

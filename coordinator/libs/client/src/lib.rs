@@ -12,7 +12,6 @@ pub mod files;
 pub mod hardening;
 pub mod interrupt;
 pub mod keys;
-pub mod loopback;
 pub mod terminal;
 pub mod text;
 pub mod time;

@@ -1,10 +1,10 @@
 //! The answer to each call.
 
-use warifu_core::printable::error_chain;
 use warifu_protocol::audit_query::{
     AuditRefusal, AuditReply, BUCKET_MILLIS_MIN, BUCKETS_MAX, Cursor, Filter, LogId, PAGE_ROWS_MAX, POSITIONS_MAX,
     Proofs, Records,
 };
+use warifu_protocol::printable::error_chain;
 use warifu_protocol::{Refusal, UnixMillis};
 
 use super::indexed_log::{IndexedLog, LogView};

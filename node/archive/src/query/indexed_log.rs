@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use warifu_core::printable::error_chain;
 use warifu_core::registry::StateStore;
 use warifu_protocol::audit_query::{Cursor, Filter, Gap, LogCounts, LogId, LogState, Page, Record, Records, Row};
+use warifu_protocol::printable::error_chain;
 use warifu_protocol::{Blob, Checkpoint, Sha256, UnixMillis};
 
 use super::hash_cache::HashCache;

@@ -7,9 +7,9 @@ use super::context::{ApplyAbort, Context};
 use super::crl::lookup::covering;
 use super::crl::serials::is_listed;
 use super::store::StateStore;
-use crate::printable::error_chain;
 pub(super) use warifu_pki::serial_digest;
 use warifu_pki::{Certificate, ListedAt, TrustAnchor, VerifiedPath, verify_card_signature, verify_path};
+use warifu_protocol::printable::error_chain;
 
 /// A card's signature with all that is needed to check it.
 pub(super) struct Evidence<'a> {

@@ -19,8 +19,8 @@ use super::reader::{Registry, encode, key, table};
 use super::records::{CeremonyKind, CertificateRecord, CredentialKey, CredentialRecord, Due, SerialOwner};
 use super::store::{Overlay, StateStore, StateStoreError};
 use super::{sessions, workplaces};
-use crate::printable::error_chain;
 use warifu_pki::{Certificate, check_signing_certificate};
+use warifu_protocol::printable::error_chain;
 
 pub(super) fn enrol<S: StateStore>(
     state: &mut Overlay<'_, S>,

@@ -14,8 +14,8 @@ use super::reader::{Registry, key, table};
 use super::records::{CredentialRecord, SessionRecord};
 use super::store::{StateStore, StateStoreError};
 use super::versions::log_version;
-use crate::printable::error_chain;
 use warifu_pki::{Certificate, verify_card_signature};
+use warifu_protocol::printable::error_chain;
 
 /// The status of a valid stop relative to applied state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

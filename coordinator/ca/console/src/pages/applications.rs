@@ -9,8 +9,8 @@ use maud::{Markup, html};
 use warifu_application::{Dossier, Stage};
 use warifu_desk::Silent;
 use warifu_desk::applications::{Registrar, Sitting};
+use warifu_pages::Text;
 use warifu_protocol::{Note, OfficerRole};
-use warifu_report::Text;
 
 use super::application::{self, rows};
 use super::batches::note;

@@ -8,9 +8,9 @@ use axum::routing::{get, post};
 use maud::{Markup, html};
 use warifu_desk::Silent;
 use warifu_desk::audit::{Auditor, EventRow, SearchResult};
+use warifu_pages::Text;
 use warifu_protocol::audit_query::Filter;
 use warifu_protocol::{CredentialId, OfficerRole};
-use warifu_report::Text;
 use warifu_report::plot::{self, Buckets, Series, TimePlot};
 
 use super::jobs::download;

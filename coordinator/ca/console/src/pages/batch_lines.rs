@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use warifu_desk::batch::{Line, Status};
 use warifu_desk::directory;
-use warifu_report::Text;
+use warifu_pages::Text;
 
 use crate::jobs::Done;
 use crate::page::Page;
@@ -64,7 +64,7 @@ pub(super) fn view(page: &Page, all: &[Line]) -> Markup {
             whole(&line.id),
             html! { div.name { (plain(&line.name)) } },
             state(line.status),
-            lines([&line.action, &line.detail].into_iter().filter(|text| !text.is_empty())),
+            lines([line.action.as_str(), page.say(&line.detail)].into_iter().filter(|text| !text.is_empty())),
         ]
     });
     html! {

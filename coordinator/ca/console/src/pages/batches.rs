@@ -13,9 +13,9 @@ use warifu_desk::batch::{self, BatchRequest, EnrolmentPlan, Holders, Input, List
 use warifu_desk::directory::Search;
 use warifu_desk::orders::Attachment;
 use warifu_desk::{Plan, Request, StopWait};
+use warifu_pages::Text;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{Name, Note, OfficerEntry, OfficerRole};
-use warifu_report::Text;
 use warifu_threshold::rsa::KeySize;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;

@@ -7,7 +7,8 @@ use axum::extract::State;
 use axum::routing::{get, post};
 use maud::html;
 use warifu_desk::audit::{add_pin_check, evidence};
-use warifu_report::{Text, Verdict, Verification, is_report};
+use warifu_pages::Text;
+use warifu_report::{Verdict, Verification, is_report};
 
 use super::audit::{reader, show};
 use crate::app::App;

@@ -48,7 +48,7 @@ async fn holder(State(app): State<Arc<App>>, page: Page, Path(holder): Path<Stri
 pub(super) fn view(page: &Page, Holder { row, credential, history, sessions, signatures }: &Holder) -> Markup {
     html! {
         @if let Some(at) = credential.destroy_at {
-            (banner(Tone::Warning, &html! { (page.t("ポリシーにより鍵を自動で破棄する日時: ", "The policy destroys this key at ")) (time(at)) }))
+            (banner(Tone::Warning, &html! { (page.t("ポリシーにより鍵を自動で廃棄する日時: ", "The policy destroys this key at ")) (time(at)) }))
         }
         div.columns {
             section.card { h2 { (page.t("基本情報", "Credential")) } (summary(page, row, credential)) }

@@ -7,9 +7,9 @@ use axum::extract::State;
 use axum::routing::get;
 use maud::{Markup, html};
 use warifu_desk::directory::{self, HolderPage, HolderRow, Search};
+use warifu_pages::Text;
 use warifu_protocol::Blob;
 use warifu_protocol::wire::CredentialState;
-use warifu_report::Text;
 
 use super::jobs::download;
 use crate::app::App;

@@ -11,8 +11,8 @@ use maud::{Markup, html};
 use warifu_desk::directory::HolderRow;
 use warifu_desk::inbox::{Inbox, Item, Scope, is_whole_batch};
 use warifu_desk::orders::OrderFile;
+use warifu_pages::Text;
 use warifu_protocol::{CredentialId, InboxState, Note, OfficerEntry, OfficerRole, OrderCommand, Reference, Sha256};
-use warifu_report::Text;
 
 use super::review;
 use crate::app::App;

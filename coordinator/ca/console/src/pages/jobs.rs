@@ -9,7 +9,7 @@ use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::routing::get;
 use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use maud::{Markup, html};
-use warifu_report::Text;
+use warifu_pages::Text;
 
 use crate::app::App;
 use crate::failure::{Failure, Reply};

@@ -9,8 +9,8 @@ use maud::{Markup, html};
 use warifu_core::officer_reserve;
 use warifu_desk::roster::{self, Change};
 use warifu_desk::{Request, Silent};
+use warifu_pages::Text;
 use warifu_protocol::{ClusterRecord, OfficerEntry, OfficerRole};
-use warifu_report::Text;
 
 use super::holder_actions::row_button;
 use super::runbooks;

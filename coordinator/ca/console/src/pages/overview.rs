@@ -7,9 +7,9 @@ use axum::extract::State;
 use axum::routing::get;
 use maud::{Markup, html};
 use warifu_api::{StatusAnswer, SuiteReport};
+use warifu_pages::Text;
 use warifu_protocol::health::{KeyAlgorithm, RefreshProgress};
 use warifu_protocol::{ClusterRecord, UnixMillis};
-use warifu_report::Text;
 
 use super::problems::{CrlAge, Problem, node_state, problems};
 use super::{audit, runbooks};

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use warifu_api::{NodeReport, StatusAnswer};
 use warifu_core::officer_reserve;
+use warifu_pages::Text;
 use warifu_protocol::health::LAG_MILLIS_MAX;
 use warifu_protocol::wire::CrlView;
 use warifu_protocol::{ClusterRecord, UnixMillis};
-use warifu_report::Text;
 
 use super::runbooks::TRIAGE;
 use crate::widgets::{Tone, joined};

@@ -7,7 +7,8 @@ use axum::extract::State;
 use axum::routing::get;
 use maud::{Markup, html};
 use warifu_desk::audit::report;
-use warifu_report::{Criterion, Period, Status, Tally, Text, japan_time};
+use warifu_pages::Text;
+use warifu_report::{Criterion, Period, Status, Tally, japan_time};
 
 use super::audit::{DAY_MILLIS, reader, show};
 use crate::app::App;

@@ -8,7 +8,7 @@ use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::routing::get;
 use maud::{Markup, html};
 use warifu_client::keys::{OfficerKey, OfficerKeyFile, Passphrase};
-use warifu_report::Text;
+use warifu_pages::Text;
 
 use crate::app::App;
 use crate::failure::{Failure, Reply};

@@ -7,11 +7,11 @@ use axum::extract::{Request, State};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::routing::post;
-use http::header::{ACCEPT_LANGUAGE, CONNECTION, CONTENT_TYPE, REFERER, SET_COOKIE};
+use http::header::{CONNECTION, CONTENT_TYPE, REFERER, SET_COOKIE};
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri};
 use warifu_client::clock::now;
-use warifu_client::loopback::{protect_page, protect_response};
-use warifu_report::Language;
+use warifu_pages::Language;
+use warifu_pages::loopback::{protect_page, protect_response};
 
 use super::{
     applications, audit, batches, evidence, holder, holder_actions, holders, inbox, jobs, lists, officers, overview,
@@ -113,8 +113,7 @@ async fn admit(app: &App, mut request: Request, next: Next) -> Response {
 
 /// Returns the language of the query, or else the one that was chosen before, or else the browser's.
 fn language(chosen: Option<&str>, headers: &HeaderMap) -> Language {
-    let browser = headers.get(ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok());
-    Language::negotiate(chosen.or_else(|| cookies(headers, LANGUAGE_COOKIE).next()), browser)
+    Language::negotiate(chosen.or_else(|| cookies(headers, LANGUAGE_COOKIE).next()), headers)
 }
 
 /// Returns the path and the query of the page that a form was on.

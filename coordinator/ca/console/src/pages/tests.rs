@@ -16,6 +16,7 @@ use warifu_desk::audit::{Coverage, EventRow, HeardLog, SearchResult, Source};
 use warifu_desk::batch::{Line, Status};
 use warifu_desk::directory::{FacilityRow, HolderPage, HolderRow, PendingRow, Person, SessionRow, TerminalRow};
 use warifu_desk::inbox::Item;
+use warifu_pages::Language;
 use warifu_protocol::audit_query::Labels;
 use warifu_protocol::health::RefreshProgress;
 use warifu_protocol::wire::{CredentialState, CrlView, NodeStatus};
@@ -23,7 +24,6 @@ use warifu_protocol::{
     ApprovalRule, AuthenticatorKind, Binding, Blob, Checkpoint, ClusterRecord, CredentialChange, Epoch, InboxState,
     LogId, NodeId, ObjectVersion, OfficerRole, Origin, SubjectFields, UnixMillis,
 };
-use warifu_report::Language;
 use warifu_testkit::{NOW, Officers, name};
 
 use super::holder::Holder;

@@ -3,7 +3,7 @@
 use warifu_application::{KeyTerms, RegistrarError};
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::LocalKeyError;
-use warifu_protocol::CredentialId;
+use warifu_pages::Explain;
 
 use crate::facts::FactsError;
 use crate::orders::OrderError;
@@ -36,14 +36,19 @@ pub enum ApplicationError {
          name the same dealer"
     )]
     Dealer { departure: String },
-    #[error(
-        "the coordinator at {url} does not return the certificate that the sites have for credential {credential}: try \
-         again, and report it to the security officers if it happens again"
-    )]
-    OtherCertificate { url: String, credential: CredentialId },
     /// The registrar did not take some decisions. It has recorded the others.
     #[error("the registrar did not take {} decision(s), so no order was sent; the others are recorded\n{}", faults.len(), faults.join("\n"))]
     NotRecorded { faults: Vec<String> },
+}
+
+impl Explain for ApplicationError {
+    fn japanese(&self) -> Option<String> {
+        Some(match self {
+            Self::Order(error) => error.japanese()?,
+            Self::Facts(error) => error.japanese()?,
+            _ => return None,
+        })
+    }
 }
 
 impl ApplicationError {
@@ -54,7 +59,6 @@ impl ApplicationError {
             Self::Registrar(error) => error.kind(),
             Self::Order(error) => error.kind(),
             Self::Facts(error) => error.kind(),
-            Self::OtherCertificate { .. } => ErrorKind::Unknown,
             Self::Key(_)
             | Self::Blocked { .. }
             | Self::OtherTerms { .. }

@@ -1,6 +1,6 @@
 //! The officers' side of applications: decisions, and the orders that follow from them.
 //!
-//! Nothing records how far an application has come. [`needs()`] derives that from the cluster, and a [`Sitting`] compares
+//! Nothing records how far an application has come. [`warifu_facts::applications`] derives that from the cluster, and a [`Sitting`] compares
 //! it with the inbox, so an interrupted run is simply repeated.
 //!
 //! # Security
@@ -10,8 +10,6 @@
 
 mod anchors;
 mod error;
-mod holder;
-mod needs;
 mod orders;
 mod registrar;
 mod sitting;
@@ -20,7 +18,5 @@ mod terms;
 
 pub use anchors::Anchors;
 pub use error::ApplicationError;
-pub use holder::{has_card, has_licence, has_number, placement};
-pub use needs::{Changes, Need, needs};
 pub use registrar::Registrar;
 pub use sitting::Sitting;

@@ -3,14 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_application::{Application, Dossier, Issued, Task};
+use warifu_facts::applications::{Changes, Need, cards, has_licence};
 use warifu_protocol::{
     CredentialId, Enrolment, InboxState, Note, ObjectVersion, OfficerEntry, OrderCommand, Reference,
 };
 use warifu_threshold::Suite;
 
 use super::error::ApplicationError;
-use super::holder::{cards, has_licence};
-use super::needs::{Changes, Need};
 use super::terms::Terms;
 use crate::credential::{CardPosition, with_notice};
 use crate::directory::HolderRow;

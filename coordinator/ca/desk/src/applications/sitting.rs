@@ -6,10 +6,10 @@ use warifu_application::{Dossier, SignedDecision, Stage, Verdict};
 use warifu_client::clock::now;
 use warifu_client::error::{ErrorKind, chain};
 use warifu_client::keys::OfficerKey;
+use warifu_facts::applications::{Need, needs};
 use warifu_protocol::{Note, OfficerEntry, OrderCommand, Sha256};
 
 use super::error::ApplicationError;
-use super::needs::{Need, needs};
 use super::orders::{APPLICATION_REFUSED, Agenda, Planner, is_for};
 use super::registrar::Registrar;
 use super::survey::Survey;

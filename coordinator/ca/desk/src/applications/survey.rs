@@ -2,10 +2,9 @@
 
 use warifu_application::{Dossier, Task, Verdict};
 use warifu_client::clock::now;
+use warifu_facts::applications::{Changes, Need, cards, needs, placement};
 
 use super::error::ApplicationError;
-use super::holder::{cards, placement};
-use super::needs::{Changes, Need, needs};
 use super::registrar::{Registrar, Verified};
 use super::terms::Terms;
 use crate::inbox::{Inbox, Item, Scope};

@@ -8,13 +8,13 @@ use warifu_protocol::{
     AuditEvent, CallRefusal, DocumentDigest, DocumentId, LogId, Refusal, Request, RequestHash, Sha256, UnixMillis,
 };
 use warifu_report::japan_time;
+use warifu_sheet::to_csv;
 
 use super::auditor::Auditor;
 use super::coverage::Coverage;
 use super::entries::{Found, FoundEntry};
 use super::error::AuditError;
 use crate::progress::Progress;
-use crate::spreadsheet::to_csv;
 
 /// The events that match a filter.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use warifu_client::clock::now;
+use warifu_pages::Explain as _;
 use warifu_pki::{Certificate, verify_card_signature};
 use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::wire::CredentialState;
@@ -12,6 +13,7 @@ use super::draft::{Changes, Draft};
 use super::error::BatchError;
 use super::input::Input;
 use super::line::Line;
+use super::reason::Reason;
 use crate::directory::card_kind;
 use crate::facts::Sites;
 use crate::orders::OrderFile;
@@ -20,7 +22,7 @@ use crate::orders::OrderFile;
 pub(super) const REMAINING_MILLIS_MIN: u64 = 10 * 60 * 1000;
 
 pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, inputs: &[Input]) -> Result<(), BatchError> {
-    let orders: Vec<Result<(OrderFile, Binding), String>> =
+    let orders: Vec<Result<(OrderFile, Binding), Reason>> =
         inputs.iter().map(|input| read(draft, &input.bytes)).collect();
     let keys: Vec<Lookup> =
         orders.iter().flatten().map(|(_, binding)| Lookup::Credential(binding.credential)).collect();
@@ -30,7 +32,7 @@ pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, inputs: &[Input])
         let mut line = Line::of(&input.name);
         let changes = order.and_then(|(order, Binding { credential, card, kind, .. })| {
             let row = rows.next().and_then(|mut rows| rows.pop());
-            let row = row.ok_or_else(|| format!("the cluster has no credential {credential}"))?;
+            let row = row.ok_or(Reason::CredentialUnknown { credential })?;
             line.identify(&row);
             // One operator can record a name in kanji, so the approvers also need the name in the subject.
             if row.kanji.is_some() {
@@ -45,11 +47,11 @@ pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, inputs: &[Input])
             let order = current(draft, order, &row)?;
             match (by_credential.get(&credential), by_card.get(&card)) {
                 (Some(earlier), Some(same)) if earlier == same => {
-                    line.detail = format!("it repeats {earlier}");
+                    line.detail = Reason::Repeats { earlier: earlier.clone() }.text();
                     Ok(Changes::default())
                 }
-                (_, Some(earlier)) => Err(format!("{earlier} binds the same card to another holder")),
-                (Some(earlier), _) => Err(format!("{earlier} binds another card of this holder: bind one at a time")),
+                (_, Some(earlier)) => Err(Reason::SameCard { earlier: earlier.clone() }),
+                (Some(earlier), _) => Err(Reason::SecondCard { earlier: earlier.clone() }),
                 (None, None) => {
                     by_credential.insert(credential, line.mention());
                     by_card.insert(card, line.mention());
@@ -63,18 +65,18 @@ pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, inputs: &[Input])
 }
 
 /// Reads an order that binds a card, and verifies the card's signature.
-pub(super) fn read(draft: &Draft<'_>, bytes: &[u8]) -> Result<(OrderFile, Binding), String> {
-    let order = OrderFile::parse(bytes).map_err(|reason| format!("it is not an order file: {reason}"))?;
+pub(super) fn read(draft: &Draft<'_>, bytes: &[u8]) -> Result<(OrderFile, Binding), Reason> {
+    let order = OrderFile::parse(bytes).map_err(|reason| Reason::NoOrderFile { reason })?;
     let (OrderCommand::BindAuthenticator { binding, certificate, card_signature, .. }
     | OrderCommand::BindWithNotice { binding, certificate, card_signature, .. }) = &order.0.body.command
     else {
-        return Err("the order does not bind a card".to_owned());
+        return Err(Reason::NoBinding);
     };
     if binding.cluster != draft.desk.cluster.cluster || order.0.body.cluster != binding.cluster {
-        return Err("the binding is for another cluster".to_owned());
+        return Err(Reason::OtherCluster);
     }
     if !is_signed(binding, certificate, card_signature) {
-        return Err("the card's signature is invalid: collect the binding again".to_owned());
+        return Err(Reason::CardSignature);
     }
     let binding = binding.clone();
     Ok((order, binding))
@@ -89,19 +91,16 @@ fn is_signed(binding: &Binding, certificate: &Blob, signature: &Blob) -> bool {
 
 /// Returns an order that the nodes can apply now. The card signed only the binding, so an order that has expired or
 /// whose credential has changed is written again, without its approvals.
-pub(super) fn current(draft: &Draft<'_>, order: OrderFile, row: &HolderRow) -> Result<OrderFile, String> {
+pub(super) fn current(draft: &Draft<'_>, order: OrderFile, row: &HolderRow) -> Result<OrderFile, Reason> {
     if !matches!(row.state, CredentialState::Certified | CredentialState::Active) {
-        return Err(format!("the credential is {}; it must be certified or active", row.state));
+        return Err(Reason::NotBindable { state: row.state });
     }
     if let Some(named) = order.1.as_ref().filter(|named| named.holder != row.holder) {
-        return Err(format!(
-            "the card was collected from holder {}, but signed for another's credential: collect it again",
-            named.holder
-        ));
+        return Err(Reason::CardOfAnother { holder: named.holder.clone() });
     }
     let has_cards = !row.cards.is_empty() || !row.suspended_cards.is_empty();
     if has_cards && matches!(order.0.body.command, OrderCommand::BindAuthenticator { bound_card: None, .. }) {
-        return Err("the holder has a card already, which must agree to this one".to_owned());
+        return Err(Reason::BoundCardNeeded);
     }
     let is_current =
         order.0.body.object_version == row.version && order.0.body.not_after > now().plus(REMAINING_MILLIS_MIN);

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::files::parse_certificates;
+use warifu_pages::Explain as _;
 use warifu_pki::{Certificate, PathError, SigningCertificateError, TrustAnchor, check_signing_certificate};
 use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::wire::CredentialState;
@@ -15,6 +16,7 @@ use super::draft::{Changes, Draft};
 use super::error::BatchError;
 use super::input::Input;
 use super::line::Line;
+use super::reason::{Mention, Reason};
 use crate::facts::{Sites, key_id};
 
 /// The CAs that a certificate may chain to.
@@ -31,10 +33,10 @@ pub(super) async fn plan(
 ) -> Result<(), BatchError> {
     let mut authorities: Vec<Certificate> =
         intermediates.iter().filter_map(|der| Certificate::parse(der.as_slice()).ok()).collect();
-    let mut found: Vec<(Line, Result<Certificate, String>)> = Vec::new();
+    let mut found: Vec<(Line, Result<Certificate, Reason>)> = Vec::new();
     for Input { name, bytes } in files {
         match parse_certificates(bytes) {
-            Err(reason) => found.push((Line::of(name), Err(reason))),
+            Err(reason) => found.push((Line::of(name), Err(Reason::Certificate { reason }))),
             Ok(all) => {
                 let (of_cas, of_holders): (Vec<_>, Vec<_>) = all.into_iter().partition(Certificate::is_ca);
                 authorities.extend(of_cas);
@@ -57,13 +59,13 @@ pub(super) async fn plan(
     let ids: Vec<Option<Sha256>> = found.iter().map(|(_, one)| key_id(one.as_ref().ok()?.key())).collect();
     let keys: Vec<Lookup> = ids.iter().flatten().copied().map(Lookup::Key).collect();
     let mut rows = sites.look_up(&keys).await?.into_iter();
-    let mut first: BTreeMap<CredentialId, (String, CertificateHash)> = BTreeMap::new();
+    let mut first: BTreeMap<CredentialId, (Mention, CertificateHash)> = BTreeMap::new();
     for ((mut line, certificate), id) in found.into_iter().zip(ids) {
         let row = id.and_then(|_| rows.next()?.pop());
         let changes = certificate.and_then(|certificate| {
             line.action = format!("install the certificate, valid until {} JST", japan_time(certificate.not_after()));
             line.name = certificate.subject().common_name().unwrap_or_default().to_owned();
-            let row = row.ok_or("no credential has the key of this certificate: issue it for the holder's CSR")?;
+            let row = row.ok_or(Reason::KeyUnknown)?;
             line.identify(&row);
             let changes = changes(draft, &certificate, &row, &issuers)?;
             if changes.order.is_none() {
@@ -71,10 +73,10 @@ pub(super) async fn plan(
             }
             match first.get(&row.credential) {
                 Some((earlier, hash)) if *hash == certificate.hash() => {
-                    line.detail = format!("it repeats {earlier}");
+                    line.detail = Reason::Repeats { earlier: earlier.clone() }.text();
                     Ok(Changes::default())
                 }
-                Some((earlier, _)) => Err(format!("{earlier} has another certificate for this holder: remove one")),
+                Some((earlier, _)) => Err(Reason::SecondCertificate { earlier: earlier.clone() }),
                 None => {
                     first.insert(row.credential, (line.mention(), certificate.hash()));
                     Ok(changes)
@@ -91,19 +93,16 @@ pub(super) fn changes(
     certificate: &Certificate,
     row: &HolderRow,
     issuers: &Issuers,
-) -> Result<Changes, String> {
+) -> Result<Changes, Reason> {
     if row.certificate == Some(certificate.hash()) {
         return Ok(Changes::default());
     }
     if matches!(row.state, CredentialState::Generating | CredentialState::Revoked | CredentialState::Destroyed) {
-        return Err(format!("the credential is {}", row.state));
+        return Err(Reason::State { state: row.state });
     }
     // Running last year's directory again must not undo a renewal.
     if let Some(ends) = row.certificate_ends.filter(|ends| *ends > certificate.not_after()) {
-        return Err(format!(
-            "the installed certificate is valid for longer, until {} JST: remove the file, or install it separately",
-            japan_time(ends)
-        ));
+        return Err(Reason::EndsSooner { ends: japan_time(ends) });
     }
     let is_issuer = |authority: &&Certificate| authority.subject() == certificate.issuer();
     let candidates: Vec<Certificate> = issuers.intermediates.iter().filter(is_issuer).cloned().collect();
@@ -111,16 +110,12 @@ pub(super) fn changes(
         check_signing_certificate(certificate, certificate.key(), &row.subject, &candidates, &issuers.anchors, now());
     let checked = checked.map_err(|error| match error {
         SigningCertificateError::OtherSubject => {
-            format!("the certificate is for {}, but its key belongs to {}", certificate.subject(), row.subject)
+            Reason::OtherSubject { named: certificate.subject().to_string(), owner: row.subject.to_string() }
         }
         SigningCertificateError::Path {
             source: PathError::NoAnchor { issuer, .. } | PathError::NoIssuer { issuer, .. },
-        } => {
-            format!(
-                "its issuer `{issuer}` is not pinned: add the intermediate CA's certificate, or use the current roster"
-            )
-        }
-        error => chain(&error),
+        } => Reason::IssuerUnknown { issuer },
+        error => Reason::Certificate { reason: chain(&error) },
     })?;
     let command = OrderCommand::InstallCertificate {
         credential: row.credential,

@@ -1,6 +1,6 @@
 //! The columns of the lists that batches read, with the names that people give them.
 
-use crate::holders::{Column, HOLDER_COLUMN};
+use warifu_sheet::{Column, HOLDER_COLUMN};
 
 const fn identifier(plain: &'static [&'static str], vague: &'static [&'static str]) -> Column {
     Column { plain, vague, is_required: true, is_identifier: true }

@@ -7,6 +7,8 @@ use std::time::{Duration, Instant};
 use futures::stream::{self, StreamExt as _};
 use warifu_client::error::{ErrorKind, chain};
 use warifu_client::files::pem;
+use warifu_pages::Explain as _;
+use warifu_pages::Text;
 use warifu_protocol::CredentialId;
 use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::wire::CredentialState;
@@ -16,6 +18,7 @@ use crate::facts::{Fact, FactsError, Sites, is_csr_of};
 use super::error::BatchError;
 use super::input::Input;
 use super::line::{Line, Report, Status};
+use super::reason::Reason;
 use super::run::{AT_ONCE, Counter};
 use super::selection::{Holders, ONLY_HOLDER, Selected, Source};
 use crate::Progress;
@@ -36,10 +39,10 @@ pub async fn plan_csrs(sites: &Sites, holders: Holders, existing: &[Input]) -> R
             line.action = format!("write {name}");
             match existing.get(&name) {
                 _ if matches!(row.state, CredentialState::Revoked | CredentialState::Destroyed) => {
-                    line.refuse(format!("the credential is {}", row.state));
+                    line.refuse(&Reason::State { state: row.state });
                 }
-                Some(file) if holds_csr_of(&file.bytes, &row) => line.skip(""),
-                Some(_) => line.refuse(format!("{name} exists, and is not this holder's current CSR: remove it")),
+                Some(file) if holds_csr_of(&file.bytes, &row) => line.status = Status::AlreadyDone,
+                Some(_) => line.refuse(&Reason::OtherCsr { name }),
                 None => {}
             }
         }
@@ -68,10 +71,10 @@ pub async fn fetch_csrs(
         let line = &mut lines[place];
         let is_unreachable = answer.as_ref().is_err_and(FactsError::is_offline);
         (line.status, line.detail) = match answer.map(|pem| save(Input { name: file_of(line), bytes: pem.into() })) {
-            Ok(Ok(())) => (Status::Done, String::new()),
-            Ok(Err(reason)) => (Status::Failed, reason),
-            Err(error) if error.kind() == ErrorKind::Unknown => (Status::Unknown, chain(&error)),
-            Err(error) => (Status::Failed, chain(&error)),
+            Ok(Ok(())) => (Status::Done, Text::default()),
+            Ok(Err(reason)) => (Status::Failed, Text::untranslated(reason)),
+            Err(error) if error.kind() == ErrorKind::Unknown => (Status::Unknown, error.text()),
+            Err(error) => (Status::Failed, error.text()),
         };
         counter.add(1);
         if is_unreachable {

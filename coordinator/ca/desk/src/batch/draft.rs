@@ -5,6 +5,7 @@ use warifu_protocol::directory::{Annotation, Naming, ORDER_ENTRIES_MAX};
 use warifu_protocol::{Note, ObjectVersion, OrderCommand};
 
 use super::line::{Line, Status};
+use super::reason::Reason;
 use crate::Desk;
 use crate::orders::OrderFile;
 
@@ -57,10 +58,10 @@ impl<'a> Draft<'a> {
     }
 
     /// Adds a line with its changes, or with the reason why it is invalid.
-    pub(super) fn add(&mut self, mut line: Line, changes: Result<Changes, String>) {
+    pub(super) fn add(&mut self, mut line: Line, changes: Result<Changes, Reason>) {
         let place = self.lines.len();
         match changes {
-            Err(reason) => line.refuse(reason),
+            Err(reason) => line.refuse(&reason),
             Ok(Changes { order: None, name: None, note: None }) => line.status = Status::AlreadyDone,
             Ok(Changes { order, name, note }) => {
                 line.orders.extend(order.iter().map(|order| order.0.body.id));
@@ -95,10 +96,10 @@ impl<'a> Draft<'a> {
 }
 
 /// Reads an optional cell of free text.
-pub(super) fn optional_text(what: &str, cell: &str) -> Result<Option<Note>, String> {
+pub(super) fn optional_text(what: &'static str, cell: &str) -> Result<Option<Note>, Reason> {
     if cell.is_empty() {
         Ok(None)
     } else {
-        cell.parse().map(Some).map_err(|error| format!("the {what} is refused: {error}"))
+        cell.parse::<Note>().map(Some).map_err(|error| Reason::Text { what, rule: error.to_string() })
     }
 }

@@ -4,18 +4,20 @@ use std::collections::BTreeMap;
 
 use warifu_api::ApiClient;
 use warifu_core::directory::fold;
+use warifu_pages::Explain as _;
 use warifu_protocol::directory::{Lookup, ORDER_ENTRIES_MAX};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Enrolment, Name, OrderCommand, SubjectFields};
+use warifu_sheet::{ListedHolder, read_holders};
 
 use super::columns::{HOLDER, KANA, KANJI};
 use super::error::BatchError;
 use super::input::List;
 use super::line::Line;
 use super::names::naming;
+use super::reason::{Mention, Reason};
 use crate::directory::{DirectoryError, look_up};
 use crate::facts::Sites;
-use crate::holders::{ListedHolder, read_holders};
 
 /// The holders of a list who are to be enrolled.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -53,20 +55,20 @@ pub async fn plan_enrolment(sites: &Sites, list: &List, is_rsa: bool) -> Result<
         let known = known.into_iter().find(|row| row.state != CredentialState::Destroyed);
         match (*first.entry(&one.holder).or_insert(one), known) {
             (earlier, _) if earlier.subject != one.subject => {
-                line.refuse(format!("line {} has the same holder with other values: remove one", earlier.line));
+                line.refuse(&Reason::SameHolder { earlier: Mention::Line { line: earlier.line } });
             }
-            (earlier, _) if earlier.line != one.line => line.skip(format!("it repeats line {}", earlier.line)),
+            (earlier, _) if earlier.line != one.line => {
+                line.skip(&Reason::Repeats { earlier: Mention::Line { line: earlier.line } })
+            }
             (_, Some(row)) if row.subject == one.subject && row.state != CredentialState::Revoked => {
                 line.identify(&row);
-                line.skip(format!("the credential is {}", row.state));
+                line.skip(&Reason::State { state: row.state });
             }
-            (_, Some(row)) => {
-                line.refuse(format!("the holder has a credential already: {}, {}", row.subject, row.state))
-            }
+            (_, Some(row)) => line.refuse(&Reason::Enrolled { subject: row.subject.to_string(), state: row.state }),
             (_, None) => {
                 let credential = CredentialId::new(rand::random());
                 line.credential = Some(credential);
-                line.detail = warnings.get(&one.holder).cloned().unwrap_or_default();
+                line.detail = warnings.get(&one.holder).map(|warning| warning.text()).unwrap_or_default();
                 enrolments.push(Enrolment { credential, holder: one.holder.clone(), subject: one.subject.clone() });
             }
         }
@@ -97,7 +99,7 @@ pub fn name_orders(list: &List, enrolments: &[Enrolment], is_rsa: bool) -> Resul
 
 /// Returns a warning for each holder whose name and serial number also belong to another holder's identifier, in the
 /// cluster or earlier in the list. The same person would otherwise get two keys.
-pub async fn namesakes(client: &ApiClient, holders: &[ListedHolder]) -> Result<BTreeMap<Name, String>, DirectoryError> {
+pub async fn namesakes(client: &ApiClient, holders: &[ListedHolder]) -> Result<BTreeMap<Name, Reason>, DirectoryError> {
     let keys: Vec<Lookup> =
         holders.iter().map(|one| Lookup::SerialNumber(one.subject.serial_number().to_owned())).collect();
     let enrolled = look_up(client, &keys).await?;
@@ -112,10 +114,7 @@ pub async fn namesakes(client: &ApiClient, holders: &[ListedHolder]) -> Result<B
         let known = enrolled.iter().find(|row| row.holder != one.holder && person(&row.subject) == own);
         let listed = *first.entry(own).or_insert(&one.holder);
         if let Some(other) = known.map(|row| &row.holder).or_else(|| (*listed != one.holder).then_some(listed)) {
-            let warning = format!(
-                "holder {} has the same name and serial number as holder {other}: check that they are different people",
-                one.holder
-            );
+            let warning = Reason::Namesake { holder: one.holder.clone(), other: other.clone() };
             warnings.insert(one.holder.clone(), warning);
         }
     }

@@ -4,10 +4,12 @@ use warifu_api::ApiError;
 use warifu_client::connection::ConnectionError;
 use warifu_client::error::ErrorKind;
 use warifu_client::files::FileError;
+use warifu_pages::Explain;
+use warifu_sheet::ListError;
 
+use super::reason::Reason;
 use crate::directory::DirectoryError;
 use crate::facts::FactsError;
-use crate::holders::ListError;
 use crate::orders::OrderError;
 
 /// An error that ends a batch.
@@ -24,7 +26,7 @@ pub enum BatchError {
     #[error("`{name}` contains no {what}")]
     Empty { name: String, what: String },
     #[error("line {line} of the list is invalid: {reason}")]
-    Name { line: usize, reason: String },
+    Name { line: usize, reason: Reason },
     #[error("the batch has more than {max} lines: split it")]
     TooLong { max: usize },
     #[error(transparent)]
@@ -37,6 +39,22 @@ pub enum BatchError {
     Connection(#[from] ConnectionError),
     #[error(transparent)]
     Api(#[from] ApiError),
+}
+
+impl Explain for BatchError {
+    fn japanese(&self) -> Option<String> {
+        Some(match self {
+            Self::Directory(error) => error.japanese()?,
+            Self::Facts(error) => error.japanese()?,
+            Self::Order(error) => error.japanese()?,
+            Self::Api(error) => error.japanese()?,
+            Self::List { name, source } => format!("「{name}」を読めません。{}", source.japanese()?),
+            Self::Empty { name, .. } => format!("「{name}」には、処理できる内容がありません。"),
+            Self::Name { line, reason } => format!("{line} 行目に誤りがあります。{}", reason.japanese()?),
+            Self::TooLong { max } => format!("{max} 行を超えています。ファイルを分けてください。"),
+            Self::File(_) | Self::Connection(_) => return None,
+        })
+    }
 }
 
 impl BatchError {

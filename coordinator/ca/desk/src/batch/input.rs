@@ -3,11 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use warifu_client::files;
+use warifu_sheet::{Column, Sheet, SheetRow, read_sheet, to_csv};
 
 use super::error::BatchError;
 use super::line::Line;
-use crate::holders::{Column, Sheet, SheetRow, read_sheet};
-use crate::spreadsheet::to_csv;
 
 /// The extensions of the files that are taken from a directory of certificates.
 pub const CERTIFICATE_EXTENSIONS: &[&str] = &["pem", "crt", "cer", "der", "p7b", "p7c"];

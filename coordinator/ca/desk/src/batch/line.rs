@@ -3,9 +3,11 @@
 use std::fmt;
 
 use serde::Serialize;
+use warifu_pages::{Explain, Text};
 use warifu_protocol::directory::HolderRow;
 use warifu_protocol::{CredentialId, OrderId};
 
+use super::reason::Mention;
 use crate::directory::Tabular;
 use crate::receipts::ReceiptsFile;
 
@@ -25,7 +27,8 @@ pub struct Line {
     pub action: String,
     pub status: Status,
     /// The reason for the status, or a warning.
-    pub detail: String,
+    #[serde(serialize_with = "in_english")]
+    pub detail: Text,
     /// The orders that make the change. Several lines may share one.
     pub orders: Vec<OrderId>,
 }
@@ -71,7 +74,7 @@ impl Line {
             credential: None,
             action: String::new(),
             status: Status::Planned,
-            detail: String::new(),
+            detail: Text::default(),
             orders: Vec::new(),
         }
     }
@@ -83,11 +86,11 @@ impl Line {
     }
 
     /// Names the line in the message of another.
-    pub(super) fn mention(&self) -> String {
+    pub(super) fn mention(&self) -> Mention {
         match self.line {
-            Some(line) => format!("line {line}"),
-            None if self.source.is_empty() => "an earlier argument".to_owned(),
-            None => format!("`{}`", self.source),
+            Some(line) => Mention::Line { line },
+            None if self.source.is_empty() => Mention::Argument,
+            None => Mention::File { name: self.source.clone() },
         }
     }
 
@@ -95,13 +98,17 @@ impl Line {
         (self.id, self.name, self.credential) = (row.holder.to_string(), row.name().to_owned(), Some(row.credential));
     }
 
-    pub(super) fn refuse(&mut self, reason: impl fmt::Display) {
-        (self.status, self.detail) = (Status::Invalid, reason.to_string());
+    pub(super) fn refuse(&mut self, reason: &impl Explain) {
+        (self.status, self.detail) = (Status::Invalid, reason.text());
     }
 
-    pub(super) fn skip(&mut self, reason: impl fmt::Display) {
-        (self.status, self.detail) = (Status::AlreadyDone, reason.to_string());
+    pub(super) fn skip(&mut self, reason: &impl Explain) {
+        (self.status, self.detail) = (Status::AlreadyDone, reason.text());
     }
+}
+
+fn in_english<S: serde::Serializer>(text: &Text, to: S) -> Result<S::Ok, S::Error> {
+    text.en.serialize(to)
 }
 
 impl Tabular for Line {
@@ -109,7 +116,7 @@ impl Tabular for Line {
 
     fn cells(&self) -> Vec<String> {
         let Self { id, name, action, status, detail, .. } = self;
-        vec![self.place(), id.clone(), name.clone(), action.clone(), status.to_string(), detail.clone()]
+        vec![self.place(), id.clone(), name.clone(), action.clone(), status.to_string(), detail.en.clone()]
     }
 }
 

@@ -8,6 +8,7 @@ use super::columns::{HOLDER, KANA, KANJI};
 use super::draft::{Changes, Draft, optional_text};
 use super::error::BatchError;
 use super::input::List;
+use super::reason::Reason;
 use super::selection::{Holders, Selected, Source};
 use crate::facts::Sites;
 
@@ -25,7 +26,7 @@ pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, list: List) -> Re
             new.is_empty() || known.as_ref().is_some_and(|known| known.replace('\u{3000}', " ") == new)
         };
         let changes = naming(row.credential, &kanji, &kana).and_then(|name| match name {
-            None => Err("the line has no name in kanji or kana".to_owned()),
+            None => Err(Reason::NoName),
             Some(_) if has(&row.kanji, &kanji) && has(&row.kana, &kana) => Ok(Changes::default()),
             name => Ok(Changes { name, ..Changes::default() }),
         });
@@ -35,7 +36,7 @@ pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, list: List) -> Re
 }
 
 /// Returns the names of two cells. A cell in Latin letters is ignored, because the subject has that name.
-pub(super) fn naming(credential: CredentialId, kanji: &str, kana: &str) -> Result<Option<Naming>, String> {
+pub(super) fn naming(credential: CredentialId, kanji: &str, kana: &str) -> Result<Option<Naming>, Reason> {
     let japanese = |cell: &str| if fold(cell).is_ascii() { Ok(None) } else { optional_text("name", cell) };
     let (kanji, kana) = (japanese(kanji)?, japanese(kana)?);
     Ok((kanji.is_some() || kana.is_some()).then_some(Naming::Holder { credential, kanji, kana }))

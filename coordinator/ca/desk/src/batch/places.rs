@@ -6,14 +6,15 @@ use std::str::FromStr;
 
 use warifu_protocol::directory::{FacilityRow, Naming, TerminalRow};
 use warifu_protocol::{Name, Note, ObjectVersion, OrderCommand, PublicKey, TerminalId};
+use warifu_sheet::SheetRow;
 
 use super::columns::{FACILITY, FACILITY_NAME, TERMINAL, TERMINAL_FACILITY, TERMINAL_KEY, TERMINAL_NAME};
 use super::draft::{Changes, Draft, optional_text};
 use super::error::BatchError;
 use super::input::List;
 use super::line::Line;
+use super::reason::{Mention, Reason};
 use crate::facts::Sites;
-use crate::holders::SheetRow;
 
 pub(super) async fn plan_facilities(draft: &mut Draft<'_>, sites: &Sites, list: &List) -> Result<(), BatchError> {
     let sheet = list.sheet([&FACILITY, &FACILITY_NAME])?;
@@ -29,7 +30,7 @@ pub(super) async fn plan_facilities(draft: &mut Draft<'_>, sites: &Sites, list: 
         };
         (line.name, line.action) = (row.values[1].clone(), "enrol the facility".to_owned());
         let changes = if has_codes && !has_digit(row) {
-            Err("the line looks like a title or a header: name the column of identifiers `facility`".to_owned())
+            Err(Reason::LooksLikeHeader)
         } else {
             facility_changes(draft, &row.values, &known)
         };
@@ -42,11 +43,11 @@ fn facility_changes(
     draft: &Draft<'_>,
     [id, name]: &[String; 2],
     known: &BTreeMap<Name, FacilityRow>,
-) -> Result<Changes, String> {
+) -> Result<Changes, Reason> {
     let facility: Name = parse("facility", id)?;
     let known = known.get(&facility);
     if known.is_some_and(|known| known.ended_at.is_some()) {
-        return Err("the facility has ended: remove the line, or enrol it separately".to_owned());
+        return Err(Reason::EndedBefore);
     }
     let name = new_name(name, known.and_then(|known| known.name.as_deref()))?;
     let command = OrderCommand::EnrolFacility { facility: facility.clone() };
@@ -75,7 +76,7 @@ pub(super) async fn plan_terminals(draft: &mut Draft<'_>, sites: &Sites, list: &
         line.name.clone_from(&values[3]);
         let changes = terminal_changes(draft, values, &known, &facilities).and_then(|changes| {
             match keys.insert(values[1].to_ascii_lowercase(), line.mention()) {
-                Some(earlier) => Err(format!("{earlier} has the same key: each terminal generates its own")),
+                Some(earlier) => Err(Reason::SameKey { earlier }),
                 None => Ok(changes),
             }
         });
@@ -89,18 +90,18 @@ pub(super) fn terminal_changes(
     [terminal, key, facility, name]: &[String; 4],
     known: &BTreeMap<TerminalId, TerminalRow>,
     facilities: &BTreeMap<Name, FacilityRow>,
-) -> Result<Changes, String> {
+) -> Result<Changes, Reason> {
     let (terminal, key): (TerminalId, PublicKey) = (parse("terminal", terminal)?, parse("public key", key)?);
     let facility: Name = parse("facility", facility)?;
     let known = known.get(&terminal);
     let fault = match (known, facilities.get(&facility)) {
-        (Some(known), _) if known.retired => Some("the terminal is retired: generate a new key at it".to_owned()),
+        (Some(known), _) if known.retired => Some(Reason::TerminalRetired),
         (Some(known), _) if known.key != key || known.facility != facility => {
-            Some(format!("the terminal is enrolled already, at {} with the key {}", known.facility, known.key))
+            Some(Reason::TerminalEnrolled { facility: known.facility.clone(), key: known.key.to_string() })
         }
-        (_, None) => Some(format!("facility {facility} is not enrolled: correct it, or enrol it first")),
-        (_, Some(FacilityRow { ended_at: Some(_), .. })) => Some(format!("facility {facility} has ended")),
-        _ if matches!(key, PublicKey::EcdsaP384(_)) => Some("a terminal's key must be Ed25519 or P-256".to_owned()),
+        (_, None) => Some(Reason::FacilityNeeded { facility: facility.clone() }),
+        (_, Some(FacilityRow { ended_at: Some(_), .. })) => Some(Reason::FacilityEnded { facility: facility.clone() }),
+        _ if matches!(key, PublicKey::EcdsaP384(_)) => Some(Reason::TerminalKey),
         _ => None,
     };
     if let Some(fault) = fault {
@@ -118,7 +119,7 @@ pub(super) fn terminal_changes(
 pub(super) async fn plan_end(draft: &mut Draft<'_>, sites: &Sites, facility: Name) -> Result<(), BatchError> {
     let mut line = Line { id: facility.to_string(), action: "END the facility".to_owned(), ..Line::of("") };
     let found = sites.facilities(std::slice::from_ref(&facility)).await?.pop();
-    let changes = found.ok_or_else(|| format!("facility {facility} is not enrolled")).map(|row| {
+    let changes = found.ok_or_else(|| Reason::FacilityUnknown { facility: facility.clone() }).map(|row| {
         line.name = row.name.clone().unwrap_or_default();
         let order = row.ended_at.is_none().then(|| draft.order(OrderCommand::EndFacility { facility }, row.version));
         Changes { order, ..Changes::default() }
@@ -137,8 +138,10 @@ fn distinct<'a, const N: usize>(list: &List, rows: &'a [SheetRow<N>]) -> Vec<(Li
         }
         match *first.entry(line.id.to_ascii_lowercase()).or_insert(row) {
             earlier if earlier.line == row.line => return (line, Some(row)),
-            earlier if earlier.values == row.values => line.skip(format!("it repeats line {}", earlier.line)),
-            earlier => line.refuse(format!("line {} has the same identifier with other values", earlier.line)),
+            earlier if earlier.values == row.values => {
+                line.skip(&Reason::Repeats { earlier: Mention::Line { line: earlier.line } })
+            }
+            earlier => line.refuse(&Reason::SameIdentifier { earlier: Mention::Line { line: earlier.line } }),
         }
         (line, None)
     };
@@ -156,10 +159,14 @@ async fn facilities<const N: usize>(
     Ok(found.into_iter().map(|row| (row.facility.clone(), row.into_inner())).collect())
 }
 
-fn new_name(cell: &str, known: Option<&str>) -> Result<Option<Note>, String> {
+fn new_name(cell: &str, known: Option<&str>) -> Result<Option<Note>, Reason> {
     Ok(optional_text("name", cell)?.filter(|name| known != Some(name.as_str())))
 }
 
-fn parse<T: FromStr<Err: Display>>(what: &str, cell: &str) -> Result<T, String> {
-    cell.to_ascii_lowercase().parse().map_err(|error| format!("the {what} `{cell}` is refused: {error}"))
+fn parse<T: FromStr<Err: Display>>(what: &'static str, cell: &str) -> Result<T, Reason> {
+    cell.to_ascii_lowercase().parse::<T>().map_err(|error| Reason::Value {
+        what,
+        value: cell.to_owned(),
+        rule: error.to_string(),
+    })
 }

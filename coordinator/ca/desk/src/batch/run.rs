@@ -9,11 +9,14 @@ use warifu_api::{ApiClient, ApiError, ProblemCode, StopReport, StopReportState};
 use warifu_client::error::{ErrorKind, chain};
 use warifu_client::keys::OfficerKey;
 use warifu_core::describe;
+use warifu_pages::Explain as _;
+use warifu_pages::Text;
 use warifu_protocol::{OrderId, StopCommand};
 
 use super::draft::Repeat;
 use super::error::BatchError;
 use super::line::{Line, Report, Status};
+use super::reason::Reason;
 use crate::facts::{Claim, Sites};
 use crate::orders::{
     Attachment, OrderError, OrderFile, STOP_DEADLINE, STOP_PAUSE, SentStop, StopVerifier, approvals_text, stop_text,
@@ -25,8 +28,6 @@ use crate::{Desk, Plan, Progress, StopWait};
 /// Requests in flight at once: enough to share the nodes' disk writes, and few beside signing.
 pub(super) const AT_ONCE: usize = 8;
 
-const NOT_RECORDED: &str = "the change was made, but its name or reason is not recorded yet";
-
 /// A planned batch.
 #[derive(Debug)]
 pub struct Batch {
@@ -37,7 +38,7 @@ pub struct Batch {
     pub reading: Option<String>,
     pub(super) repeats: Vec<Repeat>,
     /// The status of each order that is settled, with the reason.
-    pub(super) results: BTreeMap<OrderId, (Status, String)>,
+    pub(super) results: BTreeMap<OrderId, (Status, Text)>,
 }
 
 impl Batch {
@@ -91,7 +92,10 @@ impl Batch {
                 Err(refusal) => {
                     results.insert(
                         id,
-                        (Status::Failed, format!("{refusal}; it has {}", approvals_text(&desk.cluster, order))),
+                        (
+                            Status::Failed,
+                            Text::untranslated(format!("{refusal}; it has {}", approvals_text(&desk.cluster, order))),
+                        ),
                     );
                 }
             }
@@ -104,9 +108,11 @@ impl Batch {
         let mut receipts = Vec::new();
         for (order, SentStop { report, .. }) in stops {
             let result = match (report.state, wait) {
-                (StopReportState::Done, _) => (Status::Done, String::new()),
-                (StopReportState::Draining, StopWait::No) => (Status::Done, stop_text(&report)),
-                (StopReportState::Draining | StopReportState::Incomplete, _) => (Status::Unknown, stop_text(&report)),
+                (StopReportState::Done, _) => (Status::Done, Text::default()),
+                (StopReportState::Draining, StopWait::No) => (Status::Done, Text::untranslated(stop_text(&report))),
+                (StopReportState::Draining | StopReportState::Incomplete, _) => {
+                    (Status::Unknown, Text::untranslated(stop_text(&report)))
+                }
             };
             results.insert(order.0.body.id, result);
             receipts.push(ReceiptsFile {
@@ -123,13 +129,13 @@ impl Batch {
 }
 
 /// Has the sites confirm the orders that the coordinator reports as applied. Stops have their receipts instead.
-async fn confirm(sites: &Sites, mut orders: Vec<&OrderFile>, results: &mut BTreeMap<OrderId, (Status, String)>) {
+async fn confirm(sites: &Sites, mut orders: Vec<&OrderFile>, results: &mut BTreeMap<OrderId, (Status, Text)>) {
     orders.retain(|OrderFile(order, _)| {
         !order.body.command.is_stopping() && matches!(results.get(&order.body.id), Some((Status::Done, _)))
     });
     let claims: Vec<Claim> = orders.iter().map(|order| Claim::Applied(order.0.body.digest())).collect();
     for (place, error) in sites.unconfirmed(&claims).await {
-        results.insert(orders[place].0.body.id, (Status::Unknown, chain(&error)));
+        results.insert(orders[place].0.body.id, (Status::Unknown, error.text()));
     }
 }
 
@@ -145,19 +151,19 @@ async fn conclude_repeats(sites: &Sites, repeats: Vec<Repeat>, lines: &mut [Line
     }
     for (claim, error) in sites.unconfirmed(&claims).await {
         let line = &mut lines[places[claim]];
-        (line.status, line.detail) = (Status::Unknown, format!("{NOT_RECORDED}: {}", chain(&error)));
+        (line.status, line.detail) = (Status::Unknown, Reason::NotRecorded { reason: error.text() }.text());
     }
 }
 
 /// Gives a line the status of its least successful order.
-pub(super) fn conclude(line: &mut Line, results: &BTreeMap<OrderId, (Status, String)>) {
-    let not_sent = (Status::NotSent, String::new());
+pub(super) fn conclude(line: &mut Line, results: &BTreeMap<OrderId, (Status, Text)>) {
+    let not_sent = (Status::NotSent, Text::default());
     let own: Vec<_> = line.orders.iter().map(|order| results.get(order).unwrap_or(&not_sent)).collect();
     let Some((status, reason)) = own.iter().rev().max_by_key(|(status, _)| *status) else { return };
     line.status = *status;
     if *status != Status::Done && own[0].0 == Status::Done {
-        line.detail = format!("{NOT_RECORDED}: {reason}");
-    } else if !reason.is_empty() {
+        line.detail = Reason::NotRecorded { reason: reason.clone() }.text();
+    } else if !reason.en.is_empty() {
         line.detail.clone_from(reason);
     }
 }
@@ -167,7 +173,7 @@ async fn send_all<'a>(
     sites: &Sites,
     orders: &[&'a OrderFile],
     repeated: &BTreeSet<OrderId>,
-    results: &mut BTreeMap<OrderId, (Status, String)>,
+    results: &mut BTreeMap<OrderId, (Status, Text)>,
     progress: &dyn Progress,
 ) -> Vec<(&'a OrderFile, SentStop)> {
     let mut verifier = StopVerifier::new(sites);
@@ -189,9 +195,9 @@ async fn send_all<'a>(
                 answer => answer.map(drop).map_err(OrderError::from),
             };
             let result = match sent {
-                Ok(()) => (Status::Done, String::new()),
-                Err(error) if error.kind() == ErrorKind::Unknown => (Status::Unknown, chain(&error)),
-                Err(error) => (Status::Failed, chain(&error)),
+                Ok(()) => (Status::Done, Text::default()),
+                Err(error) if error.kind() == ErrorKind::Unknown => (Status::Unknown, error.text()),
+                Err(error) => (Status::Failed, error.text()),
             };
             results.insert(order.0.body.id, result);
         }

@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 
 use warifu_protocol::directory::{HolderRow, Lookup, Search};
 use warifu_protocol::{CredentialId, Name};
+use warifu_sheet::Column;
 
 use super::columns::{CREDENTIAL, HOLDER};
 use super::error::BatchError;
 use super::input::{LINES_MAX, List};
 use super::line::{Line, Status};
+use super::reason::{Mention, Reason};
 use crate::directory::{CredentialRef, DirectoryError, find_all, look_up};
 use crate::facts::{Fact, Sites};
-use crate::holders::Column;
 
 /// The holders of a batch.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -80,7 +81,7 @@ impl Holders {
                     let mut line = list.line(&row);
                     match listed_keys(&line.id) {
                         Ok(found) if row.fault.is_none() => keys.extend(found.into_iter().map(|key| (place, key))),
-                        Err(error) if row.fault.is_none() => line.refuse(error),
+                        Err(error) if row.fault.is_none() => line.refuse(&error),
                         Ok(_) | Err(_) => {}
                     }
                     selected.push(Selected { line, row: None, is_by_holder: false, values: row.values });
@@ -120,10 +121,10 @@ fn listed_keys(id: &str) -> Result<Vec<Lookup>, DirectoryError> {
 /// Refuses unknown holders, and settles the lines that repeat an earlier one.
 pub(super) fn settle<const N: usize>(selected: &mut [Selected<N>]) {
     // A coordinator could give two holders one credential, so that the second line passes for a repetition.
-    let mut first: BTreeMap<(CredentialId, Name), (String, Vec<String>)> = BTreeMap::new();
+    let mut first: BTreeMap<(CredentialId, Name), (Mention, Vec<String>)> = BTreeMap::new();
     for Selected { line, row, values, .. } in selected.iter_mut().filter(|one| one.line.status == Status::Planned) {
         let Some(found) = row else {
-            line.refuse(DirectoryError::Unknown { id: line.id.clone() });
+            line.refuse(&DirectoryError::Unknown { id: line.id.clone() });
             continue;
         };
         line.identify(found);
@@ -134,8 +135,8 @@ pub(super) fn settle<const N: usize>(selected: &mut [Selected<N>]) {
                 first.insert(key, (line.mention(), others.to_vec()));
                 continue;
             }
-            Some((earlier, same)) if same == others => line.skip(format!("it repeats {earlier}")),
-            Some((earlier, _)) => line.refuse(format!("{earlier} has the same holder with other values: remove one")),
+            Some((earlier, same)) if same == others => line.skip(&Reason::Repeats { earlier: earlier.clone() }),
+            Some((earlier, _)) => line.refuse(&Reason::SameHolder { earlier: earlier.clone() }),
         }
         *row = None;
     }

@@ -3,6 +3,7 @@
 //! The rows come from the coordinator alone. So each stop names its holder, and no row is a reason to leave a stop out.
 
 use warifu_api::retry::patiently;
+use warifu_pages::Explain as _;
 use warifu_protocol::directory::{Annotation, HolderRow};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialChange, NamedHolder, Note, ObjectVersion, OrderCommand};
@@ -10,6 +11,7 @@ use warifu_protocol::{CredentialChange, NamedHolder, Note, ObjectVersion, OrderC
 use super::columns::{HOLDER, REASON};
 use super::draft::{Changes, Draft, Repeat};
 use super::error::BatchError;
+use super::reason::Reason;
 use super::selection::{Holders, Selected, Source};
 use crate::facts::Sites;
 
@@ -43,14 +45,12 @@ pub(super) async fn plan(
             Some(fact) if fact.holder == row.holder => line.identify(fact),
             Some(fact) => {
                 let (url, other) = (sites.client().url(), &fact.holder);
-                changes = Err(format!(
-                    "the coordinator at {url} returns the credential of holder {other}: report it, and use another one"
-                ));
+                changes = Err(Reason::OtherHolder { url: url.to_owned(), other: other.clone() });
             }
-            None => "the sites have not signed this name".clone_into(&mut line.detail),
+            None => line.detail = Reason::NameUnsigned.text(),
         }
         if let (Ok(Changes { note, .. }), true) = (&mut changes, is_made(stop, &row)) {
-            line.detail = format!("the credential is listed as {}; the stop is repeated for its receipts", row.state);
+            line.detail = Reason::StopRepeated { state: row.state }.text();
             let mut recorded = None;
             // An earlier run may have ended between the stop and its note.
             if let Some(Annotation { note: text, .. }) = note {
@@ -79,15 +79,15 @@ pub(super) fn changes(
     row: &HolderRow,
     is_by_holder: bool,
     reason: &str,
-) -> Result<Changes, String> {
+) -> Result<Changes, Reason> {
     let credential = row.credential;
     let command = match (stop, row.state) {
         (_, CredentialState::Generating) => {
-            return Err("the key is not ready yet: try again in a few minutes".to_owned());
+            return Err(Reason::KeyNotReady);
         }
         (Stop::Revoke, _) => OrderCommand::Revoke { credential },
         (Stop::Suspend, CredentialState::Generated) => {
-            return Err("the credential has no certificate, so it cannot sign and cannot be suspended".to_owned());
+            return Err(Reason::NothingToSuspend);
         }
         (Stop::Suspend, _) => OrderCommand::Suspend { credential },
     };
@@ -97,6 +97,6 @@ pub(super) fn changes(
     let has_note = !reason.is_empty() && (stop == Stop::Revoke || !has_ended(row));
     let noun = if stop == Stop::Revoke { "revocation" } else { "suspension" };
     let note = has_note.then(|| format!("{noun} ordered: {reason}").parse::<Note>());
-    let note = note.transpose().map_err(|error| format!("the reason is refused: {error}"))?;
+    let note = note.transpose().map_err(|error| Reason::Text { what: "reason", rule: error.to_string() })?;
     Ok(Changes { order: Some(order), note: note.map(|note| Annotation { credential, note }), name: None })
 }

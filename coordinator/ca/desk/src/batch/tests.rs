@@ -19,7 +19,7 @@ use super::certificates::{self, Issuers};
 use super::draft::{Changes, Draft};
 use super::selection::{Selected, settle};
 use super::stops::{self, Stop};
-use super::{BatchRequest, Holders, Input, Line, List, Status, bindings, name_orders, places, run};
+use super::{BatchRequest, Holders, Input, Line, List, Reason, Status, bindings, name_orders, places, run};
 use crate::facts::{Fallback, key_id};
 use crate::{Desk, Silent, StopWait};
 
@@ -43,7 +43,7 @@ fn row_of(world: &World, credential: CredentialId) -> HolderRow {
 }
 
 /// Returns the kind of a line's order, `done`, or its fault.
-fn verdict(changes: Result<Changes, String>) -> String {
+fn verdict(changes: Result<Changes, Reason>) -> String {
     changes.map_or_else(
         |fault| fault,
         |changes| changes.order.map_or("done", |order| order.0.body.command.kind()).to_owned(),
@@ -144,10 +144,13 @@ fn a_collected_binding_is_verified_and_written_again_if_it_has_expired() {
     for (bytes, expected) in
         [(&json_bytes(&forged)[..], "signature"), (&json_bytes(&other)[..], "does not bind"), (b"{", "not an order")]
     {
-        assert_says(&bindings::read(&draft, bytes).expect_err(expected), expected);
+        assert_says(&bindings::read(&draft, bytes).expect_err(expected).to_string(), expected);
     }
     let has_card = HolderRow { cards: vec![card], ..row };
-    assert_says(&bindings::current(&draft, order.into(), &has_card).expect_err("a second card"), "must agree");
+    assert_says(
+        &bindings::current(&draft, order.into(), &has_card).expect_err("a second card").to_string(),
+        "must agree",
+    );
 }
 
 #[test]
@@ -214,7 +217,7 @@ fn a_line_is_done_only_if_all_its_orders_are() {
         let mut line = Line { orders: vec![stop, note], ..Line::of("") };
         run::conclude(&mut line, &results);
         assert_eq!(line.status, expected);
-        assert_says(&line.detail, says);
+        assert_says(&line.detail.en, says);
     }
 }
 

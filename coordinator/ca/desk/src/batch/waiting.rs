@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use warifu_client::clock::now;
 use warifu_client::error::{ErrorKind, chain};
 use warifu_client::keys::OfficerKey;
+use warifu_pages::Explain as _;
+use warifu_pages::Text;
 use warifu_protocol::{OrderBody, OrderId, Sha256, UnixMillis};
 
 use super::bindings::REMAINING_MILLIS_MIN;
@@ -26,15 +28,21 @@ impl Batch {
         match inbox.post(&orders, officer, progress).await {
             Ok(items) => self.results.extend(items.into_iter().map(|item| {
                 let status = match item.state {
-                    InboxState::Done { .. } => return (item.id, (Status::Done, String::new())),
+                    InboxState::Done { .. } => return (item.id, (Status::Done, Text::default())),
                     InboxState::Waiting | InboxState::Submitting => Status::InInbox,
                     _ => Status::Failed,
                 };
-                (item.id, (status, format!("{} (reference {})", item.status(), Reference::of(item.batch))))
+                (
+                    item.id,
+                    (
+                        status,
+                        Text::untranslated(format!("{} (reference {})", item.status(), Reference::of(item.batch))),
+                    ),
+                )
             })),
             Err(error) => {
                 let status = if error.kind() == ErrorKind::Unknown { Status::Unknown } else { Status::Failed };
-                self.results.extend(orders.iter().map(|order| (order.0.body.id, (status, chain(&error)))));
+                self.results.extend(orders.iter().map(|order| (order.0.body.id, (status, error.text()))));
             }
         }
     }

@@ -9,12 +9,12 @@ use warifu_client::files;
 use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Enrolment, Name, Sha256, SubjectFields};
+use warifu_sheet::{HolderList, LineFault, ListedHolder, RowFault, read_holders};
 use warifu_threshold::rsa::PublicKey;
 
 use super::error::CredentialError;
 use super::import_checks::modulus_of;
 use crate::facts::{Fact, FactsError, Sites};
-use crate::holders::{HolderList, LineFault, ListedHolder, read_holders};
 
 /// The holders to enrol, and the lines that are skipped.
 #[derive(Default, Debug)]
@@ -104,13 +104,12 @@ pub fn select(
     for one in list.holders {
         let holder = &one.holder;
         let (reason, may_be_left_out) = match (first.get(holder), known.get(holder)) {
-            (Some(earlier), _) => {
-                let is_same = earlier.subject == one.subject;
-                let differs = if is_same { "" } else { " with another name, number or organization" };
-                (format!("holder {holder} is already listed in line {}{differs}", earlier.line), is_same)
+            (Some(earlier), _) if earlier.subject == one.subject => {
+                (RowFault::Repeated { holder: holder.clone(), line: earlier.line }, true)
             }
-            (None, Some(Enrolled { credential, subject, state, .. })) => {
-                (format!("holder {holder} has credential {credential} already: {subject}, {state}"), true)
+            (Some(earlier), _) => (RowFault::Contradicts { holder: holder.clone(), line: earlier.line }, false),
+            (None, Some(&Enrolled { credential, ref subject, state, .. })) => {
+                (RowFault::Enrolled { holder: holder.clone(), credential, subject: subject.to_string(), state }, true)
             }
             (None, None) => {
                 first.insert(holder.clone(), one.clone());
@@ -119,10 +118,10 @@ pub fn select(
             }
         };
         let lines = if may_be_left_out && skip_existing { &mut chosen.left_out } else { &mut faults };
-        lines.push(LineFault { line: one.line, reason, remedy: None });
+        lines.push(LineFault { line: one.line, reason });
         first.entry(holder.clone()).or_insert(one);
     }
-    faults.sort();
+    faults.sort_by_key(|fault| fault.line);
     if faults.is_empty() { Ok(chosen) } else { Err(faults) }
 }
 

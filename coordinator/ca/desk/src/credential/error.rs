@@ -11,9 +11,9 @@ use warifu_client::files::FileError;
 use warifu_core::import::{PrepareError, SeedError};
 use warifu_pki::CertificateError;
 use warifu_protocol::{CertificateHash, SubjectFieldsError};
+use warifu_sheet::{LineFault, ListError, RowFault};
 
 use crate::facts::FactsError;
-use crate::holders::{LineFault, ListError};
 use crate::orders::OrderError;
 use crate::rsa_keys::RsaKeyError;
 
@@ -89,9 +89,9 @@ impl CredentialError {
 
 /// Formats one line for each reason, with the line numbers that it applies to.
 fn in_lines(faults: &[LineFault]) -> String {
-    let (mut places, mut reasons) = (BTreeMap::new(), Vec::<(&str, Vec<(usize, usize)>)>::new());
-    for LineFault { line, reason, .. } in faults {
-        let place = *places.entry(reason).or_insert_with(|| {
+    let (mut places, mut reasons) = (BTreeMap::new(), Vec::<(&RowFault, Vec<(usize, usize)>)>::new());
+    for LineFault { line, reason } in faults {
+        let place = *places.entry(reason.to_string()).or_insert_with(|| {
             reasons.push((reason, Vec::new()));
             reasons.len() - 1
         });
@@ -116,9 +116,12 @@ mod tests {
 
     #[test]
     fn lines_with_the_same_fault_are_named_together() {
-        let fault = |line, reason: &str| LineFault { line, reason: reason.to_owned(), remedy: None };
+        let fault = |line, reason: &str| LineFault { line, reason: RowFault::Missing { column: reason.to_owned() } };
         let faults =
             [fault(1, "a"), fault(2, "a"), fault(3, "b"), fault(4, "a"), fault(9, "c"), fault(10, "a"), fault(11, "a")];
-        assert_eq!(in_lines(&faults), "lines 1-2, 4, 10-11: a\n  line 3: b\n  line 9: c");
+        assert_eq!(
+            in_lines(&faults),
+            "lines 1-2, 4, 10-11: the a is missing\n  line 3: the b is missing\n  line 9: the c is missing"
+        );
     }
 }

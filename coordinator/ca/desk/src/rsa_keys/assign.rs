@@ -8,13 +8,13 @@ use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_pki::Certificate;
 use warifu_protocol::{Blob, Name, SubjectFields};
+use warifu_sheet::ListedHolder;
 
 use super::KeyToImport;
 use super::certificates::{Authorities, Given, of_key};
 use super::error::KeyFault;
 use super::files::{CheckedKey, KeyFile, stem};
 use crate::Remedy;
-use crate::holders::ListedHolder;
 
 /// The source of the holders, apart from certificates.
 pub(super) enum Holders<'a> {

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use warifu_client::files::{self, owner_only};
 use warifu_protocol::{KeyToDeal, Name, SubjectFields};
+use warifu_sheet::{ListedHolder, read_holders, read_passphrases};
 use zeroize::Zeroizing;
 
 use super::KeyToImport;
@@ -14,7 +15,7 @@ use super::error::{KeyFault, RsaKeyError};
 use super::files::{KeyFile, find, read};
 use super::passphrase::{KeyPassphrase, Passphrases};
 use super::store::KeyStore;
-use crate::holders::{ListedHolder, read_holders, read_passphrases};
+use crate::Remedy;
 use crate::progress::{Activity, Progress};
 
 /// The files of an import.
@@ -140,7 +141,9 @@ fn holders_in(
 ) -> Result<BTreeMap<String, Vec<ListedHolder>>, RsaKeyError> {
     let list = read_holders(bytes, as_written).map_err(|source| RsaKeyError::List { path: path.to_owned(), source })?;
     progress.note(&format!("{}: {}", path.display(), list.reading));
-    faults.extend(list.faults.iter().map(|fault| KeyFault::line(path, fault.line, &fault.reason).with(fault.remedy)));
+    faults.extend(
+        list.faults.iter().map(|fault| KeyFault::line(path, fault.line, &fault.reason).with(Remedy::of_line(fault))),
+    );
     let mut holders = BTreeMap::<String, Vec<ListedHolder>>::new();
     for one in list.holders {
         let lines = holders.entry(one.holder.to_string()).or_default();

@@ -7,12 +7,12 @@ use const_oid::ObjectIdentifier;
 use const_oid::db::DB;
 use warifu_client::files::FileError;
 use warifu_client::files::pem::PemFault;
-use warifu_core::printable;
+use warifu_protocol::printable;
+use warifu_sheet::ListError;
 use warifu_threshold::rsa::SecretKeyError;
 
 use super::files::FILES_MAX;
 use crate::Remedy;
-use crate::holders::ListError;
 
 /// An error that prevents the import of RSA keys.
 #[derive(Debug, thiserror::Error)]

@@ -4,7 +4,7 @@ use std::fs;
 
 use rcgen::CustomExtension;
 use warifu_application::{Application, Dossier, Doubt, Reason, Stage, Submission, Task};
-use warifu_desk::directory::HolderRow;
+use warifu_facts::directory::HolderRow;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
     AnchorKind, Blob, BoundCardApproval, CertificateHash, ClusterId, CredentialId, ObjectVersion, SubjectFields,

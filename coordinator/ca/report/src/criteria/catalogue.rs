@@ -1,11 +1,11 @@
 //! The list of criteria. The ids and the wording are this project's own.
 
 use serde::{Deserialize, Serialize};
+use warifu_pages::Text;
 
 use super::finding::{Finding, Findings, Outcome};
 use super::{common, custody, signing};
 use crate::facts::Facts;
-use crate::language::Text;
 
 /// A criterion with its judgement.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use warifu_pages::{Text, text};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CommandClass, OfficerRole, UnixMillis};
 
 use super::finding::{Findings, Number, Outcome, listed};
 use crate::facts::{Facts, IncidentKind};
-use crate::language::{Text, text};
 use crate::time::{DAY, duration};
 
 /// The orders that give somebody the use of a key, end a key, or change the rules.
@@ -32,14 +32,14 @@ pub(super) fn roles(facts: &Facts, found: &mut Findings) {
     let [security, operators, auditors] = [OfficerRole::SecurityOfficer, OfficerRole::Operator, OfficerRole::Auditor]
         .map(|role| Number::of(officers.iter().filter(|officer| officer.role == role)));
     found.check(security.0 > 0 && operators.0 > 0 && auditors.0 > 0, text!(
-        "それぞれ 1 名以上が必要な役割: セキュリティ責任者 {security} 名、オペレーター {operators} 名、監査担当者 {auditors} 名。",
+        "それぞれ 1 名以上が必要な役割: セキュリティ責任者 {security} 名、オペレーター {operators} 名、監査者 {auditors} 名。",
         "Each of these roles needs a member. Security officers: {security}; operators: {operators}; auditors: {auditors}."
     ));
     let fewest = CRITICAL.map(|class| policy.approvals_for(class).count).into_iter().min().unwrap_or(0);
     let by_auditors =
         Number::of(CommandClass::ALL.iter().filter(|class| policy.approvals_for(**class).role == OfficerRole::Auditor));
     found.check(fewest >= 2 && by_auditors.0 == 0, text!(
-        "カードの登録、鍵のインポートと廃棄、名簿・ポリシー・認証局の変更に必要な承認者: {fewest} 名以上。監査担当者が承認できる命令: {by_auditors} 種類。",
+        "カードの登録、鍵のインポートと廃棄、名簿・ポリシー・認証局の変更に必要な承認者: {fewest} 名以上。監査者が承認できる指示: {by_auditors} 種類。",
         "Binding a card, importing or destroying a key, and changing the roster, policy or CAs need at least {fewest} officers. Kinds of order that auditors can approve: {by_auditors}."
     ));
     found.attest(text!(
@@ -122,7 +122,7 @@ pub(super) fn retention(facts: &Facts, found: &mut Findings) {
         found.check(
             missing.0 == 0,
             text!(
-                "命令やログインの原本のうち、拠点に保存されていないもの: 最大 {missing} 件。",
+                "指示やログインの原本のうち、拠点に保存されていないもの: 最大 {missing} 件。",
                 "Most records of orders and logins that any one site lacks: {missing}."
             ),
         );

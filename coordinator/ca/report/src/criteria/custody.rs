@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use warifu_pages::{Text, text};
 use warifu_protocol::limits::NONCE_LIFE_MILLIS;
 
 use super::finding::{Findings, Number, Outcome, listed};
 use crate::facts::{Ending, EndingKind, Facts, IncidentKind, KeyOrigin};
-use crate::language::{Text, text};
 use crate::time::{duration, japan_time};
 
 pub(super) fn origin(facts: &Facts, found: &mut Findings) {
@@ -135,7 +135,7 @@ pub(super) fn one_key(facts: &Facts, found: &mut Findings) {
     let [live, holders, repeated, unreadable] =
         [keys.live(), keys.repeated_holders, keys.repeated_keys, keys.unreadable_certificates].map(Number);
     found.check(holders.0 == 0 && repeated.0 == 0, text!(
-        "廃棄されていない鍵: {live} 件。同じ利用者の二つ目の鍵: {holders} 件。他の鍵と公開鍵が同じ証明書: {repeated} 件。",
+        "廃棄されていない鍵: {live} 件。同じ加入者の二つ目の鍵: {holders} 件。他の鍵と公開鍵が同じ証明書: {repeated} 件。",
         "Keys that are not destroyed: {live}. Second keys of a holder: {holders}. Certificates for another credential's key: {repeated}."
     ));
     if unreadable.0 > 0 {

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use warifu_pages::{Text, grouped, text};
 use warifu_protocol::NodeId;
 
 use crate::facts::{Facts, Keys};
-use crate::language::{Text, grouped, text};
 
 /// One thing that was found for a criterion.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

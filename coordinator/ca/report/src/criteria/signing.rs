@@ -1,11 +1,11 @@
 //! The criteria R1 to R5, for remote signing.
 
+use warifu_pages::{Text, text};
 use warifu_protocol::AnchorKind;
 
 use super::custody;
 use super::finding::{Findings, Number, Outcome};
 use crate::facts::{DefectKind, Facts};
-use crate::language::{Text, text};
 use crate::plot::total;
 use crate::time::duration;
 
@@ -32,7 +32,7 @@ pub(super) fn cards(facts: &Facts, found: &mut Findings) {
     }
     if unknown.0 > 0 {
         let text =
-            text!("登録命令が保存されていないもの: {unknown} 枚。", "Those whose order was not kept: {unknown}.");
+            text!("登録指示が保存されていないもの: {unknown} 枚。", "Those whose order was not kept: {unknown}.");
         found.add(Outcome::Unknown, text);
     }
     // Neither an application nor a card's certificate proves that the card is the holder's own.

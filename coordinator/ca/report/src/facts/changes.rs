@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use warifu_pages::{Text, text};
 use warifu_protocol::{ClusterRecord, Name, NodeId, OfficerRole, Order, OrderId, UnixMillis};
 
 use super::whole::Anchor;
-use crate::language::{Text, text};
 use crate::time::Period;
 
 /// An order that changed the cluster.
@@ -50,7 +50,7 @@ fn role_text(role: OfficerRole) -> Text {
         OfficerRole::SecurityOfficer => "セキュリティ責任者",
         OfficerRole::Administrator => "システム管理者",
         OfficerRole::Operator => "オペレーター",
-        OfficerRole::Auditor => "監査担当者",
+        OfficerRole::Auditor => "監査者",
     };
     Text::new(japanese, role.to_string())
 }

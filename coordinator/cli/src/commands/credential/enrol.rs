@@ -12,11 +12,11 @@ use warifu_desk::credential::{
     CredentialError, Enrolled, Selection, enrolments, find_enrolled, read_holder_list, select,
 };
 use warifu_desk::directory::DirectoryError;
-use warifu_desk::holders::{COUNTRY, LineFault, ListedHolder};
 use warifu_desk::orders::{Attachment, LOOKUP_SECONDS, OrderFile};
 use warifu_desk::{Desk, Plan, Progress as _, Request};
 use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DEALING_KEYS_MAX};
 use warifu_protocol::{Enrolment, Name, SubjectFields};
+use warifu_sheet::{COUNTRY, LineFault, ListedHolder};
 use warifu_threshold::Suite;
 use warifu_threshold::rsa::KeySize;
 

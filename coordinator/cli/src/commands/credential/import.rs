@@ -7,9 +7,9 @@ use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::hardening::harden_for_keys;
 use warifu_desk::Request;
 use warifu_desk::credential::{SEED_FILE_BYTES_MAX, SplitKey, split_seed};
-use warifu_desk::holders::COUNTRY;
 use warifu_desk::orders::check_recipients;
 use warifu_protocol::{CredentialId, Enrolment, Name, SubjectFields};
+use warifu_sheet::COUNTRY;
 use zeroize::Zeroizing;
 
 use super::import_rsa::{BatchArgs, import_rsa};

@@ -148,7 +148,7 @@ impl Code {
                 "This computer's clock is wrong. Correct it, then send the document again.",
             ),
             Self::HolderUnknown => {
-                row("holder-unknown", 404, No, "登録されていない署名者です。", "This signer is not set up here.")
+                row("holder-unknown", 404, No, "登録されていない加入者です。", "This signer is not set up here.")
             }
             Self::CsvNotLf => row(
                 "csv-not-lf",

@@ -12,6 +12,7 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use warifu_client::clock::now;
+use warifu_pages::Language;
 use warifu_protocol::{Name, Sha256};
 
 use super::logins::Finished;
@@ -19,7 +20,7 @@ use super::state::Gateway;
 use crate::app::run_to_completion;
 use crate::error_body::{Code, ErrorBody};
 use crate::login_steps::{ARRIVE, BEGIN, CONFIRM, FINISH, Nonce, PIN, url};
-use crate::page_texts::Language;
+use crate::page_texts::Texts;
 use crate::pages::{page, refusal, style};
 
 pub(super) fn routes() -> Router<Arc<Gateway>> {
@@ -33,8 +34,8 @@ pub(super) fn routes() -> Router<Arc<Gateway>> {
 
 /// Shows an administrator that this browser reaches the gateway and trusts its certificate.
 async fn home(headers: HeaderMap) -> Markup {
-    let language = Language::of(None, &headers);
-    let text = language.pick((
+    let language = Language::negotiate(None, &headers);
+    let text = language.of_pair((
         "ゲートウェイに接続できました。ログインは、業務ソフトから開始してください。",
         "You have reached the gateway. Begin the login in your application.",
     ));
@@ -92,7 +93,7 @@ async fn finish(State(gateway): State<Arc<Gateway>>, uri: Uri, headers: HeaderMa
     let step = || {
         let FinishQuery { ticket, code, lang } = query(&uri)?;
         let finished = gateway.logins.lock().finish(ticket, Nonce::of_cookie(&headers, COOKIE), code, now())?;
-        Ok((finished, Language::of(lang.as_deref(), &headers)))
+        Ok((finished, Language::negotiate(lang.as_deref(), &headers)))
     };
     let (Finished { link, back, offer, signature }, language) = match step() {
         Ok(finished) => finished,
@@ -103,15 +104,15 @@ async fn finish(State(gateway): State<Arc<Gateway>>, uri: Uri, headers: HeaderMa
         (Ok(()), Some(back)) => Redirect::to(&back).into_response(),
         (Ok(()), None) => {
             let content = html! {
-                p.banner.good role="status" { (language.texts().logged_in) }
-                p { (language.pick(("このページを閉じて、業務ソフトに戻ってください。", "Close this page and return to your application."))) }
+                p.banner.good role="status" { (Texts::of(language).logged_in) }
+                p { (language.pick("このページを閉じて、業務ソフトに戻ってください。", "Close this page and return to your application.")) }
             };
             page(language, None, NO_SWITCH, &content).into_response()
         }
         (Err(failure), back) => {
             let content = html! {
                 (refusal(language, &failure))
-                @if let Some(back) = back { p { a href=(back) { (language.texts().go_back) } } }
+                @if let Some(back) = back { p { a href=(back) { (Texts::of(language).go_back) } } }
             };
             (failure.status_code(), page(language, None, NO_SWITCH, &content)).into_response()
         }
@@ -137,7 +138,7 @@ fn invalid() -> ErrorBody {
 
 fn refuse(gateway: &Gateway, headers: &HeaderMap, failure: &ErrorBody) -> Response {
     gateway.record_refusal(failure);
-    let language = Language::of(None, headers);
+    let language = Language::negotiate(None, headers);
     (failure.status_code(), page(language, None, NO_SWITCH, &refusal(language, failure))).into_response()
 }
 

@@ -20,8 +20,8 @@ use warifu_client::card::{Card, CardError, Pin};
 use warifu_client::cluster::{load_cluster, load_genesis};
 use warifu_client::files;
 use warifu_client::keys::TerminalKey;
-use warifu_client::loopback::{protect_page, protect_response};
 use warifu_https::{Validity, tls_config};
+use warifu_pages::loopback::{protect_page, protect_response};
 use warifu_protocol::transport::KnownKeys;
 use warifu_protocol::{Blob, ClusterRecord, Name};
 

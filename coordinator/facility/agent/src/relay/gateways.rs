@@ -9,13 +9,13 @@ use serde_json::Value;
 use tokio::task::block_in_place;
 use warifu_api::{ApiClient, ApiError};
 use warifu_client::files;
+use warifu_pages::forms::Forms;
 use warifu_protocol::{ClusterRecord, Name};
 
 use crate::cards::present;
 use crate::config::{GatewayEntry, PEM_BYTES_MAX, proxy_of};
 use crate::error::AgentError;
 use crate::error_body::{Code, ErrorBody};
-use crate::forms::Forms;
 
 /// The state of the pages for gateways.
 pub(crate) struct Relay {

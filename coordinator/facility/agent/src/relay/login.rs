@@ -12,6 +12,7 @@ use serde::Deserialize;
 use tokio::task::block_in_place;
 use warifu_client::card::Card;
 use warifu_client::clock::now;
+use warifu_pages::Language;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::STATEMENT_AGE_MILLIS_MAX;
 use warifu_protocol::{Blob, ClusterRecord, Name, SessionId, Sha256, Statement, UnixMillis};
@@ -24,7 +25,7 @@ use crate::error_body::{Code, ErrorBody};
 use crate::login_steps::{
     CONFIRM, FIELDS, FINISH, Fields, FieldsRequest, Next, Nonce, PIN, SIGNATURE, SignatureRequest, url,
 };
-use crate::page_texts::Language;
+use crate::page_texts::Texts;
 use crate::pages::{HOME, PinPrompt, clock_time, day, hidden, localized, page, refusal, reload_button};
 
 /// The query of these pages, and the PIN form. Any page on the web can make up a query.
@@ -100,7 +101,7 @@ pub(super) async fn sign(
         let login = Login::of(&relay, &parameters, &own_headers)?;
         let _one = relay.submission.lock().await;
         if !relay.forms.take(&parameters.form) {
-            return Ok(login.show(Some(login.language.texts().form_used)).await);
+            return Ok(login.show(Some(Texts::of(login.language).form_used)).await);
         }
         Ok(match login.sign().await {
             Ok(code) => login.lead_on(code),
@@ -113,7 +114,7 @@ pub(super) async fn sign(
 
 /// Shows a refusal without anything from the request, so that nobody can put words on this machine's page.
 fn refuse(headers: &HeaderMap, failure: &ErrorBody) -> Response {
-    let language = Language::of(None, headers);
+    let language = Language::negotiate(None, headers);
     (failure.status_code(), page(language, None, HOME, &refusal(language, failure))).into_response()
 }
 
@@ -121,7 +122,7 @@ impl<'a> Login<'a> {
     fn of(relay: &'a Relay, parameters: &'a Parameters, headers: &HeaderMap) -> Result<Self, ErrorBody> {
         let gateway = relay.gateway(&parameters.gateway, &parameters.facility)?;
         let browser = Nonce::of_cookie(headers, COOKIE).ok_or_else(|| ErrorBody::new(Code::BrowserRefused))?;
-        let language = Language::of(parameters.lang.as_deref(), headers);
+        let language = Language::negotiate(parameters.lang.as_deref(), headers);
         Ok(Self { relay, gateway, parameters, verifier: parameters.verifier(browser), language })
     }
 
@@ -170,7 +171,7 @@ impl<'a> Login<'a> {
             Ok(Next::Finish(code)) => return self.lead_on(code),
             Err(failure) => return self.fail(&failure),
         };
-        let (language, texts) = (self.language, self.language.texts());
+        let (language, texts) = (self.language, Texts::of(self.language));
         let prompt = PinPrompt::of(self.relay.card(), language, failure, true);
         let shown = fields.statement.session().to_string();
         let content = self.page(|here| {
@@ -205,18 +206,18 @@ impl<'a> Login<'a> {
             (("署名できる件数", "Documents at most"), statement.max_signatures.to_string()),
         ];
         html! {
-            p { (self.language.pick((
+            p { (self.language.of_pair((
                 "ログインすると、このゲートウェイは、カードなしであなたの名前で署名できるようになります。",
                 "After you log in, this gateway can sign in your name without your card.",
             ))) }
-            dl { @for (name, value) in rows { dt { (self.language.pick(name)) } dd { (value) } } }
+            dl { @for (name, value) in rows { dt { (self.language.of_pair(name)) } dd { (value) } } }
         }
     }
 
     /// Shows a failure, with a button to try again unless the login is over.
     fn fail(&self, failure: &ErrorBody) -> Response {
         let is_over = failure.is(Code::TicketRefused) || failure.is(Code::BrowserRefused);
-        let again = self.language.pick(("もう一度試す", "Try again"));
+        let again = self.language.pick("もう一度試す", "Try again");
         let content = self.page(|here| {
             html! { (refusal(self.language, failure)) @if !is_over { (reload_button(self.language, (PIN, here), again)) } }
         });
@@ -237,7 +238,7 @@ impl<'a> Login<'a> {
         let query = [("ticket", ticket.as_str()), ("code", &code), ("lang", self.language.code())];
         let next = url(&self.gateway.entry.url, FINISH, &query);
         let content =
-            html! { p { a #next href=(next) { (self.language.pick(("ログインを完了する", "Complete the login"))) } } };
+            html! { p { a #next href=(next) { (self.language.pick("ログインを完了する", "Complete the login")) } } };
         page(self.language, Some((0, &next)), HOME, &content).into_response()
     }
 }

@@ -10,6 +10,7 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use tokio::task::block_in_place;
 use warifu_client::terminal::close_by_card;
+use warifu_pages::Language;
 use warifu_protocol::Blob;
 use warifu_protocol::limits::SESSIONS_OPEN_MAX;
 use zeroize::Zeroizing;
@@ -19,7 +20,7 @@ use crate::app::run_to_completion;
 use crate::cards::{card_hash, pin_for, read_card, typed_pin};
 use crate::error_body::ErrorBody;
 use crate::login_steps::{CLOSING, CardSession, SESSIONS, SessionsRequest};
-use crate::page_texts::Language;
+use crate::page_texts::Texts;
 use crate::pages::{PageQuery, PinPrompt, clock_time, hidden, home_address, localized, page, refusal, reload_button};
 
 pub(super) const PATH: &str = "/gateway/logout";
@@ -27,7 +28,7 @@ pub(super) const PATH: &str = "/gateway/logout";
 const TITLE: (&str, &str) = ("カードでログアウト", "Log out with your card");
 
 pub(crate) fn logout_link(language: Language) -> Markup {
-    html! { p { a.button href={ (PATH) "?lang=" (language.code()) } { (language.pick(TITLE)) } } }
+    html! { p { a.button href={ (PATH) "?lang=" (language.code()) } { (language.of_pair(TITLE)) } } }
 }
 
 /// The submitted form.
@@ -45,21 +46,21 @@ pub(super) async fn ask_for_pin(
     Query(query): Query<PageQuery>,
     headers: HeaderMap,
 ) -> Response {
-    show(&relay, Language::of(query.lang.as_deref(), &headers), None).await
+    show(&relay, Language::negotiate(query.lang.as_deref(), &headers), None).await
 }
 
 /// Ends the card's sessions. It stops at the first wrong PIN.
 pub(super) async fn end(State(relay): State<Arc<Relay>>, headers: HeaderMap, Form(form): Form<LogoutForm>) -> Response {
-    let language = Language::of(form.lang.as_deref(), &headers);
+    let language = Language::negotiate(form.lang.as_deref(), &headers);
     let response = run_to_completion(async move {
         let _one = relay.submission.lock().await;
         if !relay.forms.take(&form.form) {
-            return Ok(show(&relay, language, Some(language.texts().form_used)).await);
+            return Ok(show(&relay, language, Some(Texts::of(language).form_used)).await);
         }
         Ok(match end_all(&relay, &form.pin).await {
             Ok(0) => show(&relay, language, None).await,
             Ok(_) => {
-                let done = language.pick(("ログアウトしました。", "You are logged out."));
+                let done = language.pick("ログアウトしました。", "You are logged out.");
                 framed(language, &html! { p.banner.good role="status" { (done) } }).into_response()
             }
             Err(failure) => show(&relay, language, Some(&localized(language, &failure))).await,
@@ -106,12 +107,12 @@ async fn show(relay: &Relay, language: Language, failure: Option<&str>) -> Respo
         Err(failure) => return fail(language, &failure),
     };
     let (found, failures) = sessions(relay, &certificate).await;
-    let (texts, prompt) = (language.texts(), PinPrompt::of(name, language, failure, true));
+    let (texts, prompt) = (Texts::of(language), PinPrompt::of(name, language, failure, true));
     let content = html! {
         @for failure in &failures { (refusal(language, failure)) }
         @if found.is_empty() {
             @if failures.is_empty() {
-                p { (language.pick((
+                p { (language.of_pair((
                     "このカードによるログインはありません。別のカードでログインした場合は、そのカードを使ってください。",
                     "This card has no open login. If you logged in with another card, use that one.",
                 ))) }
@@ -138,15 +139,15 @@ async fn show(relay: &Relay, language: Language, failure: Option<&str>) -> Respo
 }
 
 fn fail(language: Language, failure: &ErrorBody) -> Response {
-    let again = reload_button(language, (PATH, &[]), language.pick(("もう一度試す", "Try again")));
+    let again = reload_button(language, (PATH, &[]), language.pick("もう一度試す", "Try again"));
     (failure.status_code(), framed(language, &html! { (refusal(language, failure)) (again) })).into_response()
 }
 
 fn framed(language: Language, content: &Markup) -> Markup {
     let content = html! {
-        h2 { (language.pick(TITLE)) }
+        h2 { (language.of_pair(TITLE)) }
         (content)
-        p { a href=(home_address(language)) { (language.texts().go_back) } }
+        p { a href=(home_address(language)) { (Texts::of(language).go_back) } }
     };
     page(language, None, (PATH, &[]), &content)
 }

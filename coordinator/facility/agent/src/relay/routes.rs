@@ -7,11 +7,11 @@ use axum::extract::{Query, State};
 use axum::routing::get;
 use http::HeaderMap;
 use maud::{Markup, html};
+use warifu_pages::Language;
 
 use super::gateways::Relay;
 use super::{login, logout};
 use crate::login_steps::{ARRIVE, PIN};
-use crate::page_texts::Language;
 use crate::pages::{HOME, PageQuery, page};
 
 pub(crate) fn routes(relay: Arc<Relay>) -> Router {
@@ -27,13 +27,13 @@ pub(crate) async fn home(
     Query(query): Query<PageQuery>,
     headers: HeaderMap,
 ) -> Markup {
-    let language = Language::of(query.lang.as_deref(), &headers);
+    let language = Language::negotiate(query.lang.as_deref(), &headers);
     let content = html! {
-        p.banner.good role="status" { (language.pick((
+        p.banner.good role="status" { (language.of_pair((
             "このパソコンでカードを使えます。ログインは、業務ソフトから開始してください。",
             "This computer is ready for your card. Begin the login in your application.",
         ))) }
-        h2 { (language.pick(("このパソコンの施設", "Facilities of this computer"))) }
+        h2 { (language.pick("このパソコンの施設", "Facilities of this computer")) }
         @for gateway in &relay.gateways {
             @for facility in &gateway.entry.facilities {
                 section.card { p { strong { (gateway.name_of(facility)) } } p.quiet { (gateway.entry.url) } }

@@ -15,6 +15,12 @@ use crate::text::half_width;
 )]
 pub struct TimeError;
 
+impl warifu_pages::Explain for TimeError {
+    fn japanese(&self) -> Option<String> {
+        Some("日付は 2026-04-01、2026/4/1、令和8年4月1日 のように入力してください。".to_owned())
+    }
+}
+
 /// Parses the start of a period. A day or a month stands for its first instant.
 pub fn parse_start(text: &str, now: UnixMillis) -> Result<UnixMillis, TimeError> {
     parse(text, now).map(|(start, _)| start).ok_or(TimeError)

@@ -16,7 +16,6 @@ use warifu_threshold::rsa::{KeyOrder, KeyState, Members, PublicKey, SiteSet};
 
 use super::orders::{self, Kept};
 use super::rounds;
-use crate::printable::error_chain;
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::nodes::check_signature;
 use crate::registry::reader::{Registry, encode, key, table};
@@ -25,6 +24,7 @@ use crate::registry::store::{Overlay, StateStore, StateStoreError};
 use crate::registry::versions::log_version;
 use crate::registry::{cards, credentials};
 use warifu_pki::{Certificate, check_signing_certificate};
+use warifu_protocol::printable::error_chain;
 
 /// The credentials are there without keys, and their public keys are taken.
 pub(in crate::registry) fn open<S: StateStore>(

@@ -6,12 +6,12 @@ use warifu_protocol::{CertificateHash, CredentialId, Refusal, Sha256, SpkiHash};
 
 use super::issuers::{Issuer, Voucher, refused};
 use super::{holds, lookup, serials};
-use crate::printable::error_chain;
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::reader::{Registry, encode, key, read, table};
 use crate::registry::records::{CredentialRecord, CrlRecord, SerialOwner};
 use crate::registry::store::{Overlay, StateStore};
 use crate::registry::{bindings, cards, credentials, sessions};
+use warifu_protocol::printable::error_chain;
 
 /// Reads a list by the rules that its entry goes by.
 pub(in crate::registry) fn read_list(context: &Context<'_>, der: &[u8]) -> Result<Crl, Refusal> {

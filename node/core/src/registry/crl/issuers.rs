@@ -7,11 +7,11 @@ use warifu_pki::{Certificate, Crl, ListedAt, TrustAnchor, verify_authority};
 use warifu_protocol::{AnchorKind, Blob, Refusal, Sha256, SpkiHash};
 
 use super::lookup::has_crl;
-use crate::printable::error_chain;
 use crate::registry::cards;
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::reader::Registry;
 use crate::registry::store::{StateStore, StateStoreError};
+use warifu_protocol::printable::error_chain;
 
 const ANCHOR_KINDS: [AnchorKind; 3] =
     [AnchorKind::HpkiSigning, AnchorKind::HpkiAuthentication, AnchorKind::JpkiUserAuthentication];

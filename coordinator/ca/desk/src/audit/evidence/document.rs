@@ -1,12 +1,12 @@
 //! The signed document that evidence is about.
 
 use warifu_client::verify::{VerifyOptions, verify};
-use warifu_core::printable::error_chain;
 use warifu_document::signature::{Findings, SigningTime, check_signature};
 use warifu_document::{Canonicalization, SignaturePlace, XmlDocument, canonical_digest, to_utf8};
 use warifu_pki::Certificate;
 use warifu_prescription::{SignatureFields, render_with, uri};
 use warifu_protocol::canonical::sha256;
+use warifu_protocol::printable::error_chain;
 use warifu_protocol::{AuditEvent, DocumentDigest, DocumentKind, UnixMillis};
 
 /// A document with a valid signature. In a dispensing record, that is the pharmacist's.

@@ -2,8 +2,8 @@
 
 use std::fmt::Display;
 
-use warifu_core::printable::error_chain;
 use warifu_protocol::UnixMillis;
+use warifu_protocol::printable::error_chain;
 use warifu_report::japan_time;
 
 /// The sentence that a check has established, or the reason why it has not.

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use warifu_client::error::ErrorKind;
-use warifu_core::printable::error_chain;
 use warifu_protocol::audit_query::{Filter, Gap, KIND_SIGNATURE, Record, Records};
+use warifu_protocol::printable::error_chain;
 use warifu_protocol::{
     AuditEvent, Blob, CertificateHash, Command, CredentialId, LogEntry, LogId, Login, OrderCommand, SessionId,
     TerminalId,

@@ -1,10 +1,10 @@
 //! Small parts of the page.
 
 use maud::{Markup, html};
+use warifu_pages::Text;
 use warifu_protocol::{Name, NodeId, OfficerRole, UnixMillis};
 
 use super::formats::{grouped, hex, japan_time, plain};
-use crate::Text;
 use crate::facts::Holder;
 
 /// A table with at most this many rows is printed on one page.

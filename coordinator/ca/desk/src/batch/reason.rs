@@ -1,0 +1,143 @@
+//! The reasons for the status of a line.
+
+use warifu_pages::{Text, messages};
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{CredentialId, Name};
+
+messages! {
+    /// A line, as the message of another names it.
+    pub enum Mention {
+        Line { line: usize } => "{line} 行目", "line {line}";
+        File { name: String } => "「{name}」", "`{name}`";
+        Argument => "前の指定", "an earlier argument";
+    }
+}
+
+messages! {
+    /// The reason why a line is invalid, needs no change, or needs a second look.
+    pub enum Reason {
+        Repeats { earlier: Mention } =>
+            "{earlier}と同じ内容です。",
+            "it repeats {earlier}";
+        SameHolder { earlier: Mention } =>
+            "{earlier}に同じ加入者があり、値が異なります。どちらかを削除してください。",
+            "{earlier} has the same holder with other values: remove one";
+        SameIdentifier { earlier: Mention } =>
+            "{earlier}に同じ ID があり、値が異なります。",
+            "{earlier} has the same identifier with other values";
+        State { state: CredentialState } =>
+            "加入者の状態は「{state}」です。",
+            "the credential is {state}";
+        Enrolled { subject: String, state: CredentialState } =>
+            "この加入者は登録済みです（{subject}、{state}）。",
+            "the holder has a credential already: {subject}, {state}";
+        Namesake { holder: Name, other: Name } =>
+            "加入者 {holder} は、加入者 {other} と氏名と番号が同じです。別人であることを確認してください。",
+            "holder {holder} has the same name and serial number as holder {other}: check that they are different people";
+        CredentialUnknown { credential: CredentialId } =>
+            "{credential} は登録されていません。",
+            "the cluster has no credential {credential}";
+        SameCard { earlier: Mention } =>
+            "{earlier}が、同じカードを別の加入者にひも付けます。",
+            "{earlier} binds the same card to another holder";
+        SecondCard { earlier: Mention } =>
+            "{earlier}が、この加入者に別のカードをひも付けます。1 枚ずつ処理してください。",
+            "{earlier} binds another card of this holder: bind one at a time";
+        NoOrderFile { reason: String } =>
+            "指示のファイルではありません（{reason}）。",
+            "it is not an order file: {reason}";
+        NoBinding =>
+            "カードをひも付ける指示ではありません。",
+            "the order does not bind a card";
+        OtherCluster =>
+            "別のクラスター向けのひも付けです。",
+            "the binding is for another cluster";
+        CardSignature =>
+            "カードの署名が正しくありません。カードを読み取り直してください。",
+            "the card's signature is invalid: collect the binding again";
+        NotBindable { state: CredentialState } =>
+            "加入者の状態が「{state}」のため、カードをひも付けられません。",
+            "the credential is {state}; it must be certified or active";
+        CardOfAnother { holder: Name } =>
+            "加入者 {holder} のカードが、別の加入者へのひも付けに署名しています。カードを読み取り直してください。",
+            "the card was collected from holder {holder}, but signed for another's credential: collect it again";
+        BoundCardNeeded =>
+            "この加入者にはカードがあります。追加するには、そのカードの署名が必要です。",
+            "the holder has a card already, which must agree to this one";
+        KeyUnknown =>
+            "この証明書の鍵を持つ加入者がいません。加入者の CSR から発行してください。",
+            "no credential has the key of this certificate: issue it for the holder's CSR";
+        SecondCertificate { earlier: Mention } =>
+            "{earlier}に、この加入者の別の証明書があります。どちらかを削除してください。",
+            "{earlier} has another certificate for this holder: remove one";
+        EndsSooner { ends: String } =>
+            "登録済みの証明書のほうが長く（{ends} まで）有効です。このファイルを除くか、個別に登録してください。",
+            "the installed certificate is valid for longer, until {ends} JST: remove the file, or install it separately";
+        OtherSubject { named: String, owner: String } =>
+            "証明書の名義は {named} ですが、その鍵は {owner} のものです。",
+            "the certificate is for {named}, but its key belongs to {owner}";
+        IssuerUnknown { issuer: String } =>
+            "発行者「{issuer}」は、信頼する認証局にありません。中間認証局の証明書を追加するか、最新の名簿を使ってください。",
+            "its issuer `{issuer}` is not pinned: add the intermediate CA's certificate, or use the current roster";
+        Certificate { reason: String } =>
+            "この証明書は使用できません（{reason}）。",
+            "{reason}";
+        OtherCsr { name: String } =>
+            "{name} がすでにありますが、この加入者の現在の CSR ではありません。削除してください。",
+            "{name} exists, and is not this holder's current CSR: remove it";
+        NoName =>
+            "漢字の氏名も、かなの氏名もありません。",
+            "the line has no name in kanji or kana";
+        Text { what: &'static str, rule: String } =>
+            "「{what}」の内容は登録できません（{rule}）。",
+            "the {what} is refused: {rule}";
+        Value { what: &'static str, value: String, rule: String } =>
+            "{what} の「{value}」は正しくありません（{rule}）。",
+            "the {what} `{value}` is refused: {rule}";
+        LooksLikeHeader =>
+            "表題か見出しの行のようです。ID の列の名前を「facility」にしてください。",
+            "the line looks like a title or a header: name the column of identifiers `facility`";
+        EndedBefore =>
+            "廃止された施設です。この行を削除するか、個別に登録してください。",
+            "the facility has ended: remove the line, or enrol it separately";
+        SameKey { earlier: Mention } =>
+            "{earlier}と同じ鍵です。鍵は端末ごとに生成してください。",
+            "{earlier} has the same key: each terminal generates its own";
+        TerminalRetired =>
+            "廃止された端末です。その端末で新しい鍵を生成してください。",
+            "the terminal is retired: generate a new key at it";
+        TerminalEnrolled { facility: Name, key: String } =>
+            "この端末は、施設 {facility} に鍵 {key} で登録済みです。",
+            "the terminal is enrolled already, at {facility} with the key {key}";
+        FacilityNeeded { facility: Name } =>
+            "施設 {facility} は登録されていません。ID を直すか、先に施設を登録してください。",
+            "facility {facility} is not enrolled: correct it, or enrol it first";
+        FacilityUnknown { facility: Name } =>
+            "施設 {facility} は登録されていません。",
+            "facility {facility} is not enrolled";
+        FacilityEnded { facility: Name } =>
+            "施設 {facility} は廃止されています。",
+            "facility {facility} has ended";
+        TerminalKey =>
+            "端末の鍵は Ed25519 か P-256 にしてください。",
+            "a terminal's key must be Ed25519 or P-256";
+        OtherHolder { url: String, other: Name } =>
+            "コーディネーター（{url}）が、別の加入者 {other} を返しました。セキュリティ責任者に報告し、別のコーディネーターを使ってください。",
+            "the coordinator at {url} returns the credential of holder {other}: report it, and use another one";
+        NameUnsigned =>
+            "この氏名は、拠点の署名で確認できていません。",
+            "the sites have not signed this name";
+        StopRepeated { state: CredentialState } =>
+            "すでに「{state}」と表示されています。受領証を得るために、もう一度停止を送ります。",
+            "the credential is listed as {state}; the stop is repeated for its receipts";
+        KeyNotReady =>
+            "鍵を生成中です。数分後にもう一度実行してください。",
+            "the key is not ready yet: try again in a few minutes";
+        NothingToSuspend =>
+            "証明書がないため署名できず、一時停止の対象になりません。",
+            "the credential has no certificate, so it cannot sign and cannot be suspended";
+        NotRecorded { reason: Text } =>
+            "変更は完了しましたが、名前または理由がまだ記録されていません。{reason}",
+            "the change was made, but its name or reason is not recorded yet: {reason}";
+    }
+}

@@ -1,0 +1,139 @@
+//! Searches and lists, with their columns for tables and CSV files.
+
+pub use warifu_facts::directory::*;
+use warifu_protocol::AuthenticatorKind;
+use warifu_report::japan_time;
+use warifu_sheet::to_csv;
+
+/// A row of a list.
+pub trait Tabular {
+    /// The names of the columns. The lists that batches read use the same names.
+    const HEADER: &'static [&'static str];
+
+    /// Returns one cell for each column. The cells are not escaped.
+    fn cells(&self) -> Vec<String>;
+}
+
+/// Returns the rows as a CSV file that Excel opens.
+#[must_use]
+pub fn csv<T: Tabular>(rows: &[T]) -> Vec<u8> {
+    to_csv(T::HEADER, rows.iter().map(T::cells))
+}
+
+fn text(value: Option<&String>) -> String {
+    value.cloned().unwrap_or_default()
+}
+
+impl Tabular for HolderRow {
+    const HEADER: &'static [&'static str] = &[
+        "holder",
+        "kanji",
+        "kana",
+        "common_name",
+        "serial_number",
+        "state",
+        "suite",
+        "ends_jst",
+        "cards",
+        "credential",
+    ];
+
+    fn cells(&self) -> Vec<String> {
+        vec![
+            self.holder.to_string(),
+            text(self.kanji.as_ref()),
+            text(self.kana.as_ref()),
+            self.subject.common_name().to_owned(),
+            self.subject.serial_number().to_owned(),
+            self.state.to_string(),
+            text(self.suite.as_ref()),
+            self.certificate_ends.map(japan_time).unwrap_or_default(),
+            self.cards.len().to_string(),
+            self.credential.to_string(),
+        ]
+    }
+}
+
+impl Tabular for SessionRow {
+    const HEADER: &'static [&'static str] = &[
+        "holder",
+        "kanji",
+        "common_name",
+        "facility",
+        "facility_name",
+        "terminal",
+        "terminal_name",
+        "opened_jst",
+        "ends_jst",
+        "session",
+    ];
+
+    fn cells(&self) -> Vec<String> {
+        vec![
+            self.person.holder.to_string(),
+            text(self.person.kanji.as_ref()),
+            self.person.common_name.clone(),
+            self.facility.to_string(),
+            text(self.facility_name.as_ref()),
+            self.terminal.to_string(),
+            text(self.terminal_name.as_ref()),
+            japan_time(self.not_before),
+            japan_time(self.not_after),
+            self.session.to_string(),
+        ]
+    }
+}
+
+impl Tabular for FacilityRow {
+    const HEADER: &'static [&'static str] = &["facility", "name", "state", "ended_jst"];
+
+    fn cells(&self) -> Vec<String> {
+        let state = if self.ended_at.is_some() { "ended" } else { "enrolled" };
+        let ended = self.ended_at.map(japan_time).unwrap_or_default();
+        vec![self.facility.to_string(), text(self.name.as_ref()), state.to_owned(), ended]
+    }
+}
+
+impl Tabular for TerminalRow {
+    const HEADER: &'static [&'static str] = &["facility", "facility_name", "terminal", "name", "state", "public_key"];
+
+    fn cells(&self) -> Vec<String> {
+        let state = match (self.retired, self.facility_ended) {
+            (true, _) => "retired",
+            (false, true) => "facility ended",
+            (false, false) => "enrolled",
+        };
+        vec![
+            self.facility.to_string(),
+            text(self.facility_name.as_ref()),
+            self.terminal.to_string(),
+            text(self.name.as_ref()),
+            state.to_owned(),
+            self.key.to_string(),
+        ]
+    }
+}
+
+impl Tabular for PendingRow {
+    const HEADER: &'static [&'static str] =
+        &["holder", "kanji", "common_name", "kind", "effective_jst", "card", "order"];
+
+    fn cells(&self) -> Vec<String> {
+        vec![
+            self.person.holder.to_string(),
+            text(self.person.kanji.as_ref()),
+            self.person.common_name.clone(),
+            card_kind(self.kind).to_owned(),
+            japan_time(self.effective_at),
+            self.card.to_string(),
+            self.order.to_string(),
+        ]
+    }
+}
+
+pub(crate) const fn card_kind(kind: AuthenticatorKind) -> &'static str {
+    match kind {
+        AuthenticatorKind::MyNumberCard => "My Number Card",
+        AuthenticatorKind::HpkiCard => "HPKI card",
+    }
+}

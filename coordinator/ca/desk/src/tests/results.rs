@@ -1,0 +1,95 @@
+//! What the desk calls done, and what that costs.
+
+use rcgen::{KeyPair, PKCS_RSA_SHA256, PublicKeyData as _, RsaKeySize, SigningKey as _};
+use warifu_api::{CsrAnswer, paths};
+use warifu_pki::{CertificateKey, assemble_csr, render_csr};
+use warifu_protocol::{OrderCommand, Sha256, SubjectFields, UnixMillis};
+use warifu_testkit::{MockTls, World};
+
+use super::coordinator::{Coordinator, Facts, desk};
+use crate::batch::{BatchRequest, Holders, Input, Line, List, Status};
+use crate::credential::{ImportedFile, Standing, standings};
+use crate::directory::CredentialRef;
+use crate::facts::{Claim, key_id};
+use crate::orders::{Attachment, OrderFile};
+use crate::{Desk, Plan, Silent, StopWait};
+
+async fn run(world: &World, desk: &Desk, request: BatchRequest) -> Vec<Line> {
+    let mut batch = desk.plan_batch(request, &Silent).await.expect("a plan");
+    let approve = |order: &OrderFile| world.officers.approve(order.0.body.clone(), &[]).into();
+    batch.plan = Plan::new(batch.plan.orders().iter().map(approve).collect(), Attachment::None);
+    batch.run(desk, StopWait::No, &Silent).await.expect("a report").lines
+}
+
+#[tokio::test]
+async fn stop_rests_on_receipts_whatever_the_facts_say() {
+    let (tls, (mut world, [physician, _])) = (MockTls::default(), World::ready());
+    let holder = CredentialRef::Holder(world.credential(physician.credential).holder);
+    let suspend = || BatchRequest::Suspend { holders: Holders::Named(vec![holder.clone()]), reason: None };
+    let without_facts = Coordinator::of(&world, &tls).with(|script| script.facts = Facts::Hang);
+    let line = run(&world, &desk(&world, &tls, &[&without_facts]), suspend()).await.remove(0);
+    assert!(line.status == Status::Done && line.detail.en.starts_with("draining"), "{line:?}");
+
+    // Three nodes that were cut off before a resumption make a fact, but a stop needs four receipts.
+    world.must_order(OrderCommand::Suspend { credential: physician.credential });
+    let stale = Coordinator::of(&world, &tls).with(|script| script.signers.truncate(3));
+    let line = run(&world, &desk(&world, &tls, &[&stale]), suspend()).await.remove(0);
+    assert!(line.status == Status::Unknown && line.detail.en.contains(&stale.url), "{line:?}");
+    let honest = Coordinator::of(&world, &tls);
+    let line = run(&world, &desk(&world, &tls, &[&stale, &honest]), suspend()).await.remove(0);
+    assert_eq!((line.status, honest.calls(paths::ORDERS)), (Status::AlreadyDone, 1));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn thousand_changes_need_eight_calls_beside_their_orders() {
+    let (tls, world) = (MockTls::default(), World::founded());
+    let one = Coordinator::of(&world, &tls);
+    let bytes = Vec::from_iter((0..1000).map(|number| format!("131{number:07}\n"))).concat().into();
+    let list = List { input: Input { name: "list".to_owned(), bytes }, as_written: true };
+    let lines = run(&world, &desk(&world, &tls, &[&one]), BatchRequest::Facilities(list)).await;
+    assert_eq!(lines.iter().filter(|line| line.status == Status::Done).count(), 1000, "{:?}", lines[0]);
+    let all = one.script.lock().calls.len();
+    assert_eq!((one.calls(paths::ORDERS), one.calls(paths::FACTS), all), (1000, 8, 1008));
+}
+
+#[tokio::test]
+async fn csr_needs_the_key_and_the_subject() {
+    let (tls, (mut world, [physician, _])) = (MockTls::default(), World::generated());
+    let [own, foreign] =
+        [(); 2].map(|()| KeyPair::generate_rsa_for(&PKCS_RSA_SHA256, RsaKeySize::_2048).expect("a key"));
+    let public = |key: &KeyPair| CertificateKey::parse_spki(&key.subject_public_key_info()).expect("a key");
+    let (credential, mut record) = (physician.credential, world.credential(physician.credential));
+    record.key.as_mut().expect("a key").group_key = *key_id(&public(&own)).expect("RSA").as_bytes();
+    world.put_credential(credential, &record);
+    let stranger = SubjectFields::new("JP", None, "Saburo Betsujin", "7").expect("a subject");
+    for (key, subject, is_taken) in
+        [(&own, &record.subject, true), (&foreign, &record.subject, false), (&own, &stranger, false)]
+    {
+        let info = render_csr(subject, &public(key)).info;
+        let der = assemble_csr(&info, &key.sign(&info).expect("signs")).expect("a CSR");
+        let answer = CsrAnswer { credential, pem: "another request".to_owned(), der: der.clone().into() };
+        let one = Coordinator::of(&world, &tls).with(|script| script.csr = Some(answer));
+        let taken = desk(&world, &tls, &[&one]).sites().expect("a client").csr_of(credential).await;
+        assert_eq!(taken.ok().map(|csr| pem::parse(csr.pem).expect("PEM").into_contents()), is_taken.then_some(der));
+    }
+}
+
+#[tokio::test]
+async fn key_file_is_safe_to_destroy_only_with_t_shares_of_that_key() {
+    let (tls, (mut world, [physician, _])) = (MockTls::default(), World::certified());
+    let (own, mut record) = (world.group_key(physician.credential), world.credential(physician.credential));
+    for (key, shares, expected) in
+        [([9; 32], 5, Standing::NotHeld), (own, 3, Standing::InUse), (own, 2, Standing::TooFewShares)]
+    {
+        record.share_nodes.truncate(shares);
+        world.put_credential(physician.credential, &record);
+        let file = ImportedFile {
+            path: "key".into(),
+            holder: record.holder.clone(),
+            key: Sha256::new(key),
+            has_certificate: true,
+        };
+        let desk = desk(&world, &tls, &[&Coordinator::of(&world, &tls)]);
+        assert_eq!(standings(&desk, &[file], false).await.expect("facts"), [expected]);
+    }
+}

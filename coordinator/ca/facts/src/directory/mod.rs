@@ -1,0 +1,14 @@
+//! Finding holders, and listing sessions, facilities, terminals and pending bindings. A coordinator answers clients
+//! with the role `ca`, `operations` or `auditor`.
+
+mod error;
+mod queries;
+mod reference;
+
+pub use error::DirectoryError;
+pub use queries::{facilities, find, find_all, look_up, pending_bindings, sessions, terminals};
+pub(crate) use queries::{facilities_by_id, terminals_by_id};
+pub use reference::CredentialRef;
+pub use warifu_protocol::directory::{
+    FacilityRow, HolderPage, HolderRow, Lookup, PAGE_ROWS_MAX, PendingRow, Person, Search, SessionRow, TerminalRow,
+};

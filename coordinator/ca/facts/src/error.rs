@@ -1,0 +1,170 @@
+//! The reasons why there are no facts.
+
+use std::path::PathBuf;
+
+use warifu_api::{ApiError, FactsFailure};
+use warifu_client::cluster::{ClusterFileError, RosterError};
+use warifu_client::connection::ConnectionError;
+use warifu_client::error::{ErrorKind, chain};
+use warifu_pages::Explain;
+use warifu_protocol::CredentialId;
+use warifu_protocol::facts::{AnswerFault, TallyError};
+
+use crate::directory::DirectoryError;
+
+/// The sites' signatures are missing.
+#[derive(Debug, thiserror::Error)]
+pub enum FactsError {
+    /// Every coordinator was tried.
+    #[error("the sites' signatures are missing: {}{}", .reasons.join("; "), remembered(.memory.as_ref()))]
+    Unsigned {
+        /// One for each coordinator, with its URL and the remedy.
+        reasons: Vec<String>,
+        /// The file that remembers the cluster, if the answers contradict it.
+        memory: Option<PathBuf>,
+        kind: ErrorKind,
+    },
+    /// A change was sent, and may or may not have been made.
+    #[error(
+        "the coordinator at {url} reports that {what}, but the sites do not confirm it: repeat the step, if possible \
+         with another coordinator, and report this one to the security officers if it happens again"
+    )]
+    Unconfirmed {
+        url: String,
+        what: String,
+        #[source]
+        source: Option<Box<Self>>,
+    },
+    #[error(
+        "the coordinator at {url} does not return the certificate that the sites have for credential {credential}: try \
+         again, and report it to the security officers if it happens again"
+    )]
+    OtherCertificate { url: String, credential: CredentialId },
+    #[error("a roster pin is set, but no genesis is given")]
+    NoGenesis,
+    #[error("the genesis that this machine remembers for the coordinator cannot be read: give the genesis again")]
+    Memory(#[from] ClusterFileError),
+    #[error(transparent)]
+    Directory(#[from] DirectoryError),
+    #[error(transparent)]
+    Connection(#[from] ConnectionError),
+    /// No coordinator was reached, or each refused the request.
+    #[error(transparent)]
+    Api(#[from] ApiError),
+}
+
+impl Explain for FactsError {
+    fn japanese(&self) -> Option<String> {
+        Some(match self {
+            Self::Directory(error) => error.japanese()?,
+            Self::Api(error) => error.japanese()?,
+            Self::Unsigned { kind: ErrorKind::Refused, .. } => {
+                "応答に拠点の正しい署名がありません。セキュリティ責任者に報告してください。".to_owned()
+            }
+            Self::Unconfirmed { url, .. } => format!(
+                "コーディネーター（{url}）の報告を、拠点の署名で確認できません。もう一度実行し、再発したらセキュリティ責任者に報告してください。"
+            ),
+            _ => return None,
+        })
+    }
+}
+
+impl FactsError {
+    /// Classifies the error.
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Unsigned { kind, .. } => *kind,
+            Self::Unconfirmed { .. } | Self::OtherCertificate { .. } => ErrorKind::Unknown,
+            Self::NoGenesis => ErrorKind::Usage,
+            Self::Memory(_) => ErrorKind::Refused,
+            Self::Directory(error) => error.kind(),
+            Self::Connection(error) => error.kind(),
+            Self::Api(error) => ErrorKind::of_api(error),
+        }
+    }
+
+    /// Returns true if no coordinator is configured or responds.
+    #[must_use]
+    pub const fn is_offline(&self) -> bool {
+        matches!(self, Self::Connection(_) | Self::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. }))
+    }
+
+    /// Combines the failures of all coordinators, of which there is at least one.
+    pub(crate) fn of(mut failures: Vec<(String, Failure)>, memory: Option<PathBuf>) -> Self {
+        let reason = |(url, failure): &(String, Failure)| {
+            format!("the coordinator at {url} {}{}", chain(failure), failure.remedy())
+        };
+        let reasons = failures.iter().map(reason).collect();
+        let is_false = failures.iter().all(|(_, failure)| failure.is_false());
+        let memory = memory
+            .filter(|_| failures.iter().any(|(_, failure)| failure.is_false() || matches!(failure, Failure::TooOld)));
+        let is_plain = failures.iter().all(|(_, failure)| failure.is_plain());
+        let kind = match failures.swap_remove(0).1 {
+            Failure::Api(error) if is_plain => return error.into(),
+            Failure::Roster(RosterError::Chain(_)) => ErrorKind::Usage,
+            _ if is_false => ErrorKind::Refused,
+            _ => ErrorKind::Unknown,
+        };
+        Self::Unsigned { reasons, memory, kind }
+    }
+}
+
+/// The failure of one coordinator. Its text continues "the coordinator at URL".
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Failure {
+    #[error("fails")]
+    Api(#[from] ApiError),
+    #[error("says that it or a node is older than version 0.4.0, which signs answers")]
+    TooOld,
+    #[error("serves a roster that is refused")]
+    Roster(#[from] RosterError),
+    #[error("relays no fact: {error}{}", listed(.nodes))]
+    Tally { error: TallyError, nodes: Vec<FactsFailure> },
+    #[error("returns a CSR that does not have the holder's key and subject")]
+    ForeignCsr,
+}
+
+impl Failure {
+    /// Returns true if nodes that are down or behind do not explain the failure.
+    pub(crate) fn is_false(&self) -> bool {
+        match self {
+            Self::Tally { error: TallyError::TooFew { faults, .. }, .. } => {
+                faults.iter().any(|fault| !matches!(fault, AnswerFault::OtherChain(_)))
+            }
+            Self::Roster(_) | Self::ForeignCsr => true,
+            Self::Api(_) | Self::TooOld | Self::Tally { .. } => false,
+        }
+    }
+
+    /// Returns true for a failure that any request could have, and whose own text says what to do.
+    fn is_plain(&self) -> bool {
+        match self {
+            Self::Api(ApiError::Unexpected { .. }) => false,
+            Self::Api(error) => error.problem().is_none() || !error.is_transient(),
+            _ => false,
+        }
+    }
+
+    fn remedy(&self) -> &'static str {
+        match self {
+            Self::Api(_) => "",
+            Self::TooOld => " (its administrator and the sites must upgrade; if they have, it lies: use another one)",
+            Self::ForeignCsr => " (report it to the security officers, and use another one)",
+            _ if self.is_false() => {
+                " (check this machine's genesis, roster and roster pin; if they are right, report the coordinator to \
+                 the security officers, and use another one)"
+            }
+            _ => " (try again when enough nodes are ready, with a current roster)",
+        }
+    }
+}
+
+fn listed(nodes: &[FactsFailure]) -> String {
+    let lines: Vec<String> = nodes.iter().map(|one| format!("; node {}: {}", one.node, one.reason)).collect();
+    lines.concat()
+}
+
+fn remembered(memory: Option<&PathBuf>) -> String {
+    memory.map(|path| format!("; this machine remembers the cluster in `{}`", path.display())).unwrap_or_default()
+}

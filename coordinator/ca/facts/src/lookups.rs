@@ -1,0 +1,133 @@
+//! Facts about holders, facilities, terminals and versions.
+
+use std::collections::BTreeMap;
+use std::ops::Deref;
+use std::time::Duration;
+
+use warifu_protocol::directory::{FacilityRow, HolderRow, Lookup, TerminalRow};
+use warifu_protocol::facts::{Answer, Question};
+use warifu_protocol::wire::ObjectRef;
+use warifu_protocol::{CredentialId, Name, NodeId, ObjectVersion, SubjectFields, TerminalId};
+
+use crate::directory::{self, CredentialRef, DirectoryError};
+use crate::error::FactsError;
+use crate::sites::Sites;
+
+/// The time for the names that are shown beside a stop. The stop goes on without them.
+const NAMES_DEADLINE: Duration = Duration::from_millis(750);
+
+/// A value that t nodes have signed. Only [`Sites`] makes one. It holds a coordinator's answer only after a fallback,
+/// of which the user has been warned.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Fact<T>(T);
+
+impl<T> Deref for Fact<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.0
+    }
+}
+
+impl<T> Fact<T> {
+    #[must_use]
+    pub fn into_inner(self) -> T {
+        self.0
+    }
+}
+
+impl Sites {
+    /// Returns the credentials of each key, in the sequence of the keys.
+    pub async fn look_up(&self, keys: &[Lookup]) -> Result<Vec<Vec<Fact<HolderRow>>>, FactsError> {
+        match self.signed_rows(keys).await? {
+            Some(found) => Ok(found),
+            None => Ok(directory::look_up(self.client(), keys).await?.into_iter().map(facts).collect()),
+        }
+    }
+
+    /// As [`Self::look_up`], but returns `None` after a fallback. The oldest coordinators have no directory either.
+    pub async fn signed_rows(&self, keys: &[Lookup]) -> Result<Option<Vec<Vec<Fact<HolderRow>>>>, FactsError> {
+        let rows = |answer| if let Answer::Credentials(rows) = answer { Some(facts(rows)) } else { None };
+        self.typed(keys, Question::Credentials, rows).await
+    }
+
+    /// Returns a credential. For a holder it is the current one, or else a destroyed one.
+    pub async fn credential(&self, named: &CredentialRef) -> Result<Fact<HolderRow>, FactsError> {
+        let found = self.look_up(&[named.lookup()]).await?.into_iter().flatten().next();
+        Ok(found.ok_or_else(|| DirectoryError::Unknown { id: named.to_string() })?)
+    }
+
+    /// Returns a credential's subject.
+    pub async fn subject(&self, credential: CredentialId) -> Result<Fact<SubjectFields>, FactsError> {
+        match self.by_id(&[credential]).await?.remove(&credential) {
+            Some(row) => Ok(Fact(row.0.subject)),
+            None if self.is_unverified() => Ok(Fact(self.client().credential(credential).await?.subject)),
+            None => Err(DirectoryError::Unknown { id: credential.to_string() }.into()),
+        }
+    }
+
+    /// Returns those of the credentials that the nodes sign for. It is empty after a fallback.
+    pub async fn by_id(
+        &self,
+        credentials: &[CredentialId],
+    ) -> Result<BTreeMap<CredentialId, Fact<HolderRow>>, FactsError> {
+        let keys: Vec<Lookup> = credentials.iter().copied().map(Lookup::Credential).collect();
+        Ok(self.signed_rows(&keys).await?.into_iter().flatten().flatten().map(|row| (row.credential, row)).collect())
+    }
+
+    /// As [`Self::by_id`], for the names beside a stop: it is also empty if the facts are not there at once.
+    pub async fn by_id_at_once(&self, credentials: &[CredentialId]) -> BTreeMap<CredentialId, Fact<HolderRow>> {
+        let found = tokio::time::timeout(NAMES_DEADLINE, self.by_id(credentials)).await;
+        found.ok().and_then(Result::ok).unwrap_or_default()
+    }
+
+    /// Returns the nodes that took shares of each credential's key, or `None` after a fallback.
+    pub async fn shares(&self, ids: &[CredentialId]) -> Result<Option<Vec<Fact<Vec<NodeId>>>>, FactsError> {
+        let nodes = |answer| if let Answer::Shares(nodes) = answer { Some(Fact(nodes)) } else { None };
+        self.typed(ids, Question::Shares, nodes).await
+    }
+
+    /// Returns those of the facilities that were enrolled.
+    pub async fn facilities(&self, ids: &[Name]) -> Result<Vec<Fact<FacilityRow>>, FactsError> {
+        let row = |answer| if let Answer::Facility(row) = answer { Some(row) } else { None };
+        Ok(match self.typed(ids, Question::Facility, row).await? {
+            Some(rows) => facts(rows.into_iter().flatten()),
+            None => facts(directory::facilities_by_id(self.client(), ids).await?),
+        })
+    }
+
+    /// Returns those of the terminals that were enrolled.
+    pub async fn terminals(&self, ids: &[TerminalId]) -> Result<Vec<Fact<TerminalRow>>, FactsError> {
+        let row = |answer| if let Answer::Terminal(row) = answer { Some(row) } else { None };
+        Ok(match self.typed(ids, Question::Terminal, row).await? {
+            Some(rows) => facts(rows.into_iter().flatten()),
+            None => facts(directory::terminals_by_id(self.client(), ids).await?),
+        })
+    }
+
+    /// Returns an object's version. With a version of its own choice, a coordinator could keep an approved order until
+    /// the object has changed.
+    pub async fn version(&self, object: &ObjectRef) -> Result<Fact<ObjectVersion>, FactsError> {
+        let version = |answer| if let Answer::Version(version) = answer { Some(version) } else { None };
+        let signed = self.typed(std::slice::from_ref(object), Question::Version, version).await?;
+        Ok(Fact(match signed.and_then(|mut versions| versions.pop()) {
+            Some(version) => version,
+            None => self.client().object_version(object).await?,
+        }))
+    }
+
+    async fn typed<K: Clone + Sync, T>(
+        &self,
+        keys: &[K],
+        question: fn(K) -> Question,
+        value: fn(Answer) -> Option<T>,
+    ) -> Result<Option<Vec<T>>, FactsError> {
+        let questions: Vec<Question> = keys.iter().cloned().map(question).collect();
+        let Some(answers) = self.ask(&questions).await? else { return Ok(None) };
+        Ok(Some(answers.into_iter().map(value).collect::<Option<_>>().ok_or(DirectoryError::Unexpected)?))
+    }
+}
+
+fn facts<T>(values: impl IntoIterator<Item = T>) -> Vec<Fact<T>> {
+    values.into_iter().map(Fact).collect()
+}

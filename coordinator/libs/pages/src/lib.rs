@@ -1,0 +1,22 @@
+//! What the pages of the agent, the gateway, the console and the report share.
+//!
+//! | to write | use |
+//! |---|---|
+//! | a fixed text | [`Language::pick`], [`Text`] or [`text!`] |
+//! | a new error or reason that doctors or desk staff read | [`messages!`], with its facts as fields |
+//! | the Japanese of an error that has causes | [`Explain`] |
+//! | the name of a thing | [`glossary`] |
+//!
+//! Logs, JSON and the command line stay English.
+
+mod explain;
+pub mod forms;
+pub mod glossary;
+mod language;
+pub mod loopback;
+mod messages;
+mod problems;
+
+pub use explain::{Explain, chain};
+pub use language::{Language, Text, grouped};
+pub use messages::Localize;
