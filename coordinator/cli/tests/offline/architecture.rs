@@ -217,6 +217,19 @@ fn the_registrar_does_not_link_the_desk() {
 }
 
 #[test]
+fn agent_and_gateway_use_only_their_shared_modules() {
+    for (path, code) in product_code("facility/agent") {
+        for side in ["agent", "gateway"] {
+            assert!(
+                path.starts_with(side) || !code.contains(&format!("crate::{side}::")),
+                "{} uses {side}",
+                path.display()
+            );
+        }
+    }
+}
+
+#[test]
 fn the_client_and_the_desk_name_no_option() {
     for (path, code) in ["libs/client", "libs/sheet", "ca/facts", "ca/desk"].into_iter().flat_map(product_code) {
         let names_option = |line: &&str| {
@@ -230,7 +243,12 @@ fn the_client_and_the_desk_name_no_option() {
 fn no_module_of_the_coordinator_crates_imports_one_above_it() {
     for directory in CRATES {
         let mut imports = BTreeMap::<String, BTreeSet<String>>::new();
-        for (path, code) in product_code(directory) {
+        for (mut path, mut code) in product_code(directory) {
+            // The modules in the agent's folders count one by one.
+            for folder in ["shared", "agent"] {
+                code = code.replace(&format!("crate::{folder}::"), "crate::");
+                path = path.strip_prefix(folder).unwrap_or(&path).to_owned();
+            }
             let top = path.iter().next().and_then(|top| Path::new(top).file_stem()).expect("a file has a name");
             let module = top.to_string_lossy().into_owned();
             let is_top_level = path.iter().count() == 1 || (path.iter().count() == 2 && path.ends_with("mod.rs"));

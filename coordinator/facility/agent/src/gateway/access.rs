@@ -11,11 +11,11 @@ use warifu_protocol::transport::KnownKeys;
 use warifu_protocol::{Name, SpkiHash};
 
 use super::config::ApplicationConfig;
-use crate::config::inconsistent;
-use crate::description::FACILITY_HEADER;
-use crate::error::AgentError;
-use crate::error_body::{Code, ErrorBody};
-use crate::guard::{is_at, issue_token, read_token, token_digest};
+use crate::shared::config::inconsistent;
+use crate::shared::description::FACILITY_HEADER;
+use crate::shared::error::AgentError;
+use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::tokens::{is_at, issue_token, read_token, token_digest};
 
 /// An application that may call the gateway.
 pub(super) struct Application {

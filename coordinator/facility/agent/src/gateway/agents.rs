@@ -17,14 +17,14 @@ use warifu_protocol::{Blob, CardClosing, Name, Sha256, card_closing_message};
 
 use super::logins::Standing;
 use super::state::{Facility, Gateway};
-use crate::app::run_to_completion;
-use crate::cards::card_hash;
-use crate::error_body::{Code, ErrorBody};
-use crate::login::Offer;
-use crate::login_steps::{
+use crate::shared::cards::card_hash;
+use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::login::Offer;
+use crate::shared::login_steps::{
     CLOSING, CardSession, FIELDS, Fields, FieldsRequest, Next, Nonce, SESSIONS, SIGNATURE, SessionsRequest,
     SignatureRequest,
 };
+use crate::shared::server::run_to_completion;
 
 pub(super) fn routes() -> Router<Arc<Gateway>> {
     Router::new()

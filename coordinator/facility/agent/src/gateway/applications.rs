@@ -13,8 +13,8 @@ use warifu_protocol::transport::spki_hash;
 use warifu_protocol::{Name, SpkiHash};
 
 use super::state::Gateway;
-use crate::api::Tenant;
-use crate::error_body::{Code, ErrorBody};
+use crate::shared::api::Tenant;
+use crate::shared::error_body::{Code, ErrorBody};
 
 /// An application at one of its facilities.
 struct Caller {

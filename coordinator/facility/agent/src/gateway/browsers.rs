@@ -17,11 +17,11 @@ use warifu_protocol::{Name, Sha256};
 
 use super::logins::Finished;
 use super::state::Gateway;
-use crate::app::run_to_completion;
-use crate::error_body::{Code, ErrorBody};
-use crate::login_steps::{ARRIVE, BEGIN, CONFIRM, FINISH, Nonce, PIN, url};
-use crate::page_texts::Texts;
-use crate::pages::{page, refusal, style};
+use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::layout::{page, refusal, style};
+use crate::shared::login_steps::{ARRIVE, BEGIN, CONFIRM, FINISH, Nonce, PIN, url};
+use crate::shared::page_texts::Texts;
+use crate::shared::server::run_to_completion;
 
 pub(super) fn routes() -> Router<Arc<Gateway>> {
     Router::new()

@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use warifu_protocol::{CredentialId, Name, SpkiHash};
 
-use crate::config::{
+use crate::shared::config::{
     ALLOWED_WITHOUT_CARDS, AgentConfig, CoordinatorsConfig, HolderConfig, directory_of, gateway_url, inconsistent,
     listen_default, origin_of, read,
 };
-use crate::error::AgentError;
+use crate::shared::error::AgentError;
 
 /// The contents of `gateway.toml`. Relative paths are resolved against the file's directory.
 #[derive(Clone, Debug, Serialize, Deserialize)]

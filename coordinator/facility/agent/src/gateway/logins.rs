@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use warifu_protocol::{Blob, Name, Sha256, UnixMillis};
 
 use super::links::Link;
-use crate::error_body::{Code, ErrorBody};
-use crate::login_steps::Nonce;
+use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::login_steps::Nonce;
 
 /// Logins by the hash of their ticket. `O` is an offer: a statement for one card, with its session key.
 pub(super) struct Logins<O>(BTreeMap<Sha256, Login<O>>);

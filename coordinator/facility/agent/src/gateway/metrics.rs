@@ -6,7 +6,7 @@ use warifu_https::Validity;
 use warifu_metrics::{HistogramVec, IntCounterVec, IntGauge, IntGaugeVec, Registry, whole};
 use warifu_protocol::Name;
 
-use crate::sessions::Agent;
+use crate::shared::sessions::Agent;
 
 /// The metrics of one gateway. No label names a holder.
 pub(super) struct Metrics {

@@ -33,16 +33,16 @@ use super::logins::Logins;
 use super::metrics::Metrics;
 use super::state::{Facility, Gateway};
 use super::{agents, applications, browsers};
-use crate::api::with_fallbacks;
-use crate::body::Bodies;
-use crate::config::inconsistent;
-use crate::description::{self, OPENAPI_PATH};
-use crate::error::AgentError;
-use crate::error_body::ErrorBody;
-use crate::guard::TOKENS_DIRECTORY;
-use crate::messages::HOURS_DEFAULT;
-use crate::serve::{listen, serve};
-use crate::sessions::{Agent, lock_state};
+use crate::shared::api::with_fallbacks;
+use crate::shared::body::Bodies;
+use crate::shared::config::inconsistent;
+use crate::shared::description::{self, OPENAPI_PATH};
+use crate::shared::error::AgentError;
+use crate::shared::error_body::ErrorBody;
+use crate::shared::messages::HOURS_DEFAULT;
+use crate::shared::server::{listen, serve};
+use crate::shared::sessions::{Agent, lock_state};
+use crate::shared::tokens::TOKENS_DIRECTORY;
 
 /// A running gateway. Dropping it stops the gateway at once.
 pub struct Running {

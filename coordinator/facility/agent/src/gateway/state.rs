@@ -14,12 +14,12 @@ use super::access::Applications;
 use super::links::{Link, LinkKey};
 use super::logins::Logins;
 use super::metrics::Metrics;
-use crate::api::{self, with_fallbacks};
-use crate::body::Bodies;
-use crate::error_body::{Code, ErrorBody};
-use crate::login::Offer;
-use crate::login_steps::{BEGIN, url};
-use crate::sessions::Agent;
+use crate::shared::api::{self, with_fallbacks};
+use crate::shared::body::Bodies;
+use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::login::Offer;
+use crate::shared::login_steps::{BEGIN, url};
+use crate::shared::sessions::Agent;
 
 /// A gateway.
 pub(super) struct Gateway {

@@ -1,0 +1,17 @@
+//! The state of the agent's pages.
+
+use std::sync::Arc;
+
+use tracing::Instrument as _;
+use warifu_pages::forms::Forms;
+
+use crate::agent::guard::Guard;
+use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::sessions::Agent;
+
+/// The state of a terminal's pages.
+pub(crate) struct App {
+    pub(crate) agent: Arc<Agent>,
+    pub(crate) guard: Arc<Guard>,
+    pub(crate) forms: Forms,
+}

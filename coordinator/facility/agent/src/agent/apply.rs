@@ -1,0 +1,249 @@
+//! The page on which a holder applies for a credential with her card. The agent sends the application to the registrar
+//! and keeps nothing of it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::{Form, Path, Query, State};
+use axum::response::{IntoResponse as _, Redirect, Response};
+use http::{HeaderMap, StatusCode};
+use maud::{Markup, html};
+use serde::Deserialize;
+use tokio::task::block_in_place;
+use warifu_application::{
+    Applicant, FieldError, Licence, RegistrarClient, RegistrarError, Stage, Standing, Submission, cms,
+};
+use warifu_client::card::{CardError, Pin, kind_of_card, open_card, open_signature_card};
+use warifu_client::clock::now;
+use warifu_client::connection::Connection;
+use warifu_client::error::chain;
+use warifu_pages::Language;
+use warifu_protocol::{Blob, Sha256};
+use zeroize::Zeroizing;
+
+use crate::agent::app::App;
+use crate::agent::pages::{PageQuery, home_address, label, notice};
+use crate::shared::cards::present;
+use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::layout::{localized, page};
+use crate::shared::page_texts::Texts;
+
+/// A text in Japanese and in English.
+type Text = (&'static str, &'static str);
+
+const TITLE: Text = ("署名用の鍵を申請する", "Apply for a signing key");
+const NAME: Text = ("氏名", "Name");
+const LATIN_NAME: Text = ("ローマ字氏名", "Name in Latin letters");
+const LICENCE: Text = ("資格", "Licence");
+const NUMBER: Text = ("登録番号", "Registration number");
+const REGISTERED: Text = ("登録年月日", "Date of registration");
+const BORN: Text = ("生年月日", "Date of birth");
+const PIN: Text = ("利用者証明用の暗証番号", "PIN for user authentication");
+const PASSWORD: Text = ("署名用パスワード", "Signature password");
+
+/// Longer than the registrar waits for a licence register.
+const REQUEST_DEADLINE: Duration = Duration::from_secs(30);
+const REFRESH_SECONDS: u32 = 20;
+
+/// The fields of the form.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Fields {
+    form: String,
+    lang: Option<String>,
+    holder: String,
+    name: String,
+    latin_name: String,
+    licence: String,
+    number: String,
+    registered: String,
+    born: String,
+    pin: Zeroizing<String>,
+    password: Zeroizing<String>,
+}
+
+/// Renders the link to the page, if a registrar is configured.
+pub(crate) fn link(app: &App, language: Language) -> Markup {
+    html! {
+        @if app.agent.config.registrar.is_some() { p { a href={ "/apply?lang=" (language.code()) } { (language.of_pair(TITLE)) } } }
+    }
+}
+
+/// Shows the empty form.
+pub(crate) async fn ask(State(app): State<Arc<App>>, Query(query): Query<PageQuery>, headers: HeaderMap) -> Response {
+    let language = Language::negotiate(query.lang.as_deref(), &headers);
+    match registrar(&app, language) {
+        Ok(_) => form(&app, language, &Fields::default(), None).into_response(),
+        Err(text) => (StatusCode::NOT_FOUND, notice(language, &text)).into_response(),
+    }
+}
+
+/// Signs and sends an application. Each PIN is tried once.
+pub(crate) async fn send(State(app): State<Arc<App>>, headers: HeaderMap, Form(fields): Form<Fields>) -> Response {
+    let language = Language::negotiate(fields.lang.as_deref(), &headers);
+    let outcome = match app.forms.take(&fields.form) {
+        true => apply(&app, language, &fields).await,
+        false => Err(Texts::of(language).form_used.to_owned()),
+    };
+    match outcome {
+        Ok(standing) => Redirect::to(&format!("/apply/{}?lang={}", standing.id, language.code())).into_response(),
+        Err(text) => (StatusCode::UNPROCESSABLE_ENTITY, form(&app, language, &fields, Some(&text))).into_response(),
+    }
+}
+
+async fn apply(app: &App, language: Language, fields: &Fields) -> Result<Standing, String> {
+    let wrong = |field: Text| {
+        language.of_pair((
+            format!("「{}」の入力内容を確認してください。", field.0),
+            format!("Check the field “{}”.", field.1),
+        ))
+    };
+    let unknown = || localized(language, &ErrorBody::new(Code::HolderUnknown));
+    let path = &match fields.holder.parse().ok().and_then(|name| app.agent.holder(&name).ok()) {
+        Some(holder) => app.agent.card_of(&holder).to_owned(),
+        None if app.agent.config.holders_by_card => block_in_place(|| present(&app.agent.config.cards)).to_owned(),
+        None => return Err(unknown()),
+    };
+    let applicant = Applicant::new(
+        &fields.name,
+        &fields.latin_name,
+        fields.licence.parse().map_err(|_| wrong(LICENCE))?,
+        fields.number.parse().map_err(|_| wrong(NUMBER))?,
+        fields.registered.parse().map_err(|_| wrong(REGISTERED))?,
+        Some(fields.born.trim())
+            .filter(|text| !text.is_empty())
+            .map(str::parse)
+            .transpose()
+            .map_err(|_| wrong(BORN))?,
+    );
+    let applicant = applicant.map_err(|error| wrong(if error == FieldError::Name { NAME } else { LATIN_NAME }))?;
+    let pin = Pin::new(fields.pin.to_string()).map_err(|_| wrong(PIN))?;
+    let password = Pin::new(fields.password.to_string()).map_err(|_| wrong(PASSWORD))?;
+    // The registrar is asked first, so that no PIN is tried while it is unreachable.
+    let registrar = registrar(app, language)?;
+    let credential = registrar.credential_of(applicant.licence, &applicant.registration_number).await;
+    let credential = credential.map_err(|error| failure(language, &error))?;
+    let of_card = |field: Text, error: &CardError| {
+        format!("{}: {}", language.of_pair(field), localized(language, &ErrorBody::from(error)))
+    };
+    let application = block_in_place(|| {
+        let mut card = open_card(path, None)?;
+        let kind = kind_of_card(path, card.as_ref());
+        applicant.fill_in(app.agent.cluster.cluster, credential, kind, card.as_mut(), &pin, now())
+    });
+    let file = application.map_err(|error| of_card(PIN, &error))?.to_bytes();
+    let signed = block_in_place(|| cms::sign(&file, open_signature_card(path, &password)?.as_mut(), &password));
+    let submission = Submission { cms: Blob(signed.map_err(|error| of_card(PASSWORD, &error))?), application: None };
+    registrar.submit(&submission).await.map_err(|error| failure(language, &error))
+}
+
+/// Shows the state of an application.
+pub(crate) async fn standing(
+    State(app): State<Arc<App>>,
+    Path(id): Path<Sha256>,
+    Query(query): Query<PageQuery>,
+    headers: HeaderMap,
+) -> Markup {
+    let language = Language::negotiate(query.lang.as_deref(), &headers);
+    let ask = async { registrar(&app, language)?.standing(id).await.map_err(|error| failure(language, &error)) };
+    let standing = match ask.await {
+        Ok(standing) => standing,
+        Err(text) => return notice(language, &text),
+    };
+    let content = html! {
+        h2 { (language.pick("申請の状況", "Your application")) }
+        @if let Some(refusal) = &standing.refusal {
+            p.banner.bad role="alert" { (language.of_pair((refusal.japanese(), refusal.english()))) }
+        } @else {
+            p.banner.good role="status" { (language.pick("受付済み：", "Received: ")) (language.of_pair(standing.stage.texts())) }
+            p { (language.of_pair((
+                "ほかに手続きは要りません。完了すると、同じカードでログインして署名できます。",
+                "You need do nothing more. When it is ready, log in with the same card and sign.",
+            ))) }
+        }
+        p.quiet { (language.pick("受付番号 ", "Reference ")) code { (id) } }
+        p { a href=(home_address(language)) { (Texts::of(language).go_back) } }
+    };
+    let path = format!("/apply/{id}");
+    let again = format!("{path}?lang={}", language.code());
+    let refresh = Stage::OPEN.contains(&standing.stage).then_some((REFRESH_SECONDS, again.as_str()));
+    page(language, refresh, (&path, &[]), &content)
+}
+
+fn form(app: &App, language: Language, fields: &Fields, failure: Option<&str>) -> Markup {
+    let by_card = app.agent.config.holders_by_card;
+    let caption = |title: Text, help: Text| html! { (language.of_pair(title)) span.quiet { (language.of_pair(help)) } };
+    let input = |title: Text, help: Text, name: &str, value: &str| {
+        html! { label { (caption(title, help)) input name=(name) value=(value) maxlength="100" required[title != BORN]; } }
+    };
+    let secret = |title: Text, help: Text, name: &str| {
+        html! { label { (caption(title, help)) input type="password" name=(name) maxlength="64" autocomplete="off" required; } }
+    };
+    let content = html! {
+        @if let Some(text) = failure { p.banner.bad role="alert" { (text) } }
+        h2 { (language.of_pair(TITLE)) }
+        form.sheet.apply method="post" action="/apply" autocomplete="off" {
+            p { (language.of_pair((
+                "カードで申請書に電子署名し、登録局に送ります。署名用電子証明書に記録された住所と生年月日も登録局に届きます。",
+                "Your card signs the application, and the agent sends it to the registration authority. That authority also \
+                 receives the address and the birth date in your signature certificate.",
+            ))) }
+            input type="hidden" name="lang" value=(language.code());
+            input type="hidden" name="form" value=(app.forms.issue());
+            label {
+                (language.pick("申請者", "Applicant"))
+                select name="holder" required[!by_card] {
+                    option value="" { @if by_card { (language.pick("リーダー上のカードの本人", "The owner of the card on the reader")) } }
+                    @for holder in app.agent.config.holders.iter().map(|holder| &holder.name) {
+                        option value=(holder) selected[holder.as_str() == fields.holder] { (label(app, holder)) }
+                    }
+                }
+            }
+            (input(NAME, ("免許証のとおりに", "As on your licence"), "name", &fields.name))
+            (input(LATIN_NAME, ("例：Hanako Shiken", "For example, Hanako Shiken"), "latin_name", &fields.latin_name))
+            label {
+                (language.of_pair(LICENCE))
+                select name="licence" required {
+                    option value="" {}
+                    @for licence in Licence::ALL {
+                        option value=(licence) selected[licence.texts().1 == fields.licence] { (language.of_pair(licence.texts())) }
+                    }
+                }
+            }
+            (input(NUMBER, ("例：123456", "For example, 123456"), "number", &fields.number))
+            (input(REGISTERED, ("例：平成22年4月1日、2010/4/1", "For example, 2010-04-01"), "registered", &fields.registered))
+            (input(BORN, ("HPKI カードの場合のみ", "Only with an HPKI card"), "born", &fields.born))
+            (secret(PIN, ("マイナンバーカードでは数字4桁", "4 digits on a My Number Card"), "pin"))
+            (secret(PASSWORD, ("マイナンバーカードでは英大文字と数字の6～16文字", "6 to 16 capital letters and digits on a My Number Card"), "password"))
+            button { (language.pick("署名して申請する", "Sign and apply")) }
+        }
+        p { a href=(home_address(language)) { (Texts::of(language).go_back) } }
+    };
+    page(language, None, ("/apply", &[]), &content)
+}
+
+fn registrar(app: &App, language: Language) -> Result<RegistrarClient, String> {
+    let config = &app.agent.config;
+    let absent = ("この端末には申請先が設定されていません。", "No registrar is configured on this machine.");
+    let registrar = config.registrar.as_ref().ok_or_else(|| language.of_pair(absent).to_owned())?;
+    let connection = Connection {
+        url: Some(registrar.url.clone()),
+        ca: Some(registrar.ca.clone()),
+        certificate: Some(config.coordinators.certificate.clone()),
+        key: Some(config.coordinators.key.clone()),
+        proxy: config.coordinators.proxy.as_deref().and_then(|proxy| proxy.parse().ok()),
+        timeout: REQUEST_DEADLINE,
+    };
+    block_in_place(|| RegistrarClient::new(&connection)).map_err(|error| failure(language, &error))
+}
+
+fn failure(language: Language, error: &RegistrarError) -> String {
+    if let RegistrarError::Refused(refusal) = error {
+        return language.of_pair((refusal.japanese(), refusal.english()));
+    }
+    let text = (
+        "登録局で処理できませんでした。しばらくしてからもう一度お試しください。",
+        "The registrar could not serve the request. Try again later.",
+    );
+    format!("{} ({})", language.of_pair(text), chain(error))
+}

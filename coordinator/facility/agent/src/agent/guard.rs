@@ -1,0 +1,194 @@
+//! Access control. The agent serves local applications that have a token, and its own pages. Other web pages must be
+//! able neither to sign nor to learn who the holders are.
+
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use axum::extract::{Request, State};
+use axum::middleware::Next;
+use axum::response::{IntoResponse as _, Response};
+use http::header::{
+    ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN, ORIGIN, VARY,
+};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
+use parking_lot::Mutex;
+use warifu_client::files::{self, FileError, MODE_SECRET};
+use warifu_pages::loopback::{OwnNames, protect_page, protect_response};
+use warifu_protocol::Name;
+use warifu_protocol::canonical::sha256;
+
+use crate::shared::config::AgentConfig;
+use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::tokens::{TOKENS_DIRECTORY, is_at, issue_token, token_digest};
+
+/// The hosts, origins and tokens that the agent accepts.
+#[derive(Debug)]
+pub(crate) struct Guard {
+    names: OwnNames,
+    /// Origins of web pages that may call.
+    origins: Vec<String>,
+    /// SHA-256 of each application's token, so that the timing of a comparison reveals nothing.
+    tokens: Vec<[u8; 32]>,
+    /// Time at which a refusal was last logged.
+    logged: Mutex<Option<Instant>>,
+}
+
+impl Guard {
+    /// Reads the applications' tokens, and generates those that are missing.
+    pub(crate) fn open(config: &AgentConfig) -> Result<Self, FileError> {
+        let directory = config.state.join(TOKENS_DIRECTORY);
+        files::make_directory(&directory)?;
+        let command: Name = COMMAND.parse().expect("a name");
+        let tokens = config.applications.iter().chain([&command]);
+        let tokens = tokens.map(|application| Ok(sha256(issue_token(&directory, application)?.as_bytes())));
+        let tokens = tokens.collect::<Result<_, FileError>>()?;
+        Ok(Self { origins: config.origins.clone(), tokens, ..Self::for_pages(config.listen) })
+    }
+
+    /// Returns a guard that accepts no application.
+    pub(crate) fn for_pages(listen: SocketAddr) -> Self {
+        Self { names: OwnNames::of(listen), origins: Vec::new(), tokens: Vec::new(), logged: Mutex::default() }
+    }
+
+    /// Returns true if a page of this origin may send requests to this path and read the responses.
+    fn allows(&self, origin: &HeaderValue, path: &str) -> bool {
+        self.names.has_origin(origin)
+            || (path.starts_with(API_PREFIX) && self.origins.iter().any(|allowed| allowed == origin))
+    }
+
+    fn log_refusal(&self, failure: &ErrorBody, origin: Option<&HeaderValue>) {
+        let mut logged = self.logged.lock();
+        if logged.is_none_or(|at| at.elapsed() >= LOG_PAUSE) {
+            *logged = Some(Instant::now());
+            let origin = origin.and_then(|origin| origin.to_str().ok());
+            tracing::warn!(code = failure.code, origin, "refused a request");
+        }
+    }
+
+    fn check(&self, method: &Method, path: &str, headers: &HeaderMap) -> Result<(), ErrorBody> {
+        if !self.names.has_host_of(headers) {
+            return Err(ErrorBody::new(Code::PageRefused));
+        }
+        let is_api = path.starts_with(API_PREFIX);
+        if headers.get(ORIGIN).is_some_and(|origin| !self.allows(origin, path)) {
+            return Err(ErrorBody::new(Code::PageRefused));
+        }
+        // A CORS preflight request has no token.
+        if !is_api || method == Method::OPTIONS {
+            return Ok(());
+        }
+        if token_digest(headers).is_some_and(|token| self.tokens.contains(&token)) {
+            Ok(())
+        } else {
+            Err(ErrorBody::new(Code::ApplicationUnknown))
+        }
+    }
+
+    /// Returns true if the PIN page may redirect to this URL after a login.
+    pub(crate) fn may_return_to(&self, url: &str) -> bool {
+        self.names.origins().chain(self.origins.iter().cloned()).any(|origin| is_at(url, &origin))
+    }
+}
+
+/// Passes a request to its handler or refuses it, and adds the CORS and security headers to the response.
+pub(crate) async fn guard(State(guard): State<Arc<Guard>>, request: Request, next: Next) -> Response {
+    let (method, origin) = (request.method().clone(), request.headers().get(ORIGIN).cloned());
+    let is_api = request.uri().path().starts_with(API_PREFIX);
+    let reader = origin.clone().filter(|origin| guard.allows(origin, request.uri().path()));
+    let mut response = match guard.check(&method, request.uri().path(), request.headers()) {
+        Err(failure) => {
+            guard.log_refusal(&failure, origin.as_ref());
+            failure.into_response()
+        }
+        Ok(()) if is_api && method == Method::OPTIONS => StatusCode::NO_CONTENT.into_response(),
+        Ok(()) => next.run(request).await,
+    };
+    let headers = response.headers_mut();
+    protect_response(headers);
+    if is_api {
+        let mut set = |name, value: &'static str| headers.insert(name, HeaderValue::from_static(value));
+        set(ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, DELETE");
+        set(ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type");
+        set(VARY, "origin");
+        if let Some(origin) = reader {
+            if method == Method::OPTIONS {
+                set(ALLOW_PRIVATE_NETWORK, "true");
+            }
+            headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);
+        }
+    } else {
+        protect_page(headers);
+    }
+    response
+}
+
+/// Chromium asks for it before a page on the internet may call this machine (Private Network Access).
+const ALLOW_PRIVATE_NETWORK: HeaderName = HeaderName::from_static("access-control-allow-private-network");
+/// Any web page can cause refusals, and must not fill the log with them.
+const LOG_PAUSE: Duration = Duration::from_secs(10);
+/// Prefix of the API's paths.
+const API_PREFIX: &str = "/v1/";
+/// The application name of `warifu terminal sign`.
+pub(crate) const COMMAND: &str = "command";
+
+#[cfg(test)]
+mod tests {
+    use http::header::{AUTHORIZATION, HOST};
+
+    use super::*;
+
+    #[test]
+    fn only_local_applications_and_the_agents_own_pages_are_accepted() {
+        let guard = Guard {
+            names: OwnNames::of(([127, 0, 0, 1], 1).into()),
+            origins: vec!["https://ehr.example".to_owned()],
+            tokens: vec![sha256(b"good")],
+            logged: Mutex::default(),
+        };
+        let check = |path: &str, headers: &[(HeaderName, &'static str)]| {
+            let headers = headers.iter().map(|(name, value)| (name.clone(), HeaderValue::from_static(value))).collect();
+            guard.check(&Method::POST, path, &headers).map_err(|failure| failure.code)
+        };
+        let (here, good) = ((HOST, "127.0.0.1:1"), (AUTHORIZATION, "Bearer good"));
+        assert_eq!(check("/v1/sign", &[here.clone(), good.clone()]), Ok(()));
+        assert_eq!(check("/v1/sign", &[here.clone(), good.clone(), (ORIGIN, "https://ehr.example")]), Ok(()));
+        assert_eq!(check("/login", &[here.clone(), (ORIGIN, "http://localhost:1")]), Ok(()), "its own page");
+        assert_eq!(check("/v1/sign", &[(HOST, "LOCALHOST:1"), (AUTHORIZATION, "bearer good")]), Ok(()));
+        let refused = |code: &str| Err(code.to_owned());
+        for token in ["Bearer bad", "Bearer ", "Basic good", "good", ""] {
+            assert_eq!(
+                check("/v1/sign", &[here.clone(), (AUTHORIZATION, token)]),
+                refused("application-unknown"),
+                "{token}"
+            );
+        }
+        for origin in ["https://evil.example", "null", "http://127.0.0.1:2", "https://ehr.example.evil"] {
+            assert_eq!(
+                check("/v1/sign", &[here.clone(), good.clone(), (ORIGIN, origin)]),
+                refused("page-refused"),
+                "{origin}"
+            );
+            assert_eq!(check("/login", &[here.clone(), (ORIGIN, origin)]), refused("page-refused"), "{origin}");
+        }
+        assert_eq!(
+            check("/login", &[here, (ORIGIN, "https://ehr.example")]),
+            refused("page-refused"),
+            "a PIN is for the agent's page alone"
+        );
+        for host in ["evil.example", "127.0.0.1", "127.0.0.1:2", ""] {
+            assert_eq!(check("/v1/sign", &[(HOST, host), good.clone()]), refused("page-refused"), "{host}");
+        }
+        assert_eq!(check("/", &[]), refused("page-refused"));
+        for (url, may) in [
+            ("https://ehr.example/day?x=1", true),
+            ("http://localhost:1", true),
+            ("https://ehr.example.evil/", false),
+            ("https://ehr.example@evil/", false),
+            ("javascript:alert(1)", false),
+        ] {
+            assert_eq!(guard.may_return_to(url), may, "{url}");
+        }
+    }
+}

@@ -1,0 +1,237 @@
+//! The status page for reception staff. It refreshes automatically.
+
+use std::sync::Arc;
+
+use axum::extract::{Query, State};
+use http::HeaderMap;
+use maud::{Markup, html};
+use warifu_client::clock::now;
+use warifu_pages::Language;
+use warifu_protocol::{DocumentId, DocumentKind, Name};
+
+use crate::agent::app::App;
+use crate::agent::pages::{HOME, PageQuery, certificate, clock_time, day, home_address, label};
+use crate::shared::activity::Wait;
+use crate::shared::error_body::ErrorBody;
+use crate::shared::layout::{localized, page};
+use crate::shared::messages::StatusResponse;
+use crate::shared::page_texts::Texts;
+use crate::shared::result_cache::Metadata;
+use crate::{apply, relay};
+
+pub(crate) async fn home(State(app): State<Arc<App>>, Query(query): Query<PageQuery>, headers: HeaderMap) -> Markup {
+    let language = Language::negotiate(query.lang.as_deref(), &headers);
+    let (status, signed) = (app.agent.status().await, app.agent.results.signed_today(now()));
+    let mut waiting = Vec::new();
+    for (folder, state) in &app.agent.folders {
+        let file = |(id, wait): &(Option<DocumentId>, Wait)| (&folder.holder, id.clone(), *wait);
+        waiting.extend(state.lock().waiting.iter().map(file));
+    }
+    let content = html! {
+        (banners(&app, &status, &waiting, language))
+        (signers(&app, &status, language))
+        (waiting_files(&app, &waiting, language))
+        (not_signed(&app, &waiting, language))
+        (today(&app, &signed, language))
+        (apply::link(&app, language))
+        @if !app.agent.config.gateways.is_empty() { (relay::logout_link(language)) }
+    };
+    page(language, Some((REFRESH_SECONDS, &home_address(language))), HOME, &content)
+}
+
+/// A file in a folder of this holder.
+type Waiting<'a> = (&'a Name, Option<DocumentId>, Wait);
+
+/// Renders a banner for each problem that blocks signing or soon will, or one that says that there is none.
+fn banners(app: &App, status: &StatusResponse, waiting: &[Waiting<'_>], language: Language) -> Markup {
+    let texts = Texts::of(language);
+    let for_support = |detail: &str| html! { details { summary { (texts.for_support) } (detail) } };
+    let mut problems = Vec::new();
+    if !status.cluster.reachable {
+        problems.push(html! { (texts.unreachable) });
+    } else if !status.cluster.reasons.is_empty() {
+        problems.push(html! { (texts.cluster_problem) (for_support(&status.cluster.reasons.join("; "))) });
+    }
+    if status.clock_wrong {
+        problems.push(html! { (texts.clock) });
+    }
+    for folder in &status.folders {
+        if let Some(problem) = &folder.problem {
+            problems.push(html! { (texts.folder_unusable) (folder.path) (for_support(problem)) });
+        }
+    }
+    for state in app.agent.holders() {
+        let holder = &state.config.name;
+        let session = state.session();
+        let problem = match session.filter(|session| session.is_nearly_used_up()).map(|session| session.remaining()) {
+            Some(0) => localized(language, &ErrorBody::session_used_up()),
+            Some(remaining) => format!("{}{remaining}{}", texts.few_left[0], texts.few_left[1]),
+            None if waiting.iter().any(|(whose, _, wait)| *whose == holder && *wait == Wait::Login) => {
+                texts.files_wait.to_owned()
+            }
+            None => continue,
+        };
+        problems.push(html! { (label(app, holder)) ": " (problem) });
+    }
+    html! {
+        @for problem in &problems { div.banner.bad role="status" { (problem) } }
+        @if problems.is_empty() {
+            p.banner.good role="status" { @if status.sessions.is_empty() { (texts.nobody) } @else { (texts.all_well) } }
+        }
+    }
+}
+
+fn signers(app: &App, status: &StatusResponse, language: Language) -> Markup {
+    let texts = Texts::of(language);
+    // All forms share one token, because the page refreshes often and must not evict the tokens of PIN pages.
+    let form = app.forms.issue();
+    html! {
+        h2 { (texts.signers) }
+        @for state in app.agent.holders() {
+            @let holder = &state.config.name;
+            @let session = status.sessions.iter().find(|session| session.holder == *holder);
+            @let no_card = status.cards.iter().find(|card| card.holder == *holder).and_then(|card| card.failure.as_ref());
+            section.card {
+                div {
+                    p { strong { (label(app, holder)) } }
+                    p.quiet {
+                        @if let Some(session) = session {
+                            (texts.logged_in_until[0]) (clock_time(session.not_after)) (texts.logged_in_until[1])
+                            @if session.renew { " " strong { (texts.ends_soon) } }
+                        } @else { (texts.not_logged_in) }
+                        @if let Some(ends) = session.and_then(|session| session.certificate_ends).filter(|ends| *ends < now().plus(CERTIFICATE_NOTICE_MILLIS)) {
+                            " · " strong { (texts.certificate_ends) (day(ends)) }
+                        }
+                        @if let Some(failure) = no_card.filter(|_| session.is_none_or(|session| session.renew)) {
+                            " · " (localized(language, failure))
+                        }
+                    }
+                    (certificate(app, holder, language))
+                }
+                div.actions {
+                    @if session.is_none_or(|session| session.renew) {
+                        a.button href=(format!("/login?holder={holder}&lang={}", language.code())) {
+                            @if session.is_some() { (texts.renew) } @else { (texts.log_in) }
+                        }
+                    }
+                    @if state.session().is_some() {
+                        form method="post" action="/logout" {
+                            input type="hidden" name="holder" value=(holder);
+                            input type="hidden" name="lang" value=(language.code());
+                            input type="hidden" name="form" value=(form);
+                            button.plain { (texts.log_out) }
+                        }
+                    }
+                }
+            }
+        }
+        @if app.agent.config.holders_by_card {
+            p { a.button href={ "/login?lang=" (language.code()) } { (language.pick("カードでログイン", "Log in with your card")) } }
+        }
+    }
+}
+
+fn waiting_files(app: &App, waiting: &[Waiting<'_>], language: Language) -> Markup {
+    let texts = Texts::of(language);
+    html! {
+        @if !waiting.is_empty() {
+            h2 { (texts.waiting) }
+            table {
+                thead { tr { th { (texts.signer) } th { (texts.reference) } th { (texts.reason) } } }
+                tbody {
+                    @for (holder, id, wait) in waiting.iter().take(ROWS_MAX) {
+                        tr {
+                            td { (label(app, holder)) }
+                            td.id { (id.as_ref().map_or(UNKNOWN, DocumentId::as_str)) }
+                            td { @match wait {
+                                Wait::Writer => (texts.waits_for_writer),
+                                Wait::Marker => (texts.waits_for_marker),
+                                Wait::Login => (texts.waits_for_login),
+                                Wait::Retry => (texts.waits_for_retry),
+                            } }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn not_signed(app: &App, waiting: &[Waiting<'_>], language: Language) -> Markup {
+    let texts = Texts::of(language);
+    let mut refusals = app.agent.refusals.today(now());
+    refusals.retain(|refusal| {
+        !waiting
+            .iter()
+            .any(|(holder, id, _)| refusal.holder.as_ref() == Some(holder) && id.is_some() && *id == refusal.id)
+    });
+    html! {
+        @if !refusals.is_empty() {
+            h2 { (texts.not_signed_today) }
+            table {
+                thead { tr { th { (texts.time) } th { (texts.signer) } th { (texts.reference) } th { (texts.reason) } } }
+                tbody {
+                    @for refusal in &refusals {
+                        tr {
+                            td { (clock_time(refusal.at)) }
+                            td { @if let Some(holder) = &refusal.holder { (label(app, holder)) } @else { (UNKNOWN) } }
+                            td.id { (refusal.id.as_ref().map_or(UNKNOWN, DocumentId::as_str)) }
+                            td { (localized(language, &refusal.failure)) " " span.quiet { (refusal.failure.code) } }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn today(app: &App, signed: &[Metadata], language: Language) -> Markup {
+    let texts = Texts::of(language);
+    html! {
+        h2 { (texts.signed_today) }
+        @if signed.is_empty() {
+            p.quiet { (texts.none_today) }
+        } @else {
+            table {
+                thead { tr { th { (texts.time) } th { (texts.document) } th { (texts.signer) } th { (texts.reference) } } }
+                tbody {
+                    @for metadata in signed.iter().take(ROWS_MAX) {
+                        tr {
+                            td { (clock_time(metadata.signing_time)) }
+                            td { @match metadata.reference.kind {
+                                DocumentKind::Prescription => (texts.prescription),
+                                DocumentKind::Dispensing => (texts.dispensing),
+                            } }
+                            td { (label(app, &metadata.reference.holder)) }
+                            td { (metadata.reference.id) }
+                        }
+                    }
+                }
+            }
+            p.quiet { (texts.in_all[0]) (signed.len()) (texts.in_all[1]) }
+        }
+    }
+}
+
+/// Placeholder for a missing id. The file name is not shown, since it may be a patient's name.
+const UNKNOWN: &str = "—";
+/// Refresh interval of the status page.
+const REFRESH_SECONDS: u32 = 20;
+/// Maximum rows per table. The total of signed documents includes the rest.
+const ROWS_MAX: usize = 100;
+/// Time to get a new certificate from the CA.
+const CERTIFICATE_NOTICE_MILLIS: u64 = 60 * 24 * 60 * 60 * 1000;
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::UnixMillis;
+
+    use super::*;
+
+    #[test]
+    fn times_are_japans() {
+        assert_eq!(clock_time(UnixMillis(1_798_729_200_000)), "00:00");
+        assert_eq!(clock_time(UnixMillis(1_798_729_200_000 - 60_000)), "23:59");
+        assert_eq!([0, 1000].map(|before| day(UnixMillis(1_798_729_200_000 - before))), ["2027-01-01", "2026-12-31"]);
+    }
+}

@@ -1,0 +1,54 @@
+//! The routers of an agent.
+
+use std::sync::Arc;
+
+use axum::extract::DefaultBodyLimit;
+use axum::routing::{get, post};
+use axum::{Router, middleware};
+use tower::limit::GlobalConcurrencyLimitLayer;
+use warifu_pages::forms::Forms;
+
+use crate::agent::app::App;
+use crate::agent::guard::{Guard, guard};
+use crate::agent::home::home;
+use crate::agent::relay::Relay;
+use crate::agent::{apply, pages, relay};
+use crate::shared::api::{REQUESTS_MAX, with_fallbacks};
+use crate::shared::body::SMALL_BYTES_MAX;
+use crate::shared::description::OPENAPI_PATH;
+use crate::shared::layout::style;
+use crate::shared::sessions::Agent;
+use crate::shared::{api, description};
+
+/// Builds the router of a terminal's agent: the API and all pages.
+pub(crate) fn router(agent: Arc<Agent>, relay: Relay, own: Guard) -> Router {
+    let own = Arc::new(own);
+    // The status page has its own limit, so that requests that hang there cannot block the PIN page or a logout.
+    let limited = |routes: Router<Arc<App>>| routes.route_layer(GlobalConcurrencyLimitLayer::new(REQUESTS_MAX));
+    let forms = Router::new()
+        .route("/login", get(pages::ask_for_pin).post(pages::log_in))
+        .route("/apply", get(apply::ask).post(apply::send))
+        .route("/apply/{id}", get(apply::standing))
+        .route("/logout", post(pages::log_out));
+    let app = App { agent: Arc::clone(&agent), guard: Arc::clone(&own), forms: Forms::default() };
+    let routes = limited(forms)
+        .merge(limited(Router::new().route("/", get(home))))
+        .with_state(Arc::new(app))
+        .route(OPENAPI_PATH, description::route(&format!("http://{}", agent.config.listen), false))
+        .merge(api::routes(agent));
+    guarded(routes, Arc::new(relay), own)
+}
+
+/// Builds the router of an agent that only serves gateways.
+pub(crate) fn card_router(relay: Relay, own: Guard) -> Router {
+    let relay = Arc::new(relay);
+    guarded(Router::new().route("/", get(relay::home)).with_state(Arc::clone(&relay)), relay, Arc::new(own))
+}
+
+/// Adds the pages that every agent has, and the access control.
+fn guarded(routes: Router, relay: Arc<Relay>, own: Arc<Guard>) -> Router {
+    let for_gateways = relay::routes(relay).route_layer(GlobalConcurrencyLimitLayer::new(REQUESTS_MAX));
+    with_fallbacks(routes.merge(for_gateways).route("/style.css", get(style)))
+        .layer(DefaultBodyLimit::max(SMALL_BYTES_MAX))
+        .layer(middleware::from_fn_with_state(own, guard))
+}

@@ -1,0 +1,267 @@
+//! The agent's steps of a login at a gateway, which `login_steps` describes.
+
+use std::sync::Arc;
+
+use axum::extract::rejection::{FormRejection, QueryRejection};
+use axum::extract::{Form, Query, State};
+use axum::response::{IntoResponse as _, Redirect, Response};
+use http::header::SET_COOKIE;
+use http::{HeaderMap, StatusCode};
+use maud::{Markup, html};
+use serde::Deserialize;
+use tokio::task::block_in_place;
+use warifu_client::card::Card;
+use warifu_client::clock::now;
+use warifu_pages::Language;
+use warifu_protocol::canonical::sha256;
+use warifu_protocol::limits::STATEMENT_AGE_MILLIS_MAX;
+use warifu_protocol::{Blob, ClusterRecord, Name, SessionId, Sha256, Statement, UnixMillis};
+use zeroize::Zeroizing;
+
+use super::gateways::{Gateway, Relay};
+use crate::agent::pages::{HOME, PinPrompt, clock_time, day, reload_button};
+use crate::shared::cards::{pin_for, read_card, typed_pin};
+use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::layout::{hidden, localized, page, refusal};
+use crate::shared::login_steps::{
+    CONFIRM, FIELDS, FINISH, Fields, FieldsRequest, Next, Nonce, PIN, SIGNATURE, SignatureRequest, url,
+};
+use crate::shared::page_texts::Texts;
+use crate::shared::server::run_to_completion;
+
+/// The query of these pages, and the PIN form. Any page on the web can make up a query.
+#[derive(Deserialize)]
+pub(super) struct Parameters {
+    gateway: String,
+    facility: Name,
+    ticket: Nonce,
+    lang: Option<String>,
+    /// The hash of the statement that the page showed.
+    shown: Option<SessionId>,
+    #[serde(default)]
+    form: String,
+    #[serde(default)]
+    pin: Zeroizing<String>,
+}
+
+impl Parameters {
+    /// Returns the value that only this browser can make the agent send for this ticket.
+    fn verifier(&self, browser: Nonce) -> Nonce {
+        Nonce(Sha256::new(sha256(format!("{} {} {}", browser.text(), self.ticket.text(), self.gateway).as_bytes())))
+    }
+}
+
+/// A login at a gateway and for a facility that the settings name.
+struct Login<'a> {
+    relay: &'a Relay,
+    gateway: &'a Gateway,
+    parameters: &'a Parameters,
+    verifier: Nonce,
+    language: Language,
+}
+
+/// Sends the browser back to the gateway, which checks that it began the login.
+pub(super) async fn arrive(
+    State(relay): State<Arc<Relay>>,
+    headers: HeaderMap,
+    query: Result<Query<Parameters>, QueryRejection>,
+) -> Response {
+    let Ok(Query(parameters)) = query else { return refuse(&headers, &ErrorBody::new(Code::TicketRefused)) };
+    let gateway = match relay.gateway(&parameters.gateway, &parameters.facility) {
+        Ok(gateway) => gateway,
+        Err(failure) => return refuse(&headers, &failure),
+    };
+    let browser = Nonce::of_cookie(&headers, COOKIE).unwrap_or_else(Nonce::random);
+    let (ticket, challenge) = (parameters.ticket.text(), parameters.verifier(browser).digest().to_string());
+    let next = url(&gateway.entry.url, CONFIRM, &[("ticket", &ticket), ("challenge", &challenge)]);
+    ([(SET_COOKIE, browser.cookie(COOKIE, false))], Redirect::to(&next)).into_response()
+}
+
+/// Shows what the card is to sign, and asks for its PIN.
+pub(super) async fn ask_for_pin(
+    State(relay): State<Arc<Relay>>,
+    headers: HeaderMap,
+    query: Result<Query<Parameters>, QueryRejection>,
+) -> Response {
+    let Ok(Query(parameters)) = query else { return refuse(&headers, &ErrorBody::new(Code::TicketRefused)) };
+    match Login::of(&relay, &parameters, &headers) {
+        Ok(login) => login.show(None).await,
+        Err(failure) => refuse(&headers, &failure),
+    }
+}
+
+/// Tries the PIN once.
+pub(super) async fn sign(
+    State(relay): State<Arc<Relay>>,
+    headers: HeaderMap,
+    form: Result<Form<Parameters>, FormRejection>,
+) -> Response {
+    let Ok(Form(parameters)) = form else { return refuse(&headers, &ErrorBody::new(Code::Malformed)) };
+    let own_headers = headers.clone();
+    let response = run_to_completion(async move {
+        let login = Login::of(&relay, &parameters, &own_headers)?;
+        let _one = relay.submission.lock().await;
+        if !relay.forms.take(&parameters.form) {
+            return Ok(login.show(Some(Texts::of(login.language).form_used)).await);
+        }
+        Ok(match login.sign().await {
+            Ok(code) => login.lead_on(code),
+            Err(failure) if failure.is(Code::PinWrong) => login.show(Some(&localized(login.language, &failure))).await,
+            Err(failure) => login.fail(&failure),
+        })
+    });
+    response.await.unwrap_or_else(|failure| refuse(&headers, &failure))
+}
+
+/// Shows a refusal without anything from the request, so that nobody can put words on this machine's page.
+fn refuse(headers: &HeaderMap, failure: &ErrorBody) -> Response {
+    let language = Language::negotiate(None, headers);
+    (failure.status_code(), page(language, None, HOME, &refusal(language, failure))).into_response()
+}
+
+impl<'a> Login<'a> {
+    fn of(relay: &'a Relay, parameters: &'a Parameters, headers: &HeaderMap) -> Result<Self, ErrorBody> {
+        let gateway = relay.gateway(&parameters.gateway, &parameters.facility)?;
+        let browser = Nonce::of_cookie(headers, COOKIE).ok_or_else(|| ErrorBody::new(Code::BrowserRefused))?;
+        let language = Language::negotiate(parameters.lang.as_deref(), headers);
+        Ok(Self { relay, gateway, parameters, verifier: parameters.verifier(browser), language })
+    }
+
+    /// Asks the gateway what the card on the reader is to sign, and checks that.
+    async fn next(&self) -> Result<(Box<dyn Card>, Next), ErrorBody> {
+        let (card, shown) = read_card(self.relay.card())?;
+        let Parameters { ticket, facility, .. } = self.parameters;
+        let request = FieldsRequest {
+            ticket: *ticket,
+            verifier: self.verifier,
+            facility: facility.clone(),
+            card_certificate: shown.card_certificate,
+        };
+        let next = self.gateway.ask(FIELDS, &request).await?;
+        if let Next::Sign(fields) = &next {
+            check(&fields.statement, &self.relay.cluster, facility, now())?;
+        }
+        Ok((card, next))
+    }
+
+    /// Has the card sign, and returns the code. The gateway is asked again first, because the card may have been
+    /// changed or the login may have expired since the page was shown.
+    async fn sign(&self) -> Result<Nonce, ErrorBody> {
+        let (mut card, statement) = match self.next().await? {
+            (card, Next::Sign(fields)) => (card, fields.statement),
+            (_, Next::Finish(code)) => return Ok(code),
+        };
+        if Some(statement.session()) != self.parameters.shown {
+            return Err(ErrorBody::with_detail(Code::FieldsRefused, "the fields are not those that the page showed"));
+        }
+        let typed = typed_pin(&self.parameters.pin)?;
+        let signature = block_in_place(|| {
+            let pin = pin_for(card.as_ref(), typed, None)?;
+            card.sign(&pin, &statement.message())
+        });
+        let card_signature = Blob(signature.map_err(|error| ErrorBody::from(&error))?);
+        tracing::info!(gateway = self.gateway.entry.url, facility = %statement.facility, session = %statement.session(), "a card signed a login");
+        let request = SignatureRequest { ticket: self.parameters.ticket, verifier: self.verifier, card_signature };
+        self.gateway.ask(SIGNATURE, &request).await
+    }
+
+    /// Shows the PIN page, with the reason why it is shown again.
+    async fn show(&self, failure: Option<&str>) -> Response {
+        let fields = match self.next().await.map(|(_, next)| next) {
+            Ok(Next::Sign(fields)) => fields,
+            Ok(Next::Finish(code)) => return self.lead_on(code),
+            Err(failure) => return self.fail(&failure),
+        };
+        let (language, texts) = (self.language, Texts::of(self.language));
+        let prompt = PinPrompt::of(self.relay.card(), language, failure, true);
+        let shown = fields.statement.session().to_string();
+        let content = self.page(|here| {
+            html! {
+                (prompt.banners)
+                h2 { (fields.signer.display_name()) }
+                (self.terms(&fields))
+                @if prompt.is_locked {
+                    (reload_button(language, (PIN, here), texts.other_card))
+                } @else {
+                    form.sheet method="post" action=(PIN) autocomplete="off" {
+                        (prompt.input)
+                        (hidden(here))
+                        (hidden(&[("lang", language.code()), ("shown", &shown), ("form", &self.relay.forms.issue())]))
+                        button { (texts.log_in) }
+                    }
+                }
+            }
+        });
+        (if failure.is_some() { StatusCode::FORBIDDEN } else { StatusCode::OK }, content).into_response()
+    }
+
+    fn terms(&self, Fields { statement, application, .. }: &Fields) -> Markup {
+        let rows = [
+            (("施設", "Facility"), self.gateway.name_of(&statement.facility)),
+            (("ゲートウェイ", "Gateway"), self.gateway.entry.url.clone()),
+            (("アプリケーション", "Application"), application.to_string()),
+            (
+                ("有効期限", "Valid until"),
+                format!("{} {} JST", day(statement.not_after), clock_time(statement.not_after)),
+            ),
+            (("署名できる件数", "Documents at most"), statement.max_signatures.to_string()),
+        ];
+        html! {
+            p { (self.language.of_pair((
+                "ログインすると、このゲートウェイは、カードなしであなたの名前で署名できるようになります。",
+                "After you log in, this gateway can sign in your name without your card.",
+            ))) }
+            dl { @for (name, value) in rows { dt { (self.language.of_pair(name)) } dd { (value) } } }
+        }
+    }
+
+    /// Shows a failure, with a button to try again unless the login is over.
+    fn fail(&self, failure: &ErrorBody) -> Response {
+        let is_over = failure.is(Code::TicketRefused) || failure.is(Code::BrowserRefused);
+        let again = self.language.pick("もう一度試す", "Try again");
+        let content = self.page(|here| {
+            html! { (refusal(self.language, failure)) @if !is_over { (reload_button(self.language, (PIN, here), again)) } }
+        });
+        (failure.status_code(), content).into_response()
+    }
+
+    /// Renders a page of this login. `content` gets the query that loads the PIN page.
+    fn page(&self, content: impl FnOnce(&[(&str, &str)]) -> Markup) -> Markup {
+        let Parameters { gateway, facility, ticket, .. } = self.parameters;
+        let ticket = ticket.text();
+        let here = [("gateway", gateway.as_str()), ("facility", facility.as_str()), ("ticket", &ticket)];
+        page(self.language, None, (PIN, &here), &content(&here))
+    }
+
+    /// Leads the browser to the gateway. The pages' policy forbids a form to redirect to another origin.
+    fn lead_on(&self, code: Nonce) -> Response {
+        let (ticket, code) = (self.parameters.ticket.text(), code.text());
+        let query = [("ticket", ticket.as_str()), ("code", &code), ("lang", self.language.code())];
+        let next = url(&self.gateway.entry.url, FINISH, &query);
+        let content =
+            html! { p { a #next href=(next) { (self.language.pick("ログインを完了する", "Complete the login")) } } };
+        page(self.language, Some((0, &next)), HOME, &content).into_response()
+    }
+}
+
+/// Refuses a statement that this machine's card must not sign.
+fn check(statement: &Statement, cluster: &ClusterRecord, facility: &Name, now: UnixMillis) -> Result<(), ErrorBody> {
+    let policy = &cluster.policy;
+    let life_millis = statement.not_after.0.saturating_sub(statement.not_before.0);
+    let problem = if statement.cluster != cluster.cluster {
+        "the fields are for another cluster"
+    } else if statement.facility != *facility {
+        "the fields are for another facility"
+    } else if life_millis > policy.session_millis_max || statement.max_signatures > policy.session_signatures_max {
+        "the fields exceed the policy that this computer knows; if the policy has changed, update the agent's roster"
+    } else if statement.not_before.distance(now) > STATEMENT_AGE_MILLIS_MAX {
+        // A gateway could keep such a statement and open the session on another day.
+        "the session would not begin now; check the clocks of this computer and the gateway"
+    } else {
+        return Ok(());
+    };
+    Err(ErrorBody::with_detail(Code::FieldsRefused, problem))
+}
+
+/// The cookie by which the agent knows a browser.
+const COOKIE: &str = "warifu-agent";

@@ -1,0 +1,154 @@
+//! The page on which a holder ends her sessions at this machine's gateways with her card.
+
+use std::sync::Arc;
+
+use axum::extract::{Form, Query, State};
+use axum::response::{IntoResponse as _, Response};
+use futures::future::join_all;
+use http::HeaderMap;
+use maud::{Markup, html};
+use serde::Deserialize;
+use tokio::task::block_in_place;
+use warifu_client::terminal::close_by_card;
+use warifu_pages::Language;
+use warifu_protocol::Blob;
+use warifu_protocol::limits::SESSIONS_OPEN_MAX;
+use zeroize::Zeroizing;
+
+use super::gateways::{Gateway, Relay};
+use crate::agent::pages::{PageQuery, PinPrompt, clock_time, home_address, reload_button};
+use crate::shared::cards::{card_hash, pin_for, read_card, typed_pin};
+use crate::shared::error_body::ErrorBody;
+use crate::shared::layout::{hidden, localized, page, refusal};
+use crate::shared::login_steps::{CLOSING, CardSession, SESSIONS, SessionsRequest};
+use crate::shared::page_texts::Texts;
+use crate::shared::server::run_to_completion;
+
+pub(super) const PATH: &str = "/gateway/logout";
+
+const TITLE: (&str, &str) = ("カードでログアウト", "Log out with your card");
+
+pub(crate) fn logout_link(language: Language) -> Markup {
+    html! { p { a.button href={ (PATH) "?lang=" (language.code()) } { (language.of_pair(TITLE)) } } }
+}
+
+/// The submitted form.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct LogoutForm {
+    form: String,
+    lang: Option<String>,
+    pin: Zeroizing<String>,
+}
+
+/// Lists the card's sessions, and asks for its PIN.
+pub(super) async fn ask_for_pin(
+    State(relay): State<Arc<Relay>>,
+    Query(query): Query<PageQuery>,
+    headers: HeaderMap,
+) -> Response {
+    show(&relay, Language::negotiate(query.lang.as_deref(), &headers), None).await
+}
+
+/// Ends the card's sessions. It stops at the first wrong PIN.
+pub(super) async fn end(State(relay): State<Arc<Relay>>, headers: HeaderMap, Form(form): Form<LogoutForm>) -> Response {
+    let language = Language::negotiate(form.lang.as_deref(), &headers);
+    let response = run_to_completion(async move {
+        let _one = relay.submission.lock().await;
+        if !relay.forms.take(&form.form) {
+            return Ok(show(&relay, language, Some(Texts::of(language).form_used)).await);
+        }
+        Ok(match end_all(&relay, &form.pin).await {
+            Ok(0) => show(&relay, language, None).await,
+            Ok(_) => {
+                let done = language.pick("ログアウトしました。", "You are logged out.");
+                framed(language, &html! { p.banner.good role="status" { (done) } }).into_response()
+            }
+            Err(failure) => show(&relay, language, Some(&localized(language, &failure))).await,
+        })
+    });
+    response.await.unwrap_or_else(|failure| fail(language, &failure))
+}
+
+/// Returns the sessions that the card has opened, and the errors of gateways that did not list theirs.
+async fn sessions<'a>(relay: &'a Relay, certificate: &Blob) -> (Vec<(&'a Gateway, CardSession)>, Vec<ErrorBody>) {
+    let card = card_hash(certificate);
+    let ask = |gateway: &'a Gateway| async move {
+        let request = SessionsRequest { card, facilities: gateway.entry.facilities.clone() };
+        (gateway, gateway.ask::<Vec<CardSession>>(SESSIONS, &request).await)
+    };
+    let (mut found, mut failures) = (Vec::new(), Vec::new());
+    for (gateway, listed) in join_all(relay.gateways.iter().map(ask)).await {
+        match listed {
+            Ok(listed) => found.extend(listed.into_iter().take(SESSIONS_OPEN_MAX).map(|session| (gateway, session))),
+            Err(failure) => failures.push(failure),
+        }
+    }
+    (found, failures)
+}
+
+/// Returns the number of sessions that it ended. One gateway's failure does not keep the others' sessions open.
+async fn end_all(relay: &Relay, pin: &str) -> Result<usize, ErrorBody> {
+    let (mut card, shown) = read_card(relay.card())?;
+    let (found, mut failures) = sessions(relay, &shown.card_certificate).await;
+    let typed = typed_pin(pin)?;
+    let pin = block_in_place(|| pin_for(card.as_ref(), typed, None)).map_err(|error| ErrorBody::from(&error))?;
+    for (gateway, CardSession { session, .. }) in &found {
+        let closing = block_in_place(|| close_by_card(*session, card.as_mut(), &pin));
+        let closing = closing.map_err(|error| ErrorBody::from(&error))?;
+        failures.extend(gateway.ask::<()>(CLOSING, &closing).await.err());
+    }
+    failures.pop().map_or(Ok(found.len()), Err)
+}
+
+async fn show(relay: &Relay, language: Language, failure: Option<&str>) -> Response {
+    let name = relay.card();
+    let certificate = match read_card(name) {
+        Ok((_, shown)) => shown.card_certificate,
+        Err(failure) => return fail(language, &failure),
+    };
+    let (found, failures) = sessions(relay, &certificate).await;
+    let (texts, prompt) = (Texts::of(language), PinPrompt::of(name, language, failure, true));
+    let content = html! {
+        @for failure in &failures { (refusal(language, failure)) }
+        @if found.is_empty() {
+            @if failures.is_empty() {
+                p { (language.of_pair((
+                    "このカードによるログインはありません。別のカードでログインした場合は、そのカードを使ってください。",
+                    "This card has no open login. If you logged in with another card, use that one.",
+                ))) }
+            }
+        } @else {
+            (prompt.banners)
+            @for (gateway, session) in &found {
+                section.card {
+                    p { strong { (gateway.name_of(&session.facility)) } }
+                    p.quiet { (texts.logged_in_until[0]) (clock_time(session.not_after)) (texts.logged_in_until[1]) }
+                    p.quiet { (gateway.entry.url) }
+                }
+            }
+            @if !prompt.is_locked {
+                form.sheet method="post" action=(PATH) autocomplete="off" {
+                    (prompt.input)
+                    (hidden(&[("lang", language.code()), ("form", &relay.forms.issue())]))
+                    button { (texts.log_out) }
+                }
+            }
+        }
+    };
+    framed(language, &content).into_response()
+}
+
+fn fail(language: Language, failure: &ErrorBody) -> Response {
+    let again = reload_button(language, (PATH, &[]), language.pick("もう一度試す", "Try again"));
+    (failure.status_code(), framed(language, &html! { (refusal(language, failure)) (again) })).into_response()
+}
+
+fn framed(language: Language, content: &Markup) -> Markup {
+    let content = html! {
+        h2 { (language.of_pair(TITLE)) }
+        (content)
+        p { a href=(home_address(language)) { (Texts::of(language).go_back) } }
+    };
+    page(language, None, (PATH, &[]), &content)
+}

@@ -1,0 +1,352 @@
+//! Login: checking the card, choosing the session's length, and waiting for the PIN.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use tokio::sync::watch;
+use tokio::task::block_in_place;
+use warifu_api::{CardShown, HolderCredential, ProblemCode};
+use warifu_client::card::Pin;
+use warifu_client::clock::now;
+use warifu_client::files::{self, MODE_SECRET};
+use warifu_client::keys::{KeyKind, LocalKey};
+use warifu_client::terminal::{
+    LoginTerms, SessionSecret, TerminalError, check_clock, clock_ahead, countersign, open_session,
+};
+use warifu_protocol::{Blob, CredentialId, Name, SessionOpening, Statement};
+
+use crate::shared::cards::{card_hash, pin_for, present, read_card};
+use crate::shared::config::HolderConfig;
+use crate::shared::error_body::ErrorBody;
+use crate::shared::holder_state::{HolderState, has_logged_out};
+use crate::shared::messages::{HOURS_DEFAULT, SessionResponse};
+use crate::shared::session_state::{Session, card_path};
+use crate::shared::sessions::Agent;
+use crate::shared::signer::Signer;
+
+impl Agent {
+    /// Opens a session with the holder's card, replacing any open one. Each call uses at most one PIN try, and another
+    /// person's card is refused before the PIN is sent.
+    ///
+    /// # Errors
+    /// Fails if the card, PIN or clock is wrong, or if the cluster does not confirm the session.
+    pub async fn log_in(&self, holder: &Name, hours: u64, pin: Option<Pin>) -> Result<(), ErrorBody> {
+        let state = self.holder(holder)?;
+        let logout = state.logouts.subscribe();
+        let _one = state.login.lock().await;
+        self.log_in_locked(&state, hours, pin, logout).await
+    }
+
+    /// Logs a trial card in with the PIN in its file, unless another call has done so meanwhile.
+    pub(crate) async fn log_in_unattended(&self, state: &HolderState, hours: u64) -> Result<(), ErrorBody> {
+        let logout = state.logouts.subscribe();
+        let _one = state.login.lock().await;
+        if state.report().is_some_and(|session| !session.renew) {
+            return Ok(());
+        }
+        self.log_in_locked(state, hours, None, logout).await
+    }
+
+    async fn log_in_locked(
+        &self,
+        state: &HolderState,
+        hours: u64,
+        pin: Option<Pin>,
+        logout: watch::Receiver<()>,
+    ) -> Result<(), ErrorBody> {
+        let login = self.prepare_login(state, hours, pin).await;
+        self.complete(state, login, logout).await
+    }
+
+    /// Activates a login that was signed, and logs the outcome.
+    async fn complete(
+        &self,
+        state: &HolderState,
+        login: Result<Login, ErrorBody>,
+        logout: watch::Receiver<()>,
+    ) -> Result<(), ErrorBody> {
+        let outcome = match login {
+            Ok(login) => self.activate(state, login, logout).await,
+            Err(failure) => Err(failure),
+        };
+        let holder = &state.config.name;
+        match &outcome {
+            Ok(()) => {
+                let credential = state.signer.current().map(|signer| signer.credential.to_string());
+                let hours = state.session().map(|session| hours_of(&session.statement));
+                tracing::info!(%holder, credential, hours, "logged in");
+            }
+            Err(failure) => {
+                tracing::warn!(%holder, code = failure.code, detail = failure.detail_for_log(), "a login failed");
+            }
+        }
+        outcome
+    }
+
+    /// Checks the clock and the card's owner, and only then signs the login statement with the card.
+    async fn prepare_login(&self, state: &HolderState, hours: u64, pin: Option<Pin>) -> Result<Login, ErrorBody> {
+        let ahead_millis = self.check_clock().await?;
+        let (mut card, shown) = read_card(self.card_of(state))?;
+        let offer = self.offer(state, hours, shown, ahead_millis).await?;
+        let signature = block_in_place(|| {
+            let pin = pin_for(card.as_ref(), pin, state.config.trial_pin_file.as_deref())?;
+            card.sign(&pin, &offer.statement.message())
+        });
+        self.countersign(offer, Blob(signature.map_err(|error| ErrorBody::from(&error))?))
+    }
+
+    /// Returns the CA's identifier of the holder whose card is on the reader.
+    pub(crate) async fn holder_of_card(&self) -> Result<Name, ErrorBody> {
+        let (_, shown) = read_card(block_in_place(|| present(&self.config.cards)))?;
+        let shown = &shown;
+        let found = self.coordinators.credential_by_card(shown).await;
+        Ok(found.map_err(|error| ErrorBody::from(&error))?.holder)
+    }
+
+    /// Refuses a clock that the policy does not allow. Returns the milliseconds by which it is ahead of the nodes'.
+    pub(crate) async fn check_clock(&self) -> Result<i64, ErrorBody> {
+        let status = self.coordinators.status();
+        let status = status.await.map_err(|error| ErrorBody::from(&error))?;
+        check_clock(&status, now(), self.cluster.policy.clock_skew_millis_max)
+            .map_err(|error| self.name_clock(ErrorBody::from(&error)))?;
+        Ok(clock_ahead(&status, now()).unwrap_or(0))
+    }
+
+    /// Checks the card's owner, and generates a session key and the statement that the card is to sign.
+    pub(crate) async fn offer(
+        &self,
+        state: &HolderState,
+        hours: u64,
+        card: CardShown,
+        ahead_millis: i64,
+    ) -> Result<Offer, ErrorBody> {
+        let (signer, found) = self.identify(state, &card).await?;
+        if signer.refuses_clock(ahead_millis) {
+            *state.refused_for_clock.lock() = Some(signer);
+            return Err(self.name_clock(ErrorBody::from(&TerminalError::Clock { ahead_millis })));
+        }
+        let terms = LoginTerms {
+            cluster: self.cluster.cluster,
+            credential: signer.credential,
+            facility: self.config.facility.clone(),
+            not_before: now(),
+            life_millis: self.life_millis(hours),
+            max_signatures: self.cluster.policy.session_signatures_max,
+        };
+        let key = LocalKey::generate(KeyKind::Ed25519).map_err(|error| ErrorBody::from(&TerminalError::Key(error)))?;
+        Ok(Offer { statement: terms.statement(&self.terminal, &key), signer, card, found, key })
+    }
+
+    fn countersign(&self, offer: Offer, card_signature: Blob) -> Result<Login, ErrorBody> {
+        let Offer { statement, signer, card, found, key } = offer;
+        let opening = countersign(statement.clone(), card, card_signature, &self.terminal, &key)
+            .map_err(|error| ErrorBody::from(&TerminalError::Key(error)))?;
+        Ok(Login { signer, found, secret: SessionSecret::new(statement, key, &self.cluster), opening })
+    }
+
+    /// Opens the session of an offer that a card on another machine has signed.
+    #[cfg(feature = "gateway")]
+    pub(crate) async fn accept(&self, holder: &Name, offer: Offer, card_signature: Blob) -> Result<(), ErrorBody> {
+        let state = self.holder(holder)?;
+        let logout = state.logouts.subscribe();
+        let _one = state.login.lock().await;
+        self.complete(&state, self.countersign(offer, card_signature), logout).await
+    }
+
+    /// Finds the card's credential, and refuses it unless it may sign under this name.
+    async fn identify(
+        &self,
+        state: &HolderState,
+        card: &CardShown,
+    ) -> Result<(Signer, Option<HolderCredential>), ErrorBody> {
+        let found = self.coordinators.credential_by_card(card).await;
+        // A name that is the CA's identifier follows the holder to a new credential.
+        let (signer, found) = match (state.signer.current().filter(|_| !state.by_card), found) {
+            // A coordinator of the first release cannot look up cards. The nodes still refuse a card of another
+            // credential.
+            (Some(own), Err(error)) if error.is(ProblemCode::NotFound) => {
+                return Ok((own, None));
+            }
+            (_, Err(error)) => return Err(ErrorBody::from(&error)),
+            (_, Ok(found)) if state.by_card && found.holder == state.config.name => {
+                (Signer::new(found.credential), found)
+            }
+            (_, Ok(found)) if state.by_card => {
+                let detail = format!("the card belongs to {}, not to {}", found.holder, state.config.name);
+                return Err(ErrorBody::card_of_another(detail));
+            }
+            (Some(own), Ok(found)) if own.credential == found.credential => (own, found),
+            (Some(own), Ok(found)) => {
+                let reason = format!("{} is tied to credential {}", state.config.name, own.credential);
+                return Err(card_of_another(found.credential, &reason));
+            }
+            (None, Ok(found)) => {
+                let has_it = |other: &Arc<HolderState>| {
+                    other.signer.current().is_some_and(|it| it.credential == found.credential)
+                };
+                let mut others = self.holders().filter(has_it);
+                if let Some(other) = others.find(|other| are_colleagues(&state.config, &other.config)) {
+                    return Err(card_of_another(
+                        found.credential,
+                        &format!("that credential already signs on this machine as {}", other.config.name),
+                    ));
+                }
+                (Signer::new(found.credential), found)
+            }
+        };
+        Ok((signer.with_details(&found), Some(found)))
+    }
+
+    /// Opens the session in the cluster, and replaces the holder's earlier sessions with it.
+    async fn activate(&self, state: &HolderState, login: Login, logout: watch::Receiver<()>) -> Result<(), ErrorBody> {
+        let Login { signer, found, secret, opening } = login;
+        // The new session ends the old one, so documents that are being signed must finish first.
+        let _alone = state.signing.write().await;
+        let earlier = state.sessions.lock().clone();
+        for session in &earlier {
+            self.finish_unanswered(state, session, &logout).await;
+        }
+        let (path, opening) = (state.directory.join(format!("{}.json", secret.session())), &opening);
+        files::make_directory(&state.directory)?;
+        if self.at_gateway {
+            let card = files::json_bytes(&card_hash(&opening.card_certificate));
+            block_in_place(|| files::replace(&card_path(&path), &card, MODE_SECRET))?;
+        }
+        let call = self.coordinators.open_session(opening);
+        let outcome = open_session(&secret, &path, call).await.map_err(|error| ErrorBody::from(&error));
+        if !path.exists() {
+            let _ = files::remove(&card_path(&path));
+            return outcome.map(drop);
+        }
+        let session = Session::open(path, &self.cluster).map_err(|error| ErrorBody::from(&error))?;
+        if state.signer.current().is_none_or(|own| own.credential != signer.credential) {
+            // Documents under this name, such as those that release 0.1 left, may be another credential's.
+            self.results.remove_except(&state.config.name, &[]);
+        }
+        state.remember(signer);
+        *state.certificate_ends.lock() = found.and_then(|found| found.certificate_ends);
+        let mut sessions = state.sessions.lock();
+        if has_logged_out(&logout) {
+            drop(sessions);
+            self.closings.end(&session)?;
+            return Err(self.logged_out(&state.config.name));
+        }
+        if outcome.is_ok() {
+            sessions.drain(..).for_each(|earlier| earlier.discard());
+        }
+        sessions.push(Arc::new(session));
+        drop(sessions);
+        outcome?;
+        state.requests.lock().clear_hours();
+        state.was_asked.store(false, Ordering::Relaxed);
+        state.logins.send_replace(());
+        Ok(())
+    }
+
+    fn life_millis(&self, hours: u64) -> u64 {
+        hours.max(1).saturating_mul(HOUR_MILLIS).min(self.cluster.policy.session_millis_max)
+    }
+
+    /// Returns the hours of the next login: those that an application requested, or else those of the current session.
+    pub(crate) fn hours_of_next_login(&self, state: &HolderState) -> u64 {
+        let asked = state.requests.lock().hours(Instant::now());
+        match (asked, state.session()) {
+            (None, Some(session)) => hours_of(&session.statement),
+            (asked, _) => self.life_millis(asked.unwrap_or(HOURS_DEFAULT)).div_ceil(HOUR_MILLIS),
+        }
+    }
+
+    /// Waits for any login in progress. Returns true if the holder then has a session that is not due for renewal.
+    pub(crate) async fn is_logged_in(&self, holder: &Name) -> bool {
+        let Ok(state) = self.holder(holder) else { return false };
+        let _over = state.login.lock().await;
+        state.report().is_some_and(|session| !session.renew)
+    }
+
+    /// Waits for the holder to log in on the PIN page, and opens that page if the configuration allows it.
+    pub(crate) async fn wait_for_login(
+        &self,
+        holder: &Name,
+        hours: u64,
+        wait: Duration,
+    ) -> Result<SessionResponse, ErrorBody> {
+        let state = self.holder(holder)?;
+        let mut login = state.logins.subscribe();
+        if state.config.trial_pin_file.is_some() {
+            self.log_in_unattended(&state, hours).await?;
+        } else if state.report().is_none_or(|session| session.renew) {
+            state.requests.lock().add(hours, wait, Instant::now());
+            self.open_pin_page(&state);
+            // After a timeout, the response carries the URL of the PIN page.
+            let _ = tokio::time::timeout(wait, login.changed()).await;
+        }
+        self.session(holder)
+    }
+
+    /// Opens the PIN page in this machine's browser. If that fails, the response still carries the URL.
+    pub(crate) fn open_pin_page(&self, state: &HolderState) {
+        let is_due = self.config.browser && state.requests.lock().should_open_page(Instant::now());
+        if is_due && let Err(error) = open::that_detached(self.login_url(&state.config.name)) {
+            tracing::warn!(%error, "cannot open a browser for the PIN page");
+        }
+    }
+}
+
+/// A statement for a card to sign, and the key of the session that it would open.
+pub(crate) struct Offer {
+    pub(crate) statement: Statement,
+    pub(crate) signer: Signer,
+    pub(crate) card: CardShown,
+    found: Option<HolderCredential>,
+    key: LocalKey,
+}
+
+/// A login that the card has signed.
+struct Login {
+    signer: Signer,
+    found: Option<HolderCredential>,
+    secret: SessionSecret,
+    opening: SessionOpening,
+}
+
+fn card_of_another(credential: CredentialId, reason: &str) -> ErrorBody {
+    ErrorBody::card_of_another(format!(
+        "the card belongs to credential {credential}, but {reason}; if this is the right card, set `credential` for \
+         this holder in the configuration and restart the agent or gateway"
+    ))
+}
+
+/// Returns true if two names belong to different people who share a reader. A first login must not tie one's card to
+/// the other's name. One person may have two names: with the same label, for two kinds of card, or with a trial card's
+/// file.
+fn are_colleagues(one: &HolderConfig, other: &HolderConfig) -> bool {
+    let share_a_reader = one.card == other.card && !one.card.exists();
+    share_a_reader && (one.label.is_none() || one.label != other.label)
+}
+
+fn hours_of(statement: &Statement) -> u64 {
+    statement.not_after.distance(statement.not_before).div_ceil(HOUR_MILLIS)
+}
+
+const HOUR_MILLIS: u64 = 60 * 60 * 1000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_names_at_one_reader_are_two_people_unless_they_have_one_label() {
+        let holder = |label: Option<&str>, card: &str| HolderConfig {
+            name: "dr".parse().expect("a name"),
+            label: label.map(str::to_owned),
+            credential: None,
+            card: card.into(),
+            trial_pin_file: None,
+        };
+        assert!(are_colleagues(&holder(Some("A"), "mnc"), &holder(Some("B"), "mnc")));
+        assert!(are_colleagues(&holder(None, "hpki"), &holder(None, "hpki")));
+        assert!(!are_colleagues(&holder(Some("A"), "mnc"), &holder(Some("A"), "mnc")));
+        assert!(!are_colleagues(&holder(None, "mnc"), &holder(None, "hpki")));
+    }
+}

@@ -1,0 +1,224 @@
+//! Request and response bodies of the agent's HTTP API.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
+use utoipa::ToSchema;
+use warifu_protocol::{Blob, DocumentId, DocumentKind, Name, UnixMillis};
+
+use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::signer::Signer;
+
+/// One document to sign. It needs exactly one of `csv` and `xml`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DocumentRequest {
+    /// The holder who signs.
+    pub holder: Name,
+    /// The default is `prescription`.
+    #[serde(default = "prescription", deserialize_with = "kind")]
+    #[schema(value_type = Option<DocumentKind>)]
+    pub kind: DocumentKind,
+    /// The application's id for the document. The same id with the same content returns the same signed document.
+    /// Without an id, the content alone identifies it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<DocumentId>,
+    /// The document's data, in base64.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "optional_base64")]
+    pub csv: Option<Blob>,
+    /// A complete XML document instead of `csv`, in base64.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "optional_base64")]
+    pub xml: Option<Blob>,
+    /// For dispensing data: the signed prescription that was dispensed, in base64.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "optional_base64")]
+    pub prescription: Option<Blob>,
+    /// Sign a dispensing record even if the doctor's signature in it cannot be verified.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not", deserialize_with = "flag")]
+    #[schema(value_type = Option<bool>)]
+    pub accept_unverified_prescription: bool,
+}
+
+/// A signed document.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+pub struct SignedResponse {
+    pub id: DocumentId,
+    /// The signed document, in base64.
+    pub xml: Blob,
+    pub signing_time: UnixMillis,
+    /// The number of documents that the session can still sign.
+    pub remaining: u32,
+    /// The credential that signed it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub signer: Option<Signer>,
+}
+
+/// The outcome of one document in a batch.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(untagged)]
+pub enum SigningOutcome {
+    /// The document was signed.
+    Signed(SignedResponse),
+    /// The document failed.
+    Failed(ErrorBody),
+}
+
+impl SigningOutcome {
+    /// Returns the outcome of a batch of one.
+    pub(crate) fn only(mut outcomes: Vec<Self>) -> Result<SignedResponse, ErrorBody> {
+        match outcomes.pop() {
+            Some(Self::Signed(answer)) => Ok(answer),
+            Some(Self::Failed(failure)) => Err(failure),
+            None => Err(ErrorBody::new(Code::Internal)),
+        }
+    }
+}
+
+/// Several documents to sign.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[expect(dead_code, reason = "it only describes the body, whose documents are read one by one")]
+pub(crate) struct BatchRequest {
+    #[schema(max_items = 128)]
+    documents: Vec<DocumentRequest>,
+}
+
+/// The outcomes of a batch, in the order of its documents.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+pub(crate) struct BatchResponse {
+    pub(crate) results: Vec<SigningOutcome>,
+}
+
+/// A login request.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct SessionRequest {
+    pub(crate) holder: Name,
+    /// The session's length, 10 by default. The policy may shorten it.
+    #[serde(default, deserialize_with = "whole_number")]
+    pub(crate) hours: Option<u64>,
+    /// The time that the request may wait for the holder to type the PIN, at most 600. The default is 120 at an agent
+    /// and 0 at a gateway.
+    #[serde(default, deserialize_with = "whole_number")]
+    pub(crate) wait_seconds: Option<u64>,
+}
+
+/// An open session.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+pub(crate) struct SessionResponse {
+    pub(crate) holder: Name,
+    pub(crate) not_after: UnixMillis,
+    pub(crate) remaining: u32,
+    /// True if the session expires soon or has few signatures left, so that the holder should log in again.
+    pub(crate) renew: bool,
+    /// Expiry of the holder's certificate, if the agent has learned it from a login.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) certificate_ends: Option<UnixMillis>,
+    /// The credential that signs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) signer: Option<Signer>,
+    /// The URL at which the holder renews the session. Only a gateway gives it, while `renew` is true.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) login_url: Option<String>,
+}
+
+/// A document to verify.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct VerifyRequest {
+    /// In base64.
+    #[serde(deserialize_with = "base64")]
+    pub(crate) xml: Blob,
+}
+
+/// The state of the agent and the cluster.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, ToSchema)]
+pub(crate) struct StatusResponse {
+    pub(crate) version: &'static str,
+    pub(crate) cluster: ClusterReport,
+    /// Seconds by which this machine's clock is ahead of the nodes' clocks; negative if it is behind.
+    pub(crate) clock_ahead_seconds: Option<i64>,
+    /// True if the nodes would refuse a holder's documents because of that offset.
+    pub(crate) clock_wrong: bool,
+    /// Names of the card readers that the cards' software sees.
+    pub(crate) readers: BTreeSet<String>,
+    pub(crate) cards: Vec<CardReport>,
+    /// The sessions that can sign.
+    pub(crate) sessions: Vec<SessionResponse>,
+    pub(crate) folders: Vec<FolderReport>,
+}
+
+/// The state of a watched folder.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, ToSchema)]
+pub(crate) struct FolderReport {
+    pub(crate) path: String,
+    pub(crate) holder: Name,
+    /// The reason why its files are not being signed.
+    pub(crate) problem: Option<String>,
+    /// Files that wait for a login, their writer, a marker or another try.
+    pub(crate) waiting: usize,
+}
+
+/// The state of the cluster as this machine sees it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, ToSchema)]
+pub(crate) struct ClusterReport {
+    pub(crate) reachable: bool,
+    /// The reasons why signing or login fails; empty if both work.
+    pub(crate) reasons: Vec<String>,
+}
+
+/// The presence of a holder's card.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, ToSchema)]
+pub(crate) struct CardReport {
+    pub(crate) holder: Name,
+    pub(crate) present: bool,
+    /// A description of the card, or the reason why none was found.
+    pub(crate) detail: String,
+    /// The error to show on the page if no card was found.
+    #[serde(skip)]
+    pub(crate) failure: Option<ErrorBody>,
+}
+
+const fn prescription() -> DocumentKind {
+    DocumentKind::Prescription
+}
+
+/// Serializers of C# and Java write a field that was not set as `null`.
+fn kind<'de, D: Deserializer<'de>>(from: D) -> Result<DocumentKind, D::Error> {
+    Ok(Option::deserialize(from)?.unwrap_or_else(prescription))
+}
+
+fn flag<'de, D: Deserializer<'de>>(from: D) -> Result<bool, D::Error> {
+    Ok(Option::deserialize(from)?.unwrap_or_default())
+}
+
+/// Software that has only one type of number writes 10 as `10.0`, which JSON Schema also counts as an integer.
+fn whole_number<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u64>, D::Error> {
+    match Option::<f64>::deserialize(from)? {
+        Some(number) if number < 0.0 || number.fract() > 0.0 => {
+            Err(D::Error::custom("`hours` and `wait_seconds` must be whole numbers that are not negative"))
+        }
+        number => Ok(number.map(|number| Duration::try_from_secs_f64(number).map_or(u64::MAX, |it| it.as_secs()))),
+    }
+}
+
+fn optional_base64<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Blob>, D::Error> {
+    Option::<String>::deserialize(from)?.map(|text| decode(&text).map_err(D::Error::custom)).transpose()
+}
+
+fn base64<'de, D: Deserializer<'de>>(from: D) -> Result<Blob, D::Error> {
+    decode(&String::deserialize(from)?).map_err(D::Error::custom)
+}
+
+/// Base64 may come in lines, as MIME encoders write it.
+fn decode(text: &str) -> Result<Blob, String> {
+    let digits: String = text.split(['\r', '\n']).map(str::trim_ascii).collect();
+    let refused = |error| format!("`csv`, `xml` and `prescription` must be standard base64 with padding ({error})");
+    BASE64.decode(digits).map(Blob).map_err(refused)
+}
+
+/// Default length of a session: one working day at a clinic.
+pub(crate) const HOURS_DEFAULT: u64 = 10;

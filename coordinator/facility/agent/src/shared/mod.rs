@@ -1,0 +1,39 @@
+//! What the agent and the gateway share. Each module uses only those before it.
+//!
+//! 1. Configuration and formats: `error` (startup errors), `config`, `error_texts`, `error_body` (request errors),
+//!    `signer`, `messages`, `login_steps` (a login at a gateway).
+//! 2. Building blocks: `keyed_lock`, `cards`, `coordinators`, `result_cache` (signed documents), `activity`.
+//! 3. State: `session_state`, `closings`, `login_requests`, `holder_state`, `holders`, and `sessions`, which defines
+//!    [`Agent`](crate::Agent).
+//! 4. Operations: `signing`, `login`, `logout`, `upkeep`.
+//! 5. HTTP: `server`, `body`, `tokens`, `api`, `description` (OpenAPI), `page_texts`, `layout`.
+
+pub(crate) mod activity;
+pub(crate) mod api;
+pub(crate) mod body;
+pub(crate) mod cards;
+pub(crate) mod closings;
+pub(crate) mod config;
+pub(crate) mod coordinators;
+pub(crate) mod description;
+pub(crate) mod error;
+pub(crate) mod error_body;
+pub(crate) mod error_texts;
+pub(crate) mod holder_state;
+pub(crate) mod holders;
+pub(crate) mod keyed_lock;
+pub(crate) mod layout;
+pub(crate) mod login;
+pub(crate) mod login_requests;
+pub(crate) mod login_steps;
+pub(crate) mod logout;
+pub(crate) mod messages;
+pub(crate) mod page_texts;
+pub(crate) mod result_cache;
+pub(crate) mod server;
+pub(crate) mod session_state;
+pub(crate) mod sessions;
+pub(crate) mod signer;
+pub(crate) mod signing;
+pub(crate) mod tokens;
+pub(crate) mod upkeep;

@@ -1,0 +1,114 @@
+//! One open session: its key, its file, and the requests whose outcome is unknown.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use parking_lot::Mutex;
+use tokio::sync::OnceCell;
+use warifu_client::files::{self, FileError};
+use warifu_client::terminal::{Prepared, SessionFile, TerminalError, journal_path, trust_anchors};
+use warifu_pki::TrustAnchor;
+use warifu_protocol::{ClusterRecord, SessionId, Statement, UnixMillis};
+
+use crate::shared::result_cache::Reference;
+
+/// An open session.
+#[derive(Debug)]
+pub(crate) struct Session {
+    path: PathBuf,
+    pub(crate) id: SessionId,
+    pub(crate) statement: Statement,
+    /// The hash of the certificate of the card that opened it, and can end it. Only a gateway records it.
+    #[cfg(feature = "gateway")]
+    pub(crate) card: Option<warifu_protocol::Sha256>,
+    pub(crate) file: Mutex<SessionFile>,
+    /// The CAs that the certificates in responses must chain to.
+    pub(crate) anchors: Vec<TrustAnchor>,
+    /// Documents that were sent and whose outcome is unknown.
+    pub(crate) unanswered: Mutex<BTreeMap<Reference, Unanswered>>,
+    /// True if the nodes accept requests that were signed together. Unset until a coordinator reports it.
+    pub(crate) tree_signatures: OnceCell<bool>,
+}
+
+/// A document that was sent and whose outcome is unknown.
+#[derive(Debug)]
+pub(crate) struct Unanswered {
+    pub(crate) content: String,
+    pub(crate) prepared: Prepared,
+}
+
+impl Session {
+    pub(crate) fn open(path: PathBuf, cluster: &ClusterRecord) -> Result<Self, TerminalError> {
+        let mut file = SessionFile::open(&path)?;
+        file.secret.follow(cluster)?;
+        file.keep_journal()?;
+        Ok(Self {
+            #[cfg(feature = "gateway")]
+            card: files::read_json(&card_path(&path), "hash of a card's certificate", CARD_BYTES_MAX).ok(),
+            path,
+            id: file.secret.session(),
+            statement: file.secret.statement.clone(),
+            anchors: trust_anchors(&file.secret.anchors)?,
+            file: Mutex::new(file),
+            unanswered: Mutex::default(),
+            tree_signatures: OnceCell::new(),
+        })
+    }
+
+    pub(crate) fn is_expired(&self, now: UnixMillis) -> bool {
+        self.statement.not_after < now
+    }
+
+    /// Returns the number of documents that it can still sign.
+    pub(crate) fn remaining(&self) -> u32 {
+        (self.statement.max_signatures + 1).saturating_sub(self.file.lock().secret.next_seq)
+    }
+
+    pub(crate) fn is_nearly_used_up(&self) -> bool {
+        self.remaining() <= self.statement.max_signatures / RENEW_AT_ONE_IN
+    }
+
+    /// Removes its key from the disk.
+    pub(crate) fn remove(&self) -> Result<(), FileError> {
+        files::remove(&self.path)?;
+        // None of these holds a secret.
+        let _ = files::remove(&card_path(&self.path));
+        let _ = files::remove(&journal_path(&self.path));
+        let _ = files::remove(&self.path.with_file_name(format!(".{}.json.lock", self.id)));
+        Ok(())
+    }
+
+    /// Removes an ended session. Errors are ignored, because its key can no longer sign.
+    pub(crate) fn discard(&self) {
+        let _ = self.remove();
+    }
+}
+
+/// Returns the path of the file that names the card of the session at `path`.
+pub(crate) fn card_path(path: &Path) -> PathBuf {
+    path.with_extension("card")
+}
+
+/// The sessions in a directory, the newest last.
+pub(crate) fn read_sessions(directory: &Path, cluster: &ClusterRecord) -> Vec<Session> {
+    let mut sessions = Vec::new();
+    let paths = fs::read_dir(directory).into_iter().flatten().filter_map(|entry| Some(entry.ok()?.path()));
+    for path in paths.filter(|path| path.extension().is_some_and(|extension| extension == "json")) {
+        match Session::open(path.clone(), cluster) {
+            Ok(session) => sessions.push(session),
+            Err(error) => {
+                let error = warifu_client::error::chain(&error);
+                tracing::warn!(path = %path.display(), error, "skipping an unreadable session file");
+            }
+        }
+    }
+    sessions.sort_by_key(|session| session.statement.not_before);
+    sessions
+}
+
+/// One hash.
+#[cfg(feature = "gateway")]
+const CARD_BYTES_MAX: usize = 1024;
+/// A session is due for renewal when one in this many of its signatures is left: 100 of 2,000.
+const RENEW_AT_ONE_IN: u32 = 20;

@@ -1,0 +1,203 @@
+//! The agent's state: its holders and their sessions, and the status that it reports.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::task::block_in_place;
+use warifu_api::ApiClient;
+use warifu_client::card::{CardDescription, CardError, open_card, readers_for};
+use warifu_client::clock::now;
+use warifu_client::cluster::{load_cluster, load_genesis};
+use warifu_client::files;
+use warifu_client::keys::TerminalKey;
+use warifu_client::terminal::{clock_ahead, trust_anchors};
+use warifu_protocol::{ClusterRecord, Name};
+
+use crate::shared::activity::{FolderState, Refusals};
+use crate::shared::cards::present;
+use crate::shared::closings::Closings;
+use crate::shared::config::{AgentConfig, FolderConfig};
+use crate::shared::error::AgentError;
+use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::error_texts::GATEWAY_CLOCK;
+use crate::shared::holder_state::HolderState;
+use crate::shared::holders::Holders;
+use crate::shared::keyed_lock::KeyedLock;
+use crate::shared::messages::{CardReport, ClusterReport, FolderReport, SessionResponse, StatusResponse};
+use crate::shared::result_cache::{Reference, ResultCache};
+
+/// The signing agent. It needs a multi-threaded runtime, because it blocks in place on cards and files.
+#[derive(Debug)]
+pub struct Agent {
+    pub(crate) config: AgentConfig,
+    /// True if this is one facility of a gateway, which has no cards or PIN pages and serves many holders at once.
+    pub(crate) at_gateway: bool,
+    pub(crate) cluster: ClusterRecord,
+    pub(crate) terminal: TerminalKey,
+    pub(crate) coordinators: ApiClient,
+    pub(crate) results: ResultCache,
+    /// Locks on the documents that are being signed.
+    pub(crate) in_flight: KeyedLock<Reference>,
+    pub(crate) closings: Closings,
+    pub(crate) refusals: Refusals,
+    pub(crate) folders: Vec<(FolderConfig, Mutex<FolderState>)>,
+    holders: Holders,
+    /// Held as long as the agent lives.
+    _lock: files::FileLock,
+}
+
+impl Agent {
+    /// Loads all files and resumes the sessions that are still open. It sends no requests.
+    pub fn open(config: AgentConfig) -> Result<Self, AgentError> {
+        let cluster = load_cluster(&load_genesis(&config.genesis)?, config.roster.as_deref())?;
+        Self::open_in(cluster, config, false)
+    }
+
+    pub(crate) fn open_in(cluster: ClusterRecord, config: AgentConfig, at_gateway: bool) -> Result<Self, AgentError> {
+        trust_anchors(&cluster.anchors).map_err(|_| AgentError::Inconsistent {
+            problem: "refers to a genesis with an unreadable CA certificate".to_owned(),
+        })?;
+        let terminal = TerminalKey::load(&config.terminal_key)?;
+        let coordinators = config.coordinators.client()?;
+        let lock = lock_state(&config.state, "agent")?.ok_or(AgentError::Running)?;
+        let results = ResultCache::open(config.state.join("documents"), now())?;
+        let closings = Closings::open(config.state.join("logouts"))?;
+        let holders = Holders::open(&config, &cluster, &results, &closings)?;
+        let folders = config.folders.iter().map(|folder| (folder.clone(), Mutex::default())).collect();
+        let (in_flight, refusals) = (KeyedLock::new(), Refusals::default());
+        Ok(Self {
+            config,
+            at_gateway,
+            cluster,
+            terminal,
+            coordinators,
+            results,
+            in_flight,
+            closings,
+            refusals,
+            folders,
+            holders,
+            _lock: lock,
+        })
+    }
+
+    pub(crate) fn holder(&self, holder: &Name) -> Result<Arc<HolderState>, ErrorBody> {
+        let by_card = || self.config.admits_by_card(holder).then(|| self.holders.add(holder, &self.config.state));
+        self.holders.find(holder).or_else(by_card).ok_or_else(|| ErrorBody::new(Code::HolderUnknown))
+    }
+
+    /// Returns the listed holders, and the others who have a session.
+    pub(crate) fn holders(&self) -> impl Iterator<Item = Arc<HolderState>> + use<> {
+        self.holders.present().into_iter()
+    }
+
+    /// Returns the URL of the holder's PIN page.
+    pub(crate) fn login_url(&self, holder: &Name) -> String {
+        format!("http://{}/login?holder={holder}", self.config.listen)
+    }
+
+    /// Returns the error for a holder who has no session, or whose session has no signatures left.
+    pub(crate) fn login_needed(&self, holder: &Name) -> ErrorBody {
+        let is_used_up =
+            self.holder(holder).ok().and_then(|state| state.session()).is_some_and(|session| session.remaining() == 0);
+        let failure = if is_used_up { ErrorBody::session_used_up() } else { ErrorBody::new(Code::LoginNeeded) };
+        // At a gateway the URL depends on the application, so the API adds it.
+        ErrorBody { login_url: (!self.at_gateway).then(|| self.login_url(holder).into()), ..failure }
+    }
+
+    /// Returns the error for an operation that a logout interrupted.
+    pub(crate) fn logged_out(&self, holder: &Name) -> ErrorBody {
+        ErrorBody { detail: Some("the holder logged out during the request".to_owned()), ..self.login_needed(holder) }
+    }
+
+    /// Rewords `clock-wrong` at a gateway, where the clock of the holder's own machine is not the cause.
+    pub(crate) fn name_clock(&self, failure: ErrorBody) -> ErrorBody {
+        if self.at_gateway && failure.is(Code::ClockWrong) { failure.with_message(GATEWAY_CLOCK) } else { failure }
+    }
+
+    /// The holder's session, if it can sign.
+    pub(crate) fn session(&self, holder: &Name) -> Result<SessionResponse, ErrorBody> {
+        self.holder(holder)?.report().filter(|session| session.remaining > 0).ok_or_else(|| self.login_needed(holder))
+    }
+
+    /// Checks that the holder's card is present, without using a PIN try.
+    pub(crate) fn card(&self, state: &HolderState) -> CardReport {
+        let (detail, failure) = match self.describe_card(state) {
+            Ok(card) => (card.to_string(), None),
+            Err(error) => (warifu_client::error::chain(&error), Some(ErrorBody::from(&error))),
+        };
+        CardReport { holder: state.config.name.clone(), present: failure.is_none(), detail, failure }
+    }
+
+    /// Returns the name or file of the card with which the holder logs in.
+    pub(crate) fn card_of<'a>(&'a self, state: &'a HolderState) -> &'a Path {
+        if state.by_card { block_in_place(|| present(&self.config.cards)) } else { &state.config.card }
+    }
+
+    fn describe_card(&self, state: &HolderState) -> Result<CardDescription, CardError> {
+        let card = self.card_of(state);
+        block_in_place(|| open_card(card, None).map(|card| card.describe()))
+    }
+
+    /// Reports the state of the cluster, clock, readers, cards, sessions and folders.
+    pub(crate) async fn status(&self) -> StatusResponse {
+        let status = self.coordinators.status();
+        let status = match tokio::time::timeout(STATUS_WAIT, status).await {
+            Ok(answer) => answer.map_err(|error| warifu_client::error::chain(&error)),
+            Err(_) => Err(format!("no coordinator responded within {STATUS_WAIT:?}")),
+        };
+        let ahead_millis = status.as_ref().ok().and_then(|status| clock_ahead(status, now()));
+        let cluster = match status {
+            Ok(status) => ClusterReport {
+                reachable: true,
+                reasons: [status.reasons, status.login_reasons.unwrap_or_default()].concat(),
+            },
+            Err(reason) => ClusterReport { reachable: false, reasons: vec![reason] },
+        };
+        let sessions = self.holders().filter_map(|state| self.session(&state.config.name).ok()).collect();
+        let listed: Vec<_> = self.holders().filter(|state| !state.by_card && !self.at_gateway).collect();
+        let cards = listed.iter().map(|state| self.card(state)).collect();
+        let of_others = self.config.cards.iter().filter(|_| self.config.holders_by_card);
+        let all_cards = listed.iter().map(|state| &state.config.card).chain(of_others);
+        let readers = block_in_place(|| all_cards.flat_map(|card| readers_for(card)).collect());
+        let folder = |(folder, state): &(FolderConfig, Mutex<FolderState>)| {
+            let (path, state) = (folder.path.display().to_string(), state.lock());
+            FolderReport { path, holder: folder.holder.clone(), problem: state.problem(), waiting: state.waiting.len() }
+        };
+        StatusResponse {
+            version: env!("CARGO_PKG_VERSION"),
+            cluster,
+            clock_ahead_seconds: ahead_millis.map(|millis| millis / 1000),
+            clock_wrong: ahead_millis.is_some_and(|millis| self.is_clock_wrong(millis)),
+            readers,
+            cards,
+            sessions,
+            folders: self.folders.iter().map(folder).collect(),
+        }
+    }
+
+    /// Returns true if the nodes would refuse any holder's documents at this clock offset.
+    fn is_clock_wrong(&self, ahead_millis: i64) -> bool {
+        let signer =
+            |state: Arc<HolderState>| state.signer.current().or_else(|| state.refused_for_clock.lock().clone());
+        ahead_millis.unsigned_abs() / 1000 > self.cluster.policy.clock_skew_millis_max / 1000
+            || self.holders().filter_map(signer).any(|signer| signer.refuses_clock(ahead_millis))
+    }
+}
+
+/// Creates a state directory that only its owner can access, and locks it. Returns `None` if it is locked already.
+pub(crate) fn lock_state(state: &Path, owner: &str) -> Result<Option<files::FileLock>, files::FileError> {
+    files::make_directory(state)?;
+    if let Err(error) = files::restrict_directory(state) {
+        tracing::warn!(
+            error = warifu_client::error::chain(&error),
+            "cannot restrict the state directory; other users of this machine may be able to access it"
+        );
+    }
+    files::try_lock_beside(&state.join(owner))
+}
+
+/// Timeout of the status request, so that the status page reports a network outage promptly.
+const STATUS_WAIT: Duration = Duration::from_secs(5);

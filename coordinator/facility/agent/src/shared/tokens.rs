@@ -1,0 +1,49 @@
+//! Applications' tokens and origins.
+
+use std::path::Path;
+
+use http::HeaderMap;
+use http::header::AUTHORIZATION;
+use warifu_client::files::{self, FileError, MODE_SECRET};
+use warifu_protocol::Name;
+use warifu_protocol::canonical::sha256;
+
+/// Returns true if the URL belongs to this origin.
+pub(crate) fn is_at(url: &str, origin: &str) -> bool {
+    url.strip_prefix(origin).is_some_and(|rest| rest.is_empty() || rest.starts_with(['/', '?']))
+}
+
+/// Returns the SHA-256 of a request's bearer token.
+pub(crate) fn token_digest(headers: &HeaderMap) -> Option<[u8; 32]> {
+    let (scheme, token) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| sha256(token.trim().as_bytes()))
+}
+
+/// Reads an application's token in `directory`, and generates it if it is missing.
+pub(crate) fn issue_token(directory: &Path, application: &Name) -> Result<String, FileError> {
+    let path = directory.join(format!("{application}.token"));
+    if !path.exists() {
+        files::write_new(&path, hex::encode(rand::random::<[u8; 32]>()).as_bytes(), MODE_SECRET)?;
+    }
+    read_token(&path)
+}
+
+/// Reads an application's token.
+pub(crate) fn read_token(path: &Path) -> Result<String, FileError> {
+    let token = files::read_secret(path, "application token", TOKEN_BYTES_MAX)?;
+    let text =
+        std::str::from_utf8(&token).map_err(|_| files::malformed(path, "application token", "it is not text"))?;
+    match text.trim() {
+        "" => Err(files::malformed(
+            path,
+            "application token",
+            "it is empty; delete it and restart the agent to generate a new one",
+        )),
+        text => Ok(text.to_owned()),
+    }
+}
+
+/// Directory of the tokens, in the state directory.
+pub const TOKENS_DIRECTORY: &str = "tokens";
+
+const TOKEN_BYTES_MAX: usize = 1024;
