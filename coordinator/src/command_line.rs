@@ -1,16 +1,14 @@
-//! The command line of `warifu-coordinator`, its log and its signals.
+//! The command line of `warifu-coordinator`.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use clap::{Parser, Subcommand};
-use tokio::signal::unix::{SignalKind, signal};
-use tracing_subscriber::layer::SubscriberExt as _;
-use tracing_subscriber::util::SubscriberInitExt as _;
-use tracing_subscriber::{EnvFilter, Registry, fmt, reload};
+use warifu_daemon::{Log, Process, ReloadError, Reloaded};
+use warifu_https::log_renewal;
 use warifu_protocol::probe;
 
-use crate::config::{Config, Log, LogFormat};
+use crate::config::Config;
 use crate::daemon::{self, RunError, Running};
 
 /// Arguments of the program.
@@ -55,8 +53,6 @@ enum Command {
     },
 }
 
-type LogHandle = reload::Handle<EnvFilter, Registry>;
-
 /// Carries out a command, or runs the coordinator until SIGTERM or SIGINT.
 ///
 /// # Errors
@@ -66,7 +62,7 @@ pub fn run_daemon(args: &Args) -> Result<(), RunError> {
     let text = match (&args.command, &args.config) {
         (Some(Command::Check { config }), _) => {
             let config = Config::load(config)?;
-            log_filter(&config.log)?;
+            config.log.parse_filter()?;
             let cluster = daemon::check(&config)?;
             let checked =
                 serde_json::json!({ "coordinator": config.name, "cluster": cluster, "clients": config.clients.len() });
@@ -85,58 +81,23 @@ pub fn run_daemon(args: &Args) -> Result<(), RunError> {
 
 async fn serve(path: &Path) -> Result<(), RunError> {
     let config = Config::load(path)?;
-    let log = start_log(&config.log);
-    let mut terminate = signal(SignalKind::terminate()).map_err(system)?;
-    let mut interrupt = signal(SignalKind::interrupt()).map_err(system)?;
-    let mut hangup = signal(SignalKind::hangup()).map_err(system)?;
-    let until_stopped = async |running: &Running| loop {
-        tokio::select! {
-            _ = terminate.recv() => break,
-            _ = interrupt.recv() => break,
-            _ = hangup.recv() => reload(running, &config, path, &log),
-        }
-    };
-    daemon::run(config.clone(), until_stopped).await
+    let process = Process::new("coordinator", Log::start(&config.log)).map_err(system)?;
+    daemon::run(config.clone(), async |running: &Running| {
+        process.until_stopped(|| reload(running, &config, path)).await
+    })
+    .await
 }
 
-fn reload(running: &Running, started_with: &Config, path: &Path, log: &LogHandle) {
-    match running.renew_certificate() {
-        Ok(()) => tracing::info!("reloaded the HTTPS certificate for new connections"),
-        Err(error) => tracing::error!(%error, "cannot reload the HTTPS certificate; the previous one stays in use"),
-    }
-    let read = Config::load(path).map_err(RunError::from).and_then(|config| Ok((log_filter(&config.log)?, config)));
-    match read {
-        Ok((filter, config)) => {
-            running.replace_clients(&config.clients);
-            // It fails only if another subscriber serves this process.
-            let _ = log.reload(filter);
-            tracing::info!(clients = config.clients.len(), "SIGHUP: reloaded the clients and the log filter");
-            if started_with.needs_restart_for(config) {
-                tracing::warn!("SIGHUP: other settings have changed; restart the coordinator to apply them");
-            }
-        }
-        Err(error) => tracing::error!(
-            error = &error as &dyn std::error::Error,
-            "SIGHUP: the configuration is invalid; the coordinator keeps running, but a restart would fail"
-        ),
-    }
-}
-
-fn log_filter(log: &Log) -> Result<EnvFilter, RunError> {
-    EnvFilter::try_new(&log.filter).map_err(|source| RunError::LogFilter { source })
-}
-
-fn start_log(log: &Log) -> LogHandle {
-    let (filter, handle) = reload::Layer::new(log_filter(log).unwrap_or_else(|_| EnvFilter::new("info")));
-    let (registry, lines) = (tracing_subscriber::registry().with(filter), fmt::layer().with_writer(std::io::stderr));
-    // A second subscriber in one process is refused, and the first one serves.
-    let _ = match log.format {
-        LogFormat::Text => {
-            registry.with(lines.with_ansi(std::io::IsTerminal::is_terminal(&std::io::stderr()))).try_init()
-        }
-        LogFormat::Json => registry.with(lines.json()).try_init(),
-    };
-    handle
+fn reload(running: &Running, started_with: &Config, path: &Path) -> Result<Reloaded, ReloadError> {
+    log_renewal(running.renew_certificate());
+    let config = Config::load(path)?;
+    let filter = config.log.parse_filter()?;
+    running.replace_clients(&config.clients);
+    Ok(Reloaded {
+        applied: "the clients and the log filter",
+        filter,
+        needs_restart: started_with.needs_restart_for(config),
+    })
 }
 
 const fn system(source: std::io::Error) -> RunError {

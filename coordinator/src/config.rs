@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::Deserialize;
+use warifu_daemon::LogSettings;
 use warifu_protocol::{Name, NodeId, SpkiHash, text};
 
 /// Largest configuration file that is read: a thousand clients with facilities fit.
@@ -46,7 +47,7 @@ pub struct Config {
     pub shutdown_deadline: Duration,
     /// The log.
     #[serde(default)]
-    pub log: Log,
+    pub log: LogSettings,
 }
 
 /// A certificate and its private key, as paths of PEM files.
@@ -143,32 +144,6 @@ impl Default for Limits {
     fn default() -> Self {
         Self { documents_in_flight: 1_024, requests_per_second: 200, requests_burst: 400, connections: 1_024 }
     }
-}
-
-/// The log, on standard error.
-#[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct Log {
-    /// `text` or `json`; default `text`.
-    pub format: LogFormat,
-    /// Filter such as `info` or `info,warifu_coordinator=debug`; default `info`.
-    pub filter: String,
-}
-
-impl Default for Log {
-    fn default() -> Self {
-        Self { format: LogFormat::Text, filter: "info".to_owned() }
-    }
-}
-
-/// Form of the log.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum LogFormat {
-    /// For people.
-    Text,
-    /// One JSON object a line.
-    Json,
 }
 
 const fn default_shutdown() -> Duration {

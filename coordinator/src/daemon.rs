@@ -85,11 +85,8 @@ pub enum RunError {
         source: std::io::Error,
     },
     /// The log filter cannot be parsed.
-    #[error("configuration field `log.filter` is invalid")]
-    LogFilter {
-        /// The parser's error.
-        source: tracing_subscriber::filter::ParseError,
-    },
+    #[error(transparent)]
+    LogFilter(#[from] warifu_daemon::FilterError),
     /// A running coordinator did not pass a probe.
     #[error(transparent)]
     Probe(#[from] ProbeError),

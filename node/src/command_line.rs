@@ -301,7 +301,8 @@ fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
         None => {
             let path = arguments.config.context("--config FILE is required")?;
             let config = NodeConfig::load(&path)?;
-            let log = process::start_logging(&config.log)?;
+            config.log.parse_filter()?;
+            let log = warifu_daemon::Log::start(&config.log);
             process::harden();
             runtime()?.block_on(process::serve(path, config, log, arguments.found, arguments.exit_with_stdin))
         }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use warifu_daemon::LogSettings;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::{NodeId, Sha256, text};
 
@@ -41,7 +42,7 @@ pub struct NodeConfig {
     pub background: BackgroundSection,
     /// Logging.
     #[serde(default)]
-    pub log: LogSection,
+    pub log: LogSettings,
 }
 
 /// The identity of this node.
@@ -223,33 +224,6 @@ impl Default for BackgroundSection {
     fn default() -> Self {
         Self { batch: 64, sign_latency_max: Duration::from_millis(30) }
     }
-}
-
-/// Logging to standard error.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct LogSection {
-    /// `text` or `json`. Default `text`.
-    pub format: LogFormat,
-    /// Filter such as `info` or `warifu_node=debug,info`. Default `info`, where consensus names only its own failures unless
-    /// `openraft=info` is named. No level shows a secret.
-    pub filter: String,
-}
-
-impl Default for LogSection {
-    fn default() -> Self {
-        Self { format: LogFormat::Text, filter: "info".to_owned() }
-    }
-}
-
-/// Form of log lines.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum LogFormat {
-    /// For people.
-    Text,
-    /// One JSON object a line.
-    Json,
 }
 
 /// Largest configuration file that is read.

@@ -9,6 +9,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use warifu_core::registry::{Registry as _, consent_rule, crls_missing};
+use warifu_daemon::health;
 use warifu_metrics::whole;
 use warifu_protocol::transport::PeerClient;
 use warifu_protocol::{NodeId, WitnessedLog};
@@ -50,29 +51,16 @@ pub struct Pages {
 
 /// The three pages.
 pub fn router(pages: Arc<Pages>) -> Router {
-    Router::new()
-        .route("/healthz", get(healthz))
-        .route("/readyz", get(readyz))
-        .route("/metrics", get(metrics))
-        .with_state(pages)
-}
-
-async fn healthz() -> &'static str {
-    "ok\n"
+    health::pages(get(readyz), get(metrics)).with_state(pages)
 }
 
 async fn readyz(State(pages): State<Arc<Pages>>) -> Response {
-    let reasons = pages.orders.ask_reasons().await;
-    if reasons.is_empty() {
-        (StatusCode::OK, "ready\n".to_owned()).into_response()
-    } else {
-        (StatusCode::SERVICE_UNAVAILABLE, reasons.join("\n") + "\n").into_response()
-    }
+    health::readiness(&pages.orders.ask_reasons().await, &[])
 }
 
 async fn metrics(State(pages): State<Arc<Pages>>) -> Response {
     match crate::blocking::run(move || pages.metrics.render(|| pages.update_gauges())).await {
-        Ok(text) => ([(header::CONTENT_TYPE, warifu_metrics::CONTENT_TYPE)], text).into_response(),
+        Ok(text) => health::metrics(text),
         Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
     }
 }

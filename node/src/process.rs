@@ -1,47 +1,30 @@
-//! The daemon's process: its log, its signals and the protection of its memory.
+//! The daemon's process: its signals and the protection of its memory.
 
 use std::io::Read as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::Context as _;
 use rustix::process::{Resource, getrlimit};
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
-use tracing_subscriber::layer::SubscriberExt as _;
-use tracing_subscriber::util::SubscriberInitExt as _;
-use tracing_subscriber::{EnvFilter, Registry, fmt, reload};
+use warifu_daemon::{Log, Process, Reloaded};
 
-use crate::config::{LogFormat, LogSection, NodeConfig};
-
-pub(crate) type LogHandle = reload::Handle<EnvFilter, Registry>;
+use crate::config::NodeConfig;
 
 /// Runs the node until SIGTERM or SIGINT.
 pub(crate) async fn serve(
     path: PathBuf,
     config: NodeConfig,
-    log: LogHandle,
+    log: Log,
     found: bool,
     exit_with_stdin: bool,
 ) -> anyhow::Result<()> {
     let (stop, stopped) = watch::channel(false);
-    let mut terminate = signal(SignalKind::terminate()).context("SIGTERM")?;
-    let mut interrupt = signal(SignalKind::interrupt()).context("SIGINT")?;
-    let mut hangup = signal(SignalKind::hangup()).context("SIGHUP")?;
-    let running = config.clone();
-    tokio::spawn(async move {
-        while hangup.recv().await.is_some() {
-            match reload(&running, &path, &log) {
-                Ok(false) => tracing::info!("SIGHUP: reloaded the log filter"),
-                Ok(true) => tracing::warn!(
-                    "SIGHUP: reloaded the log filter; other settings have changed, so restart the node to apply them"
-                ),
-                Err(error) => tracing::error!(
-                    error = format!("{error:#}"),
-                    "SIGHUP: the configuration is invalid; the node keeps running, but would fail to restart"
-                ),
-            }
-        }
-    });
+    let (process, running) = (Process::new("node", log).context("cannot install signal handlers")?, config.clone());
+    let reload = move || {
+        let config = NodeConfig::load(&path)?;
+        let filter = config.log.parse_filter()?;
+        Ok(Reloaded { applied: "the log filter", filter, needs_restart: running.needs_restart_for(config) })
+    };
     let (ended, stdin_ended) = tokio::sync::oneshot::channel();
     if exit_with_stdin {
         std::thread::spawn(move || {
@@ -52,38 +35,12 @@ pub(crate) async fn serve(
     }
     tokio::spawn(async move {
         tokio::select! {
-            _ = terminate.recv() => {}
-            _ = interrupt.recv() => {}
+            () = process.until_stopped(reload) => {}
             Ok(()) = stdin_ended => {}
         }
         let _ = stop.send(true);
     });
     crate::daemon::run(config, found, stopped).await
-}
-
-/// Applies the log filter in the file, and returns true if other changes need a restart.
-fn reload(running: &NodeConfig, path: &Path, log: &LogHandle) -> anyhow::Result<bool> {
-    let config = NodeConfig::load(path)?;
-    log.reload(log_filter(&config.log)?)?;
-    Ok(running.needs_restart_for(config))
-}
-
-pub(crate) fn log_filter(log: &LogSection) -> anyhow::Result<EnvFilter> {
-    // openraft logs several lines, up to `warn`, for each election attempt, and an isolated node tries every second.
-    EnvFilter::try_new(format!("openraft=error,{}", log.filter)).with_context(|| format!("log.filter `{}`", log.filter))
-}
-
-pub(crate) fn start_logging(log: &LogSection) -> anyhow::Result<LogHandle> {
-    let (filter, handle) = reload::Layer::new(log_filter(log)?);
-    let (registry, lines) = (tracing_subscriber::registry().with(filter), fmt::layer().with_writer(std::io::stderr));
-    let started = match log.format {
-        LogFormat::Text => {
-            registry.with(lines.with_ansi(std::io::IsTerminal::is_terminal(&std::io::stderr()))).try_init()
-        }
-        LogFormat::Json => registry.with(lines.json()).try_init(),
-    };
-    started.context("logging")?;
-    Ok(handle)
 }
 
 /// Disables core dumps and debuggers, and locks memory if the limit allows it.

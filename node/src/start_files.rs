@@ -63,7 +63,7 @@ pub struct Checked {
 /// # Errors
 /// Fails if the node could not be founded, could not start, or could not open its shares.
 pub fn check(config: &NodeConfig) -> anyhow::Result<Checked> {
-    process::log_filter(&config.log)?;
+    config.log.parse_filter()?;
     let files = StartFiles::read(config)?;
     let (node, cluster) = (config.node.id, files.genesis.cluster());
     let (has_store, mut notes) = (config.local_store().exists(), Vec::new());

@@ -8,7 +8,6 @@ mod console;
 mod error;
 mod hints;
 mod invitations;
-mod log;
 #[cfg(feature = "embedded")]
 mod quickstart;
 

@@ -4,31 +4,24 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::{Query, State};
+use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use serde::Deserialize;
 use warifu_api::SuiteReport;
+use warifu_daemon::health;
 
 use super::app::App;
 use crate::readiness::Readiness;
 
 /// `/metrics`, `/healthz` and `/readyz`.
 pub(crate) fn pages(app: Arc<App>) -> Router {
-    Router::new()
-        .route("/metrics", get(metrics))
-        .route("/healthz", get(health))
-        .route("/readyz", get(ready))
-        .with_state(app)
+    health::pages(get(ready), get(metrics)).with_state(app)
 }
 
-async fn metrics(State(app): State<Arc<App>>) -> ([(http::HeaderName, &'static str); 1], String) {
-    ([(CONTENT_TYPE, warifu_metrics::CONTENT_TYPE)], app.nodes.metrics_page(&app.readiness()))
-}
-
-/// Reports that the process is alive, whatever the state of the cluster.
-async fn health() -> &'static str {
-    "ok\n"
+async fn metrics(State(app): State<Arc<App>>) -> Response {
+    health::metrics(app.nodes.metrics_page(&app.readiness()))
 }
 
 #[derive(Deserialize)]
@@ -41,20 +34,16 @@ struct ReadyQuery {
 
 /// Reports ready if documents can be signed through this coordinator, and lists other problems below that. For a
 /// healthy cluster the body is the single word `ready`, unless `verbose` is set.
-async fn ready(State(app): State<Arc<App>>, Query(query): Query<ReadyQuery>) -> (StatusCode, String) {
+async fn ready(State(app): State<Arc<App>>, Query(query): Query<ReadyQuery>) -> Response {
     let Readiness { no_signature, no_login, refused_to_some, warnings, suites, .. } = app.readiness();
     let no_signature = match &query.suite {
         None => no_signature,
         Some(name) => match suites.iter().find(|suite| suite.suite == *name) {
             Some(suite) => suite.reasons.clone(),
-            None => return (StatusCode::BAD_REQUEST, "`suite` must be `rsa` or `ed25519`\n".to_owned()),
+            None => return (StatusCode::BAD_REQUEST, "`suite` must be `rsa` or `ed25519`\n").into_response(),
         },
     };
-    let (status, mut lines) = match no_signature.is_empty() {
-        true => (StatusCode::OK, vec!["ready".to_owned()]),
-        false => (StatusCode::SERVICE_UNAVAILABLE, no_signature.clone()),
-    };
-    lines.extend(
+    let mut lines = Vec::from_iter(
         no_login.iter().filter(|reason| !no_signature.contains(reason)).map(|reason| format!("no logins: {reason}")),
     );
     if !no_signature.is_empty() && no_login.is_empty() {
@@ -62,9 +51,9 @@ async fn ready(State(app): State<Arc<App>>, Query(query): Query<ReadyQuery>) -> 
     }
     lines.extend(refused_to_some.iter().map(|text| format!("refused to some: {text}")));
     let is_at_risk = |suite: &SuiteReport| suite.reserve == 0 && suite.keys.is_some_and(|keys| keys > 0);
-    if query.verbose.is_some() || lines.len() > 1 || suites.iter().any(is_at_risk) {
+    if query.verbose.is_some() || no_signature.len() > 1 || !lines.is_empty() || suites.iter().any(is_at_risk) {
         lines.extend(suites.iter().map(ToString::to_string));
         lines.extend(warnings.iter().map(|text| format!("warning: {text}")));
     }
-    (status, lines.join("\n") + "\n")
+    health::readiness(&no_signature, &lines)
 }

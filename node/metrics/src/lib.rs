@@ -8,4 +8,4 @@ mod registry;
 
 pub use links::Links;
 pub use prometheus::{GaugeVec, Histogram, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec};
-pub use registry::{CONTENT_TYPE, Registry, whole};
+pub use registry::{Registry, whole};

@@ -9,9 +9,6 @@ use prometheus::{
 
 use crate::process::Process;
 
-/// The media type of [`Registry::render`]'s text.
-pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4";
-
 /// The metrics of one daemon. Several registries can live in one process.
 ///
 /// The methods that create a metric put the daemon's prefix before its name. They panic if the name is invalid or taken.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::cluster::clinic::load_lists;
-use crate::cluster::support::{CALL, TestCluster, name, node_id, page};
+use crate::cluster::support::{CALL, TestCluster, free_port, name, node_id, page};
 use anyhow::{Context as _, bail};
 use frost_ed25519::keys::PublicKeyPackage;
 use frost_ed25519::round1::SigningCommitments;
@@ -81,8 +81,7 @@ pub(crate) async fn until_generated_at(cluster: &TestCluster, nodes: &[NodeId]) 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_says_why_it_is_not_ready_and_the_first_signature_of_a_key_is_its_csr() -> anyhow::Result<()> {
     let mut cluster = TestCluster::found(3, 2, Policy::default())?;
-    // Below the ports that systems give to whoever does not care.
-    let port = 31_000 + u16::try_from(std::process::id() % 700)?;
+    let port = free_port()?;
     cluster.config_mut(node_id(1)).listen.http = ([127, 0, 0, 1], port).into();
     cluster.start_node(node_id(1), true);
     let reasons = until_page(port, "/readyz", |status, _| status == 503).await?;

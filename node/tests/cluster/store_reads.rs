@@ -8,7 +8,7 @@ use warifu_node::blocking::reads_by_async_code;
 use warifu_protocol::wire::{CredentialView, ObjectRef, OrderCall, Read};
 use warifu_protocol::{Command, CredentialId, Enrolment, OrderCommand, SubjectFields};
 
-use crate::cluster::support::{TestCluster, name, node_id, page};
+use crate::cluster::support::{TestCluster, free_port, name, node_id, page};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_store_is_read_by_async_code() -> anyhow::Result<()> {
@@ -22,7 +22,7 @@ async fn no_store_is_read_by_async_code() -> anyhow::Result<()> {
         return Ok(());
     }
     let mut cluster = TestCluster::found(3, 2, Default::default())?;
-    let port = 32_000 + u16::try_from(std::process::id() % 700)?;
+    let port = free_port()?;
     cluster.config_mut(node_id(1)).listen.http = ([127, 0, 0, 1], port).into();
     cluster.config_mut(node_id(3)).raft.snapshot_entries = 8;
     cluster.start_all().await?;

@@ -319,16 +319,8 @@ fn says_applied_before(refusal: &Refusal) -> bool {
     }
 }
 
-/// A free port below the ephemeral ones, from which another process could take it while the node is down. No port is
-/// given out twice: its node may not have been started yet, or may be down.
-fn quiet_port() -> anyhow::Result<u16> {
-    static GIVEN_OUT: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
-    let mut given_out = GIVEN_OUT.lock().unwrap_or_else(PoisonError::into_inner);
-    let ports = std::iter::repeat_with(|| 20_000 + (rand_core::OsRng.next_u32() % 12_000) as u16);
-    ports
-        .take(1_000)
-        .find(|port| UdpSocket::bind(("127.0.0.1", *port)).is_ok() && given_out.insert(*port))
-        .context("no free port")
+pub(crate) fn free_port() -> anyhow::Result<u16> {
+    Ok(warifu_daemon::ports::free_address().context("no free port")?.port())
 }
 
 pub(crate) fn peer_entries(nodes: &[NodeEntry]) -> BTreeMap<PeerId, PeerEntry> {
@@ -339,7 +331,7 @@ pub(crate) fn peer_entries(nodes: &[NodeEntry]) -> BTreeMap<PeerId, PeerEntry> {
 }
 
 fn prepare(directory: PathBuf, id: NodeId) -> anyhow::Result<(NodeEntry, NodeConfig)> {
-    let port = quiet_port()?;
+    let port = free_port()?;
     let keys = directory.join("keys");
     let entry = NodeKeys::init(&keys, id, &format!("127.0.0.1:{port}"))?;
     let path = |file: &str| directory.join(file).display().to_string();

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;
 
-use warifu_node::config::{ArchiveSection, ConfigError, LogFormat, NodeConfig, RaftSection, StoreSection};
+use warifu_daemon::LogFormat;
+use warifu_node::config::{ArchiveSection, ConfigError, NodeConfig, RaftSection, StoreSection};
 use warifu_node::daemon::STOP_DEADLINE;
 use warifu_testkit::deploy::{
     compose_list, compose_setting, fields_not_shown, scraped_ports, seconds, uncommented, unit_setting,

@@ -9,14 +9,16 @@ use std::time::Duration;
 use serde::Deserialize;
 use warifu_application::{KeyTerms, SignerKind};
 use warifu_client::connection::Connection;
+use warifu_client::error::chain;
 use warifu_client::files;
+use warifu_daemon::LogSettings;
 use warifu_protocol::{Name, Sha256, SpkiHash};
 use warifu_threshold::Suite;
 
 use crate::error::StartError;
 
 /// The contents of `registrar.toml`. Relative paths are resolved against the file's directory.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
     /// The file's directory, in which commands run.
@@ -31,6 +33,10 @@ pub struct Config {
     pub(crate) application_days: u16,
     #[serde(default = "default_crl_hours")]
     pub(crate) crl_hours: u16,
+    /// The address of `/metrics`, `/healthz` and `/readyz`. Without it, they are not served.
+    pub(crate) metrics: Option<SocketAddr>,
+    #[serde(default)]
+    pub log: LogSettings,
     pub(crate) https: Https,
     coordinator: Coordinator,
     pub(crate) clients: Vec<Client>,
@@ -42,7 +48,7 @@ pub struct Config {
     pub(crate) ca: CaSettings,
 }
 
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Https {
     pub(crate) listen: SocketAddr,
@@ -50,7 +56,7 @@ pub(crate) struct Https {
     pub(crate) key: PathBuf,
 }
 
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Coordinator {
     url: String,
@@ -60,7 +66,7 @@ struct Coordinator {
 }
 
 /// A client that may connect, known by its TLS key.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Client {
     pub(crate) name: Name,
@@ -78,7 +84,7 @@ pub(crate) enum Role {
 }
 
 /// A CA whose certificates may sign applications.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Issuer {
     pub(crate) kind: SignerKind,
@@ -88,14 +94,14 @@ pub(crate) struct Issuer {
     pub(crate) crls: PathBuf,
 }
 
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct LicenceSettings {
     pub(crate) register: Option<PathBuf>,
     pub(crate) command: Option<Vec<String>>,
 }
 
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct CaSettings {
     pub(crate) directory: PathBuf,
@@ -122,6 +128,12 @@ impl Config {
         let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
         config.resolve_paths(files::absolute(directory.unwrap_or_else(|| Path::new(".")))?);
         Ok(config)
+    }
+
+    /// Returns true if `new` differs in a setting that a reload does not apply.
+    pub(crate) fn needs_restart_for(&self, mut new: Self) -> bool {
+        (new.clients, new.log.filter) = (self.clients.clone(), self.log.filter.clone());
+        new != *self
     }
 
     pub(crate) fn connection(&self) -> Connection {
@@ -156,6 +168,7 @@ impl Config {
             true => Ok(()),
             false => Err(format!("`{name}` must be {} to {}, not {value}", range.start(), range.end())),
         };
+        self.log.parse_filter().map_err(|error| chain(&error))?;
         within("keep_years", self.keep_years, 1..=100)?;
         // Less than the shortest retention, so that an erased application cannot be replayed.
         within("application_days", self.application_days, 1..=90)?;

@@ -17,6 +17,8 @@ pub enum StartError {
     File(#[from] FileError),
     #[error(transparent)]
     Genesis(#[from] ClusterFileError),
+    #[error("the settings in [https] cannot be used")]
+    Https(#[from] warifu_https::TlsError),
     #[error("the settings in [coordinator] cannot be used")]
     Coordinator(#[from] ConnectionError),
     /// A setting, or a file that it names, is invalid.

@@ -93,6 +93,7 @@ async fn submit(
     body: Body,
 ) -> Result<Json<Standing>, Response> {
     let outcome = async { registrar.submit(&portal, &read_json(body).await?).await }.await;
+    registrar.metrics.count_submission(outcome.as_ref().err());
     if let Err(Failure::Refused(refusal)) = &outcome {
         // The particulars may quote the application.
         tracing::info!(%portal, code = refusal.reason.code(), "refused an application");
@@ -250,11 +251,11 @@ impl FromRequestParts<Arc<Registrar>> for Caller {
     async fn from_request_parts(parts: &mut Parts, registrar: &Arc<Registrar>) -> Result<Self, Failure> {
         let certificate = parts.extensions.get::<Arc<TlsInfo>>().and_then(|tls| tls.peer_certificates.first());
         let key = certificate.and_then(|der| spki_hash(&CertificateDer::from(der.as_slice())).ok());
-        let client = registrar.config.clients.iter().find(|client| Some(client.spki) == key);
+        let client = registrar.clients.lock().iter().find(|client| Some(client.spki) == key).cloned();
         let unknown = || {
             Failure::request(401, ProblemCode::Unauthenticated, "connect with the certificate of a configured client")
         };
-        client.map(|client| Self(client.name.clone(), client.role)).ok_or_else(unknown)
+        client.map(|client| Self(client.name, client.role)).ok_or_else(unknown)
     }
 }
 

@@ -6,19 +6,21 @@
 //!
 //! Read the modules in this order:
 //!
-//! 1. Building blocks: `error`, `config`, `watched` (files that are read again), `command`, `seal`, `store`.
+//! 1. Building blocks: `error`, `config`, `watched` (files that are read again), `command`, `seal`, `store`, `metrics`.
 //! 2. Checks: `issuers` (path and revocation), `register` (the file), `licences`, `examine`, `holder`.
-//! 3. The service: `authority` (the CA), `service` (submissions and decisions), `worker`, `http`, `serve`.
+//! 3. The service: `authority` (the CA), `service` (submissions and decisions), `worker`, `http`, `health`, `serve`.
 
 mod authority;
 mod command;
 mod config;
 mod error;
 mod examine;
+mod health;
 mod holder;
 mod http;
 mod issuers;
 mod licences;
+mod metrics;
 mod register;
 mod seal;
 mod serve;

@@ -43,6 +43,11 @@ impl Licences {
         })
     }
 
+    /// Returns true if the register file cannot be read at present.
+    pub(crate) fn is_unreadable(&self) -> bool {
+        matches!(self, Self::Register(register) if register.current(Register::read).is_err())
+    }
+
     /// Asks whether the application's number belongs to a person with this birth date. Every failure is an unclear answer.
     pub(crate) async fn ask(&self, application: &Application, birth_date: Option<Date>) -> LicenceAnswer {
         match self {

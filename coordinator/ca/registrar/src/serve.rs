@@ -1,101 +1,132 @@
-//! Starts the registrar.
+//! Starts, reloads and stops the registrar.
 
-use std::collections::BTreeSet;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum_server::tls_rustls::{RustlsAcceptor, RustlsConfig};
+use axum_server::Handle;
+use axum_server::tls_rustls::RustlsConfig;
 use rustls::ServerConfig;
-use rustls::pki_types::CertificateDer;
-use tokio::task::JoinSet;
-use warifu_api::read_tls_key;
+use tokio::net::TcpListener;
+use tokio::task::{JoinSet, block_in_place};
+use tokio_util::task::TaskTracker;
 use warifu_client::clock::now;
 use warifu_client::cluster::load_genesis;
 use warifu_client::files;
-use warifu_protocol::SpkiHash;
-use warifu_protocol::transport::{Chain, KnownKeys, PinnedClients};
+use warifu_daemon::{Process, ReloadError, Reloaded};
+use warifu_https::{Validity, log_renewal, tls_config_for};
+use warifu_protocol::transport::KnownKeys;
 
 use crate::config::Config;
 use crate::error::StartError;
+use crate::health::Health;
 use crate::issuers::Issuers;
 use crate::licences::Licences;
 use crate::service::Registrar;
 use crate::{http, worker};
 
+/// Connections of portals and desks, below the usual limit on open files. Further ones are closed at once.
+const CONNECTIONS_MAX: u32 = 512;
+/// Longer than a client waits for a response.
+const SHUTDOWN_DEADLINE: Duration = Duration::from_secs(20);
+
 /// A running registrar. Dropping it stops the registrar; every acknowledged change is on disk already.
-#[derive(Debug)]
 pub struct Serving {
     /// The address that it listens on.
     pub address: SocketAddr,
+    registrar: Arc<Registrar>,
+    health: Arc<Health>,
+    tls: RustlsConfig,
+    handle: Handle<SocketAddr>,
+    server: JoinSet<()>,
     tasks: JoinSet<()>,
 }
 
-impl Serving {
-    /// Waits until a task of the registrar ends, which happens only after a fault.
-    pub async fn failed(&mut self) {
-        self.tasks.join_next().await;
-    }
-}
-
-/// Time for a client's handshake, and for its first request.
-const HANDSHAKE_DEADLINE: Duration = Duration::from_secs(10);
-const KEY_BYTES_MAX: usize = 64 * 1024;
-
 /// Starts the registrar on the current runtime, which must be multi-threaded. The cluster need not be reachable yet.
 pub fn start(config: Config) -> Result<Serving, StartError> {
-    let (tls, listen) = (RustlsConfig::from_config(Arc::new(server_tls(&config)?)), config.https.listen);
-    let registrar = Arc::new(tokio::task::block_in_place(|| Registrar::open(config))?);
-    let failed = |source| StartError::Listen { address: listen, source };
-    let listener = TcpListener::bind(listen).map_err(failed)?;
-    let address = listener.set_nonblocking(true).and_then(|()| listener.local_addr()).map_err(failed)?;
-    let server =
-        axum_server::Server::<SocketAddr>::from_listener(tokio::net::TcpListener::from_std(listener).map_err(failed)?)
-            .acceptor(RustlsAcceptor::new(tls).handshake_timeout(HANDSHAKE_DEADLINE))
-            .first_request_timeout(HANDSHAKE_DEADLINE)
-            .http1_only();
-    let (mut tasks, service) = (JoinSet::new(), http::router(Arc::clone(&registrar)).into_make_service());
-    tasks.spawn(async move {
-        if let Err(error) = server.serve(service).await {
+    // A wrong file must not leave a new store behind.
+    server_tls(&config, None)?;
+    let registrar = Arc::new(block_in_place(|| Registrar::open(config))?);
+    let (tls, chain) = server_tls(&registrar.config, Some(Arc::clone(&registrar) as _))?;
+    let (tls, health) =
+        (RustlsConfig::from_config(Arc::new(tls)), Arc::new(Health::new(Arc::clone(&registrar), chain)));
+    let (listener, address) = listen(registrar.config.https.listen)?;
+    let (handle, mut server, mut tasks) = (Handle::new(), JoinSet::new(), JoinSet::new());
+    if let Some(metrics) = registrar.config.metrics {
+        let pages = axum::serve(listen(metrics)?.0, Arc::clone(&health).pages());
+        tasks.spawn(async { drop(pages.await) });
+        tasks.spawn(Arc::clone(&health).follow());
+    }
+    let routes = http::router(Arc::clone(&registrar));
+    let https = warifu_https::serve(listener, tls.clone(), CONNECTIONS_MAX, handle.clone(), TaskTracker::new(), routes);
+    server.spawn(async {
+        if let Err(error) = https.await {
             tracing::error!(%error, "the HTTPS listener stopped");
         }
     });
-    let shared = Arc::clone(&registrar);
-    tasks.spawn(async move { worker::advance(&shared).await });
-    tasks.spawn(async move { worker::upkeep(&registrar).await });
-    Ok(Serving { address, tasks })
+    let [advancing, keeping] = [(); 2].map(|()| Arc::clone(&registrar));
+    tasks.spawn(async move { worker::advance(&advancing).await });
+    tasks.spawn(async move { worker::upkeep(&keeping).await });
+    Ok(Serving { address, registrar, health, tls, handle, server, tasks })
+}
+
+impl Serving {
+    /// Runs until the process is told to stop, and lets running requests finish. SIGHUP reloads the HTTPS certificate, and
+    /// the clients and the log filter from `file`. Returns false if a task has ended, which happens only after a fault.
+    pub async fn run(mut self, process: Process, file: &Path) -> bool {
+        let [mut server, mut tasks] = [&mut self.server, &mut self.tasks].map(std::mem::take);
+        tokio::select! {
+            _ = server.join_next() => return false,
+            _ = tasks.join_next() => return false,
+            () = process.until_stopped(|| self.reload(file)) => {}
+        }
+        drop(tasks);
+        self.handle.graceful_shutdown(Some(SHUTDOWN_DEADLINE));
+        server.join_next().await;
+        true
+    }
+
+    fn reload(&self, file: &Path) -> Result<Reloaded, ReloadError> {
+        let started_with = &self.registrar.config;
+        log_renewal(server_tls(started_with, Some(Arc::clone(&self.registrar) as _)).map(|(tls, chain)| {
+            self.tls.reload_from_config(Arc::new(tls));
+            *self.health.chain.lock() = chain;
+        }));
+        let config = Config::load(file)?;
+        let filter = config.log.parse_filter()?;
+        self.registrar.clients.lock().clone_from(&config.clients);
+        Ok(Reloaded {
+            applied: "the clients and the log filter",
+            filter,
+            needs_restart: started_with.needs_restart_for(config),
+        })
+    }
 }
 
 /// Reads every file that the configuration names, except the store and its key. Returns warnings.
 pub fn check(config: &Config) -> Result<Vec<String>, StartError> {
-    server_tls(config)?;
+    server_tls(config, None)?;
     load_genesis(&config.genesis)?;
     config.connection().client()?;
     Licences::load(&config.licences, &config.directory)?;
     Ok(Issuers::load(&config.issuers, config.crl_hours)?.warnings(now()))
 }
 
-struct ClientKeys(BTreeSet<SpkiHash>);
-
-impl KnownKeys for ClientKeys {
-    fn knows(&self, spki: &SpkiHash) -> bool {
-        self.0.contains(spki)
-    }
+fn listen(address: SocketAddr) -> Result<(TcpListener, SocketAddr), StartError> {
+    let bind = || {
+        let listener = std::net::TcpListener::bind(address)?;
+        listener.set_nonblocking(true)?;
+        let bound = listener.local_addr()?;
+        Ok((TcpListener::from_std(listener)?, bound))
+    };
+    bind().map_err(|source| StartError::Listen { address, source })
 }
 
-/// TLS 1.3, for the configured clients' keys only.
-fn server_tls(config: &Config) -> Result<ServerConfig, StartError> {
-    let chain =
-        files::read_certificates_der(&config.https.certificate)?.into_iter().map(CertificateDer::from).collect();
-    let key = read_tls_key(&files::read_secret(&config.https.key, "HTTPS key", KEY_BYTES_MAX)?)
-        .map_err(|reason| files::malformed(&config.https.key, "HTTPS key", &reason))?;
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let keys = Arc::new(ClientKeys(config.clients.iter().map(|client| client.spki).collect()));
-    let verifier = Arc::new(PinnedClients::new(keys, Chain::Ignored, &provider));
-    let mut tls = ServerConfig::builder_with_provider(provider)
-        .with_protocol_versions(&[&rustls::version::TLS13])
-        .and_then(|builder| builder.with_client_cert_verifier(verifier).with_single_cert(chain, key))
-        .map_err(|error| StartError::Setting(format!("the certificate and key in [https] cannot be used: {error}")))?;
-    tls.alpn_protocols = vec![b"http/1.1".to_vec()];
-    Ok(tls)
+fn server_tls(
+    config: &Config,
+    clients: Option<Arc<dyn KnownKeys>>,
+) -> Result<(ServerConfig, Vec<Validity>), StartError> {
+    let chain = files::read_certificates_der(&config.https.certificate)?.into_iter().map(Into::into).collect();
+    Ok(tls_config_for(chain, &config.https.key, clients)?)
 }

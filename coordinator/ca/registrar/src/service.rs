@@ -13,33 +13,44 @@ use warifu_client::files;
 use warifu_facts::directory::Lookup;
 use warifu_facts::{Fallback, Sites};
 use warifu_protocol::canonical::sha256;
+use warifu_protocol::transport::KnownKeys;
 use warifu_protocol::wire::RevocationQuery;
 use warifu_protocol::{Blob, ClusterRecord, Name, Sha256, SpkiHash};
 
 use crate::authority::Exchange;
-use crate::config::Config;
+use crate::config::{Client, Config};
 use crate::error::{Failure, StartError};
 use crate::issuers::{Issuers, SKEW_MILLIS};
 use crate::licences::Licences;
+use crate::metrics::Metrics;
 use crate::store::Store;
 use crate::{examine, holder};
 
 /// The state that requests and the worker share. It needs a multi-threaded runtime, because it blocks in place.
 pub(crate) struct Registrar {
     pub(crate) config: Config,
+    /// The clients of the last reload.
+    pub(crate) clients: Mutex<Vec<Client>>,
+    pub(crate) metrics: Metrics,
     pub(crate) sites: Sites,
     pub(crate) issuers: Issuers,
     /// Wakes the worker.
     pub(crate) work: Notify,
     /// The reason why the worker advances no application.
     pub(crate) stall: Mutex<Option<String>>,
-    licences: Licences,
+    pub(crate) licences: Licences,
     submissions: Semaphore,
     store: Mutex<Store>,
 }
 
 /// Submissions that are checked at once; further ones wait. Each may run a licence command.
 const SUBMISSIONS_MAX: usize = 8;
+
+impl KnownKeys for Registrar {
+    fn knows(&self, spki: &SpkiHash) -> bool {
+        self.clients.lock().iter().any(|client| client.spki == *spki)
+    }
+}
 
 impl Registrar {
     pub(crate) fn open(config: Config) -> Result<Self, StartError> {
@@ -51,7 +62,19 @@ impl Registrar {
         let store = Mutex::new(Store::open(&config.data, &config.sealing_key, cluster)?);
         files::make_directory(&config.ca.directory)?;
         let (work, submissions) = (Notify::new(), Semaphore::new(SUBMISSIONS_MAX));
-        Ok(Self { config, sites, issuers, work, stall: Mutex::default(), licences, submissions, store })
+        let (clients, metrics) = (Mutex::new(config.clients.clone()), Metrics::new());
+        Ok(Self {
+            config,
+            clients,
+            metrics,
+            sites,
+            issuers,
+            work,
+            stall: Mutex::default(),
+            licences,
+            submissions,
+            store,
+        })
     }
 
     pub(crate) fn store<T>(&self, work: impl FnOnce(&mut Store) -> T) -> T {

@@ -188,6 +188,18 @@ impl Store {
         Ok(DossierPage { applications: rows.into_iter().map(|(_, dossier)| dossier).collect(), next })
     }
 
+    /// Counts the applications in one stage.
+    pub(crate) fn count(&self, stage: Stage) -> Result<i64, Failure> {
+        Ok(self
+            .database
+            .query_row("SELECT count(*) FROM applications WHERE stage = ?1", [stage.word()], |row| row.get(0))?)
+    }
+
+    /// Makes a write that changes nothing, and so finds a disk that is full or read-only.
+    pub(crate) fn check_writable(&self) -> Result<(), Failure> {
+        Ok(self.database.pragma_update(None, "user_version", SCHEMA_VERSION)?)
+    }
+
     /// Erases some applications whose retention has ended, and records each in the same transaction. Returns the
     /// records; none if nothing is due.
     pub(crate) fn erase_due(&mut self, now: UnixMillis, keep_years: u16) -> Result<Vec<Erasure>, Failure> {

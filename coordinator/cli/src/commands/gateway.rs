@@ -8,16 +8,16 @@ use warifu_agent::gateway::{GatewayConfig, check, start};
 use warifu_client::error::chain;
 use warifu_client::hardening::harden_agent;
 use warifu_client::interrupt::interrupted;
+use warifu_daemon::{Log, Process};
 
 use crate::console::Console;
 use crate::error::CommandError;
-use crate::log::start_log;
 
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum GatewayCommand {
     /// Keep holders' sessions and sign for applications over HTTPS
     #[command(after_help = "Holders log in with their card at any machine whose agent names this gateway. SIGHUP \
-        reloads the HTTPS certificate.\n\n\
+        reloads the HTTPS certificate and the log filter.\n\n\
         Example:\n  \
         warifu gateway serve --config /etc/warifu/gateway.toml")]
     Serve {
@@ -32,38 +32,23 @@ pub(crate) enum GatewayCommand {
 
 /// Runs the gateway until the process is interrupted.
 pub(crate) async fn run(command: GatewayCommand, console: Console) -> Result<(), CommandError> {
-    let GatewayCommand::Serve { config, check: only_checks } = command;
-    let config = GatewayConfig::load(&config)?;
+    let GatewayCommand::Serve { config: file, check: only_checks } = command;
+    let config = GatewayConfig::load(&file)?;
     if only_checks {
         check(&config)?;
         console.print("the configuration is valid");
         return Ok(());
     }
-    start_log();
+    let process = Process::new("gateway", Log::start(&config.log)).map_err(CommandError::Runtime)?;
     harden_agent();
     // Each session keeps three files open, so the usual soft limit of 1,024 is too low for a hospital.
     let limit = getrlimit(Resource::Nofile);
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }) {
         tracing::warn!(%error, "cannot raise the limit on open files");
     }
-    let mut hangup = signal(SignalKind::hangup()).map_err(CommandError::Runtime)?;
     let url = config.url.clone();
-    let mut running = start(config).await?;
+    let running = start(config).await?;
     tracing::info!(version = env!("CARGO_PKG_VERSION"), address = %running.address, "the gateway has started");
     console.print(format!("The gateway is at {url} and has its metrics at http://{}/metrics.", running.metrics));
-    let mut interrupted = std::pin::pin!(interrupted());
-    loop {
-        tokio::select! {
-            () = running.failed() => return Err(CommandError::GatewayStopped),
-            () = &mut interrupted => break,
-            _ = hangup.recv() => match running.renew_certificate() {
-                Ok(()) => tracing::info!("reloaded the HTTPS certificate for new connections"),
-                Err(error) => {
-                    tracing::error!(error = chain(&error), "cannot reload the HTTPS certificate; the previous one stays in use");
-                }
-            },
-        }
-    }
-    running.stop().await;
-    Ok(())
+    if running.run(process, &file).await { Ok(()) } else { Err(CommandError::GatewayStopped) }
 }

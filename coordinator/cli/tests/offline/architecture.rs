@@ -83,6 +83,7 @@ fn dependencies_point_downward_only() {
         "warifu-core",
         "warifu-archive",
         "warifu-metrics",
+        "warifu-daemon",
         "warifu-node",
         "warifu-coordinator-core",
         "warifu-api",

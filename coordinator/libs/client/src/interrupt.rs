@@ -1,16 +1,17 @@
 //! Shutdown signals.
 
 /// Completes on Ctrl-C, on SIGTERM, or when the terminal hangs up. Never completes if signals are unavailable.
-pub async fn interrupted() {
-    #[cfg(unix)]
-    {
-        use std::io::IsTerminal as _;
+///
+/// The handlers are installed by the call, so a signal that arrives before the first poll does not kill the process.
+#[cfg(unix)]
+pub fn interrupted() -> impl Future<Output = ()> {
+    use std::io::IsTerminal as _;
 
-        use tokio::signal::unix::{SignalKind, signal};
+    use tokio::signal::unix::{SignalKind, signal};
 
-        let (Ok(mut interrupt), Ok(mut terminate), Ok(mut hangup)) =
-            (signal(SignalKind::interrupt()), signal(SignalKind::terminate()), signal(SignalKind::hangup()))
-        else {
+    let signals = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()].map(signal);
+    async {
+        let [Ok(mut interrupt), Ok(mut terminate), Ok(mut hangup)] = signals else {
             return std::future::pending().await;
         };
         // Log rotation sends SIGHUP to services, which must not exit on it.
@@ -23,7 +24,11 @@ pub async fn interrupted() {
             }
         }
     }
-    #[cfg(not(unix))]
+}
+
+/// Completes on Ctrl-C.
+#[cfg(not(unix))]
+pub async fn interrupted() {
     if tokio::signal::ctrl_c().await.is_err() {
         std::future::pending().await
     }

@@ -1,4 +1,4 @@
-//! The HTTPS server of the coordinator and the gateway, without their routes.
+//! The HTTPS server of the coordinator, the gateway and the registrar, without their routes.
 //!
 //! Read in this order: [`limits`], `validity` and `tls` (certificates), `linger` and `connections` (a connection's life),
 //! `drain` (unread bodies), `server`.
@@ -13,5 +13,5 @@ mod validity;
 
 pub use drain::drain_body;
 pub use server::serve;
-pub use tls::{TlsError, tls_config};
+pub use tls::{TlsError, log_renewal, tls_config, tls_config_for};
 pub use validity::Validity;

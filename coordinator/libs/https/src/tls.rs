@@ -58,7 +58,26 @@ pub fn tls_config(
     key_file: &Path,
     clients: Option<Arc<dyn KnownKeys>>,
 ) -> Result<(ServerConfig, Vec<Validity>), TlsError> {
-    let chain = certificates(certificate)?;
+    tls_config_for(certificates(certificate)?, key_file, clients)
+}
+
+/// Logs the result of reading a server's certificate again.
+pub fn log_renewal(result: Result<(), impl std::error::Error + 'static>) {
+    match result {
+        Ok(()) => tracing::info!("reloaded the HTTPS certificate for new connections"),
+        Err(error) => {
+            let cause = error.source().map(ToString::to_string);
+            tracing::error!(%error, cause, "cannot reload the HTTPS certificate; the previous one stays in use");
+        }
+    }
+}
+
+/// As [`tls_config`], for a chain that the caller has read.
+pub fn tls_config_for(
+    chain: Vec<CertificateDer<'static>>,
+    key_file: &Path,
+    clients: Option<Arc<dyn KnownKeys>>,
+) -> Result<(ServerConfig, Vec<Validity>), TlsError> {
     // Clients may accept a certificate that this stricter parser cannot read.
     let validity = Validity::of_chain(chain.iter().map(AsRef::as_ref)).unwrap_or_else(|error| {
         tracing::warn!(%error, "cannot read the validity period of the HTTPS certificate, so its expiry is not monitored");

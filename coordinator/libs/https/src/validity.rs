@@ -14,6 +14,16 @@ pub struct Validity {
 }
 
 impl Validity {
+    /// Returns the reason why a daemon with this certificate in its chain is not ready.
+    #[must_use]
+    pub fn why_not_ready(&self, daemon: &str, now: UnixMillis) -> Option<String> {
+        let (subject, why) = (&self.subject, self.why_invalid(now)?);
+        Some(format!(
+            "the certificate of {subject} in the HTTPS chain {why}, so no client can connect: replace the file and send \
+             SIGHUP to the {daemon}"
+        ))
+    }
+
     /// The certificates of a server's chain (DER, its own first) that clients check: its own, and its issuers below the
     /// root, of which clients have their own copy. Of several for one issuer the one that ends last counts.
     ///

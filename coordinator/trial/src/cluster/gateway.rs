@@ -37,6 +37,7 @@ impl TrialGateway {
         cluster.enrol_terminal(&agent.facility, terminal.terminal, terminal.public()).await?;
         let origin = format!("http://{pages}");
         let config = GatewayConfig {
+            log: Default::default(),
             url: format!("https://{listen}"),
             state: agent.state,
             genesis: agent.genesis,

@@ -11,8 +11,9 @@ use serde::Serialize;
 use warifu_api::{ApiClient, StatusAnswer};
 use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_daemon::LogSettings;
 use warifu_desk::genesis::{Draft, liars_default, new_coordinator};
-use warifu_node::config::{BackgroundSection, ListenSection, LogSection, NodeConfig, NodeSection};
+use warifu_node::config::{BackgroundSection, ListenSection, NodeConfig, NodeSection};
 use warifu_node::keys::NodeKeys;
 use warifu_protocol::{CoordinatorEntry, Genesis, NodeEntry, NodeId, OfficerRole, Policy, Threshold};
 use warifu_setup::{ClientEntry, ClientRole, CoordinatorConfig, CoordinatorFiles, GENESIS_FILE};
@@ -575,7 +576,7 @@ pub(super) fn make_node(
         kek: Default::default(),
         raft: Default::default(),
         background: BackgroundSection::default(),
-        log: LogSection { filter: NODE_LOG_FILTER.to_owned(), ..LogSection::default() },
+        log: LogSettings { filter: NODE_LOG_FILTER.to_owned(), ..LogSettings::default() },
     };
     write_toml(&directory.join(CONFIG_FILE), &config)?;
     Ok(entry)

@@ -15,6 +15,7 @@ use rand_core::{OsRng, RngCore as _};
 use redb::{ReadTransaction, ReadableTable, TableDefinition};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
+use warifu_daemon::ports::free_address;
 use warifu_protocol::transport::{
     BindError, BodyStream, PeerClient, PeerEntry, PeerId, PeerRoster, Role, RpcHandler, RpcRefusal, Server, TlsIdentity,
 };
@@ -307,16 +308,6 @@ pub(super) struct TestNode {
     server: Server,
 }
 
-/// A free address on a port below the ephemeral ones, from which another process could take it while the node is down.
-/// No port is given out twice: its node may not have been started yet, or may be down.
-fn quiet_address() -> SocketAddr {
-    static GIVEN_OUT: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
-    let mut given_out = GIVEN_OUT.lock();
-    let ports = std::iter::repeat_with(|| 20_000 + (OsRng.next_u32() % 12_000) as u16);
-    let mut addresses = ports.take(1_000).map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
-    addresses.find(|address| UdpSocket::bind(address).is_ok() && given_out.insert(address.port())).unwrap()
-}
-
 /// Elections so late that a busy machine costs no leader its place: for tests that need one throughout.
 pub(super) fn keep_leader(config: &mut RaftConfig) {
     (config.election_min, config.election_max) = (Duration::from_secs(2), Duration::from_secs(3));
@@ -343,7 +334,7 @@ impl Cluster {
     pub(super) async fn start_of(nodes: u8, tune: fn(&mut RaftConfig)) -> Self {
         let ids: Vec<NodeId> = (1..=nodes).map(node).collect();
         let identities: BTreeMap<_, _> = ids.iter().map(|&id| (id, TlsIdentity::generate().unwrap())).collect();
-        let addresses: BTreeMap<_, _> = ids.iter().map(|&id| (id, quiet_address())).collect();
+        let addresses: BTreeMap<_, _> = ids.iter().map(|&id| (id, free_address().unwrap())).collect();
         let entries = ids.iter().map(|id| {
             (PeerId::Node(*id), PeerEntry { spki: identities[id].spki_hash(), address: addresses[id].to_string() })
         });

@@ -1,14 +1,14 @@
-//! `warifu registrar serve`: the registrar as a process, with its log.
+//! `warifu registrar serve`: the registrar as a process, with its log and signals.
 
 use std::path::PathBuf;
 
 use warifu_client::hardening::harden_agent;
 use warifu_client::interrupt::interrupted;
+use warifu_daemon::{Log, Process};
 use warifu_registrar::{Config, check, start};
 
 use crate::console::Console;
 use crate::error::CommandError;
-use crate::log::start_log;
 
 #[derive(clap::Args, Debug)]
 pub(crate) struct ServeArgs {
@@ -29,13 +29,10 @@ pub(super) async fn run(args: &ServeArgs, console: Console) -> Result<(), Comman
         console.data(&warnings, || "the configuration is valid".to_owned());
         return Ok(());
     }
-    start_log();
+    let process = Process::new("registrar", Log::start(&config.log)).map_err(CommandError::Runtime)?;
     // A core dump would have the sealing key and applicants' addresses.
     harden_agent();
-    let mut serving = start(config)?;
+    let serving = start(config)?;
     tracing::info!(version = env!("CARGO_PKG_VERSION"), address = %serving.address, "the registrar has started");
-    tokio::select! {
-        () = serving.failed() => Err(CommandError::RegistrarStopped),
-        () = interrupted() => Ok(()),
-    }
+    if serving.run(process, &args.config).await { Ok(()) } else { Err(CommandError::RegistrarStopped) }
 }

@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use warifu_agent::{AgentError, AnyAgentConfig, TOKENS_DIRECTORY, check, start, start_card_agent};
+use warifu_daemon::{Log, LogSettings};
 
 use crate::console::Console;
-use crate::log::start_log;
 
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct ServeArgs {
@@ -25,7 +25,7 @@ pub(super) async fn serve(args: &ServeArgs, console: Console) -> Result<(), Agen
         console.print("the configuration is valid");
         return Ok(());
     }
-    start_log();
+    Log::start(&LogSettings::default());
     warifu_client::hardening::harden_agent();
     let config = match config {
         AnyAgentConfig::Terminal(config) => config,

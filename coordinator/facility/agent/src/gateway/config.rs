@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use warifu_daemon::LogSettings;
 use warifu_protocol::{CredentialId, Name, SpkiHash};
 
 use crate::shared::config::{
@@ -32,6 +33,8 @@ pub struct GatewayConfig {
     /// The loopback port of the agent on the holders' machines.
     #[serde(default = "agent_port_default")]
     pub agent_port: u16,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub log: LogSettings,
     pub https: HttpsConfig,
     /// The connection to the cluster.
     pub coordinators: CoordinatorsConfig,
@@ -39,6 +42,10 @@ pub struct GatewayConfig {
     pub facilities: Vec<FacilityConfig>,
     #[serde(default)]
     pub applications: Vec<ApplicationConfig>,
+}
+
+fn is_default(log: &LogSettings) -> bool {
+    *log == LogSettings::default()
 }
 
 /// The HTTPS listeners.

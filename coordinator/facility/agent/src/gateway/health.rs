@@ -12,6 +12,7 @@ use warifu_api::ApiClient;
 use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::terminal::{TerminalError, check_clock, clock_ahead, suite_refuses_clock};
+use warifu_daemon::health;
 use warifu_https::Validity;
 use warifu_protocol::UnixMillis;
 
@@ -37,15 +38,8 @@ impl Health {
 
     /// Returns the reasons why the gateway cannot sign, of which there are none while it is ready.
     fn reasons(&self, now: UnixMillis) -> Vec<String> {
-        let of_certificate = |validity: &Validity| {
-            let (subject, why) = (&validity.subject, validity.why_invalid(now)?);
-            Some(format!(
-                "the certificate of {subject} in the HTTPS chain {why}, so no client can connect: replace the file and \
-                 send SIGHUP to the gateway"
-            ))
-        };
         let mut reasons = self.cluster.lock().clone();
-        reasons.extend(self.chain.lock().iter().filter_map(of_certificate));
+        reasons.extend(self.chain.lock().iter().filter_map(|validity| validity.why_not_ready("gateway", now)));
         reasons
     }
 
@@ -82,19 +76,13 @@ impl Health {
 
 pub(super) fn routes(gateway: Arc<Gateway>, health: Arc<Health>) -> Router {
     let own = Arc::clone(&health);
-    let ready = move || {
-        let reasons = own.reasons(now()).join("\n");
-        std::future::ready(match reasons.is_empty() {
-            true => (StatusCode::OK, "ready\n".to_owned()),
-            false => (StatusCode::SERVICE_UNAVAILABLE, reasons + "\n"),
-        })
-    };
+    let ready = move || std::future::ready(health::readiness(&own.reasons(now()), &[]));
     let metrics = move || {
         let is_ready = health.reasons(now()).is_empty();
         let text = gateway.metrics.render(is_ready, gateway.facilities.values().map(|facility| &*facility.agent));
-        std::future::ready(([(CONTENT_TYPE, warifu_metrics::CONTENT_TYPE)], text))
+        std::future::ready(health::metrics(text))
     };
-    Router::new().route("/readyz", get(ready)).route("/healthz", get(async || "ok\n")).route("/metrics", get(metrics))
+    health::pages(get(ready), get(metrics))
 }
 
 /// Interval of the status requests while the gateway is ready.

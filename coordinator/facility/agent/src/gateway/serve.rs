@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,7 +21,8 @@ use warifu_client::card::{Card, CardError, Pin};
 use warifu_client::cluster::{load_cluster, load_genesis};
 use warifu_client::files;
 use warifu_client::keys::TerminalKey;
-use warifu_https::{Validity, tls_config};
+use warifu_daemon::{Process, ReloadError, Reloaded};
+use warifu_https::{Validity, log_renewal, tls_config};
 use warifu_pages::loopback::{protect_page, protect_response};
 use warifu_protocol::transport::KnownKeys;
 use warifu_protocol::{Blob, ClusterRecord, Name};
@@ -54,7 +56,7 @@ pub struct Running {
     pub metrics: SocketAddr,
     gateway: Arc<Gateway>,
     health: Arc<Health>,
-    https: HttpsConfig,
+    config: GatewayConfig,
     listeners: Vec<Listener>,
     servers: JoinSet<()>,
     /// The other tasks. The one that follows the cluster's status is apart, because a stop ends it first.
@@ -72,6 +74,7 @@ struct Listener {
 
 /// Reads every file that the configuration names. It writes nothing, and sends no request.
 pub fn check(config: &GatewayConfig) -> Result<(), AgentError> {
+    config.log.parse_filter().map_err(|error| inconsistent(format!("is refused: {error}")))?;
     read_cluster(config)?;
     tls_config(&config.https.certificate, &config.https.key, None)?;
     Applications::open(&config.applications, None)?;
@@ -118,7 +121,7 @@ fn spawn(
         metrics: metrics.1,
         gateway: Arc::clone(&gateway),
         health: Arc::clone(&health),
-        https: config.https.clone(),
+        config: config.clone(),
         listeners: Vec::new(),
         servers: JoinSet::new(),
         tasks: serve(metrics.0, health::routes(Arc::clone(&gateway), Arc::clone(&health))),
@@ -172,7 +175,7 @@ impl Running {
         clients: Option<Arc<dyn KnownKeys>>,
         routes: Router<Arc<Gateway>>,
     ) -> Result<(), AgentError> {
-        let (tls, chain) = tls_config(&self.https.certificate, &self.https.key, clients.clone())?;
+        let (tls, chain) = tls_config(&self.config.https.certificate, &self.config.https.key, clients.clone())?;
         self.set_chain(chain);
         let (tls, handle) = (RustlsConfig::from_config(Arc::new(tls)), Handle::new());
         let router = with_fallbacks(routes.with_state(Arc::clone(&self.gateway))).layer(map_response(protect));
@@ -198,7 +201,8 @@ impl Running {
     /// Fails if they cannot be used. The previous ones then stay in use.
     pub fn renew_certificate(&self) -> Result<(), AgentError> {
         for listener in &self.listeners {
-            let (tls, chain) = tls_config(&self.https.certificate, &self.https.key, listener.clients.clone())?;
+            let (tls, chain) =
+                tls_config(&self.config.https.certificate, &self.config.https.key, listener.clients.clone())?;
             listener.tls.reload_from_config(Arc::new(tls));
             self.set_chain(chain);
         }
@@ -223,13 +227,29 @@ impl Running {
         self.gateway.accept(facility, holder, offer, Blob(signature)).await
     }
 
-    /// Waits until a task of the gateway ends, which happens only after a fault.
-    pub async fn failed(&mut self) {
+    /// Runs until the process is told to stop, and then stops. SIGHUP reloads the HTTPS certificate, and the log filter
+    /// from `file`. Returns false if a task of the gateway has ended, which happens only after a fault.
+    pub async fn run(mut self, process: Process, file: &Path) -> bool {
+        let [mut servers, mut tasks, mut follower] =
+            [&mut self.servers, &mut self.tasks, &mut self.follower].map(std::mem::take);
         tokio::select! {
-            _ = self.servers.join_next() => {}
-            _ = self.tasks.join_next() => {}
-            _ = self.follower.join_next() => {}
+            _ = servers.join_next() => return false,
+            _ = tasks.join_next() => return false,
+            _ = follower.join_next() => return false,
+            () = process.until_stopped(|| self.reload(file)) => {}
         }
+        (self.servers, self.tasks, self.follower) = (servers, tasks, follower);
+        self.stop().await;
+        true
+    }
+
+    fn reload(&self, file: &Path) -> Result<Reloaded, ReloadError> {
+        log_renewal(self.renew_certificate());
+        let mut config = GatewayConfig::load(file)?;
+        let filter = config.log.parse_filter()?;
+        config.log.filter.clone_from(&self.config.log.filter);
+        let needs_restart = serde_json::to_value(config)? != serde_json::to_value(&self.config)?;
+        Ok(Reloaded { applied: "the log filter", filter, needs_restart })
     }
 
     /// Reports not ready, refuses new connections, and lets running requests finish.

@@ -1,0 +1,60 @@
+//! The registrar's metrics. No label names an applicant.
+
+use warifu_metrics::{IntCounterVec, IntGauge, IntGaugeVec, Registry};
+
+use crate::error::Failure;
+
+pub(crate) struct Metrics {
+    pub(crate) registry: Registry,
+    pub(crate) ready: IntGauge,
+    pub(crate) stalled: IntGauge,
+    pub(crate) open_applications: IntGaugeVec,
+    pub(crate) certificate_expiry: IntGaugeVec,
+    submissions: IntCounterVec,
+}
+
+impl Metrics {
+    pub(crate) fn new() -> Self {
+        let registry = Registry::new("warifu_registrar");
+        Self {
+            ready: registry.gauge("ready", "1 if /readyz reports ready"),
+            stalled: registry.gauge("stalled", "1 if no accepted application can advance"),
+            open_applications: registry.gauges(
+                "open_applications",
+                "Applications that are neither done nor refused",
+                &["stage"],
+            ),
+            certificate_expiry: registry.gauges(
+                "https_certificate_expiry_timestamp_seconds",
+                "Earliest expiry in the chain of the HTTPS certificate",
+                &[],
+            ),
+            submissions: registry.counters(
+                "submissions_total",
+                "Submissions, as `received` or by error code",
+                &["outcome"],
+            ),
+            registry,
+        }
+    }
+
+    pub(crate) fn count_submission(&self, failure: Option<&Failure>) {
+        let outcome = match failure {
+            None => "received",
+            Some(Failure::Refused(refusal)) => refusal.reason.code(),
+            Some(Failure::Unavailable(_)) => "unavailable",
+            Some(Failure::Request { code, .. }) => code.as_str(),
+        };
+        self.submissions.with_label_values(&[outcome]).inc();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_guide_has_every_metric() {
+        warifu_testkit::must_list_metrics("warifu_registrar_", &Metrics::new().registry.table_rows());
+    }
+}

@@ -1,0 +1,26 @@
+//! `/healthz`, `/readyz` and `/metrics`, which a daemon serves in plain HTTP on an address of their own.
+
+use axum::Router;
+use axum::http::StatusCode;
+use axum::http::header::CONTENT_TYPE;
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::{MethodRouter, get};
+
+/// Returns the three pages. `/healthz` shows only that the process responds.
+pub fn pages<S: Clone + Send + Sync + 'static>(ready: MethodRouter<S>, metrics: MethodRouter<S>) -> Router<S> {
+    Router::new().route("/healthz", get(async || "ok\n")).route("/readyz", ready).route("/metrics", metrics)
+}
+
+/// Returns the response of `/readyz`: the word `ready` or the reasons against it, and then the remarks.
+#[must_use]
+pub fn readiness(reasons: &[String], remarks: &[String]) -> Response {
+    let (status, first) =
+        if reasons.is_empty() { (StatusCode::OK, "ready\n") } else { (StatusCode::SERVICE_UNAVAILABLE, "") };
+    (status, reasons.iter().chain(remarks).fold(first.to_owned(), |text, line| text + line + "\n")).into_response()
+}
+
+/// Returns the response of `/metrics`, from Prometheus' text format.
+#[must_use]
+pub fn metrics(text: String) -> Response {
+    ([(CONTENT_TYPE, "text/plain; version=0.0.4")], text).into_response()
+}

@@ -1,0 +1,15 @@
+//! The life cycle that the node, the coordinator, the gateway and the registrar share.
+//!
+//! A daemon starts its [`Log`], creates its `Process` before it listens, serves its [`health`] pages, and runs until
+//! `Process::until_stopped` returns.
+
+pub mod health;
+mod log;
+#[cfg(target_os = "linux")]
+pub mod ports;
+#[cfg(unix)]
+mod process;
+
+pub use log::{FilterError, Log, LogFilter, LogFormat, LogSettings};
+#[cfg(unix)]
+pub use process::{Process, ReloadError, Reloaded};

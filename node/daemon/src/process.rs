@@ -1,0 +1,72 @@
+//! The signals of a daemon.
+
+use std::error::Error;
+use std::io;
+
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+use crate::log::{Log, LogFilter};
+
+/// A daemon's process. Signals that arrive while the daemon starts wait for [`Self::until_stopped`].
+#[derive(Debug)]
+pub struct Process {
+    name: &'static str,
+    log: Log,
+    terminate: Signal,
+    interrupt: Signal,
+    hangup: Signal,
+}
+
+/// The result of reading a configuration file again.
+#[derive(Debug)]
+pub struct Reloaded {
+    /// The settings that are now in force, for the log: "the clients and the log filter".
+    pub applied: &'static str,
+    pub filter: LogFilter,
+    /// True if other settings have changed too.
+    pub needs_restart: bool,
+}
+
+/// The reason why the previous settings stay in force.
+pub type ReloadError = Box<dyn Error + Send + Sync>;
+
+impl Process {
+    /// Installs the signal handlers on the current runtime. `name` is the daemon's name in messages.
+    pub fn new(name: &'static str, log: Log) -> io::Result<Self> {
+        let [terminate, interrupt, hangup] =
+            [SignalKind::terminate(), SignalKind::interrupt(), SignalKind::hangup()].map(signal);
+        Ok(Self { name, log, terminate: terminate?, interrupt: interrupt?, hangup: hangup? })
+    }
+
+    /// Waits for SIGTERM or SIGINT, and calls `reload` for each SIGHUP.
+    pub async fn until_stopped(mut self, reload: impl Fn() -> Result<Reloaded, ReloadError>) {
+        loop {
+            tokio::select! {
+                _ = self.terminate.recv() => return,
+                _ = self.interrupt.recv() => return,
+                _ = self.hangup.recv() => self.report(reload()),
+            }
+        }
+    }
+
+    fn report(&self, reloaded: Result<Reloaded, ReloadError>) {
+        let name = self.name;
+        match reloaded {
+            Ok(Reloaded { applied, filter, needs_restart }) => {
+                self.log.set_filter(filter);
+                tracing::info!("SIGHUP: reloaded {applied}");
+                if needs_restart {
+                    tracing::warn!("SIGHUP: other settings have changed; restart the {name} to apply them");
+                }
+            }
+            Err(error) => {
+                let causes = std::iter::successors(Some(&*error as &dyn Error), |error| (*error).source());
+                let error = causes.map(ToString::to_string).collect::<Vec<_>>().join(": ");
+                tracing::error!(
+                    error,
+                    "SIGHUP: the configuration is invalid; the {name} keeps running, but a restart would fail"
+                );
+            }
+        }
+    }
+}
