@@ -139,7 +139,7 @@ def problems(directory: Path, faults: list[str], speed: int) -> Iterator[str]:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog=".ci/alerts", description=__doc__)
+    parser = argparse.ArgumentParser(prog=".ci/trials/alerts", description=__doc__)
     parser.add_argument("--only", action="append", choices=FAULTS, default=[], help="cause only this fault, and skip the dashboards (repeatable)")
     parser.add_argument("--speed", type=int, choices=range(1, 6), default=5, help="divide the durations of the rules and routes by this (default: 5)")
     options = parser.parse_args()

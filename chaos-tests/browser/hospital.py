@@ -1,4 +1,4 @@
-"""A doctor's day at a hospital with a gateway, and vendors' tools against its API. `.ci/gateway` runs it.
+"""A doctor's day at a hospital with a gateway, and vendors' tools against its API. `.ci/trials/gateway` runs it.
 
 Usage: hospital.py WARIFU OUT
 """

@@ -1,4 +1,4 @@
-"""A week at the CA's desk, in the officers' consoles. `.ci/browser` runs it.
+"""A week at the CA's desk, in the officers' consoles. `.ci/trials/browser` runs it.
 
 Usage: week.py WARIFU OUT
 """

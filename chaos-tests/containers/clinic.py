@@ -1,4 +1,4 @@
-"""A clinic's software for .ci/kubernetes: it makes load at an agent, and logs in and signs at a gateway."""
+"""A clinic's software for .ci/trials/kubernetes: it makes load at an agent, and logs in and signs at a gateway."""
 
 import base64
 import json

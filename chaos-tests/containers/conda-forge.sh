@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # install_from_conda_forge DIRECTORY PACKAGE...: installs programs that Debian lacks into DIRECTORY/bin.
-# Without micromamba it uses rattler, the conda project's installer on PyPI. It needs .ci/packages.sh.
+# Without micromamba it uses rattler, the conda project's installer on PyPI. It needs .ci/lib/packages.sh.
 install_from_conda_forge() {
     if command -v micromamba >/dev/null; then
         micromamba create -q -y -p "$1" -c conda-forge "${@:2}"

@@ -3,7 +3,7 @@
 import importlib
 import sys
 
-# Only the environment of .ci/kubernetes has these packages, so they are not imported by name for the type checker.
+# Only the environment of .ci/trials/kubernetes has these packages, so they are not imported by name for the type checker.
 yaml = importlib.import_module("yaml")
 models = importlib.import_module("cloudcoil.models.prometheus_operator.v1")
 

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# What .ci/compose and .ci/kubernetes share: namespaces without a route out, a Docker daemon in them, and checks.
+# What .ci/trials/compose and .ci/trials/kubernetes share: namespaces without a route out, a Docker daemon in them, and checks.
 
 step() { printf '\n== %s (%ds)\n' "$*" "$SECONDS"; }
 

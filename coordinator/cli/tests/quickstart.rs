@@ -287,7 +287,7 @@ fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_
     assert_eq!(daemons(&place), 0);
 }
 
-/// The example runs until it is stopped. `.ci/gateway` follows its login in a browser.
+/// The example runs until it is stopped. `.ci/trials/gateway` follows its login in a browser.
 fn the_cloud_ehr_leads_to_a_login(command: &str) {
     // The shell must become Python, so that the guard stops it.
     let command = command.trim_matches(['(', ')']).replace("&& python3", "&& exec python3");

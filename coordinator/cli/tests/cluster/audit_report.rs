@@ -59,7 +59,7 @@ async fn a_report_is_computed_from_the_sites_and_signed_in_turn() -> anyhow::Res
     ensure!(signed.report.facts.endings.len() == 2 && with_status(&signed, Status::Met).is_empty(), "{}", copied.out);
 
     both_parties_attest(&run)?;
-    // `.ci/report-pdf` prints these pages.
+    // `.ci/trials/report-pdf` prints these pages.
     if let Some(directory) = std::env::var_os("KEEP_REPORTS") {
         for file in ["report.html", "copy.html"] {
             fs::copy(run.directory.path().join(file), std::path::Path::new(&directory).join(file))?;

@@ -1,6 +1,6 @@
 //! Every view, empty and with 1,000 rows, in both languages, with names that try to be more than text.
 //!
-//! If `WARIFU_CONSOLE_PAGES` names a directory, the pages are written there for `.ci/browser` to photograph.
+//! If `WARIFU_CONSOLE_PAGES` names a directory, the pages are written there for `.ci/trials/browser` to photograph.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-"""Installs, upgrades, uses and removes the Windows package under Wine. `.ci/windows` runs it.
+"""Installs, upgrades, uses and removes the Windows package under Wine. `.ci/trials/windows` runs it.
 
 Usage: windows-steps.py ZIP WARIFU, with WINEPREFIX set. WARIFU is the program for this machine.
 Wine registers a scheduled task but never starts or ends it, so this script does that with the command in task.xml.

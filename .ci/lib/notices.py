@@ -65,7 +65,7 @@ def texts(crate: dict[str, Any]) -> list[str]:
         if choice in terms:
             return [f"Copyright (c) {authors}\n\n{terms[choice]}"]
     sys.exit(
-        f"error: {crate['name']} has no file for its licence ({crate['license']}); add that text to .ci/notices.py"
+        f"error: {crate['name']} has no file for its licence ({crate['license']}); add that text to .ci/lib/notices.py"
     )
 
 

@@ -1,0 +1,32 @@
+# shellcheck shell=bash
+# install_missing WHAT=PACKAGE...: installs the Debian package of each program, or pattern of a path, that is not there.
+install_missing() {
+    local one missing=() as_root=()
+    for one in "$@"; do
+        command -v "${one%=*}" >/dev/null || compgen -G "${one%=*}" >/dev/null || missing+=("${one#*=}")
+    done
+    [ ${#missing[@]} -gt 0 ] || return 0
+    if ! command -v apt-get >/dev/null; then
+        echo "error: install what Debian calls ${missing[*]}; or run \`cargo test --workspace\`, which needs none of it" >&2
+        return 1
+    fi
+    [ "$(id -u)" = 0 ] || as_root=(sudo)
+    "${as_root[@]}" apt-get update -q
+    "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends "${missing[@]}"
+}
+
+TOOLS="${XDG_CACHE_HOME:-$HOME/.cache}/warifu-tools"
+
+# install_cargo_tool NAME OLDEST VERSION: puts NAME on the PATH, in version OLDEST or later. It takes a ready build where there
+# is a way to one, because compiling VERSION takes minutes.
+install_cargo_tool() {
+    local name="$1" oldest="$2" version="$3"
+    PATH="$TOOLS/$name/bin:$PATH"
+    is_installed() { { echo "$oldest" && "$name" --version | awk 'NR == 1 { print $2 }'; } 2>/dev/null | sort -CV; }
+    if ! is_installed && command -v micromamba >/dev/null; then
+        micromamba create -q -y -p "$TOOLS/$name" -c conda-forge "$name>=$oldest,<=$version" || echo "micromamba has no $name"
+    fi
+    is_installed || RUSTC_WORKSPACE_WRAPPER='' CARGO_PROFILE_DEV_DEBUG=0 \
+        cargo install "$name" --debug --locked --version "$version" --root "$TOOLS/$name"
+    hash -r
+}
