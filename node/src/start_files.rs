@@ -15,7 +15,7 @@ use crate::cluster::roster_trust::{FILE_REFUSED, RosterTrust};
 use crate::config::{KekSource, NodeConfig};
 use crate::kek::{FileKek, KekError, KekProvider as _};
 use crate::keys::NodeKeys;
-use crate::{founding, process, vm_clone};
+use crate::{founding, vm_clone};
 
 /// The genesis, the roster file and the node's keys.
 pub(crate) struct StartFiles {

@@ -7,7 +7,6 @@ use axum::extract::{Query, State};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use http::StatusCode;
-use http::header::CONTENT_TYPE;
 use serde::Deserialize;
 use warifu_api::SuiteReport;
 use warifu_daemon::health;

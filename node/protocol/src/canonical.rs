@@ -134,6 +134,8 @@ pub const TAG_FACT_QUERY: &str = "warifu-fact-query-v1";
 pub const TAG_FACTS: &str = "warifu-facts-v1";
 /// One bucket or inner node of the state root's hash tree.
 pub const TAG_STATE_TREE: &str = "warifu-state-tree-v1";
+/// An officer's attestation of an assessment report.
+pub const TAG_ATTESTATION: &str = "warifu-attestation-v1";
 
 /// The bytes to sign or hash for a JSON-encoded object.
 ///

@@ -14,6 +14,7 @@ pub mod cluster;
 pub mod command;
 pub mod crl_set;
 pub mod dealing;
+mod departure;
 pub mod directory;
 pub mod document;
 pub mod facts;

@@ -1,7 +1,7 @@
 //! Escaping of text for a terminal. File names, certificates and a coordinator's responses can contain characters that
 //! move the cursor, erase lines or reverse the direction of writing; the programs print them as `\u{1b}` instead.
 
-use warifu_protocol::note::is_hidden;
+use crate::note::is_hidden;
 
 /// Escapes one line; a line break in it is escaped too.
 #[must_use]

@@ -9,4 +9,4 @@ mod upgrade;
 
 pub use archiver::Archiver;
 pub use backfill::Backfill;
-pub(crate) use upgrade::adopt_raft_log;
+pub use upgrade::adopt_raft_log;

@@ -8,7 +8,7 @@ use crate::local::{LocalStore, LocalStoreError};
 use crate::raft::{AppliedPayload, entries_on_disk};
 
 /// Keeps the evidence that the Raft log still has, before Raft can purge it. Does nothing on any later start. Blocks.
-pub(crate) fn adopt_raft_log(local: &LocalStore, raft_log: &Path) -> Result<(), LocalStoreError> {
+pub fn adopt_raft_log(local: &LocalStore, raft_log: &Path) -> Result<(), LocalStoreError> {
     if !local.lacks_records()? {
         return Ok(());
     }

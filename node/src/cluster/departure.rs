@@ -23,7 +23,7 @@ impl Departure {
     /// Returns `None` for other orders, and for those that the registry would refuse for their signatures or content.
     pub(crate) fn of(context: &NodeContext, order: &Order) -> Option<Self> {
         let cluster = context.current.cluster();
-        let node = leaving(&cluster, &order.body.command)?;
+        let node = cluster.leaving(&order.body.command)?;
         cluster.follow(order).ok()?;
         Some(Self::new(&cluster, &context.current.plans().current.voters, node))
     }
@@ -64,41 +64,6 @@ impl Departure {
              `warifu status` shows as unreachable"
         );
         Err(Refusal::RosterRefused { reason })
-    }
-}
-
-/// Returns the warnings for an administrator who consents. `runs` gives `None` for a node that was not asked yet.
-pub(crate) fn warnings(
-    cluster: &ClusterRecord,
-    command: &OrderCommand,
-    runs: impl Fn(NodeId) -> Option<bool>,
-) -> Vec<String> {
-    let Some(id) = leaving(cluster, command) else { return Vec::new() };
-    let mut lines = Vec::from_iter(match runs(id) {
-        Some(true) => {
-            Some(format!("node {id} is running, and this order retires its store for good: check the number"))
-        }
-        Some(false) => None,
-        None => Some(format!("NOT CHECKED whether node {id} still runs: ask its site before you consent")),
-    });
-    if let (OrderCommand::ReplaceStore { node: new, .. }, Some(old)) = (command, cluster.node(id)) {
-        if new.address != old.address {
-            lines.push(format!("node {id}: its address changes from {} to {}", old.address, new.address));
-        }
-        lines.push(format!(
-            "the new store gets a share of every key: compare its keys with the administrator of site {id}"
-        ));
-    }
-    lines
-}
-
-fn leaving(cluster: &ClusterRecord, command: &OrderCommand) -> Option<NodeId> {
-    match command {
-        OrderCommand::ReplaceStore { node, .. } => Some(node.id),
-        OrderCommand::UpdateRoster { nodes, .. } => {
-            cluster.node_ids().into_iter().find(|id| nodes.iter().all(|node| node.id != *id))
-        }
-        _ => None,
     }
 }
 

@@ -6,6 +6,7 @@ use std::process::Command;
 
 use warifu_archive::{Archive, ArchiveError, AuditLog as _, Kept, StoreInfo};
 use warifu_core::audit::verify_inclusion;
+use warifu_node::archive::adopt_raft_log;
 use warifu_node::local::{AuditWrite, LocalDamage, LocalStore, Mark, open_compacted};
 use warifu_node::raft::{AppliedPayload, entries_on_disk};
 use warifu_node::store::{DatabaseOptions, open_unchanged};
@@ -50,11 +51,7 @@ fn migrate_with_a_crash_after_each_step(release: &str) {
     let (checkpoint, entries) = (local.checkpoint().unwrap(), local.entries(0, usize::MAX).unwrap());
     let size = checkpoint.size;
     assert!(local.lacks_records().unwrap() && size > 2 * SEGMENT, "{size}");
-    let logged = entries_on_disk(&data.join("raft/raft.redb")).unwrap().into_iter().filter_map(|entry| {
-        let AppliedPayload::Command(bytes) = entry.payload else { return None };
-        LogEntry::decode(&bytes).unwrap().command.is_kept().then_some((entry.position.index, bytes))
-    });
-    local.adopt_records(logged.collect()).unwrap();
+    adopt_raft_log(&local, &data.join("raft/raft.redb")).unwrap();
     let records = Vec::from_iter((0..size).map(|position| local.kept(position).unwrap()));
     let is_login =
         |entry: &AuditEntry| matches!(&entry.event, AuditEvent::EntryApplied { kind, .. } if kind == "session-opened");

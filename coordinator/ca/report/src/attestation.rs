@@ -1,13 +1,12 @@
 //! One party's signed attestation.
 
 use serde::{Deserialize, Serialize};
-use warifu_protocol::canonical::{json_message, sha256};
+use warifu_protocol::canonical::{TAG_ATTESTATION, json_message, sha256};
 use warifu_protocol::{Blob, ClusterId, Name, OfficerRole, RosterChainError, Sha256, UnixMillis};
 
 use crate::answers::{Answers, AnswersError};
 use crate::party::Party;
 
-const TAG_ATTESTATION: &str = "warifu-attestation-v1";
 /// The domain tag of an attestation's digest.
 const TAG_BODY: &str = "warifu-attestation-body-v1";
 

@@ -28,11 +28,11 @@ impl ClientFiles {
         Self { certificate: directory.join(format!("{name}.pem")), key: directory.join(format!("{name}.key")) }
     }
 
-    /// Creates a key and a self-signed certificate, and returns the key's hash, by which coordinators know the client.
+    /// Creates a key and a self-signed certificate.
     ///
     /// # Errors
     /// [`LocalClusterError::Certificate`] or [`LocalClusterError::File`].
-    pub(super) fn create(&self, name: &str) -> Result<SpkiHash, LocalClusterError> {
+    pub(super) fn create(&self, name: &str) -> Result<(), LocalClusterError> {
         let failed = |source| LocalClusterError::Certificate { whom: name.to_owned(), source };
         let key = KeyPair::generate().map_err(failed)?;
         let mut params = named(name);
@@ -40,7 +40,7 @@ impl ClientFiles {
         let certificate = params.self_signed(&key).map_err(failed)?;
         files::write_new(&self.certificate, certificate.pem().as_bytes(), MODE_PUBLIC)?;
         files::write_new(&self.key, Zeroizing::new(key.serialize_pem()).as_bytes(), MODE_SECRET)?;
-        Ok(SpkiHash::new(sha256(&key.subject_public_key_info())))
+        Ok(())
     }
 }
 
@@ -55,20 +55,6 @@ pub struct ClientIdentity {
 }
 
 impl ClientIdentity {
-    /// Creates the client's files in `directory`, and returns it with its entry for a coordinator's configuration.
-    pub(super) fn create(
-        directory: &Path,
-        name: &'static str,
-        role: ClientRole,
-        facilities: &[&str],
-    ) -> Result<(Self, ClientEntry), LocalClusterError> {
-        let files = ClientFiles::at(directory, name);
-        let parse = |name: &&str| name.parse().expect("the clients and facilities have valid names");
-        let facilities = facilities.iter().map(parse).collect();
-        let entry = ClientEntry { name: parse(&name), role, spki: files.create(name)?, facilities };
-        Ok((Self { name, spki: entry.spki, files }, entry))
-    }
-
     /// A client of the coordinator at `base`.
     ///
     /// # Errors

@@ -24,6 +24,8 @@ use crate::pki::TrialPkiError;
 /// A local cluster cannot be founded, started or used.
 #[derive(Debug, thiserror::Error)]
 pub enum LocalClusterError {
+    #[error("cannot arrange the cluster's files at `{}`", path.display())]
+    Layout { path: PathBuf, source: std::io::Error },
     #[error(transparent)]
     File(#[from] FileError),
     /// The directory holds something already.

@@ -1,4 +1,6 @@
-//! The cluster.
+//! The cluster and its processes.
+
+mod founding;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -99,95 +101,6 @@ impl LocalCluster {
     pub const CLIENT_CA: &str = "ca-desk";
     /// Client: the operator.
     pub const CLIENT_OPERATIONS: &str = "operations";
-
-    /// Creates keys, trial CAs, the genesis and the configuration files. Nothing is started.
-    pub fn found(options: &LocalClusterOptions) -> Result<Self, LocalClusterError> {
-        Self::found_with_coordinators(options, 1)
-    }
-
-    /// As [`Self::found`], with several coordinators, which the same clients may use.
-    pub fn found_with_coordinators(options: &LocalClusterOptions, coordinators: u8) -> Result<Self, LocalClusterError> {
-        Self::found_with(options, coordinators, &[])
-    }
-
-    /// As [`Self::found`], with a fifth officer, who is an auditor.
-    pub fn found_with_auditor(options: &LocalClusterOptions) -> Result<Self, LocalClusterError> {
-        Self::found_with(options, 1, &[("auditor", OfficerRole::Auditor)])
-    }
-
-    fn found_with(
-        options: &LocalClusterOptions,
-        coordinators: u8,
-        more_officers: &[(&str, OfficerRole)],
-    ) -> Result<Self, LocalClusterError> {
-        let directory = empty_directory(&options.directory)?;
-        let ids: Vec<NodeId> = (1..=options.nodes).filter_map(NodeId::new).collect();
-        let addresses = free_addresses(2 * ids.len() + 2 * usize::from(coordinators))?;
-        let (quic, rest) = addresses.split_at(ids.len());
-        let (http, coordinator_addresses) = rest.split_at(ids.len());
-
-        let made = |name: &str| -> Result<PathBuf, LocalClusterError> {
-            let path = directory.join(name);
-            files::make_directory(&path)?;
-            Ok(path)
-        };
-        let officers = Officers::create(&made("officers")?, more_officers)?;
-        let (hpki, jpki) = (TrialHpki::new(now())?, TrialJpki::new(now())?);
-        hpki.save(&directory.join("trial-hpki"))?;
-        jpki.save(&directory.join("trial-jpki"))?;
-        let (clients, client_entries): (Vec<_>, Vec<_>) = make_clients(&made("clients")?)?.into_iter().unzip();
-
-        let (mut entries, mut nodes) = (Vec::new(), BTreeMap::new());
-        for ((&id, quic), &http) in ids.iter().zip(quic).zip(http) {
-            let node_directory = made(&format!("node-{id}"))?;
-            entries.push(make_node(&node_directory, id, *quic, http, None)?);
-            nodes.insert(id, NodeProcess::new(node_directory, http));
-        }
-        let (mut coordinator_entries, mut coordinator_processes) = (Vec::new(), Vec::new());
-        for (number, addresses) in (1..=coordinators).zip(coordinator_addresses.chunks_exact(2)) {
-            let &[api, metrics] = addresses else { unreachable!("chunks of two") };
-            let (name, ca) = if number == 1 {
-                ("coordinator".to_owned(), CA_FILE.to_owned())
-            } else {
-                (format!("coordinator-{number}"), format!("coordinator-{number}-{CA_FILE}"))
-            };
-            let process = CoordinatorProcess {
-                directory: made(&name)?,
-                url: format!("https://{api}"),
-                ca: directory.join("clients").join(ca),
-                process: None,
-            };
-            coordinator_entries.push(make_coordinator(&process, number, api, metrics, &client_entries)?);
-            coordinator_processes.push(process);
-        }
-        let document = Draft {
-            name: "local-trial".parse().expect("a name"),
-            created: now(),
-            threshold: Threshold(options.threshold),
-            liars: liars_default(ids.len()),
-            minority_threshold: false,
-            policy: options.policy.clone(),
-            nodes: entries,
-            coordinators: coordinator_entries,
-            officers: officers.entries(),
-            anchors: vec![hpki.anchor(), jpki.anchor()],
-        }
-        .into_document()?;
-        let genesis = sign_genesis(document, &officers)?;
-        files::write_new(&directory.join(GENESIS_FILE), genesis.document().to_toml().as_bytes(), MODE_PUBLIC)?;
-        let program = options.program.clone();
-        Ok(Self {
-            directory,
-            program,
-            genesis,
-            officers,
-            hpki,
-            jpki,
-            clients,
-            nodes,
-            coordinators: coordinator_processes,
-        })
-    }
 
     /// Returns a cluster whose daemons somebody else runs, so it must not be started. `url` may name several
     /// coordinators, separated by commas, and `ca` verifies them.
@@ -540,14 +453,6 @@ impl LocalCluster {
     }
 }
 
-fn empty_directory(path: &Path) -> Result<PathBuf, LocalClusterError> {
-    files::make_directory(path)?;
-    if !files::is_empty_directory(path)? {
-        return Err(LocalClusterError::NotEmpty { path: path.to_owned() });
-    }
-    Ok(files::absolute(path)?)
-}
-
 pub(super) fn make_node(
     directory: &Path,
     id: NodeId,
@@ -558,6 +463,17 @@ pub(super) fn make_node(
     let keys = directory.join("keys");
     let entry = NodeKeys::init(&keys, id, &quic.to_string())
         .map_err(|source| LocalClusterError::NodeKeys { node: id, source })?;
+    write_node_config(directory, id, quic, http, roster)?;
+    Ok(entry)
+}
+
+fn write_node_config(
+    directory: &Path,
+    id: NodeId,
+    quic: SocketAddr,
+    http: SocketAddr,
+    roster: Option<PathBuf>,
+) -> Result<(), LocalClusterError> {
     let config = NodeConfig {
         node: NodeSection {
             id,
@@ -578,54 +494,7 @@ pub(super) fn make_node(
         background: BackgroundSection::default(),
         log: LogSettings { filter: NODE_LOG_FILTER.to_owned(), ..LogSettings::default() },
     };
-    write_toml(&directory.join(CONFIG_FILE), &config)?;
-    Ok(entry)
-}
-
-fn make_coordinator(
-    coordinator: &CoordinatorProcess,
-    number: u8,
-    listen: SocketAddr,
-    metrics: SocketAddr,
-    clients: &[ClientEntry],
-) -> Result<CoordinatorEntry, LocalClusterError> {
-    let CoordinatorProcess { directory, ca, .. } = coordinator;
-    let entry = new_coordinator(directory, format!("coordinator-{number}").parse().expect("a name"))?;
-    create_https(
-        &["127.0.0.1".to_owned(), "localhost".to_owned()],
-        ca,
-        &directory.join("https.pem"),
-        &directory.join("https.key"),
-    )?;
-    let config = CoordinatorConfig {
-        name: &entry.id,
-        listen,
-        metrics,
-        files: CoordinatorFiles { genesis: "../genesis.toml", keys: "", https_certificate: "https.pem" },
-        clients,
-    };
-    files::write_new(&directory.join(CONFIG_FILE), config.to_string().as_bytes(), MODE_PUBLIC)?;
-    Ok(entry)
-}
-
-fn make_clients(directory: &Path) -> Result<Vec<(ClientIdentity, ClientEntry)>, LocalClusterError> {
-    let create = |name, role, facilities: &[&str]| ClientIdentity::create(directory, name, role, facilities);
-    Ok(vec![
-        create(LocalCluster::CLIENT_CLINIC, ClientRole::Platform, &[LocalCluster::CLINIC])?,
-        create(LocalCluster::CLIENT_PHARMACY, ClientRole::Platform, &[LocalCluster::PHARMACY])?,
-        create(LocalCluster::CLIENT_CA, ClientRole::Ca, &[])?,
-        create(LocalCluster::CLIENT_OPERATIONS, ClientRole::Operations, &[])?,
-    ])
-}
-
-fn sign_genesis(
-    mut document: warifu_protocol::GenesisDocument,
-    officers: &Officers,
-) -> Result<Genesis, LocalClusterError> {
-    for key in &officers.keys {
-        document.signatures.push(key.sign_genesis(&document.genesis)?);
-    }
-    Ok(Genesis::new(document)?)
+    write_toml(&directory.join(CONFIG_FILE), &config)
 }
 
 pub(super) fn write_toml<T: Serialize>(path: &Path, value: &T) -> Result<(), LocalClusterError> {
@@ -635,7 +504,6 @@ pub(super) fn write_toml<T: Serialize>(path: &Path, value: &T) -> Result<(), Loc
 
 const CONFIG_FILE: &str = "config.toml";
 const LOG_FILE: &str = "log";
-const CA_FILE: &str = "ca.pem";
 
 /// The consensus library writes a line for every message at `info`.
 const NODE_LOG_FILTER: &str = "info,openraft=warn";

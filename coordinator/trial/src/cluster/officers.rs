@@ -21,20 +21,6 @@ pub struct Officers {
 }
 
 impl Officers {
-    /// Creates the keys of these four and of `more` officers in `directory`, under one random passphrase.
-    pub(super) fn create(directory: &Path, more: &[(&str, OfficerRole)]) -> Result<Self, LocalClusterError> {
-        let passphrase_file = directory.join(PASSPHRASE_FILE);
-        let passphrase = shared_passphrase(&passphrase_file)?;
-        let (mut keys, mut paths) = (Vec::new(), Vec::new());
-        for &(id, role) in OFFICERS.iter().chain(more) {
-            let path = directory.join(format!("{id}.key"));
-            let id: Name = id.parse().expect("the officers' names are names");
-            keys.push(OfficerKeyFile::create(&path, id, role, &passphrase)?);
-            paths.push(path);
-        }
-        Ok(Self { keys, files: paths, passphrase_file })
-    }
-
     /// Returns their entries for the genesis.
     #[must_use]
     pub fn entries(&self) -> Vec<OfficerEntry> {
@@ -57,13 +43,6 @@ pub(super) fn shared_passphrase(file: &Path) -> Result<Passphrase, LocalClusterE
 }
 
 pub(super) const PASSPHRASE_FILE: &str = "passphrase";
-
-const OFFICERS: [(&str, OfficerRole); 4] = [
-    ("operator-1", OfficerRole::Operator),
-    ("operator-2", OfficerRole::Operator),
-    ("security-1", OfficerRole::SecurityOfficer),
-    ("security-2", OfficerRole::SecurityOfficer),
-];
 
 /// Random bytes of the passphrase.
 const PASSPHRASE_BYTES: usize = 16;

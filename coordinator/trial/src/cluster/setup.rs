@@ -32,6 +32,14 @@ const PEM_BYTES_MAX: usize = 256 * 1024;
 /// # Errors
 /// [`LocalClusterError::Setup`] before anything is written, or an error in creating a key.
 pub fn set_up(file: Option<&Path>, directory: &Path) -> Result<Report, LocalClusterError> {
+    Ok(set_up_with_keys(file, directory)?.0)
+}
+
+/// As [`set_up`]. It also returns the officers' keys that it has generated, because opening their files is slow by design.
+pub(super) fn set_up_with_keys(
+    file: Option<&Path>,
+    directory: &Path,
+) -> Result<(Report, Vec<OfficerKey>), LocalClusterError> {
     let (hpki_directory, jpki_directory) = (directory.join(HPKI_DIRECTORY), directory.join(JPKI_DIRECTORY));
     let hpki = if hpki_directory.exists() { TrialHpki::load(&hpki_directory) } else { TrialHpki::new(now()) }?;
     let jpki = if jpki_directory.exists() { TrialJpki::load(&jpki_directory) } else { TrialJpki::new(now()) }?;
@@ -51,14 +59,14 @@ pub fn set_up(file: Option<&Path>, directory: &Path) -> Result<Report, LocalClus
     }
     let mut people = setup.people();
     people.retain(|person| first.missing_entries.contains(&person.entry()));
-    generate_keys(&people, directory)?;
+    let keys = generate_keys(&people, directory)?;
     let second = warifu_setup::run(&setup, directory)?;
-    sign_genesis(&second.missing_signatures, directory)?;
+    sign_genesis(&second.missing_signatures, &keys, directory)?;
     let mut report = warifu_setup::run(&setup, directory)?;
     report.written.extend(first.written.into_iter().chain(second.written));
     report.written.sort();
     report.written.dedup();
-    Ok(report)
+    Ok((report, keys))
 }
 
 pub(super) fn officer_file(directory: &Path, officer: &Name) -> PathBuf {
@@ -70,9 +78,9 @@ pub(super) fn open_officer(directory: &Path, officer: &Name) -> Result<OfficerKe
     Ok(file.open(&shared_passphrase(&directory.join(PASSPHRASE_FILE))?)?)
 }
 
-/// Generates these people's keys in their directories, and hands in their entries.
-fn generate_keys(people: &[Person<'_>], directory: &Path) -> Result<(), LocalClusterError> {
-    let https = HttpsCa::new()?;
+/// Generates these people's keys in their directories, and hands in their entries. Returns the officers' keys.
+fn generate_keys(people: &[Person<'_>], directory: &Path) -> Result<Vec<OfficerKey>, LocalClusterError> {
+    let (https, mut officers) = (HttpsCa::new()?, Vec::new());
     if people.iter().any(|person| matches!(person.duty, Duty::Coordinator(_))) {
         // The CA of an earlier run can issue nothing more, and still verifies its coordinators.
         let file = directory.join(HTTPS_CA_FILE);
@@ -100,6 +108,7 @@ fn generate_keys(people: &[Person<'_>], directory: &Path) -> Result<(), LocalClu
                 let passphrase = shared_passphrase(&directory.join(PASSPHRASE_FILE))?;
                 let key = OfficerKeyFile::create(&officer_file(directory, name), name.clone(), role, &passphrase)?;
                 write_toml(&entry, key.officer())?;
+                officers.push(key);
             }
             Duty::Client(_) => {
                 files::make_directory(&home)?;
@@ -113,17 +122,20 @@ fn generate_keys(people: &[Person<'_>], directory: &Path) -> Result<(), LocalClu
             }
         }
     }
-    Ok(())
+    Ok(officers)
 }
 
-fn sign_genesis(officers: &[Name], directory: &Path) -> Result<(), LocalClusterError> {
+fn sign_genesis(officers: &[Name], open: &[OfficerKey], directory: &Path) -> Result<(), LocalClusterError> {
     if officers.is_empty() {
         return Ok(());
     }
     let file = directory.join(GENESIS_FILE);
     let mut document = GenesisDocument::from_toml(&files::read_text(&file, "genesis", GENESIS_BYTES_MAX)?)?;
     for officer in officers {
-        document.signatures.push(open_officer(directory, officer)?.sign_genesis(&document.genesis)?);
+        document.signatures.push(match open.iter().find(|key| key.officer().id == *officer) {
+            Some(key) => key.sign_genesis(&document.genesis)?,
+            None => open_officer(directory, officer)?.sign_genesis(&document.genesis)?,
+        });
     }
     Ok(files::replace(&file, document.to_toml().as_bytes(), MODE_PUBLIC)?)
 }

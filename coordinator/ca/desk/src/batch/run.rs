@@ -19,7 +19,7 @@ use super::line::{Line, Report, Status};
 use super::reason::Reason;
 use crate::facts::{Claim, Sites};
 use crate::orders::{
-    Attachment, OrderError, OrderFile, STOP_DEADLINE, STOP_PAUSE, SentStop, StopVerifier, approvals_text, stop_text,
+    Attachment, OrderError, OrderFile, STOP_DEADLINE, SentStop, StopVerifier, approvals_text, send_order, stop_text,
 };
 use crate::progress::Activity;
 use crate::receipts::ReceiptsFile;
@@ -121,21 +121,13 @@ impl Batch {
                 gone: report.gone,
             });
         }
-        confirm(sites, ready, &mut results).await;
+        ready.retain(|order| matches!(results.get(&order.0.body.id), Some((Status::Done, _))));
+        for (place, error) in plan.unconfirmed(sites, &ready).await {
+            results.insert(ready[place].0.body.id, (Status::Unknown, error.text()));
+        }
         lines.iter_mut().for_each(|line| conclude(line, &results));
         conclude_repeats(sites, repeats, &mut lines).await;
         Ok(Report { lines, receipts })
-    }
-}
-
-/// Has the sites confirm the orders that the coordinator reports as applied. Stops have their receipts instead.
-async fn confirm(sites: &Sites, mut orders: Vec<&OrderFile>, results: &mut BTreeMap<OrderId, (Status, Text)>) {
-    orders.retain(|OrderFile(order, _)| {
-        !order.body.command.is_stopping() && matches!(results.get(&order.body.id), Some((Status::Done, _)))
-    });
-    let claims: Vec<Claim> = orders.iter().map(|order| Claim::Applied(order.0.body.digest())).collect();
-    for (place, error) in sites.unconfirmed(&claims).await {
-        results.insert(orders[place].0.body.id, (Status::Unknown, error.text()));
     }
 }
 
@@ -209,21 +201,11 @@ async fn send_all<'a>(
     stops
 }
 
-async fn send(
-    client: &ApiClient,
-    OrderFile(order, _): &OrderFile,
-    is_repeat: bool,
-) -> Result<Option<StopReport>, ApiError> {
-    match until_known(|| client.order(order)).await {
-        // A replayed stop stays an error: the log refuses it only if the stop has been lifted since.
-        Err(ApiError::Problem(problem))
-            if problem.is(ProblemCode::OrderReplayed) && !order.body.command.is_stopping() =>
-        {
-            Ok(None)
-        }
+async fn send(client: &ApiClient, order: &OrderFile, is_repeat: bool) -> Result<Option<StopReport>, ApiError> {
+    match send_order(client, order).await {
         // The log refuses to stop a credential that has ended, but the nodes give receipts.
         Err(ApiError::Problem(problem)) if is_repeat && problem.is(ProblemCode::CredentialState) => {
-            let stop = StopCommand::Order(order.clone()).id();
+            let stop = StopCommand::Order(order.0.clone()).id();
             match patiently(|| client.stop(stop)).await {
                 Ok(report) if !report.receipts.is_empty() => Ok(Some(report)),
                 Ok(_) | Err(_) => Err(ApiError::Problem(problem)),
@@ -239,12 +221,11 @@ async fn await_stops(sites: &Sites, stops: &mut [(&OrderFile, SentStop)], progre
     let mut counter =
         Counter::start(progress, "stops complete; signatures that had begun expire within 30 s", stops.len());
     for (_, stop) in stops {
-        while let Err(error) = stop.wait(sites, until, |_| {}).await {
-            match error {
-                OrderError::Api(_) if Instant::now() < until => tokio::time::sleep(STOP_PAUSE).await,
-                OrderError::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. }) => return,
-                _ => break,
-            }
+        // The report of a stop whose wait fails stays incomplete or draining.
+        if let Err(OrderError::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. })) =
+            stop.wait(sites, until, |_| {}).await
+        {
+            return;
         }
         counter.add(1);
     }

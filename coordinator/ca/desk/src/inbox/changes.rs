@@ -16,7 +16,7 @@ use warifu_protocol::{
 use super::item::Item;
 use super::reads::{Inbox, unsupported};
 use crate::facts::Claim;
-use crate::orders::{Attachment, OrderError, OrderFile, Plan, StopVerifier, StopWait};
+use crate::orders::{Attachment, OrderError, OrderFile, Plan, StopVerifier, StopWait, send_order};
 use crate::progress::{Activity, Progress, Silent};
 
 /// The time for the cluster to make some progress with the orders: longer than an election.
@@ -240,7 +240,7 @@ impl Inbox {
     async fn stop(&self, stops: &[OrderFile], wait: StopWait, progress: &dyn Progress) -> Result<(), OrderError> {
         let (mut verifier, mut sent) = (StopVerifier::new(&self.sites), Vec::new());
         for stop in stops {
-            let mut answer = until_known(|| self.sites.client().order(&stop.0)).await?;
+            let mut answer = send_order(self.sites.client(), stop).await?;
             sent.push((verifier.verify(stop, answer.stop.take()).await, answer));
         }
         for (stop, answer) in sent {

@@ -12,7 +12,7 @@ use warifu_protocol::{CrlSet, OrderCommand, OrderId, Sha256};
 
 use super::error::OrderError;
 use super::file::OrderFile;
-use super::send::{other_crls, submit_again};
+use super::send::{other_crls, send_order};
 
 /// Submits an order that announces CRLs, then the CRLs, which are concatenated in `der`. A repeated call resumes where
 /// the log is.
@@ -26,7 +26,7 @@ pub(super) async fn submit_set(client: &ApiClient, order: &OrderFile, der: &[u8]
     if !is_announced(&order.0.body.command, &set) {
         return Err(other_crls());
     }
-    submit_again(client, order).await?;
+    send_order(client, order).await?;
     let (mut piece, mut index, mut refused) = (0, None, Vec::new());
     while let Some(bytes) = set.pieces().get(piece as usize) {
         let answer = match upload(client, order.0.body.id, piece, bytes).await {

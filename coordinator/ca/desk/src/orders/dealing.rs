@@ -19,7 +19,7 @@ use warifu_threshold::rsa::{Members, SecretKey, SiteSet};
 
 use super::error::{AttachmentKind, OrderError};
 use super::file::OrderFile;
-use super::send::submit_again;
+use super::send::send_order;
 use crate::facts::Sites;
 use crate::progress::{Activity, Progress};
 use crate::rsa_keys::KeysInMemory;
@@ -40,7 +40,7 @@ pub(super) async fn submit_dealing(
     let wanted = keys_of(order, keys)?;
     check_roster(order, cluster, progress)?;
     check_recipients(sites, cluster).await?;
-    let submitted = submit_again(client, order).await.map_err(|error| match error {
+    let submitted = send_order(client, order).await.map_err(|error| match error {
         OrderError::Api(ApiError::Problem(problem)) if problem.is(ProblemCode::ObjectVersionMoved) => {
             OrderError::RosterOutdated { written: cluster.roster_version }
         }

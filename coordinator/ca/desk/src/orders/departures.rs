@@ -1,4 +1,4 @@
-//! Warnings for an order that takes a node or its store away. One wrong digit there names a healthy node.
+//! Warnings for an order that takes a node or its store away.
 
 use std::collections::BTreeSet;
 
@@ -21,25 +21,5 @@ impl NodesNow {
 }
 
 pub(super) fn departures(now: Option<&NodesNow>, local: &ClusterRecord, command: &OrderCommand) -> Vec<String> {
-    let (cluster, mut lines) = (now.map_or(local, |now| &now.cluster), Vec::new());
-    for old in &cluster.nodes {
-        let new: Option<&NodeEntry> = match command {
-            OrderCommand::ReplaceStore { node, .. } if node.id == old.id => Some(node),
-            OrderCommand::UpdateRoster { nodes, .. } if nodes.iter().all(|node| node.id != old.id) => None,
-            _ => continue,
-        };
-        let id = old.id;
-        match now {
-            Some(now) if now.running.contains(&id) => {
-                lines
-                    .push(format!("node {id} is running, and this order retires its store for good: check the number"));
-            }
-            Some(_) => {}
-            None => lines.push(format!("NOT CHECKED whether node {id} still runs: ask its site before you approve")),
-        }
-        if let Some(new) = new.filter(|new| new.address != old.address) {
-            lines.push(format!("node {id}: its address changes from {} to {}", old.address, new.address));
-        }
-    }
-    lines
+    now.map_or(local, |now| &now.cluster).departure_warnings(command, "approve", |id| Some(now?.running.contains(&id)))
 }

@@ -12,7 +12,7 @@ use warifu_protocol::{CeremonyId, ImportPacket, NodeId, OrderCommand, Sha256};
 
 use super::error::{AttachmentKind, OrderError};
 use super::file::OrderFile;
-use super::send::submit_again;
+use super::send::send_order;
 use crate::progress::{Activity, Progress};
 
 /// Reads the packets of an import.
@@ -34,7 +34,7 @@ pub(super) async fn submit_import(
     progress: &dyn Progress,
 ) -> Result<OrderAnswer, OrderError> {
     check_packets(order, packets)?;
-    let submitted = submit_again(client, order).await?;
+    let submitted = send_order(client, order).await?;
     let activity = Activity::start(progress, "sending the packets");
     let report = |confirmed| activity.update(&format!("{confirmed} of {} nodes have their share", packets.len()));
     deliver(client, order, packets, report).await?;

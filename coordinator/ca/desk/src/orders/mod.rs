@@ -24,5 +24,6 @@ pub use file::OrderFile;
 pub use holder_lookup::{HolderLookup, LOOKUP_SECONDS};
 pub use import::read_packets;
 pub use plan::{Attachment, Outcome, Plan, RsaKeys, SubmitError};
-pub(crate) use stop::{STOP_DEADLINE, STOP_PAUSE, SentStop, StopVerifier};
+pub(crate) use send::send_order;
+pub(crate) use stop::{STOP_DEADLINE, SentStop, StopVerifier};
 pub use stop::{StopWait, stop_report, stop_text};

@@ -12,9 +12,9 @@ use super::dealing::submit_dealing;
 use super::error::{AttachmentKind, OrderError};
 use super::file::OrderFile;
 use super::import::submit_import;
-use super::send::{applied_before, submit_crl};
+use super::send::{send_order, submit_crl};
 use super::stop::{StopVerifier, StopWait};
-use crate::facts::{Claim, Sites};
+use crate::facts::{Claim, FactsError, Sites};
 use crate::progress::{Activity, Progress};
 use crate::rsa_keys::{KeyStore, KeysInMemory};
 
@@ -96,20 +96,26 @@ impl Plan {
             Ok(applied) => (applied, None),
             Err(SubmitError { applied, order, error }) => (applied, Some((order, error))),
         };
-        let (mut places, mut claims) = (Vec::new(), Vec::new());
-        for (place, order) in self.orders.iter().enumerate().take(applied.len()) {
-            claims.extend(self.claims(order));
-            places.resize(claims.len(), place);
-        }
         let _activity = Activity::start(progress, "waiting for the sites to confirm");
-        let unconfirmed = sites.unconfirmed(&claims).await.into_iter().next().map(|(claim, error)| {
-            applied.truncate(places[claim]);
-            (self.orders[places[claim]].0.body.id, error.into())
+        let unconfirmed = self.unconfirmed(sites, &Vec::from_iter(&self.orders[..applied.len()])).await;
+        let unconfirmed = unconfirmed.into_iter().next().map(|(place, error)| {
+            applied.truncate(place);
+            (self.orders[place].0.body.id, error.into())
         });
         match failure.or(unconfirmed) {
             None => Ok(applied),
             Some((order, error)) => Err(SubmitError { applied, order, error }),
         }
+    }
+
+    /// Asks the sites about orders that a coordinator reports as applied, and returns the index of each that they do not confirm.
+    pub(crate) async fn unconfirmed(&self, sites: &Sites, orders: &[&OrderFile]) -> Vec<(usize, FactsError)> {
+        let (mut places, mut claims) = (Vec::new(), Vec::new());
+        for (place, order) in orders.iter().enumerate() {
+            claims.extend(self.claims(order));
+            places.resize(claims.len(), place);
+        }
+        sites.unconfirmed(&claims).await.into_iter().map(|(claim, error)| (places[claim], error)).collect()
     }
 
     /// Returns what the sites must show before an order is called done. A stop has its receipts instead.
@@ -167,13 +173,6 @@ impl Plan {
             };
             let answer = match submitted.await {
                 Ok(answer) => answer,
-                // A replayed stop stays an error: the log refuses it only if the stop has been lifted since.
-                Err(OrderError::Api(ApiError::Problem(problem)))
-                    if problem.is(ProblemCode::OrderReplayed) && !command.is_stopping() =>
-                {
-                    progress.note(&format!("the coordinator reports that order {id} was applied before"));
-                    applied_before(order)
-                }
                 Err(error) => return Err(SubmitError { applied, order: id, error }),
             };
             applied.push(Outcome { order: id, answer });
@@ -211,7 +210,14 @@ impl Plan {
             (OrderCommand::Import { .. }, _) => Err(OrderError::AttachmentMissing(Kind::Packets)),
             (OrderCommand::DealKeys { .. }, _) => Err(OrderError::AttachmentMissing(Kind::RsaKeys)),
             (_, Attachment::Crls(_)) => Err(OrderError::AttachmentUnexpected(Kind::Crls)),
-            (_, Attachment::None) => Ok(client.order(&order.0).await?),
+            (_, Attachment::None) => {
+                let answer = send_order(client, order).await?;
+                if answer.index.is_none() && !order.0.body.command.is_stopping() {
+                    progress
+                        .note(&format!("the coordinator reports that order {} was applied before", order.0.body.id));
+                }
+                Ok(answer)
+            }
         }
     }
 }

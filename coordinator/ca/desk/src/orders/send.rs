@@ -21,7 +21,7 @@ pub(super) async fn submit_crl(
     if hash != Sha256::new(sha256(der)) {
         return Err(other_crls());
     }
-    submit_again(client, order).await?;
+    send_order(client, order).await?;
     Ok(upload_crl(client, order.0.body.id, der).await?)
 }
 
@@ -50,16 +50,19 @@ pub(super) fn other_crls() -> OrderError {
     OrderError::Unfit { reason: reason.to_owned() }
 }
 
-/// Submits an order that has an attachment, and accepts that it may have been applied before.
-pub(super) async fn submit_again(client: &ApiClient, order: &OrderFile) -> Result<OrderAnswer, OrderError> {
+/// Sends an order until its outcome is known. An order that was applied before counts as applied, and has no index. A
+/// replayed stop stays an error: the log refuses it only if the stop has been lifted since.
+pub(crate) async fn send_order(client: &ApiClient, order: &OrderFile) -> Result<OrderAnswer, ApiError> {
     match until_known(|| client.order(&order.0)).await {
-        Err(ApiError::Problem(problem)) if problem.is(ProblemCode::OrderReplayed) => Ok(applied_before(order)),
-        answer => Ok(answer?),
+        Err(error) if error.is(ProblemCode::OrderReplayed) && !order.0.body.command.is_stopping() => {
+            Ok(applied_before(order))
+        }
+        answer => answer,
     }
 }
 
 /// Reconstructs the response to an order that was applied before, as far as the order determines it.
-pub(super) fn applied_before(OrderFile(order, _): &OrderFile) -> OrderAnswer {
+fn applied_before(OrderFile(order, _): &OrderFile) -> OrderAnswer {
     let applied = match order.body.command {
         OrderCommand::Enrol { .. } | OrderCommand::Import { .. } | OrderCommand::DealKeys { .. } => {
             Applied::CeremonyStarted(CeremonyId::new(*order.body.id.as_bytes()))

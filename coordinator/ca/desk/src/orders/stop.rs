@@ -129,7 +129,12 @@ impl SentStop {
         let (stop, mut pause) = (self.report.stop, Duration::ZERO);
         while !is_over(&self.report) && (pause.is_zero() || Instant::now() < until) {
             tokio::time::sleep(std::mem::replace(&mut pause, STOP_PAUSE)).await;
-            self.update(sites, patiently(|| sites.client().stop(stop)).await?)?;
+            match patiently(|| sites.client().stop(stop)).await {
+                Ok(claimed) => self.update(sites, claimed)?,
+                Err(error) if Instant::now() >= until => return Err(error.into()),
+                // The coordinator may be restarting.
+                Err(_) => {}
+            }
             updated(&self.report);
         }
         Ok(())
@@ -208,4 +213,4 @@ pub fn stop_text(report: &StopReport) -> String {
 
 /// Longer than a nonce lives, with time for nodes that are slow to respond.
 pub(crate) const STOP_DEADLINE: Duration = Duration::from_secs(60);
-pub(crate) const STOP_PAUSE: Duration = Duration::from_secs(1);
+const STOP_PAUSE: Duration = Duration::from_secs(1);

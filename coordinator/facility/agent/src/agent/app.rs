@@ -6,7 +6,6 @@ use tracing::Instrument as _;
 use warifu_pages::forms::Forms;
 
 use crate::agent::guard::Guard;
-use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::sessions::Agent;
 
 /// The state of a terminal's pages.

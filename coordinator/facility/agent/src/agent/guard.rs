@@ -2,7 +2,6 @@
 //! able neither to sign nor to learn who the holders are.
 
 use std::net::SocketAddr;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -14,7 +13,7 @@ use http::header::{
 };
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use parking_lot::Mutex;
-use warifu_client::files::{self, FileError, MODE_SECRET};
+use warifu_client::files::{self, FileError};
 use warifu_pages::loopback::{OwnNames, protect_page, protect_response};
 use warifu_protocol::Name;
 use warifu_protocol::canonical::sha256;

@@ -11,13 +11,13 @@ use warifu_protocol::{DocumentId, DocumentKind, Name};
 
 use crate::agent::app::App;
 use crate::agent::pages::{HOME, PageQuery, certificate, clock_time, day, home_address, label};
+use crate::agent::{apply, relay};
 use crate::shared::activity::Wait;
 use crate::shared::error_body::ErrorBody;
 use crate::shared::layout::{localized, page};
 use crate::shared::messages::StatusResponse;
 use crate::shared::page_texts::Texts;
 use crate::shared::result_cache::Metadata;
-use crate::{apply, relay};
 
 pub(crate) async fn home(State(app): State<Arc<App>>, Query(query): Query<PageQuery>, headers: HeaderMap) -> Markup {
     let language = Language::negotiate(query.lang.as_deref(), &headers);

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use axum::extract::{Form, Query, State};
 use axum::response::{IntoResponse, Redirect, Response};
-use http::header::{CONTENT_TYPE, ORIGIN};
+use http::header::ORIGIN;
 use http::{HeaderMap, StatusCode};
-use maud::{DOCTYPE, Markup, html};
+use maud::{Markup, html};
 use serde::Deserialize;
 use tokio::task::block_in_place;
 use warifu_client::card::{PinEntry, PinState, open_card};

@@ -2,14 +2,10 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
-use std::time::Duration;
 
-use axum::Router;
 use axum::serve::ListenerExt as _;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
-use warifu_client::clock::now;
 use warifu_client::cluster::{load_cluster, load_genesis};
 use warifu_client::keys::TerminalKey;
 

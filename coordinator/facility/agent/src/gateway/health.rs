@@ -5,8 +5,6 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::routing::get;
-use http::StatusCode;
-use http::header::CONTENT_TYPE;
 use parking_lot::Mutex;
 use warifu_api::ApiClient;
 use warifu_client::clock::now;

@@ -28,7 +28,7 @@ use warifu_protocol::transport::KnownKeys;
 use warifu_protocol::{Blob, ClusterRecord, Name};
 
 use super::access::Applications;
-use super::config::{GatewayConfig, HttpsConfig};
+use super::config::GatewayConfig;
 use super::health::{self, Health};
 use super::links::LinkKey;
 use super::logins::Logins;

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use aws_lc_rs::aead::{AES_256_GCM_SIV, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use aws_lc_rs::pbkdf2::{PBKDF2_HMAC_SHA256, derive};
 use serde::{Deserialize, Serialize};
+use warifu_protocol::canonical::TAG_ATTESTATION;
 use warifu_protocol::{
     Approval, Blob, ClusterId, Declining, GenesisBody, GenesisSignature, Name, Note, OfficerEntry, OfficerRole,
     OfficerSignature, OrderBody, Posting, Sha256,
@@ -259,7 +260,7 @@ impl OfficerKey {
 
     /// Signs the digest of an attestation of an assessment report. The officer must have been shown it first.
     pub fn sign_attestation(&self, digest: Sha256) -> Result<Blob, LocalKeyError> {
-        self.key.sign(&warifu_protocol::canonical::json_message("warifu-attestation-v1", &digest))
+        self.key.sign(&warifu_protocol::canonical::json_message(TAG_ATTESTATION, &digest))
     }
 
     /// Signs a genesis. The officer must have been shown it first.

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use warifu_api::{ApiError, CardShown, Problem, SessionOpened, StatusAnswer};
+use warifu_api::{ApiError, CardShown, SessionOpened, StatusAnswer};
 use warifu_protocol::limits::{RSA_REQUEST_AGE_MILLIS_MAX, RSA_REQUEST_AHEAD_MILLIS_MAX};
 use warifu_protocol::{
     Blob, CardClosing, Challenge, ClusterId, CredentialId, Name, Purpose, SessionClosing, SessionEnquiry, SessionId,
@@ -10,7 +10,7 @@ use warifu_protocol::{
 };
 use warifu_threshold::Suite;
 
-use super::error::{SERVER_ERROR_STATUS, TerminalError};
+use super::error::TerminalError;
 use super::session_file::{SessionFile, SessionSecret};
 use crate::card::{Card, CardError, Pin};
 use crate::files;
@@ -207,6 +207,7 @@ mod tests {
 
     use super::*;
     use crate::keys::KeyKind;
+    use warifu_api::Problem;
 
     /// A session of a terminal, from one millisecond to a thousand later.
     fn secret(terminal: u8, from: u64) -> SessionSecret {

@@ -6,5 +6,4 @@ mod logout;
 mod routes;
 
 pub(crate) use gateways::Relay;
-pub(crate) use logout::logout_link;
 pub(crate) use routes::{home, routes};
