@@ -15,7 +15,6 @@ mod numbers;
 pub mod open_loop;
 mod plot;
 pub mod preload;
-pub mod proxy;
 pub mod raft_lines;
 mod rsa_refresh;
 pub mod runbooks;

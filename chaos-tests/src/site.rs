@@ -14,6 +14,7 @@ use warifu_node::admin::AdminReply;
 use warifu_pki::CertificateSerial;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Enrolment, Epoch, NodeId, OfficerRole, OrderCommand, SubjectFields};
+use warifu_testkit::http;
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND, NewHolder, Process};
 
 use crate::command::Progress;
@@ -333,16 +334,7 @@ pub(crate) async fn metric(cluster: &LocalCluster, node: NodeId, name: &str) -> 
 
 /// Returns the response, with its headers, to a `GET` at a node's HTTP address, or `None` if the node does not respond.
 pub async fn node_page(cluster: &LocalCluster, node: NodeId, path: &str) -> Option<String> {
-    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-    let read = async {
-        let mut stream = tokio::net::TcpStream::connect(cluster.node_http(node)?).await.ok()?;
-        let request = format!("GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n");
-        stream.write_all(request.as_bytes()).await.ok()?;
-        let mut text = String::new();
-        stream.read_to_string(&mut text).await.ok()?;
-        Some(text)
-    };
-    tokio::time::timeout(ANSWER_DEADLINE, read).await.ok().flatten()
+    Some(tokio::time::timeout(ANSWER_DEADLINE, http::get(cluster.node_http(node)?, path)).await.ok()?.ok()?.text())
 }
 
 fn value_of(metrics: &str, name: &str) -> Option<f64> {

@@ -11,12 +11,12 @@ use tokio::time::{Instant, sleep, timeout};
 use warifu_node::config::NodeConfig;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::{NodeId, OrderCommand};
+use warifu_testkit::proxy::{Faults, Mesh, Party, SLOW_BITS_PER_SECOND};
 use warifu_trial::cluster::LocalCluster;
 
 use crate::command::{ClusterOptions, Outcome, Progress};
 use crate::commands::Commands;
 use crate::fixture::{Fixture, NODES};
-use crate::proxy::{Faults, Mesh, Party, SLOW_BITS_PER_SECOND};
 use crate::site::{bring_large_crl, lose_disk, metric, replace_store};
 use crate::torment::lay;
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use serde::Serialize;
 use warifu_protocol::NodeId;
+use warifu_testkit::proxy::Faults;
 
 use super::end_to_end::{SESSIONS, Sequential, Throughput, sequential, throughput};
 use super::options::Options;
@@ -14,7 +15,6 @@ use super::run::{PROGRESS, THROUGHPUT};
 use crate::command::Outcome;
 use crate::fixture::{Fixture, NODES, THRESHOLD};
 use crate::measure::{LoadAverage, load_average, processors, write_load_averages};
-use crate::proxy::Faults;
 use crate::site::metric;
 use crate::torment::lay;
 

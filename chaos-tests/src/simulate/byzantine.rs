@@ -10,10 +10,10 @@ use warifu_protocol::{
     Blob, CeremonyAccusation, CeremonyId, Command, ImportAbort, ImportFailure, KeysReady, NodeSigned, NodeStatement,
     OrderId, Refusal, Sha256,
 };
+use warifu_testkit::Dice;
 
 use super::counters::Counters;
 use super::plan::Misbehaviour;
-use super::seed::Dice;
 
 /// Changes the answers of a batch.
 pub(super) fn answers(
@@ -238,9 +238,9 @@ fn flip_first(packages: &mut [Blob]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::seed::SeedTree;
     use super::*;
     use warifu_protocol::NonceId;
+    use warifu_testkit::SeedTree;
 
     #[test]
     fn only_what_a_corrupt_site_really_changed_is_counted() {

@@ -3,9 +3,9 @@
 use ed25519_dalek::SigningKey;
 use warifu_core::identity::NodeIdentity;
 use warifu_protocol::{Blob, Command, CredentialId, NodeSigned, OfficerRole, OrderCommand, OrderId, UnixMillis};
+use warifu_testkit::Dice;
 
 use super::people::{People, sign};
-use super::seed::Dice;
 
 /// Makes a false command out of a true one; `None` where every change of it would still be somebody's word, or none at
 /// all.

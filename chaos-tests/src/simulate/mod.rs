@@ -39,7 +39,6 @@ mod run;
 #[cfg(test)]
 mod scenarios;
 mod sealing;
-mod seed;
 mod site;
 mod timeline;
 mod trace;
@@ -57,4 +56,3 @@ pub use plan::{Faults, Focus, Misbehaviour, Plan, SAFETY_MILLIS};
 pub use replay::{ReplayError, ReplayOptions, replay};
 pub use report::{Report, UnderFault};
 pub use run::{Outcome, run, run_seed};
-pub use seed::{Dice, SeedTree};

@@ -11,14 +11,13 @@ use warifu_protocol::{
     Approval, Blob, ClusterId, CoordinatorEntry, Genesis, GenesisBody, Name, NodeEntry, NodeId, OfficerRole, Order,
     OrderBody, OrderCommand, OrderId, Policy, PublicKey, SpkiHash, TerminalId, Threshold, UnixMillis,
 };
-use warifu_testkit::{Officers, Signer};
+use warifu_testkit::{Officers, SeedTree, Signer};
 
 use super::cost::{self, Of};
 use super::event::Place;
 use super::pki::TrialPki;
 use super::plan::Plan;
 use super::sealing::{Sealing, TrialKeys};
-use super::seed::SeedTree;
 
 /// An attempt at a ceremony: short, so that a run sees many.
 const CEREMONY_MILLIS: u64 = 6_000;

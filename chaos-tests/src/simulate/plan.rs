@@ -7,8 +7,7 @@ use serde::Serialize;
 use warifu_coordinator_core::limits::{EXCLUSION_MILLIS, SPARE_COMMITMENTS};
 use warifu_protocol::NodeId;
 use warifu_protocol::limits::DEALING_MILLIS_MAX;
-
-use super::seed::{Dice, SeedTree};
+use warifu_testkit::{Dice, SeedTree};
 
 /// Faults are on for this long by default, in virtual milliseconds.
 pub const SAFETY_MILLIS: u64 = 60_000;

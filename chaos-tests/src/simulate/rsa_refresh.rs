@@ -6,13 +6,13 @@ use warifu_core::registry::{MemoryStore, Registry as _, RsaRefreshReads as _, Rs
 use warifu_protocol::{
     Blob, Command, CredentialId, Epoch, NodeId, RsaRefresh, RsaRefreshFault, RsaRefreshMessage, Sha256, seeds_context,
 };
+use warifu_testkit::Dice;
 
 use super::counters::Counters;
 use super::event::Place;
 use super::fact::{Fact, SeedsSent, Unshown};
 use super::plan::Misbehaviour;
 use super::sealing::Sealing;
-use super::seed::Dice;
 use super::site::Site;
 use super::world::World;
 

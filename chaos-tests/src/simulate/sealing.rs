@@ -8,9 +8,8 @@ use warifu_core::ceremony::OneTimeKeys;
 use warifu_core::import::OpenPacket;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{Blob, PacketError};
+use warifu_testkit::Dice;
 use zeroize::Zeroizing;
-
-use super::seed::Dice;
 
 const TAG_BYTES: usize = 16;
 
@@ -93,8 +92,8 @@ impl OneTimeKeys for TrialKeys {
 
 #[cfg(test)]
 mod tests {
-    use super::super::seed::SeedTree;
     use super::*;
+    use warifu_testkit::SeedTree;
 
     #[test]
     fn a_packet_opens_unchanged_for_its_site_and_context_alone() {

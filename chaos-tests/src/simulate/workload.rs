@@ -12,6 +12,7 @@ use warifu_protocol::{
     Policy, Request, SessionClosing, SessionId, SignedRequest, StopCommand, StopId, StopKind, StopObject,
     SubjectFields, UnixMillis, card_closing_message, closing_message,
 };
+use warifu_testkit::{Dice, SeedTree};
 
 use super::attack::Stolen;
 use super::coordinator::Wish;
@@ -23,7 +24,6 @@ use super::knowledge::is_retired;
 use super::people::{CLINIC, desk, policy, public, sign};
 use super::pki::{Card, EPOCH, TrialPki};
 use super::plan::{Focus, Plan};
-use super::seed::{Dice, SeedTree};
 use super::world::World;
 
 /// The people do something about so often.

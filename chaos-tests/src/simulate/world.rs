@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_core::registry::{CredentialRecord, MemoryStore};
 use warifu_protocol::{CredentialId, NodeId, ObjectVersion, UnixMillis};
+use warifu_testkit::{Dice, SeedTree};
 
 use super::attack::Adversary;
 use super::coordinator::Coordinator;
@@ -16,7 +17,6 @@ use super::log::OrderedLog;
 use super::people::People;
 use super::pki::EPOCH;
 use super::plan::{DELAY_USUAL, Faults, Plan};
-use super::seed::{Dice, SeedTree};
 use super::site::Site;
 use super::timeline::Timeline;
 use super::trace::Trace;

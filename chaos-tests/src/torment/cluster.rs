@@ -10,6 +10,8 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::{Instant, sleep};
 use warifu_protocol::wire::NodeStatus;
 use warifu_protocol::{NodeId, OrderCommand, versions};
+use warifu_testkit::Dice;
+use warifu_testkit::proxy::{Faults, Mesh, Party};
 use warifu_trial::cluster::{Holder, LocalCluster, OpenSession};
 
 use super::checker::{Checked, TriedDisk};
@@ -19,8 +21,6 @@ use super::platform::Platform;
 use crate::commands::Commands;
 use crate::fixture::Fixture;
 use crate::preload::Disk;
-use crate::proxy::{Faults, Mesh, Party};
-use crate::simulate::Dice;
 use crate::site::numbered_holder;
 
 /// Time for a node to sign again after its start. A late one is in the report; one that never comes ends the run.

@@ -7,11 +7,11 @@ use std::net::{Ipv4Addr, SocketAddr};
 use anyhow::Context as _;
 use warifu_node::config::NodeConfig;
 use warifu_protocol::NodeEntry;
+use warifu_testkit::proxy::{Mesh, Party};
 use warifu_trial::cluster::LocalCluster;
 
 use super::namespaces::Namespaces;
 use crate::fixture::append;
-use crate::proxy::{Mesh, Party};
 
 /// Opens the proxies of a founded cluster and names them in the configurations, before anything is started; with
 /// namespaces, each node listens in its own and nowhere else.

@@ -2,8 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+use warifu_testkit::SeedTree;
+
 use super::nemesis::Nemesis;
-use crate::simulate::SeedTree;
 
 /// Of a thousand rounds of kinds that bear it, so many have untidy lines as well.
 const LINK_FAULTS_PERMILLE: u32 = 400;

@@ -5,6 +5,7 @@ use std::fmt::{self, Write as _};
 use std::time::Duration;
 
 use serde::Serialize;
+use warifu_testkit::proxy::Injected;
 
 use super::checker::Checked;
 use super::nemesis::{Away, MEANWHILE, NOT_DONE, Nemesis};
@@ -12,7 +13,6 @@ use crate::command::{Again, Outcome};
 use crate::measure::{LoadAverage, Spread, optional_seconds, write_load_averages};
 use crate::open_loop::Phase;
 use crate::plot::{Plot, escaped, page};
-use crate::proxy::Injected;
 
 /// Longest time without a signature while at most n - t nodes are away.
 const SIGNING_GAP_GOAL: Duration = Duration::from_secs(1);

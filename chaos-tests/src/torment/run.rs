@@ -11,6 +11,8 @@ use warifu_client::keys::KeyKind;
 use warifu_pki::Certificate;
 use warifu_protocol::limits::SESSION_SIGNATURES_MAX;
 use warifu_protocol::{Epoch, NodeId};
+use warifu_testkit::SeedTree;
+use warifu_testkit::proxy::{Faults, Injected};
 use warifu_trial::cluster::{Holder, LocalCluster, OpenSession};
 
 use super::checker::{Checked, Evidence, check_all};
@@ -33,9 +35,7 @@ use crate::measure::{Latencies, Spread, load_average};
 use crate::numbers::Numbers;
 use crate::open_loop::{Attempts, Load};
 use crate::preload::{Disk, Shim};
-use crate::proxy::{Faults, Injected};
 use crate::scenario::NUMBERS_SPENT;
-use crate::simulate::SeedTree;
 
 /// Between rounds, and after the last: what was on its way is over.
 const SETTLE: Duration = Duration::from_secs(2);

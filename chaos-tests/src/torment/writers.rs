@@ -14,12 +14,12 @@ use warifu_desk::orders::OrderFile;
 use warifu_protocol::transport::{PeerClient, PeerEntry, PeerId, PeerRoster, Role, TlsIdentity};
 use warifu_protocol::wire::{OrderCall, OrderReply};
 use warifu_protocol::{Command, Genesis, Name, NodeEntry, NodeId, ObjectVersion, OrderCommand, OrderId, Refusal};
+use warifu_testkit::proxy::{Mesh, Party};
+use warifu_testkit::{Dice, SeedTree};
 use warifu_trial::cluster::LocalCluster;
 
 use super::cluster::COORDINATORS;
 use super::oracle::Oracle;
-use crate::proxy::{Mesh, Party};
-use crate::simulate::{Dice, SeedTree};
 
 /// Time for one call: a client that waited for a lost leader would find no other.
 const CALL_DEADLINE: Duration = Duration::from_secs(3);

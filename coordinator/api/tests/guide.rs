@@ -1,5 +1,5 @@
-//! The guide for vendors says of every refusal that a platform can meet what to do. `WRITE_GUIDE=1 cargo test -p
-//! warifu-api --test guide` writes its table anew.
+//! The guide for vendors says of every refusal that a platform can meet what to do. `UPDATE_EXPECT=1 cargo test -p
+//! warifu-api guide` writes its table anew.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -66,7 +66,7 @@ fn the_guide_says_what_to_do_after_each_refusal() {
     let guide = std::fs::read_to_string(FILE).unwrap();
     let (before, rest) = guide.split_once(START).unwrap();
     let (found, after) = rest.split_once(END).unwrap();
-    if std::env::var_os("WRITE_GUIDE").is_some() {
+    if std::env::var_os("UPDATE_EXPECT").is_some() {
         std::fs::write(FILE, format!("{before}{START}{table}{END}{after}")).unwrap();
     } else {
         assert_eq!(found, table);

@@ -1,5 +1,5 @@
-//! `vectors.json`: what a client of the coordinator signs, with keys that are nobody's. `WRITE_VECTORS=1 cargo test -p
-//! warifu-api --test vectors` writes it anew.
+//! `vectors.json`: what a client of the coordinator signs, with keys that are nobody's. `UPDATE_EXPECT=1 cargo test -p
+//! warifu-api vectors` writes it anew.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -77,7 +77,7 @@ fn vectors() -> (Value, Vec<u8>) {
 fn the_vectors_are_what_a_client_signs() {
     let (mut expected, message) = vectors();
     let (private_key, point) = (hex::decode(CARD_KEY).unwrap(), hex::decode(CARD_POINT).unwrap());
-    if std::env::var_os("WRITE_VECTORS").is_some() {
+    if std::env::var_os("UPDATE_EXPECT").is_some() {
         let card =
             EcdsaKeyPair::from_private_key_and_public_key(&ECDSA_P384_SHA384_FIXED_SIGNING, &private_key, &point)
                 .unwrap();

@@ -21,7 +21,7 @@ use warifu_protocol::{
     OrderCommand, PublicKey, Purpose, SessionOpening, Statement, UnixMillis,
 };
 
-use crate::{Ca, DESK, HOUR, RawKey, Signer, name};
+use crate::{Ca, DESK, HOUR, RawKey, Signer, name, trial_key_der};
 
 /// A card with its certificate.
 pub struct Card {
@@ -39,7 +39,7 @@ enum CardKey {
 impl Card {
     /// A My Number Card of today.
     pub fn rsa(ca: &Ca, serial: u64, edit: impl FnOnce(&mut CertificateParams)) -> Self {
-        let key = RsaKeyPair::from_pkcs8(rsa_pkcs8()).unwrap();
+        let key = RsaKeyPair::from_pkcs8(trial_key_der(0)).unwrap();
         let public = RawKey(&PKCS_RSA_SHA256, key.public_key().as_ref().to_vec());
         let der = ca.issue_card(serial, &public, edit);
         Self { kind: AuthenticatorKind::MyNumberCard, der, serial, key: CardKey::Rsa(key) }
@@ -47,7 +47,7 @@ impl Card {
 
     /// The same from a CA that is not the kit's: `issue` is given the card's SubjectPublicKeyInfo.
     pub fn rsa_from<E>(serial: u64, issue: impl FnOnce(&[u8]) -> Result<Vec<u8>, E>) -> Result<Self, E> {
-        let key = RsaKeyPair::from_pkcs8(rsa_pkcs8()).unwrap();
+        let key = RsaKeyPair::from_pkcs8(trial_key_der(0)).unwrap();
         let der = Blob(issue(key.public_key().as_der().unwrap().as_ref())?);
         Ok(Self { kind: AuthenticatorKind::MyNumberCard, der, serial, key: CardKey::Rsa(key) })
     }
@@ -119,7 +119,7 @@ impl Card {
     pub fn sign_sha1(&self, message: &[u8]) -> Blob {
         const SHA1_DIGEST_INFO: [u8; 15] =
             [0x30, 0x21, 0x30, 0x09, 0x06, 0x05, 0x2b, 0x0e, 0x03, 0x02, 0x1a, 0x05, 0x00, 0x04, 0x14];
-        let info = PrivateKeyInfo::from_der(rsa_pkcs8()).unwrap();
+        let info = PrivateKeyInfo::from_der(trial_key_der(0)).unwrap();
         let key = RsaPrivateKey::from_der(info.private_key).unwrap();
         let (modulus, exponent) =
             (BigUint::from_bytes_be(key.modulus.as_bytes()), BigUint::from_bytes_be(key.private_exponent.as_bytes()));
@@ -160,12 +160,4 @@ fn rsa_sign(key: &RsaKeyPair, encoding: &'static dyn RsaEncoding, message: &[u8]
     let mut signature = vec![0; key.public_modulus_len()];
     key.sign(encoding, &SystemRandom::new(), message, &mut signature).unwrap();
     Blob(signature)
-}
-
-/// Making an RSA key takes longer than most tests, so all RSA cards of a test process have one key.
-fn rsa_pkcs8() -> &'static [u8] {
-    static KEY: OnceLock<Vec<u8>> = OnceLock::new();
-    KEY.get_or_init(|| {
-        AsDer::<Pkcs8V1Der<'_>>::as_der(&RsaKeyPair::generate(KeySize::Rsa2048).unwrap()).unwrap().as_ref().to_vec()
-    })
 }

@@ -8,6 +8,9 @@
 //! | a registry with holders, cards and sessions | [`World`] |
 //! | a token over PKCS#11 | [`with_softhsm`] |
 //! | an HTTPS server with scripted answers | [`MockTls`] |
+//! | to send an HTTP request | [`http`] |
+//! | a UDP link that is slow, lossy or cut | [`proxy`] |
+//! | an RSA key | [`trial_key`] |
 //! | a message of each kind | [`golden`] |
 //! | the value of a metric | [`metric_value`] |
 //! | to wait for real processes | [`until`], [`eventually`] |
@@ -23,13 +26,17 @@
 mod ca;
 mod card;
 pub mod deploy;
+pub mod http;
 mod metrics;
 mod mock_server;
 mod officers;
 mod outside;
 mod own_process;
+pub mod proxy;
 mod roster;
+mod rsa_keys;
 mod samples;
+mod seed;
 mod signer;
 mod softhsm;
 mod waiting;
@@ -46,7 +53,9 @@ pub use officers::{Officers, order_body, unapproved};
 pub use outside::{must_signal, public_sample, released_command};
 pub use own_process::{must_pass, must_pass_with, this_test};
 pub use roster::{cluster_record, coordinator_entry, identity, name, node, node_entry, node_entry_of, node_key};
+pub use rsa_keys::{trial_key, trial_key_der};
 pub use samples::{assert_each_variant, golden, golden_lines, variants};
+pub use seed::{Dice, SeedTree};
 pub use signer::Signer;
 pub use softhsm::{SoftHsm, USER_PIN, with_softhsm};
 pub use waiting::{eventually, until, until_some};

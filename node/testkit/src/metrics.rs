@@ -12,7 +12,7 @@ pub fn metric_value(page: &str, series: &str) -> Option<f64> {
 }
 
 /// Checks that the table has exactly these rows for the daemon whose metrics begin with `prefix`, and that the manual
-/// gives each label's bound. With `WRITE_GUIDE=1` it rewrites the daemon's rows instead of comparing them.
+/// gives each label's bound. With `UPDATE_EXPECT=1` it rewrites the daemon's rows instead of comparing them.
 pub fn must_list_metrics(prefix: &str, rows: &[String]) {
     // The daemons' tests may run at the same time.
     let turn = File::open(FILE).unwrap();
@@ -29,11 +29,11 @@ pub fn must_list_metrics(prefix: &str, rows: &[String]) {
     let is_own = |row: &&str| [prefix, "process_"].iter().any(|start| row.starts_with(&format!("| `{start}")));
     let (listed, others): (BTreeSet<&str>, BTreeSet<&str>) = table.lines().partition(is_own);
     let rows: BTreeSet<&str> = rows.iter().map(String::as_str).collect();
-    if std::env::var_os("WRITE_GUIDE").is_some() {
+    if std::env::var_os("UPDATE_EXPECT").is_some() {
         let table = Vec::from_iter(others.union(&rows).copied()).join("\n");
         fs::write(FILE, format!("{before}{HEADER}{table}\n")).unwrap();
     } else {
         let differing = Vec::from_iter(listed.symmetric_difference(&rows));
-        assert!(differing.is_empty(), "{FILE} differs from the code; run with WRITE_GUIDE=1: {differing:#?}");
+        assert!(differing.is_empty(), "{FILE} differs from the code; run with UPDATE_EXPECT=1: {differing:#?}");
     }
 }

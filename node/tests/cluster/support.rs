@@ -22,7 +22,7 @@ use warifu_protocol::{
     AnchorKind, Command, CredentialId, Genesis, NodeEntry, NodeId, ObjectVersion, Order, OrderCommand, Policy, Refusal,
     Threshold,
 };
-use warifu_testkit::{Ca, Officers, eventually, order_body, until};
+use warifu_testkit::{Ca, Officers, eventually, http, order_body, until};
 pub(crate) use warifu_testkit::{name, node as node_id};
 
 /// Time for one call of a test.
@@ -345,11 +345,6 @@ fn prepare(directory: PathBuf, id: NodeId) -> anyhow::Result<(NodeEntry, NodeCon
 
 /// What a monitoring system fetches: the status of a page and what stands on it.
 pub(crate) async fn page(port: u16, path: &str) -> anyhow::Result<(u16, String)> {
-    let mut stream = tokio::net::TcpStream::connect(("127.0.0.1", port)).await?;
-    stream.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes()).await?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await?;
-    let (head, body) = answer.split_once("\r\n\r\n").context("no answer")?;
-    let status = head.split(' ').nth(1).context("no status")?.parse()?;
-    Ok((status, body.to_owned()))
+    let page = http::get(([127, 0, 0, 1], port).into(), path).await?;
+    Ok((page.status, page.body))
 }

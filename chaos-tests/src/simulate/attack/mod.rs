@@ -10,9 +10,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::FreshCommitments;
 use warifu_protocol::{Command, CredentialId, DocumentKind, NodeId, SessionId, Sha256};
+use warifu_testkit::{Dice, SeedTree};
 
 use super::coordinator::Coordinator;
-use super::seed::{Dice, SeedTree};
 use super::world::World;
 
 pub(super) use stops::Insistence;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use warifu_coordinator_core::{Commitments, Fleet, GroupKey, MonotonicMillis, NodeNote, Signing, StopProgress};
 use warifu_protocol::wire::{CredentialView, OrderCall, OrderReply, SignCall, SignReply};
 use warifu_protocol::{Blob, Command, CredentialId, Epoch, Name, NodeId, OrderId, SignedRequest, StopId};
+use warifu_testkit::{Dice, SeedTree};
 
 use super::attack::{Hoard, hoard};
 use super::cost::{self, Of};
@@ -16,7 +17,6 @@ use super::event::{Event, Party, Reply, Request, StopErrand, Then};
 use super::fact::{AskedFor, Fact, asked_for};
 use super::people::coordinator_name;
 use super::plan::Plan;
-use super::seed::{Dice, SeedTree};
 use super::world::World;
 
 /// Deadlines and pauses of the coordinator's shell.

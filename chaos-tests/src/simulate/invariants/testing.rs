@@ -18,14 +18,13 @@ use warifu_protocol::{
     Epoch, LogEntry, Name, NodeId, NonceId, OrderCommand, OrderId, Origin, Request, SessionId, Sha256, SignedRequest,
     SpkiHash, Statement, StopId, StopKind, StopObject, StoreId, SubjectFields, UnixMillis,
 };
-use warifu_testkit::{cluster_record, name, order_body, unapproved};
+use warifu_testkit::{SeedTree, cluster_record, name, order_body, unapproved};
 pub(super) use warifu_testkit::{node, node_entry as entry};
 use warifu_threshold::ed25519::identifier;
 
 use super::{Ground, Invariant};
 use crate::simulate::fact::{CardLife, Checked, Contribution, Fact, Released, ShareGiven, SignatureOf, Unshown};
 use crate::simulate::people::{public, sign};
-use crate::simulate::seed::SeedTree;
 
 pub(super) const NOW: UnixMillis = UnixMillis(1_800_000_000_000);
 pub(super) const CREDENTIAL: CredentialId = CredentialId::new([0xcc; 16]);

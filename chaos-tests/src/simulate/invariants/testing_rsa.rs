@@ -5,10 +5,10 @@ use std::sync::LazyLock;
 
 use warifu_core::registry::CredentialKey;
 use warifu_protocol::Blob;
+use warifu_testkit::SeedTree;
 use warifu_threshold::rsa::{Gathering, KeyState, Members, PartialSignature, Shares, SiteSet};
 
 use crate::simulate::dealings::trial_key;
-use crate::simulate::seed::SeedTree;
 
 /// A key that five nodes hold, three of which sign, in epoch 1.
 pub(super) struct RsaDealt {

@@ -21,12 +21,12 @@ use warifu_core::registry::{ClusterRecord, Registry as _};
 use warifu_core::signer::MonotonicMillis;
 use warifu_protocol::wire::{OrderCall, OrderReply, Read, SignCall, View};
 use warifu_protocol::{NodeId, SpkiHash, StoreId, UnixMillis};
+use warifu_testkit::Dice;
 
 use super::disk::{Disk, Survive};
 use super::event::{Event, Party, Place, Proposal, Reply, ReplyTo, Request, Then};
 use super::fact::Fact;
 use super::plan::Misbehaviour;
-use super::seed::Dice;
 use super::world::World;
 
 /// A node's clockwork: as often as the daemon looks at ceremonies and holds.

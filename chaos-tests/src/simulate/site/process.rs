@@ -15,6 +15,7 @@ use warifu_core::site::{
 };
 use warifu_node::service::AllCores;
 use warifu_protocol::{AuditEntry, AuditEvent, BootId, NodeId};
+use warifu_testkit::Dice;
 
 use super::apply::AppliedBatch;
 use super::ceremony::SWEEP_REST;
@@ -23,7 +24,6 @@ use crate::simulate::disk::{LocalWrite, StateWrite};
 use crate::simulate::event::{Event, Party, Place, Reply, Request, Then};
 use crate::simulate::fact::Fact;
 use crate::simulate::sealing::{Sealing, TrialKeys};
-use crate::simulate::seed::Dice;
 use crate::simulate::world::World;
 
 pub(in crate::simulate) struct Process {

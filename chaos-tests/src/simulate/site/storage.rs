@@ -273,7 +273,7 @@ fn deleted_by(write: &LocalWrite) -> Vec<(warifu_protocol::CredentialId, Option<
     }
 }
 
-fn draw(dice: &mut crate::simulate::seed::Dice, is_full: bool, fails: u32, slow: u32) -> (Fate, u64) {
+fn draw(dice: &mut warifu_testkit::Dice, is_full: bool, fails: u32, slow: u32) -> (Fate, u64) {
     let fate = if is_full {
         Fate::FailsAndIsLost
     } else if dice.permille(fails) {

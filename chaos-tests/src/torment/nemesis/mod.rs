@@ -21,8 +21,8 @@ use warifu_protocol::NodeId;
 
 use super::cluster::Cluster;
 use super::plan::Planned;
-use crate::proxy::Faults;
 use second::Second;
+use warifu_testkit::proxy::Faults;
 
 /// How a note ends that says why nothing was done.
 pub(super) const NOT_DONE: &str = "not done";

@@ -5,9 +5,9 @@ use std::time::Duration;
 use anyhow::{bail, ensure};
 use tokio::time::{Instant, sleep};
 use warifu_protocol::NodeId;
+use warifu_testkit::proxy::{Faults, Flapping, Party, SLOW_BITS_PER_SECOND};
 
 use super::{Injection, named};
-use crate::proxy::{Faults, Flapping, Party, SLOW_BITS_PER_SECOND};
 use crate::site::{bring_large_crl, metric};
 use crate::torment::cluster::Cluster;
 

@@ -3,9 +3,9 @@
 
 use anyhow::{Context as _, ensure};
 use warifu_protocol::OrderCommand;
+use warifu_testkit::proxy::Faults;
 
 use super::Injection;
-use crate::proxy::Faults;
 use crate::torment::cluster::Cluster;
 use crate::torment::sessions::is_acknowledged;
 

@@ -24,6 +24,7 @@ use warifu_agent::{FolderConfig, HolderConfig};
 use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::sample;
 use warifu_pki::Certificate;
+use warifu_testkit::http;
 use warifu_trial::cluster::{Holder, LocalCluster};
 
 use crate::cluster::{READY, Running, patient};
@@ -84,18 +85,13 @@ impl Agent {
 
     /// Sends a request with the given headers.
     fn raw(&self, method: &str, path: &str, headers: &[&str], body: &str) -> anyhow::Result<(u16, String)> {
-        let mut stream = TcpStream::connect(self.address)?;
-        let headers: String = headers.iter().map(|header| format!("{header}\r\n")).collect();
-        write!(
-            stream,
-            "{method} {path} HTTP/1.1\r\n{headers}connection: close\r\ncontent-length: {}\r\n\r\n{body}",
-            body.len()
-        )?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer)?;
-        let (head, body) = answer.split_once("\r\n\r\n").context("an HTTP answer")?;
-        let body = if head.contains("transfer-encoding: chunked") { unchunked(body) } else { body.to_owned() };
-        Ok((head.split(' ').nth(1).context("a status")?.parse()?, body))
+        let response = http::send(self.address, &format!("{method} {path}"), headers, body)?;
+        Ok((response.status, response.body))
+    }
+
+    /// Sends a document without reading the response.
+    fn begin_signing(&self, body: &str) -> anyhow::Result<TcpStream> {
+        http::begin(self.address, "POST /v1/sign", &[&format!("authorization: Bearer {}", self.token)], body)
     }
 
     /// Sends a request as an application does.
@@ -145,16 +141,6 @@ impl Agent {
         let written = written["next_seq"].as_u64().context("a number")?;
         Ok(last.and_then(|request| request["request"]["seq"].as_u64()).map_or(written, |seq| seq + 1))
     }
-}
-
-fn unchunked(mut body: &str) -> String {
-    let mut text = String::new();
-    while let Some((length, rest)) = body.split_once("\r\n") {
-        let length = usize::from_str_radix(length, 16).unwrap_or(0);
-        text.push_str(&rest[..length]);
-        body = rest.get(length + 2..).unwrap_or_default();
-    }
-    text
 }
 
 fn faketime() -> Option<PathBuf> {
@@ -265,12 +251,8 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
     ensure!(agent.next_number("dr-1")? == 2, "one number was used");
 
     // The process dies, in the middle of a call too; a double click comes at the same moment.
-    let (agent_again, body) = (agent.address, document("dr-1", "visit-2"));
-    let cut = format!("POST /v1/sign HTTP/1.1\r\nhost: {agent_again}\r\nauthorization: Bearer {}\r\n", agent.token);
-    let mut streams = [TcpStream::connect(agent_again)?, TcpStream::connect(agent_again)?];
-    for stream in &mut streams {
-        write!(stream, "{cut}content-length: {}\r\n\r\n{body}", body.to_string().len())?;
-    }
+    let body = document("dr-1", "visit-2");
+    let _streams = [agent.begin_signing(&body.to_string())?, agent.begin_signing(&body.to_string())?];
     wait_for("the request has its number", || agent.next_number("dr-1").ok().filter(|next| *next == 3))?;
     agent.kill_and_start()?;
     ensure!(signed(&agent.sign("dr-1", "visit-1")?)? == document_of_one, "kept over a restart");
@@ -374,14 +356,7 @@ fn die_at_every_moment(agent: &mut Agent) -> anyhow::Result<()> {
     for death in 0..DEATHS {
         let (id, number) = (format!("death-{death}"), agent.next_number("dr-1")?);
         let body = document("dr-1", &id).to_string();
-        let mut stream = TcpStream::connect(agent.address)?;
-        write!(
-            stream,
-            "POST /v1/sign HTTP/1.1\r\nhost: {}\r\nauthorization: Bearer {}\r\ncontent-length: {}\r\n\r\n{body}",
-            agent.address,
-            agent.token,
-            body.len()
-        )?;
+        let mut stream = agent.begin_signing(&body)?;
         std::thread::sleep(LATER * u32::try_from(death)?);
         agent.kill_and_start()?;
         let mut given = String::new();
@@ -561,14 +536,7 @@ fn give_up(agent: &Agent) -> anyhow::Result<()> {
     let signed_today = || anyhow::Ok(agent.call("GET", "/v1/diagnostics", &Value::Null)?.1["signed_today"].as_u64());
     let (number, before) = (agent.next_number("dr-1")?, signed_today()?);
     let body = document("dr-1", "given-up").to_string();
-    let mut stream = TcpStream::connect(agent.address)?;
-    write!(
-        stream,
-        "POST /v1/sign HTTP/1.1\r\nhost: {}\r\nauthorization: Bearer {}\r\ncontent-length: {}\r\n\r\n{body}",
-        agent.address,
-        agent.token,
-        body.len()
-    )?;
+    let mut stream = agent.begin_signing(&body)?;
     let end = Instant::now() + READY;
     // As soon as the document is on its way.
     while agent.next_number("dr-1")? == number {

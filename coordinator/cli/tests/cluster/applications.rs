@@ -20,7 +20,7 @@ use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_desk::crl::crl_command;
 use warifu_pki::{Certificate, CertificateSerial};
 use warifu_protocol::{AuthenticatorKind, Blob, CredentialId, DocumentKind};
-use warifu_testkit::{eventually, until};
+use warifu_testkit::{eventually, http, until};
 use warifu_trial::cluster::{Holder, LocalCluster, TrialRegistrar};
 use warifu_trial::pki::{Resident, list_times, signing_validity};
 
@@ -306,12 +306,7 @@ async fn revocations(office: &Office) -> anyhow::Result<()> {
 }
 
 fn http(address: SocketAddr, request: &str, form: &str) -> anyhow::Result<String> {
-    let mut stream = TcpStream::connect(address)?;
-    let head = format!("host: {address}\r\nconnection: close\r\ncontent-type: application/x-www-form-urlencoded");
-    write!(stream, "{request} HTTP/1.1\r\n{head}\r\ncontent-length: {}\r\n\r\n{form}", form.len())?;
-    let mut response = String::new();
-    stream.read_to_string(&mut response)?;
-    Ok(response)
+    Ok(http::send(address, request, &["content-type: application/x-www-form-urlencoded"], form)?.text())
 }
 
 /// Searches the metrics and every file of the nodes, the coordinator, the agent and the registrar, but the register.

@@ -9,6 +9,7 @@ use warifu_client::keys::KeyKind;
 use warifu_client::terminal::{Prepared, TerminalError};
 use warifu_document::sample;
 use warifu_protocol::{DocumentKind, NodeId};
+use warifu_testkit::http;
 
 use crate::cluster::commands::Desk;
 use crate::cluster::{Running, running};
@@ -24,11 +25,7 @@ async fn page(run: &Running, path: &str) -> anyhow::Result<String> {
     let directory = run.cluster.coordinator_directory(0).context("a coordinator")?;
     let config: toml::Table = toml::from_str(&std::fs::read_to_string(directory.join("config.toml"))?)?;
     let address = config["metrics"].as_str().context("an address")?;
-    let mut stream = TcpStream::connect(address).await?;
-    stream.write_all(format!("GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n").as_bytes()).await?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await?;
-    Ok(answer)
+    Ok(http::get(address.parse()?, path).await?.text())
 }
 
 /// Waits until command, page and metrics all say whether documents are signed; returns what the command says.

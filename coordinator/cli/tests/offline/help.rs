@@ -1,4 +1,4 @@
-//! Snapshots of every `--help` page. `UPDATE_EXPECT=1 cargo test -p warifu --test offline help` rewrites them.
+//! Snapshots of every `--help` page. `UPDATE_EXPECT=1 cargo test -p warifu help` rewrites them.
 
 use std::collections::BTreeSet;
 use std::fs;

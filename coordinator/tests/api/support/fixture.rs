@@ -211,13 +211,8 @@ impl Fixture {
     /// A page of the operator: status and text.
     pub async fn page(&self, path: &str) -> (u16, String) {
         use tokio::io::{AsyncReadExt, AsyncWriteExt};
-        let mut stream = tokio::net::TcpStream::connect(self.metrics).await.expect("listens");
-        let request = format!("GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n");
-        stream.write_all(request.as_bytes()).await.expect("sent");
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.expect("an answer");
-        let status = answer.split(' ').nth(1).and_then(|status| status.parse().ok()).expect("a status");
-        (status, answer)
+        let page = warifu_testkit::http::get(self.metrics, path).await.expect("a response");
+        (page.status, page.text())
     }
 
     pub async fn must_become_ready(&self) {

@@ -1,55 +1,33 @@
 //! Calls over links that are slow or down.
 
 use std::io;
+use std::net::Ipv4Addr;
 use std::sync::atomic::AtomicBool;
 
 use tokio::sync::mpsc;
 use tokio::time::{sleep_until, timeout};
 use warifu_protocol::transport::{REQUEST_READ_DEADLINE, Resolver};
+use warifu_testkit::proxy::{Mesh, Party};
 
 use super::*;
 
 /// 1 Mbit/s.
 const BYTES_PER_SECOND: u32 = 125_000;
 
-/// One direction of a slow link. It loses what does not fit its queue.
-fn bottleneck(socket: Arc<UdpSocket>, bytes_per_second: u32) -> mpsc::Sender<(Vec<u8>, SocketAddr)> {
-    let (sender, mut queue) = mpsc::channel::<(Vec<u8>, SocketAddr)>(32);
-    tokio::spawn(async move {
-        let mut due = tokio::time::Instant::now();
-        while let Some((datagram, to)) = queue.recv().await {
-            // Timers are coarser than datagrams, so a little of the time that has passed may be made up for.
-            due = due.max(tokio::time::Instant::now() - Duration::from_millis(10));
-            due += Duration::from_secs(datagram.len() as u64) / bytes_per_second;
-            sleep_until(due).await;
-            socket.send_to(&datagram, to).await.unwrap();
-        }
-    });
-    sender
-}
-
-/// A connected client whose requests travel at 1 Mbit/s, and their answers at 4 Mbit/s.
-async fn slow_client(world: &World) -> PeerClient {
-    let (socket, server) = (Arc::new(UdpSocket::bind("127.0.0.1:0").await.unwrap()), world.server.local_addr());
-    world.set_address(1, socket.local_addr().unwrap().to_string());
-    let [up, down] = [1, 4].map(|megabits| bottleneck(Arc::clone(&socket), megabits * BYTES_PER_SECOND));
-    tokio::spawn(async move {
-        let (mut buffer, mut client) = (vec![0; 65_536], server);
-        while let Ok((len, from)) = socket.recv_from(&mut buffer).await {
-            let (queue, to) = if from == server { (&down, client) } else { (&up, server) };
-            client = if from == server { client } else { from };
-            let _ = queue.try_send((buffer[..len].to_vec(), to));
-        }
-    });
+/// A connected client behind a link of 1 Mbit/s, which lasts as long as the mesh.
+async fn slow_client(world: &World) -> (PeerClient, Mesh) {
+    let mesh = Mesh::open(&[(node(1), world.server.local_addr())].into(), 1, Ipv4Addr::LOCALHOST, 0).await.unwrap();
+    mesh.link_faults().throttle(Party::Node(node(1)), 8 * BYTES_PER_SECOND);
+    world.set_address(1, mesh.addresses_for(Party::Coordinator(0))[&node(1)].to_string());
     let client = world.client(&world.node);
     hello(&client).await.unwrap();
-    client
+    (client, mesh)
 }
 
 #[tokio::test]
 async fn a_request_and_an_answer_that_keep_arriving_outlast_the_deadlines_of_both_ends() {
     let world = World::start();
-    let client = slow_client(&world).await;
+    let (client, _link) = slow_client(&world).await;
     let large = vec![7; (REQUEST_READ_DEADLINE.as_secs_f64() * 1.02 * f64::from(BYTES_PER_SECOND)) as usize];
     let answer = client.call(node(1), Role::Raft, &large, Duration::from_secs(2)).await.unwrap();
     assert!(answer.ends_with(&large));
@@ -58,7 +36,7 @@ async fn a_request_and_an_answer_that_keep_arriving_outlast_the_deadlines_of_bot
 #[tokio::test]
 async fn a_large_request_that_is_abandoned_stops_occupying_the_link() {
     let world = World::start();
-    let client = slow_client(&world).await;
+    let (client, _link) = slow_client(&world).await;
     let large = vec![7; 2_000_000];
     timeout(Duration::from_millis(300), client.call(node(1), Role::Raft, &large, PATIENCE)).await.unwrap_err();
     assert_eq!(world.refused(1).await[0].3, RpcRefusal::failed("the stream was interrupted"));

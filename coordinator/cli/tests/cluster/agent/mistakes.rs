@@ -84,11 +84,7 @@ impl Agent {
 
     /// Sends a request without reading its response.
     fn begin(&self, request: &str, headers: &str, body: &str) -> anyhow::Result<TcpStream> {
-        let mut stream = TcpStream::connect(self.address)?;
-        stream.set_read_timeout(Some(READY))?;
-        let head = format!("{request} HTTP/1.1\r\nhost: {}\r\nconnection: close\r\n{headers}", self.address);
-        write!(stream, "{head}content-length: {}\r\n\r\n{body}", body.len())?;
-        Ok(stream)
+        http::begin(self.address, request, &Vec::from_iter(headers.lines()), body)
     }
 
     fn bearer(&self) -> String {

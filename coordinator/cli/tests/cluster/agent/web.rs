@@ -48,26 +48,17 @@ impl Browser {
         let address: SocketAddr = host.parse()?;
         ensure!(address.ip().is_loopback(), "{url}");
         let cookie = self.cookies.get(scheme).map(|cookie| format!("cookie: other=1; {cookie}"));
-        let headers: String =
-            headers.iter().copied().chain(cookie.as_deref()).map(|line| format!("{line}\r\n")).collect();
-        let request = format!(
-            "{method} {path} HTTP/1.1\r\nhost: {host}\r\naccept-language: en\r\n{headers}connection: close\r\n\
-             content-length: {}\r\n\r\n{body}",
-            body.len()
-        );
-        let (mut stream, mut answer) = (TcpStream::connect(address)?, String::new());
-        if scheme == "https" {
-            let mut stream =
-                StreamOwned::new(ClientConnection::new(Arc::clone(&self.tls), address.ip().into())?, stream);
-            stream.write_all(request.as_bytes())?;
-            stream.read_to_string(&mut answer)?;
+        let (request, host) = (format!("{method} {path}"), format!("host: {host}"));
+        let headers = [&[&host, "accept-language: en"], headers, cookie.as_deref().as_slice()].concat();
+        let http::Response { status, head, body } = if scheme == "https" {
+            let connection = ClientConnection::new(Arc::clone(&self.tls), address.ip().into())?;
+            let mut stream = StreamOwned::new(connection, TcpStream::connect(address)?);
+            http::write(&mut stream, &request, &headers, body)?;
+            http::Response::read(stream)?
         } else {
-            stream.write_all(request.as_bytes())?;
-            stream.read_to_string(&mut answer)?;
-        }
-        let (head, body) = answer.split_once("\r\n\r\n").context("an HTTP answer")?;
-        let status = head.split(' ').nth(1).context("a status")?.parse()?;
-        let page = Page { url: url.to_owned(), status, head: head.to_owned(), body: body.to_owned() };
+            http::send(address, &request, &headers, body)?
+        };
+        let page = Page { url: url.to_owned(), status, head, body };
         if let Some(cookie) = page.header("set-cookie").and_then(|line| line.split(';').next()) {
             self.cookies.insert(scheme.to_owned(), cookie.to_owned());
         }

@@ -16,7 +16,7 @@ use warifu_desk::{Request, Silent};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr};
 use warifu_protocol::{Blob, Enrolment, Fault, OrderCommand, SubjectFields};
 use warifu_registrar::Config;
-use warifu_testkit::{eventually, until};
+use warifu_testkit::{eventually, http, until};
 use warifu_threshold::rsa::KeySize;
 use warifu_trial::cluster::LocalCluster;
 use warifu_trial::pki::{TrialJpkiSignature, signing_validity};
@@ -154,14 +154,9 @@ async fn offer_in_console(office: &Office) -> anyhow::Result<String> {
     let invitation = console.invite();
     let (host, entrance) = invitation.trim_start_matches("http://").split_once('/').context("an address")?;
     let http = |request: &str, cookie: &str, form: &str| {
-        let (mut stream, mut response) = (TcpStream::connect(host)?, String::new());
-        write!(stream, "{request} HTTP/1.0\r\nhost: {host}\r\norigin: http://{host}\r\ncookie: {cookie}\r\n")?;
-        write!(
-            stream,
-            "content-type: application/x-www-form-urlencoded\r\ncontent-length: {}\r\n\r\n{form}",
-            form.len()
-        )?;
-        stream.read_to_string(&mut response).map(|_| response)
+        let (origin, cookie) = (format!("origin: http://{host}"), format!("cookie: {cookie}"));
+        let headers = [&origin, &cookie, "content-type: application/x-www-form-urlencoded"];
+        anyhow::Ok(http::send(host.parse()?, request, &headers, form)?.text())
     };
     let after = |text: String, start: &str| {
         let value = text.split(start).nth(1).and_then(|rest| rest.split([';', '"', '\r']).next());
@@ -170,7 +165,7 @@ async fn offer_in_console(office: &Office) -> anyhow::Result<String> {
     let cookie = after(http(&format!("GET /{entrance}"), "", "")?, "set-cookie: ")?;
     let token = after(http("GET /applications", &cookie, "")?, r#"name="token" value=""#)?;
     let offer = after(http("POST /applications/accept", &cookie, &format!("token={token}"))?, "location: ")?;
-    Ok(http(&format!("GET {offer}"), &cookie, "")?)
+    http(&format!("GET {offer}"), &cookie, "")
 }
 
 async fn after_acceptance(office: &Office, real: &Signed, believed: &mut Believed) -> anyhow::Result<()> {

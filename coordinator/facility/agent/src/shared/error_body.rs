@@ -263,7 +263,7 @@ mod tests {
         }
     }
 
-    /// `WRITE_GUIDE=1` regenerates the table.
+    /// `UPDATE_EXPECT=1` regenerates the table.
     #[test]
     fn the_guide_for_vendors_has_every_code() {
         const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../api/errors.md");
@@ -282,7 +282,7 @@ mod tests {
         let guide = std::fs::read_to_string(FILE).expect("the guide");
         let (before, rest) = guide.split_once("<!-- codes of the agent -->\n").expect("its table");
         let (found, after) = rest.split_once("<!-- end -->").expect("its end");
-        if std::env::var_os("WRITE_GUIDE").is_some() {
+        if std::env::var_os("UPDATE_EXPECT").is_some() {
             std::fs::write(FILE, format!("{before}<!-- codes of the agent -->\n{table}<!-- end -->{after}"))
                 .expect("writes");
         } else {

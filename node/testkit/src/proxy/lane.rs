@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::link_faults::{LinkFaults, Party};
-use crate::simulate::Dice;
+use crate::Dice;
 
 /// Datagrams that wait in one direction of one flow; a further one is lost, as in a router. At 75 ms of delay this is
 /// some 27,000 a second.
@@ -123,8 +123,8 @@ mod tests {
     use warifu_protocol::NodeId;
 
     use super::*;
+    use crate::SeedTree;
     use crate::proxy::Faults;
-    use crate::simulate::SeedTree;
 
     const FROM: Party = Party::Node(NodeId::new(1).expect("a node id"));
     const TO: Party = Party::Node(NodeId::new(2).expect("a node id"));

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::lane::{Lane, Sent};
 use super::link_faults::{LinkFaults, Party};
-use crate::simulate::SeedTree;
+use crate::SeedTree;
 
 /// Largest datagram of UDP.
 const DATAGRAM_MAX: usize = 65_535;

@@ -9,7 +9,7 @@ use warifu_protocol::NodeId;
 
 use super::link::{Link, Route};
 use super::link_faults::{LinkFaults, Party};
-use crate::simulate::SeedTree;
+use crate::SeedTree;
 
 /// A link from every caller to every node; all end when it is dropped.
 #[derive(Debug)]

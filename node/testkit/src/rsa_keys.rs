@@ -1,0 +1,18 @@
+//! Stored RSA-2048 keys. Generating one takes longer than most tests.
+
+use std::sync::LazyLock;
+
+use pem::Pem;
+use warifu_threshold::rsa::SecretKey;
+
+static KEYS: LazyLock<Vec<Pem>> = LazyLock::new(|| pem::parse_many(include_str!("trial-keys.pem")).unwrap());
+
+/// Returns one of the keys as PKCS#8. The kit's cards have key 0.
+pub fn trial_key_der(number: usize) -> &'static [u8] {
+    KEYS.get(number).expect("trial-keys.pem needs more keys").contents()
+}
+
+/// Returns a key for a holder. A cluster takes each key only once.
+pub fn trial_key(number: usize) -> SecretKey {
+    SecretKey::from_der(trial_key_der(number + 1)).unwrap()
+}
