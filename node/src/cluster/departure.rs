@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use futures::stream::{FuturesUnordered, StreamExt as _};
-use warifu_protocol::{ClusterRecord, NodeId, Order, OrderCommand, Refusal};
+use warifu_protocol::{ClusterRecord, NodeId, Order, Refusal};
 
 use super::peer_watch::{self, PeerWatch};
 use crate::service::NodeContext;

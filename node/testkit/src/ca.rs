@@ -119,18 +119,19 @@ impl Ca {
         self.issue(&params, key)
     }
 
-    /// A holder's signing certificate over the group key.
+    /// A holder's signing certificate over the group key: 32 bytes of Ed25519, or RSA as PKCS#1.
     pub fn certify(
         &self,
         serial: u64,
-        group_key: &[u8; 32],
+        group_key: &[u8],
         subject: &SubjectFields,
         role: &str,
         edit: impl FnOnce(&mut CertificateParams),
     ) -> Blob {
         let mut params = self.numbered(serial, signing_params(subject, role, self.policy()));
         edit(&mut params);
-        self.issue(&params, &RawKey(&PKCS_ED25519, group_key.to_vec()))
+        let algorithm = if group_key.len() == 32 { &PKCS_ED25519 } else { &rcgen::PKCS_RSA_SHA256 };
+        self.issue(&params, &RawKey(algorithm, group_key.to_vec()))
     }
 
     /// A revocation list of that instant.

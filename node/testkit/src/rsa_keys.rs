@@ -16,3 +16,22 @@ pub fn trial_key_der(number: usize) -> &'static [u8] {
 pub fn trial_key(number: usize) -> SecretKey {
     SecretKey::from_der(trial_key_der(number + 1)).unwrap()
 }
+
+/// Makes the tests `NAME::rsa` and `NAME::ed25519` of an async function that takes a `KeyAlgorithm`. It is for behaviour
+/// in which the algorithms differ; other tests use RSA alone.
+#[macro_export]
+macro_rules! for_both_algorithms {
+    ($name:ident) => {
+        mod $name {
+            #[tokio::test(flavor = "multi_thread")]
+            async fn rsa() -> anyhow::Result<()> {
+                super::$name(super::KeyAlgorithm::Rsa).await
+            }
+
+            #[tokio::test(flavor = "multi_thread")]
+            async fn ed25519() -> anyhow::Result<()> {
+                super::$name(super::KeyAlgorithm::Ed25519).await
+            }
+        }
+    };
+}

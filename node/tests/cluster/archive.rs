@@ -8,6 +8,7 @@ use anyhow::{Context as _, bail, ensure};
 use warifu_archive::{Archive, AuditLog as _, Kept};
 use warifu_node::admin::{self, AdminReply, AdminRequest, ArchiveRequest};
 use warifu_node::{clock, site_backup};
+use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::{
     ArchiveStatus, AuditEvent, Command, LogEntry, Login, NodeId, OrderCommand, Period, RetentionOrder, RetentionRule,
 };
@@ -47,8 +48,10 @@ async fn logins(cluster: &TestCluster, node: NodeId) -> anyhow::Result<Vec<(Logi
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn evidence_is_archived_fetched_after_a_snapshot_checked_and_erased_by_order() -> anyhow::Result<()> {
-    let mut clinic =
-        Clinic::open_with(|config| (config.raft.snapshot_entries, config.archive.segment_entries) = (8, 16)).await?;
+    let mut clinic = Clinic::open_with(KeyAlgorithm::Rsa, |config| {
+        (config.raft.snapshot_entries, config.archive.segment_entries) = (8, 16)
+    })
+    .await?;
     let [first, second, third] = [1, 2, 3].map(node_id);
 
     // Node 3 misses a login, which the others then purge from their Raft logs.

@@ -11,6 +11,7 @@ use warifu_node::clock;
 use warifu_node::config::NodeConfig;
 use warifu_prescription::{SignatureFields, render};
 use warifu_protocol::canonical::sha256;
+use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::limits::CRL_CHUNK_BYTES;
 use warifu_protocol::wire::{CredentialState, CredentialView, SignAnswer, SignItem, SignWork, SignerCommitments};
 use warifu_protocol::{
@@ -20,8 +21,9 @@ use warifu_protocol::{
 };
 use warifu_testkit::{Card, HOUR, Signer, statement};
 use warifu_threshold::ed25519::{Commitments, identifier};
+use warifu_threshold::{GroupKey, PublicKeyBytes};
 
-use crate::cluster::signing::{answer, commitments};
+use crate::cluster::keys::{give_key, item, signature};
 use crate::cluster::support::{TestCluster, name, node_id};
 
 /// Sessions with odd nonces are at the second, so that two of one holder can be open: a login takes the place of the
@@ -85,7 +87,6 @@ impl Holder {
     /// Shares from these nodes, put together and verified under the holder's key.
     async fn must_sign(&self, clinic: &Clinic, nodes: &[NodeId], request: &SignedRequest) -> anyhow::Result<()> {
         let package = self.view.public_key_package.as_ref().context("a key")?;
-        let package = PublicKeyPackage::deserialize(package.as_slice())?;
         let fields = SignatureFields {
             kind: request.request.kind,
             request: request.request.hash(),
@@ -94,20 +95,7 @@ impl Holder {
             certificate: self.der.as_slice(),
         };
         let item = clinic.item(self, nodes, request).await?;
-        let (mut all, mut shares) = (BTreeMap::new(), BTreeMap::new());
-        for signer in &item.signers {
-            all.insert(
-                identifier(signer.node),
-                SigningCommitments::deserialize(Commitments::without_witnesses(signer.commitments.as_slice()))?,
-            );
-            match answer(&clinic.cluster, signer.node, &item).await? {
-                SignAnswer::CommittedShare { share, .. } => {
-                    shares.insert(identifier(signer.node), round2::SignatureShare::deserialize(&share)?)
-                }
-                other => bail!("node {} gave no share: {other:?}", signer.node),
-            };
-        }
-        frost_ed25519::aggregate(&SigningPackage::new(all, &render(&fields)?.signed_info), &shares, &package)?;
+        signature(&clinic.cluster, package, &item, &render(&fields)?.signed_info).await?;
         Ok(())
     }
 }
@@ -115,13 +103,14 @@ impl Holder {
 impl Clinic {
     /// Three nodes of which two sign.
     pub(crate) async fn open() -> anyhow::Result<Self> {
-        Self::open_with(|_| ()).await
+        Self::open_with(KeyAlgorithm::Rsa, |_| ()).await
     }
 
-    /// The same with a change to each node's configuration.
-    pub(crate) async fn open_with(change: impl Fn(&mut NodeConfig)) -> anyhow::Result<Self> {
+    /// The same with keys of this algorithm, and a change to each node's configuration.
+    pub(crate) async fn open_with(algorithm: KeyAlgorithm, change: impl Fn(&mut NodeConfig)) -> anyhow::Result<Self> {
         let policy = Policy { clock_skew_millis_max: CLOCK_SKEW_MILLIS, ..Policy::default() };
         let mut cluster = TestCluster::found(3, 2, policy)?;
+        cluster.algorithm = algorithm;
         cluster.configure(change);
         cluster.start_all().await?;
         let terminal = Signer::Ed25519(SigningKey::generate(&mut rand_core::OsRng));
@@ -137,8 +126,10 @@ impl Clinic {
             let subject = SubjectFields::new("JP", None, common_name, holder)?;
             anyhow::Ok(Enrolment { credential: CredentialId::new([id; 16]), holder: name(holder), subject })
         });
-        let enrolments = enrolments.into_iter().collect::<anyhow::Result<Vec<_>>>()?;
-        orders.must(0, OrderCommand::Enrol { enrolments }).await?;
+        for enrolment in enrolments {
+            orders.last += 1;
+            give_key(&cluster, orders.last, enrolment?).await?;
+        }
         let physician = orders.equip(CredentialId::new([0x0a; 16]), 1, "Medical Doctor").await?;
         let pharmacist = orders.equip(CredentialId::new([0x0b; 16]), 2, "Pharmacist").await?;
         Ok(Self { cluster, physician, pharmacist, terminal })
@@ -184,13 +175,8 @@ impl Clinic {
         nodes: &[NodeId],
         request: &SignedRequest,
     ) -> anyhow::Result<SignItem> {
-        let mut signers = Vec::new();
-        for node in nodes {
-            let fresh = commitments(&self.cluster, *node).await?;
-            signers.push(SignerCommitments { node: *node, nonce: fresh.nonce, commitments: fresh.commitments });
-        }
         let work = SignWork::Document { request: request.clone(), certificate: holder.certificate };
-        Ok(SignItem { work, epoch: holder.view.epoch, signers })
+        item(&self.cluster, work, holder.view.epoch, nodes).await
     }
 
     /// Has these nodes sign for the physician, and verifies what they made together.
@@ -241,8 +227,13 @@ impl Orders<'_> {
     async fn equip(&mut self, credential: CredentialId, serial: u64, role: &str) -> anyhow::Result<Holder> {
         let generated = self.until(credential, "generated", |view| view.state == CredentialState::Generated).await?;
         let package = generated.public_key_package.as_ref().context("a key")?;
-        let group_key = PublicKeyPackage::deserialize(package.as_slice())?.verifying_key().serialize()?;
-        let group_key: [u8; 32] = group_key.try_into().map_err(|_| anyhow::anyhow!("32 bytes"))?;
+        let group_key = match GroupKey::decode(package.as_slice())?.public_key() {
+            PublicKeyBytes::Ed25519(key) => key.to_vec(),
+            // PKCS#1 around a modulus of 2,048 bits and the exponent 65,537.
+            PublicKeyBytes::Rsa(modulus) => {
+                [&b"\x30\x82\x01\x0a\x02\x82\x01\x01\0"[..], &modulus, b"\x02\x03\x01\0\x01"].concat()
+            }
+        };
         let der = self.cluster.holders_authority.certify(serial, &group_key, &generated.subject, role, |_| {});
         let install =
             OrderCommand::InstallCertificate { credential, certificate: der.clone(), intermediates: Vec::new() };

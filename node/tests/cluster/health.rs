@@ -30,7 +30,7 @@ async fn a_node_that_the_log_does_not_reach_says_that_it_lags_until_it_has_caugh
     let (mut cluster, _) = enrolled(3, 2).await?;
     let (first, lagging) = (node_id(1), node_id(3));
     until_generated_at(&cluster, &[first, node_id(2), lagging]).await?;
-    until_counted(&cluster, first, KeyAlgorithm::Ed25519, &[1, 2, 3]).await?;
+    until_counted(&cluster, first, KeyAlgorithm::Rsa, &[1, 2, 3]).await?;
     cluster.stop_node(lagging).await?;
     cluster.write(first, 1).await?;
 
@@ -47,5 +47,5 @@ async fn a_node_that_the_log_does_not_reach_says_that_it_lags_until_it_has_caugh
     cluster.start_node(lagging, false);
     cluster.until_confirmed(&[lagging]).await?;
     assert!(!lags().await);
-    until_counted(&cluster, lagging, KeyAlgorithm::Ed25519, &[1, 2, 3]).await
+    until_counted(&cluster, lagging, KeyAlgorithm::Rsa, &[1, 2, 3]).await
 }

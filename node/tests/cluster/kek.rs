@@ -10,7 +10,8 @@ use warifu_node::kek::KekGeneration;
 use warifu_protocol::wire::{SignAnswer, SignCall};
 use warifu_testkit::until;
 
-use crate::cluster::signing::{answer, csr_item, enrolled, sign, until_generated_at};
+use crate::cluster::keys::{answer, sign};
+use crate::cluster::signing::{csr_item, enrolled, until_generated_at};
 use crate::cluster::support::node_id;
 
 pub(crate) async fn custody(socket: &Path, request: AdminRequest) -> anyhow::Result<CustodyStatus> {
@@ -53,7 +54,7 @@ async fn a_node_whose_kek_is_away_follows_says_why_and_signs_once_it_is_back() -
     std::fs::rename(&away, &keys)?;
     cluster.until_confirmed(&[victim]).await?;
     let item = csr_item(&cluster, &both).await?;
-    assert!(matches!(answer(&cluster, victim, &item).await?, SignAnswer::CommittedShare { .. }));
+    assert!(matches!(answer(&cluster, victim, &item).await?, SignAnswer::Part(_)));
     Ok(())
 }
 
@@ -70,7 +71,7 @@ async fn signing_goes_on_through_rotations_and_one_generation_is_left() -> anyho
             while !done.load(Ordering::SeqCst) {
                 let item = csr_item(&cluster, &both).await?;
                 let given = answer(&cluster, node, &item).await?;
-                anyhow::ensure!(matches!(given, SignAnswer::CommittedShare { .. }), "{given:?}");
+                anyhow::ensure!(matches!(given, SignAnswer::Part(_)), "{given:?}");
                 signed += 1;
             }
             Ok(signed)

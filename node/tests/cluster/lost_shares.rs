@@ -5,10 +5,11 @@ use std::path::Path;
 use anyhow::{Context as _, bail, ensure};
 use redb::{ReadableDatabase as _, ReadableTable as _, TableDefinition};
 use warifu_node::admin::{self, AdminReply, AdminRequest};
+use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::{AuditEvent, NodeId};
-use warifu_testkit::until;
+use warifu_testkit::{for_both_algorithms, until};
 
-use crate::cluster::signing::{csr, enrolled, until_credential, until_generated_at};
+use crate::cluster::signing::{csr, enrolled_with, until_credential, until_generated_at};
 use crate::cluster::support::{TestCluster, node_id};
 
 const SHARES: TableDefinition<'static, &[u8], &[u8]> = TableDefinition::new("shares");
@@ -61,9 +62,11 @@ async fn damaged(cluster: &TestCluster, node: NodeId) -> anyhow::Result<u64> {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_share_that_is_damaged_or_gone_is_found_said_to_be_lost_and_repaired() -> anyhow::Result<()> {
-    let (mut cluster, credential) = enrolled(3, 2).await?;
+for_both_algorithms!(a_share_that_is_damaged_or_gone_is_found_said_to_be_lost_and_repaired);
+async fn a_share_that_is_damaged_or_gone_is_found_said_to_be_lost_and_repaired(
+    algorithm: KeyAlgorithm,
+) -> anyhow::Result<()> {
+    let (mut cluster, credential) = enrolled_with(algorithm, 3, 2).await?;
     let all = [1, 2, 3].map(node_id);
     until_generated_at(&cluster, &all).await?;
     let flip: Change = |mut sealed| {

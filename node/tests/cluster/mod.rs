@@ -12,6 +12,7 @@ mod founding;
 mod health;
 mod imports;
 mod kek;
+mod keys;
 mod lost_shares;
 mod membership;
 mod old_disks;

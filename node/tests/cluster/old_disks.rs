@@ -12,9 +12,10 @@ use warifu_protocol::wire::{CeremonyCall, CeremonyReply, SignAnswer};
 use warifu_protocol::{BootId, NodeId, Policy};
 
 use crate::cluster::corrupt_members::client;
+use crate::cluster::keys::answer;
 use crate::cluster::membership::copy_directory;
 use crate::cluster::roster::replace;
-use crate::cluster::signing::{answer, csr, csr_item, enrol, enrolled, until_credential, until_generated_at};
+use crate::cluster::signing::{csr, csr_item, enrol, enrolled, until_credential, until_generated_at};
 use crate::cluster::support::{CALL, TestCluster, node_id};
 
 /// Changes bytes in the middle of what the file holds, so that pages that are in use are among them.
@@ -151,7 +152,7 @@ async fn a_clone_beside_a_running_node_is_turned_away_and_the_node_goes_on() -> 
     let error = format!("{:#}", outcome.expect_err("refuses to join"));
     assert!(error.contains("older than the cluster remembers"), "{error}");
     let item = csr_item(&cluster, &both).await?;
-    assert!(matches!(answer(&cluster, original, &item).await?, SignAnswer::CommittedShare { .. }));
+    assert!(matches!(answer(&cluster, original, &item).await?, SignAnswer::Part(_)));
     Ok(())
 }
 

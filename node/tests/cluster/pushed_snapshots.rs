@@ -18,8 +18,9 @@ use warifu_protocol::{AuthenticatorKind, CertificateHash, NodeId, OrderCommand, 
 use warifu_testkit::{rebuilt_root, until};
 
 use crate::cluster::corrupt_members::{changed, client};
+use crate::cluster::keys::answer;
 use crate::cluster::roster::{must, must_in_time, roster};
-use crate::cluster::signing::{CREDENTIAL, answer, csr_item, enrol, until_generated_at};
+use crate::cluster::signing::{CREDENTIAL, csr_item, enrol, until_generated_at};
 use crate::cluster::support::{CALL, TestCluster, node_id};
 
 /// Entries after which these nodes make a snapshot.
@@ -148,7 +149,7 @@ async fn keep_asking(
         let item = csr_item(cluster, nodes).await?;
         for node in nodes {
             match answer(cluster, *node, &item).await? {
-                SignAnswer::CommittedShare { .. } => shares.fetch_add(1, Ordering::Relaxed),
+                SignAnswer::Part(_) => shares.fetch_add(1, Ordering::Relaxed),
                 // This machine was too slow for the life of a nonce.
                 SignAnswer::NotYet { reason: NotYet::NonceUnknown, .. } => 0,
                 other => bail!("node {node} gives no share: {other:?}"),

@@ -6,6 +6,7 @@ use anyhow::{Context as _, bail, ensure};
 use warifu_node::clock;
 use warifu_node::keys::NodeKeys;
 use warifu_protocol::canonical::sha256;
+use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::limits::{CRL_CHUNK_BYTES, LOG_ENTRY_BYTES_MAX, SIGN_BATCH_MAX};
 use warifu_protocol::transport::{PeerClient, PeerId, Role};
 use warifu_protocol::wire::{
@@ -20,8 +21,9 @@ use warifu_protocol::{
 
 use crate::cluster::clinic::{Clinic, LISTS_AGE_MILLIS};
 use crate::cluster::corrupt_members::client;
+use crate::cluster::keys::sign;
 use crate::cluster::lost_shares::events;
-use crate::cluster::signing::{csr, enrolled, sign, until_generated_at};
+use crate::cluster::signing::{csr, enrolled, until_generated_at};
 use crate::cluster::support::{CALL, TestCluster, name, node_id};
 
 /// More refused stops than a node records in the seconds that they take, of which it records 50 each.
@@ -318,12 +320,12 @@ async fn openings_certificates_and_lists_that_a_node_refuses_stand_in_its_audit_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_nonce_that_is_asked_for_twice_and_a_session_that_nobody_opened_are_on_record() -> anyhow::Result<()> {
-    let clinic = Clinic::open().await?;
+    let clinic = Clinic::open_with(KeyAlgorithm::Ed25519, |_| ()).await?;
     let (cluster, physician) = (&clinic.cluster, &clinic.physician);
     let nodes = [1, 2].map(node_id);
     let session = clinic.log_in(physician, 1).await?;
     let first = clinic.item(physician, &nodes, &session.prescription(1, 1)?).await?;
-    let answer = crate::cluster::signing::answer(cluster, nodes[0], &first).await?;
+    let answer = crate::cluster::keys::answer(cluster, nodes[0], &first).await?;
     ensure!(matches!(answer, SignAnswer::CommittedShare { .. }), "{answer:?}");
 
     let (mut again, twice) = (first.clone(), session.prescription(2, 2)?);
@@ -332,7 +334,7 @@ async fn a_nonce_that_is_asked_for_twice_and_a_session_that_nobody_opened_are_on
     let unknown = clinic.item(physician, &nodes, &unopened).await?;
     for (item, request, reason) in [(again, twice, NotYet::NonceUnknown), (unknown, unopened, NotYet::StateBehind)] {
         let before = refusals(cluster, nodes[0]).await?.len();
-        let answer = crate::cluster::signing::answer(cluster, nodes[0], &item).await?;
+        let answer = crate::cluster::keys::answer(cluster, nodes[0], &item).await?;
         ensure!(matches!(answer, SignAnswer::NotYet { reason: why, .. } if why == reason), "{reason:?}: {answer:?}");
         let nonce = Some(item.signers[0].nonce);
         let expected = AuditEvent::ShareNotYet {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Context as _;
+use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::wire::CredentialView;
 use warifu_protocol::{Epoch, NodeId};
 
@@ -13,6 +14,7 @@ use crate::cluster::support::{TestCluster, node_id};
 async fn a_node_that_was_away_in_the_key_generation_is_completed_when_it_returns() -> anyhow::Result<()> {
     let mut cluster = TestCluster::start_with(5, 3, |policy| policy.ceremony_millis_max = 6_000).await?;
     cluster.stop_node(node_id(4)).await?;
+    cluster.algorithm = KeyAlgorithm::Ed25519;
     let credential = enrol(&cluster).await?;
     assert_eq!(credential.holders, [1, 2, 3, 5].map(node_id));
     cluster.start_node(node_id(4), false);
@@ -51,6 +53,7 @@ async fn shares_older_than_the_policy_allows_are_refreshed_without_an_order_whoe
         (policy.refresh_after_millis, policy.ceremony_millis_max) = (1_000, 4_000)
     })
     .await?;
+    cluster.algorithm = KeyAlgorithm::Ed25519;
     enrol(&cluster).await?;
     until_epoch(&cluster, node_id(1), Epoch(2), 2).await?;
     let leader = cluster.status(node_id(1)).await?.leader.context("a leader")?;

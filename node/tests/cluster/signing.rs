@@ -1,8 +1,9 @@
-//! Full nodes generate a key, whose first signature is its CSR; a Byzantine coordinator gets no share.
+//! Full nodes get a key, and sign its CSR.
 
 use std::collections::BTreeMap;
 
 use crate::cluster::clinic::load_lists;
+use crate::cluster::keys::{answer, give_key, item, signature};
 use crate::cluster::support::{CALL, TestCluster, free_port, name, node_id, page};
 use anyhow::{Context as _, bail};
 use frost_ed25519::keys::PublicKeyPackage;
@@ -10,30 +11,40 @@ use frost_ed25519::round1::SigningCommitments;
 use frost_ed25519::{SigningPackage, round2};
 use warifu_node::admin::{self, AdminReply, AdminRequest};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr, verify_csr};
+use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{
     CredentialView, FreshCommitments, NotYet, SignAnswer, SignCall, SignItem, SignReply, SignWork, SignerCommitments,
 };
 use warifu_protocol::{Command, CredentialId, Enrolment, Epoch, NodeId, OrderCommand, Policy, SubjectFields};
 use warifu_testkit::{eventually, metric_value};
+use warifu_threshold::GroupKey;
 use warifu_threshold::ed25519::{Commitments, identifier};
 
 pub(crate) const CREDENTIAL: CredentialId = CredentialId::new([9; 16]);
 
 pub(crate) async fn enrolled(nodes: u8, threshold: u8) -> anyhow::Result<(TestCluster, CredentialView)> {
-    let cluster = TestCluster::start(nodes, threshold).await?;
+    enrolled_with(KeyAlgorithm::Rsa, nodes, threshold).await
+}
+
+pub(crate) async fn enrolled_with(
+    algorithm: KeyAlgorithm,
+    nodes: u8,
+    threshold: u8,
+) -> anyhow::Result<(TestCluster, CredentialView)> {
+    let mut cluster = TestCluster::start(nodes, threshold).await?;
+    cluster.algorithm = algorithm;
     let credential = enrol(&cluster).await?;
     Ok((cluster, credential))
 }
 
-pub(crate) async fn enrol(cluster: &TestCluster) -> anyhow::Result<CredentialView> {
+pub(crate) fn doctor() -> anyhow::Result<Enrolment> {
     let subject = SubjectFields::new("JP", None, "Taro Yamada", "123456")?;
-    let enrolments = vec![Enrolment { credential: CREDENTIAL, holder: name("doctor-1"), subject }];
-    let verdict = cluster
-        .until_proposed(node_id(1), Command::Order(cluster.order(1, OrderCommand::Enrol { enrolments }, 1)))
-        .await?;
-    verdict.outcome.map_err(|refusal| anyhow::anyhow!("{refusal}"))?;
-    until_credential(cluster, node_id(1), "generated", |view| view.public_key_package.is_some()).await
+    Ok(Enrolment { credential: CREDENTIAL, holder: name("doctor-1"), subject })
+}
+
+pub(crate) async fn enrol(cluster: &TestCluster) -> anyhow::Result<CredentialView> {
+    give_key(cluster, 1, doctor()?).await
 }
 
 /// Waits until a node's state says so of the credential.
@@ -46,28 +57,8 @@ pub(crate) async fn until_credential(
     cluster.until_credential(node, CREDENTIAL, what, reached).await
 }
 
-pub(crate) async fn sign(cluster: &TestCluster, node: NodeId, call: &SignCall) -> anyhow::Result<SignReply> {
-    let reply = cluster.client.call(node, Role::Sign, &postcard::to_stdvec(call)?, CALL).await?;
-    Ok(postcard::from_bytes(&reply)?)
-}
-
-pub(crate) async fn commitments(cluster: &TestCluster, node: NodeId) -> anyhow::Result<FreshCommitments> {
-    let reply = sign(cluster, node, &SignCall::Commitments { count: 1 }).await?;
-    reply.commitments.into_iter().next().context("no commitments")
-}
-
 pub(crate) async fn csr_item(cluster: &TestCluster, nodes: &[NodeId]) -> anyhow::Result<SignItem> {
-    let mut signers = Vec::new();
-    for node in nodes {
-        let fresh = commitments(cluster, *node).await?;
-        signers.push(SignerCommitments { node: *node, nonce: fresh.nonce, commitments: fresh.commitments });
-    }
-    Ok(SignItem { work: SignWork::Csr { credential: CREDENTIAL }, epoch: Epoch(1), signers })
-}
-
-pub(crate) async fn answer(cluster: &TestCluster, node: NodeId, item: &SignItem) -> anyhow::Result<SignAnswer> {
-    let reply = sign(cluster, node, &SignCall::SignBatch { items: vec![item.clone()], refill: 0 }).await?;
-    reply.answers.into_iter().next().context("no answer")
+    item(cluster, SignWork::Csr { credential: CREDENTIAL }, Epoch(1), nodes).await
 }
 
 pub(crate) async fn until_generated_at(cluster: &TestCluster, nodes: &[NodeId]) -> anyhow::Result<()> {
@@ -79,7 +70,7 @@ pub(crate) async fn until_generated_at(cluster: &TestCluster, nodes: &[NodeId]) 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_says_why_it_is_not_ready_and_the_first_signature_of_a_key_is_its_csr() -> anyhow::Result<()> {
+async fn a_node_says_why_it_is_not_ready_and_counts_the_signatures_of_a_new_key() -> anyhow::Result<()> {
     let mut cluster = TestCluster::found(3, 2, Policy::default())?;
     let port = free_port()?;
     cluster.config_mut(node_id(1)).listen.http = ([127, 0, 0, 1], port).into();
@@ -105,9 +96,9 @@ async fn a_node_says_why_it_is_not_ready_and_the_first_signature_of_a_key_is_its
 
     let nodes = [node_id(1), node_id(3)];
     until_generated_at(&cluster, &nodes).await?;
-    assert_eq!(metric(port, "warifu_node_signature_shares_total").await?, 0);
+    assert_eq!(metric(port, "warifu_node_signature_shares_total").await?, 1, "the test signature");
     csr(&cluster, &credential, &nodes).await?;
-    assert_eq!(metric(port, "warifu_node_signature_shares_total").await?, 1);
+    assert_eq!(metric(port, "warifu_node_signature_shares_total").await?, 2);
     assert_eq!(metric(port, "warifu_node_confirmed").await?, 1);
     check_metrics(&mut cluster, port).await
 }
@@ -171,38 +162,18 @@ async fn metric(port: u16, name: &str) -> anyhow::Result<u64> {
 
 /// Has these nodes sign the credential's CSR and verifies it.
 pub(crate) async fn csr(cluster: &TestCluster, credential: &CredentialView, nodes: &[NodeId]) -> anyhow::Result<()> {
-    let package = credential.public_key_package.as_ref().context("a key")?;
-    let package = PublicKeyPackage::deserialize(package.as_slice())?;
-    let group_key: [u8; 32] =
-        package.verifying_key().serialize()?.try_into().map_err(|_| anyhow::anyhow!("32 bytes"))?;
-    let info = render_csr(&credential.subject, &CertificateKey::Ed25519(group_key)).info;
-
-    let mut item = csr_item(cluster, nodes).await?;
-    item.epoch = credential.epoch;
-    let mut shares = BTreeMap::new();
-    let mut all = BTreeMap::new();
-    for signer in &item.signers {
-        all.insert(
-            identifier(signer.node),
-            SigningCommitments::deserialize(Commitments::without_witnesses(signer.commitments.as_slice()))?,
-        );
-        match answer(cluster, signer.node, &item).await? {
-            SignAnswer::CommittedShare { share, .. } => {
-                shares.insert(identifier(signer.node), round2::SignatureShare::deserialize(&share)?)
-            }
-            other => bail!("node {} gave no share: {other:?}", signer.node),
-        };
-    }
-    let signature = frost_ed25519::aggregate(&SigningPackage::new(all, &info), &shares, &package)?;
-    let signature: [u8; 64] = signature.serialize()?.try_into().map_err(|_| anyhow::anyhow!("64 bytes"))?;
-    let (subject, key) = verify_csr(&assemble_csr(&info, &signature)?)?;
-    assert_eq!((&subject, key), (&credential.subject, CertificateKey::Ed25519(group_key)));
+    let material = credential.public_key_package.as_ref().context("a key")?;
+    let key = CertificateKey::of_threshold(&GroupKey::decode(material.as_slice())?.public_key());
+    let info = render_csr(&credential.subject, &key).info;
+    let item = SignItem { epoch: credential.epoch, ..csr_item(cluster, nodes).await? };
+    let signed = assemble_csr(&info, &signature(cluster, material, &item, &info).await?)?;
+    assert_eq!(verify_csr(&signed)?, (credential.subject.clone(), key));
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nonces_do_not_survive_a_restart_and_the_share_does() -> anyhow::Result<()> {
-    let (mut cluster, _) = enrolled(3, 2).await?;
+    let (mut cluster, _) = enrolled_with(KeyAlgorithm::Ed25519, 3, 2).await?;
     let nodes = [node_id(2), node_id(3)];
     until_generated_at(&cluster, &nodes).await?;
     let item = csr_item(&cluster, &nodes).await?;

@@ -5,13 +5,15 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use warifu_node::keys::NodeKeys;
+use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::transport::{PeerClient, PeerRoster, Role};
 use warifu_protocol::wire::{CredentialView, OrderCall, SignAnswer};
 use warifu_protocol::{Epoch, NodeEntry, NodeId, Order, Refusal, verify_roster_chain};
-use warifu_testkit::until;
+use warifu_testkit::{for_both_algorithms, until};
 
+use crate::cluster::keys::answer;
 use crate::cluster::roster::{admin_status, export, lose_and_replace, must, must_in_time, roster};
-use crate::cluster::signing::{answer, csr, csr_item, enrolled, until_credential, until_generated_at};
+use crate::cluster::signing::{csr, csr_item, enrolled_with, until_credential, until_generated_at};
 use crate::cluster::support::{CALL, TestCluster, node_id, peer_entries};
 
 /// Waits until each of these nodes sees that exactly these hold shares of this epoch.
@@ -52,9 +54,11 @@ async fn start_shut_out(cluster: &mut TestCluster, node: NodeId) -> anyhow::Resu
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_replaced_store_votes_and_signs_and_the_old_disk_is_let_in_nowhere() -> anyhow::Result<()> {
-    let (mut cluster, _) = enrolled(3, 2).await?;
+for_both_algorithms!(a_replaced_store_votes_and_signs_and_the_old_disk_is_let_in_nowhere);
+async fn a_replaced_store_votes_and_signs_and_the_old_disk_is_let_in_nowhere(
+    algorithm: KeyAlgorithm,
+) -> anyhow::Result<()> {
+    let (mut cluster, _) = enrolled_with(algorithm, 3, 2).await?;
     let (victim, other) = (node_id(3), node_id(2));
     until_generated_at(&cluster, &[node_id(1), other, victim]).await?;
     let mut old = cluster.config(victim).clone();
@@ -89,9 +93,9 @@ async fn a_replaced_store_votes_and_signs_and_the_old_disk_is_let_in_nowhere() -
     until("the old disk says why", async || Ok(reasons().await?.contains("keys do not match their roster"))).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_new_site_votes_and_signs_and_a_removed_one_is_let_in_nowhere() -> anyhow::Result<()> {
-    let (mut cluster, _) = enrolled(4, 3).await?;
+for_both_algorithms!(a_new_site_votes_and_signs_and_a_removed_one_is_let_in_nowhere);
+async fn a_new_site_votes_and_signs_and_a_removed_one_is_let_in_nowhere(algorithm: KeyAlgorithm) -> anyhow::Result<()> {
+    let (mut cluster, _) = enrolled_with(algorithm, 4, 3).await?;
     let founders = cluster.genesis.body().nodes.clone();
     let fifth = cluster.prepare_node(node_id(5))?;
     let five = [founders, vec![fifth]].concat();
@@ -133,9 +137,11 @@ async fn a_new_site_votes_and_signs_and_a_removed_one_is_let_in_nowhere() -> any
     cluster.write(node_id(5), 4).await.map(drop)
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_site_is_replaced_by_removing_and_adding_it_and_what_the_old_one_had_is_refreshed() -> anyhow::Result<()> {
-    let (mut cluster, before) = enrolled(5, 3).await?;
+for_both_algorithms!(a_site_is_replaced_by_removing_and_adding_it_and_what_the_old_one_had_is_refreshed);
+async fn a_site_is_replaced_by_removing_and_adding_it_and_what_the_old_one_had_is_refreshed(
+    algorithm: KeyAlgorithm,
+) -> anyhow::Result<()> {
+    let (mut cluster, before) = enrolled_with(algorithm, 5, 3).await?;
     let all = [1, 2, 3, 4, 5].map(node_id);
     until_generated_at(&cluster, &all).await?;
     let founders = cluster.genesis.body().nodes.clone();

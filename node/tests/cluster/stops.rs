@@ -1,6 +1,7 @@
 //! Stops sent directly to a node are enforced immediately, with or without a leader, and logged when there is one.
 
-use crate::cluster::signing::{CREDENTIAL, answer, csr_item, enrolled, until_generated_at};
+use crate::cluster::keys::answer;
+use crate::cluster::signing::{CREDENTIAL, csr_item, enrolled, until_generated_at};
 use crate::cluster::support::{CALL, TestCluster, node_id};
 use anyhow::{Context as _, bail};
 use warifu_node::keys::NodeKeys;
@@ -62,7 +63,7 @@ async fn a_node_obeys_a_stop_without_a_leader_remembers_it_and_logs_it_when_ther
     until_generated_at(&cluster, &[alone, node_id(2)]).await?;
     let (before, after) =
         (csr_item(&cluster, &[alone, node_id(2)]).await?, csr_item(&cluster, &[alone, node_id(2)]).await?);
-    assert!(matches!(answer(&cluster, alone, &before).await?, SignAnswer::CommittedShare { .. }));
+    assert!(matches!(answer(&cluster, alone, &before).await?, SignAnswer::Part(_)));
     cluster.stop_node(node_id(2)).await?;
     cluster.stop_node(node_id(3)).await?;
 
@@ -161,10 +162,7 @@ async fn a_stop_without_its_authority_is_not_obeyed() -> anyhow::Result<()> {
     let error = peer.call(node_id(1), Role::Order, &call, CALL).await.expect_err("a node relays no stop");
     assert!(matches!(error, CallError::Refused { .. }), "{error}");
     let item = csr_item(&cluster, &nodes).await?;
-    assert!(
-        matches!(answer(&cluster, node_id(1), &item).await?, SignAnswer::CommittedShare { .. }),
-        "none of this stopped anything"
-    );
+    assert!(matches!(answer(&cluster, node_id(1), &item).await?, SignAnswer::Part(_)), "none of this stopped anything");
     Ok(())
 }
 

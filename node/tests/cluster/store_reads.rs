@@ -5,9 +5,12 @@ use std::time::Duration;
 
 use warifu_node::admin::{self, AdminRequest};
 use warifu_node::blocking::reads_by_async_code;
+use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::wire::{CredentialView, ObjectRef, OrderCall, Read};
 use warifu_protocol::{Command, CredentialId, Enrolment, OrderCommand, SubjectFields};
 
+use crate::cluster::keys::give_key;
+use crate::cluster::signing::{csr, doctor, enrol};
 use crate::cluster::support::{TestCluster, free_port, name, node_id, page};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -26,14 +29,11 @@ async fn no_store_is_read_by_async_code() -> anyhow::Result<()> {
     cluster.config_mut(node_id(1)).listen.http = ([127, 0, 0, 1], port).into();
     cluster.config_mut(node_id(3)).raft.snapshot_entries = 8;
     cluster.start_all().await?;
-    let subject = SubjectFields::new("JP", None, "Taro Yamada", "123456")?;
-    let enrolments = vec![Enrolment { credential: CredentialId::new([9; 16]), holder: name("doctor-1"), subject }];
-    let verdict = cluster
-        .until_proposed(node_id(1), Command::Order(cluster.order(1, OrderCommand::Enrol { enrolments }, 1)))
+    let credential = enrol(&cluster).await?;
+    csr(&cluster, &credential, &[1, 2].map(node_id)).await?;
+    cluster.algorithm = KeyAlgorithm::Ed25519;
+    give_key(&cluster, 2, Enrolment { credential: CredentialId::new([8; 16]), holder: name("doctor-2"), ..doctor()? })
         .await?;
-    assert!(verdict.outcome.is_ok(), "{verdict:?}");
-    let is_generated = |view: &CredentialView| view.public_key_package.is_some();
-    cluster.until_credential(node_id(1), CredentialId::new([9; 16]), "generated", is_generated).await?;
     for read in [Read::Credential(CredentialId::new([9; 16])), Read::ObjectVersion(ObjectRef::Roster), Read::Crls] {
         cluster.call(node_id(2), &OrderCall::Read(read)).await?;
     }

@@ -16,6 +16,7 @@ use warifu_node::background::work::Work;
 use warifu_node::config::NodeConfig;
 use warifu_node::keys::NodeKeys;
 use warifu_node::{clock, daemon};
+use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::transport::{PeerClient, PeerEntry, PeerId, PeerRoster, Role, TlsIdentity};
 use warifu_protocol::wire::{Applied, CredentialView, NodeStatus, OrderCall, OrderReply, Read, Verdict, View};
 use warifu_protocol::{
@@ -38,6 +39,8 @@ pub(crate) struct TestCluster {
     pub(crate) genesis: Arc<Genesis>,
     pub(crate) officers: Officers,
     pub(crate) client: PeerClient,
+    /// The kind of key that holders get: RSA, unless a test is about Ed25519.
+    pub(crate) algorithm: KeyAlgorithm,
     /// The pinned CA of the holders' certificates.
     pub(crate) holders_authority: Ca,
     /// The pinned CA of the cards.
@@ -100,6 +103,7 @@ impl TestCluster {
             genesis: Arc::new(genesis),
             officers,
             client,
+            algorithm: KeyAlgorithm::Rsa,
             holders_authority,
             cards_authority,
             peers,

@@ -4,9 +4,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail, ensure};
 use warifu_node::vm_clone::FILE_INTERVAL;
+use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::wire::{NotYet, SignAnswer};
 
-use crate::cluster::signing::{answer, csr, csr_item, enrol, until_generated_at};
+use crate::cluster::keys::answer;
+use crate::cluster::signing::{csr, csr_item, enrol, until_generated_at};
 use crate::cluster::support::{TestCluster, node_id};
 
 /// How often it is tried whether nonces of before are still there: for a few times as long as a busy machine takes to
@@ -25,6 +27,7 @@ async fn no_nonce_of_before_a_new_vm_generation_signs_and_new_ones_do() -> anyho
         cluster.start_node(node_id(node), true);
     }
     cluster.until_confirmed(&[1, 2, 3].map(node_id)).await?;
+    cluster.algorithm = KeyAlgorithm::Ed25519;
     let credential = enrol(&cluster).await?;
     until_generated_at(&cluster, &nodes).await?;
 

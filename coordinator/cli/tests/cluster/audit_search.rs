@@ -112,7 +112,7 @@ async fn auditors_and_holders_find_signatures_and_learn_which_sites_were_not_hea
 
 pub(crate) async fn rsa_doctor(run: &Running) -> anyhow::Result<Holder> {
     let holder = NewHolder { holder: "sato".parse()?, subject: SubjectFields::new("JP", None, NAME, "1")? };
-    let credential = run.cluster.import(&holder, SecretKey::generate(KeySize::Rsa2048, &mut rand::rngs::OsRng)).await?;
+    let credential = run.cluster.import(&holder, run.unused_key()).await?;
     run.cluster.certify(credential, &["Medical Doctor"]).await?;
     let (directory, terminal) = (run.directory.path().join("sato"), TerminalKey::load(&run.clinic)?);
     let (facility, client, algorithm) =

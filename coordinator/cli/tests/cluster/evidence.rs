@@ -36,7 +36,7 @@ async fn forgetful_cluster() -> anyhow::Result<Running> {
 
 async fn doctor_with_rsa_key(run: &Running) -> anyhow::Result<Holder> {
     let subject = SubjectFields::new("JP", None, "TRIAL Ishi", "TRIAL-0001")?;
-    let key = SecretKey::generate(KeySize::Rsa2048, &mut rand::rngs::OsRng);
+    let key = run.unused_key();
     let credential = run.cluster.import(&NewHolder { holder: "doctor".parse()?, subject }, key).await?;
     run.cluster.certify(credential, &["Medical Doctor"]).await?;
     let (directory, terminal) = (run.directory.path().join("doctor"), TerminalKey::load(&run.clinic)?);

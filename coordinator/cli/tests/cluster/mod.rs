@@ -31,12 +31,16 @@ mod versions;
 mod week;
 
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use tokio::sync::Mutex;
 use warifu_client::card::CardAlgorithm;
 use warifu_client::keys::{KeyKind, TerminalKey};
+use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::{CredentialId, Policy, SubjectFields, Threshold};
+use warifu_testkit::trial_key;
+use warifu_threshold::rsa::SecretKey;
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, NewHolder};
 
 /// Time for every process to start and be confirmed on a busy machine.
@@ -57,6 +61,9 @@ struct Running {
     /// Files of the terminals' keys.
     clinic: PathBuf,
     pharmacy: PathBuf,
+    /// The kind of key that holders get: RSA, unless a test is about Ed25519.
+    algorithm: KeyAlgorithm,
+    keys_used: AtomicUsize,
 }
 
 async fn running() -> anyhow::Result<Running> {
@@ -101,7 +108,11 @@ impl Running {
             terminal.save(file)?;
             cluster.enrol_facility(&facility.parse()?, terminal.terminal, terminal.public()).await?;
         }
-        Ok(Self { cluster, directory, clinic, pharmacy })
+        Ok(Self { cluster, directory, clinic, pharmacy, algorithm: KeyAlgorithm::Rsa, keys_used: AtomicUsize::new(0) })
+    }
+
+    fn unused_key(&self) -> SecretKey {
+        trial_key(self.keys_used.fetch_add(1, Ordering::Relaxed))
     }
 
     /// Enrols and certifies one holder.
@@ -110,9 +121,12 @@ impl Running {
             holder: name.parse()?,
             subject: SubjectFields::new("JP", None, format!("TRIAL {name}"), name)?,
         };
-        let credentials = self.cluster.enrol(&[holder]).await?;
-        self.cluster.certify(credentials[0], &[role]).await?;
-        Ok(credentials[0])
+        let credential = match self.algorithm {
+            KeyAlgorithm::Rsa => self.cluster.import(&holder, self.unused_key()).await?,
+            KeyAlgorithm::Ed25519 => self.cluster.enrol(&[holder]).await?[0],
+        };
+        self.cluster.certify(credential, &[role]).await?;
+        Ok(credential)
     }
 
     /// Enrols, certifies and equips one holder with a bound trial card.

@@ -5,8 +5,9 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use tokio::time::Instant;
 use warifu_client::keys::KeyKind;
+use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::{Epoch, OrderCommand, Policy};
-use warifu_testkit::until;
+use warifu_testkit::{for_both_algorithms, until};
 use warifu_trial::cluster::Load;
 use warifu_trial::cluster::LocalCluster;
 
@@ -15,8 +16,10 @@ use crate::cluster::{ALONE, running_under};
 /// Longer than several elections, shorter than an attempt at the refresh.
 const DOWN: Duration = Duration::from_secs(4);
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_is_killed_during_a_refresh_costs_no_request_and_the_refresh_ends() -> anyhow::Result<()> {
+for_both_algorithms!(a_leader_that_is_killed_during_a_refresh_costs_no_request_and_the_refresh_ends);
+async fn a_leader_that_is_killed_during_a_refresh_costs_no_request_and_the_refresh_ends(
+    algorithm: KeyAlgorithm,
+) -> anyhow::Result<()> {
     let _alone = ALONE.lock().await;
     let mut run = running_under(Policy { ceremony_millis_max: 5_000, ..Policy::default() }).await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;

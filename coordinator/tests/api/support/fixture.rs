@@ -210,7 +210,6 @@ impl Fixture {
 
     /// A page of the operator: status and text.
     pub async fn page(&self, path: &str) -> (u16, String) {
-        use tokio::io::{AsyncReadExt, AsyncWriteExt};
         let page = warifu_testkit::http::get(self.metrics, path).await.expect("a response");
         (page.status, page.text())
     }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use futures::stream::{self, StreamExt as _};
-use warifu_client::error::{ErrorKind, chain};
+use warifu_client::error::ErrorKind;
 use warifu_client::files::pem;
 use warifu_pages::Explain as _;
 use warifu_pages::Text;

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use futures::future::join_all;
-use warifu_api::retry::{patiently, until_known};
+use warifu_api::retry::patiently;
 use warifu_api::{ApiClient, ApiError, ProblemCode, StopReport, StopReportState};
-use warifu_client::error::{ErrorKind, chain};
+use warifu_client::error::ErrorKind;
 use warifu_client::keys::OfficerKey;
 use warifu_core::describe;
 use warifu_pages::Explain as _;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use warifu_client::clock::now;
-use warifu_client::error::{ErrorKind, chain};
+use warifu_client::error::ErrorKind;
 use warifu_client::keys::OfficerKey;
 use warifu_pages::Explain as _;
 use warifu_pages::Text;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use warifu_protocol::{ClusterRecord, NodeEntry, NodeId, OrderCommand};
+use warifu_protocol::{ClusterRecord, NodeId, OrderCommand};
 
 use super::desk::Desk;
 

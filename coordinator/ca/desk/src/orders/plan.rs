@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use warifu_api::{ApiClient, ApiError, OrderAnswer, ProblemCode, StopReportState};
+use warifu_api::{ApiClient, OrderAnswer, StopReportState};
 use warifu_pki::Crl;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{CeremonyId, ClusterRecord, CrlSet, ImportPacket, OrderCommand, OrderId, Sha256};

@@ -3,14 +3,14 @@
 use rcgen::{KeyPair, PKCS_RSA_SHA256, PublicKeyData as _, RsaKeySize, SigningKey as _};
 use warifu_api::{CsrAnswer, paths};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr};
-use warifu_protocol::{OrderCommand, Sha256, SubjectFields, UnixMillis};
+use warifu_protocol::{OrderCommand, Sha256, SubjectFields};
 use warifu_testkit::{MockTls, World};
 
 use super::coordinator::{Coordinator, Facts, desk};
 use crate::batch::{BatchRequest, Holders, Input, Line, List, Status};
 use crate::credential::{ImportedFile, Standing, standings};
 use crate::directory::CredentialRef;
-use crate::facts::{Claim, key_id};
+use crate::facts::key_id;
 use crate::orders::{Attachment, OrderFile};
 use crate::{Desk, Plan, Silent, StopWait};
 
