@@ -22,6 +22,7 @@ use crate::cluster::keys::answer;
 use crate::cluster::roster::{must, must_in_time, roster};
 use crate::cluster::signing::{CREDENTIAL, csr_item, enrol, until_generated_at};
 use crate::cluster::support::{CALL, TestCluster, node_id};
+use crate::cluster::vouching::refusal_of;
 
 /// Entries after which these nodes make a snapshot.
 pub(crate) const SNAPSHOT_ENTRIES: u64 = 12;
@@ -275,5 +276,13 @@ async fn a_node_that_was_away_while_the_members_changed_and_the_log_was_purged_c
     // It votes in the new membership.
     cluster.stop_node(node_id(3)).await?;
     cluster.write(away, 100).await?;
+
+    // No snapshot takes it back to the roster that it has left.
+    let mut older = Parts::read(&newest_snapshot(&cluster, node_id(3)).context("a snapshot")?.1)?;
+    let founded = encode(&ClusterRecord::founded(&cluster.genesis));
+    older.content = changed(&older.content, |pairs| drop(pairs.insert(key(table::CLUSTER, &[]), founded)));
+    older.position = (older.position.0 + 100, 3, older.position.2 + 1_000);
+    let refusal = refusal_of(&cluster, &older, node_id(3), away).await?;
+    ensure!(refusal.contains("older roster or log version"), "{refusal}");
     Ok(())
 }

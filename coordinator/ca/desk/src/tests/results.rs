@@ -53,6 +53,42 @@ async fn thousand_changes_need_eight_calls_beside_their_orders() {
 }
 
 #[tokio::test]
+async fn later_report_of_a_stop_needs_its_receipts_too() {
+    let (tls, (mut world, [physician, _])) = (MockTls::default(), World::ready());
+    let order = world.order(OrderCommand::Suspend { credential: physician.credential });
+    let mut liar = Coordinator::of(&world, &tls).with(|script| script.signers.truncate(3));
+    let answer = desk(&world, &tls, &[&liar]).sites().expect("a client").client().order(&order).await;
+    let body = axum::Json(serde_json::json!({ "stop": answer.expect("an answer").stop }));
+    let route = axum::routing::get(move || std::future::ready(body.clone()));
+    liar.url = tls.serve(axum::Router::new().route(paths::STOP, route));
+    let (desk, stop) = (desk(&world, &tls, &[&liar]), warifu_protocol::StopCommand::Order(order));
+    let report = crate::orders::stop_report(desk.sites().expect("a client"), &stop).await;
+    assert!(matches!(report, Err(crate::orders::OrderError::StopUnproved { .. })), "{report:?}");
+}
+
+#[tokio::test]
+async fn order_that_the_sites_do_not_show_is_unconfirmed() {
+    let (tls, world) = (MockTls::default(), World::founded());
+    let mut desk = desk(&world, &tls, &[&Coordinator::of(&world, &tls)]);
+    desk.connection.timeout = std::time::Duration::from_secs(2);
+    let claim = Claim::Applied(Sha256::new([1; 32]));
+    let confirmed = desk.sites().expect("a client").confirm(&[claim]).await;
+    assert!(matches!(confirmed, Err(crate::facts::FactsError::Unconfirmed { .. })), "{confirmed:?}");
+}
+
+#[tokio::test]
+async fn lookup_needs_facts_but_the_names_beside_a_stop_do_not_wait_for_them() {
+    let (tls, (world, [physician, _])) = (MockTls::default(), World::ready());
+    let one = Coordinator::of(&world, &tls).with(|script| script.facts = Facts::OfAnotherNonce);
+    let (desk, ids) = (desk(&world, &tls, &[&one]), [physician.credential]);
+    let sites = desk.sites().expect("a client");
+    assert!(sites.credential(&CredentialRef::Credential(ids[0])).await.is_err());
+    one.script.lock().facts = Facts::Hang;
+    let names = tokio::time::timeout(std::time::Duration::from_secs(10), sites.by_id_at_once(&ids)).await;
+    assert!(names.expect("no wait").is_empty());
+}
+
+#[tokio::test]
 async fn csr_needs_the_key_and_the_subject() {
     let (tls, (mut world, [physician, _])) = (MockTls::default(), World::generated());
     let [own, foreign] =

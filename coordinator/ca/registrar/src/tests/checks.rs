@@ -183,6 +183,10 @@ async fn a_second_application_is_a_renewal_or_a_further_card_or_is_refused() {
     assert_eq!(placed(None, true, true), Err(Reason::CredentialInUse));
     assert_eq!(placed(Some(own.clone()), true, true), Ok((renewal, vec![])));
     assert_eq!(placed(Some(own.clone()), false, true), Ok((renewal, vec![Doubt::HolderUncertain])));
+    for (kanji, doubts) in [("高橋 花子", vec![]), ("鈴木 花子", vec![Doubt::NameDiffers])] {
+        let row = HolderRow { kanji: Some(kanji.to_owned()), ..another_card.clone() };
+        assert_eq!(placed(Some(row), true, true), Ok((Task::FurtherCard, doubts)));
+    }
     assert_eq!(placed(Some(another_card), true, true), Ok((Task::FurtherCard, vec![])));
     assert_eq!(placed(Some(ended), true, true), Ok((renewal, vec![Doubt::CredentialSuspended])));
     assert_eq!(placed(Some(another_id.clone()), true, false), Err(Reason::HolderHasCredential));
