@@ -115,9 +115,20 @@ async fn the_leader_makes_a_new_snapshot_if_too_few_know_the_position_of_its_las
     let mut cluster = cluster(3, 2).await?;
     let [first, second, away] = [1, 2, 3].map(node_id);
     leave_behind(&mut cluster, away, &[first, second]).await?;
+    // A second snapshot shows that the entries of the first are purged.
+    let purged = cluster.write(first, 99).await?;
+    log_until_snapshot(&cluster, &[first, second], purged, 101).await?;
+    // No snapshot becomes due from here on, so each one is older than `last`.
+    cluster.configure(|config| config.raft.snapshot_entries = 1_000);
+    for node in [first, second] {
+        cluster.stop_node(node).await?;
+        cluster.start_node(node, false);
+    }
     let last = cluster.write(second, 100).await?;
-    cluster.stop_node(second).await?;
-    cluster.stop_node(first).await?;
+    for node in [second, first] {
+        cluster.stop_node(node).await?;
+        ensure!(newest_snapshot(&cluster, node).is_some_and(|(index, _)| index < last));
+    }
     // As if an earlier leader had sent it a later snapshot: it knows no position before that.
     let (path, genesis) = (cluster.config(second).node.data.join("state.redb"), Arc::clone(&cluster.genesis));
     let forget = move || -> anyhow::Result<()> {
@@ -127,10 +138,10 @@ async fn the_leader_makes_a_new_snapshot_if_too_few_know_the_position_of_its_las
         Ok(state.install_snapshot(move || Ok(std::io::Cursor::new(content.clone())), last, state.position()?)?)
     };
     tokio::task::spawn_blocking(forget).await??;
-    cluster.configure(|config| config.raft.snapshot_entries = 1_000);
     [first, second, away].into_iter().for_each(|node| cluster.start_node(node, false));
     cluster.until_confirmed(&[away]).await?;
-    ensure!(newest_snapshot(&cluster, away).is_some_and(|(index, _)| index > last));
+    let installed = newest_snapshot(&cluster, away);
+    ensure!(installed.as_ref().is_some_and(|(index, _)| *index >= last), "{installed:?} is before {last}");
     Ok(())
 }
 
