@@ -142,6 +142,55 @@ fn apply(who: &str, number: u32, more: &str) -> String {
     )
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn registrar_reports_its_health_reloads_and_stops() -> anyhow::Result<()> {
+    let (mut office, metrics) = (Office::open(1).await?, warifu_trial::cluster::free_addresses(1)?[0]);
+    let (file, log) = (office.files.config_file.clone(), office.files.directory.join("registrar.log"));
+    let settings = format!("metrics = '{metrics}'\nlog.format = 'json'\n{}", fs::read_to_string(&file)?);
+    fs::write(&file, &settings)?;
+    fs::remove_file(&log)?;
+    office.crash().await?;
+    let shows = async |path: &str, status: u16, text: &str| {
+        eventually(async || {
+            let page = http::get(metrics, path).await?;
+            ensure!(page.status == status && page.body.contains(text), "{text}: {page:?}");
+            Ok(())
+        })
+        .await
+    };
+    shows("/readyz", 200, "ready").await?;
+    office.card("a", NAME)?;
+    office.json(&apply("a", 1, ""))?;
+    shows("/metrics", 200, r#"warifu_registrar_submissions_total{outcome="received"} 1"#).await?;
+    shows("/metrics", 200, r#"warifu_registrar_open_applications{stage="review"} 1"#).await?;
+
+    let process = office.process.as_ref().context("it runs")?.id();
+    let reload = async |settings: &str, logged: &str| {
+        fs::write(&file, settings)?;
+        warifu_testkit::must_signal("HUP", process);
+        until(logged, async || Ok(fs::read_to_string(&log)?.contains(logged))).await
+    };
+    let demoted = settings.replace(r#"role = "desk""#, r#"role = "portal""#);
+    reload(&format!("log.filter = '=loud='\n{demoted}"), "the configuration is invalid").await?;
+    office.desk.key_terms().await?;
+    reload(&demoted.replace("keep_years = 10", "keep_years = 11"), "restart the registrar").await?;
+    ensure!(office.desk.key_terms().await.is_err_and(|error| error.to_string().contains("wrong-role")));
+
+    fs::remove_file(office.files.directory.join("signature.crl"))?;
+    // SQLite cannot create its journal where a directory is.
+    eventually(async || Ok(fs::create_dir(office.files.directory.join("data/registrar.sqlite-journal"))?)).await?;
+    office.run.cluster.stop();
+    for reason in ["cannot be reached", "signature.crl", "store failed"] {
+        shows("/readyz", 503, reason).await?;
+    }
+    shows("/healthz", 200, "ok").await?;
+    warifu_testkit::must_signal("TERM", process);
+    ensure!(office.process.as_mut().context("it runs")?.wait()?.success());
+    fs::read_to_string(&log)?
+        .lines()
+        .try_for_each(|line| serde_json::from_str::<Value>(line).map(drop).context(line.to_owned()))
+}
+
 fn text(value: &Value, field: &str) -> anyhow::Result<String> {
     value[field].as_str().map(str::to_owned).with_context(|| format!("no {field} in {value}"))
 }
