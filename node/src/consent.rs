@@ -10,7 +10,6 @@ use warifu_protocol::{
 };
 
 use crate::clock;
-use crate::cluster::departure;
 use crate::gate::Gate;
 use crate::local::{AuditWrite, LocalStore, LocalStoreError};
 use crate::service::OrderService;
@@ -90,7 +89,7 @@ impl ConsentService {
         let mut warnings = officer_reserve::warnings_after(&view.cluster()?, &order.body.command);
         let runs =
             |node| if node == self.identity.node() { Some(true) } else { self.orders.peer_watch.has_answered(node) };
-        warnings.extend(departure::warnings(&view.cluster()?, &order.body.command, runs));
+        warnings.extend(view.cluster()?.departure_warnings(&order.body.command, "consent", runs));
         lines.extend(warnings.iter().map(|warning| format!("warning: {warning}")));
         lines.push(format!("approved so far by {}", approvers(order)));
         lines.push(format!("SHA-256 of the order: {}", order.body.digest()));

@@ -1,26 +1,20 @@
 //! A clinic on a cluster of whole nodes: a physician and a pharmacist with certificates and cards, who log in and sign.
 
-use std::collections::BTreeMap;
-
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use ed25519_dalek::SigningKey;
-use frost_ed25519::keys::PublicKeyPackage;
-use frost_ed25519::round1::SigningCommitments;
-use frost_ed25519::{SigningPackage, round2};
 use warifu_node::clock;
 use warifu_node::config::NodeConfig;
 use warifu_prescription::{SignatureFields, render};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::limits::CRL_CHUNK_BYTES;
-use warifu_protocol::wire::{CredentialState, CredentialView, SignAnswer, SignItem, SignWork, SignerCommitments};
+use warifu_protocol::wire::{CredentialState, CredentialView, SignItem, SignWork};
 use warifu_protocol::{
     Blob, CertificateHash, Challenge, Command, CredentialId, DocumentDigest, DocumentKind, Enrolment, NodeId,
     OrderCommand, Policy, Request, SessionClosing, SessionOpening, SignedRequest, Statement, SubjectFields, TerminalId,
     UnixMillis, closing_message,
 };
 use warifu_testkit::{Card, HOUR, Signer, statement};
-use warifu_threshold::ed25519::{Commitments, identifier};
 use warifu_threshold::{GroupKey, PublicKeyBytes};
 
 use crate::cluster::keys::{give_key, item, signature};

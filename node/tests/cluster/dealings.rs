@@ -1,29 +1,18 @@
 //! An RSA key is dealt to full nodes, signs, and gets new shares after a node lost its disk.
 
-use anyhow::Context as _;
-use rand_core::OsRng;
 use warifu_node::admin::{AdminRequest, RotationOutcome};
 use warifu_node::kek::KekGeneration;
-use warifu_pki::{CertificateKey, assemble_csr, render_csr, verify_csr};
 use warifu_protocol::health::KeyAlgorithm;
-use warifu_protocol::wire::{
-    CredentialState, CredentialView, OrderCall, OrderReply, PacketAnswer, Read, SignAnswer, SignItem, SignWork,
-    SignerCommitments, View,
-};
-use warifu_protocol::{
-    Blob, Command, DealingView, DealtKey, Enrolment, KeyMaking, KeyPacket, KeyToDeal, NodeId, NonceId, OrderCommand,
-    OrderId, Refusal, Sha256, SubjectFields, TestedKey, seal_packet,
-};
-use warifu_testkit::{eventually, trial_key, until, until_some};
-use warifu_threshold::PublicKeyBytes;
-use warifu_threshold::rsa::{Gathering, KeySize, KeyState, Members, PartialSignature, SecretKey, SiteSet};
+use warifu_protocol::wire::{CredentialState, CredentialView};
+use warifu_protocol::{Blob, Command, OrderId, Refusal, TestedKey};
+use warifu_testkit::{trial_key, until, until_some};
 
 use crate::cluster::health::until_counted;
 use crate::cluster::kek::custody;
-use crate::cluster::keys::{answer, deal, to_deal};
+use crate::cluster::keys::{deal, to_deal};
 use crate::cluster::roster::lose_and_replace;
 use crate::cluster::signing::{CREDENTIAL, csr, doctor, until_credential};
-use crate::cluster::support::{TestCluster, name, node_id};
+use crate::cluster::support::{TestCluster, node_id};
 
 const ORDER: OrderId = OrderId::new([1; 16]);
 

@@ -10,8 +10,8 @@ use rand_core::OsRng;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{
-    CredentialState, CredentialView, FreshCommitments, NotYet, OrderCall, OrderReply, PacketAnswer, Read, SignAnswer,
-    SignCall, SignItem, SignReply, SignWork, SignerCommitments, View,
+    CredentialState, CredentialView, FreshCommitments, OrderCall, OrderReply, PacketAnswer, Read, SignAnswer, SignCall,
+    SignItem, SignReply, SignWork, SignerCommitments, View,
 };
 use warifu_protocol::{
     Blob, Command, CredentialId, DealingView, DealtKey, Enrolment, Epoch, KeyMaking, KeyPacket, KeyToDeal, NodeId,

@@ -1,25 +1,16 @@
 //! Full nodes get a key, and sign its CSR.
 
-use std::collections::BTreeMap;
-
 use crate::cluster::clinic::load_lists;
 use crate::cluster::keys::{answer, give_key, item, signature};
-use crate::cluster::support::{CALL, TestCluster, free_port, name, node_id, page};
+use crate::cluster::support::{TestCluster, free_port, name, node_id, page};
 use anyhow::{Context as _, bail};
-use frost_ed25519::keys::PublicKeyPackage;
-use frost_ed25519::round1::SigningCommitments;
-use frost_ed25519::{SigningPackage, round2};
 use warifu_node::admin::{self, AdminReply, AdminRequest};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr, verify_csr};
 use warifu_protocol::health::KeyAlgorithm;
-use warifu_protocol::transport::Role;
-use warifu_protocol::wire::{
-    CredentialView, FreshCommitments, NotYet, SignAnswer, SignCall, SignItem, SignReply, SignWork, SignerCommitments,
-};
-use warifu_protocol::{Command, CredentialId, Enrolment, Epoch, NodeId, OrderCommand, Policy, SubjectFields};
+use warifu_protocol::wire::{CredentialView, NotYet, SignAnswer, SignItem, SignWork};
+use warifu_protocol::{CredentialId, Enrolment, Epoch, NodeId, Policy, SubjectFields};
 use warifu_testkit::{eventually, metric_value};
 use warifu_threshold::GroupKey;
-use warifu_threshold::ed25519::{Commitments, identifier};
 
 pub(crate) const CREDENTIAL: CredentialId = CredentialId::new([9; 16]);
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 use warifu_node::admin::{self, AdminRequest};
 use warifu_node::blocking::reads_by_async_code;
 use warifu_protocol::health::KeyAlgorithm;
-use warifu_protocol::wire::{CredentialView, ObjectRef, OrderCall, Read};
-use warifu_protocol::{Command, CredentialId, Enrolment, OrderCommand, SubjectFields};
+use warifu_protocol::wire::{ObjectRef, OrderCall, Read};
+use warifu_protocol::{CredentialId, Enrolment};
 
 use crate::cluster::keys::give_key;
 use crate::cluster::signing::{csr, doctor, enrol};

@@ -8,9 +8,8 @@ use warifu_archive::{Archive, ArchiveError, AuditLog as _, Kept, StoreInfo};
 use warifu_core::audit::verify_inclusion;
 use warifu_node::archive::adopt_raft_log;
 use warifu_node::local::{AuditWrite, LocalDamage, LocalStore, Mark, open_compacted};
-use warifu_node::raft::{AppliedPayload, entries_on_disk};
 use warifu_node::store::{DatabaseOptions, open_unchanged};
-use warifu_protocol::{AuditEntry, AuditEvent, ClusterId, Genesis, LogEntry, Retention, UnixMillis};
+use warifu_protocol::{AuditEntry, AuditEvent, ClusterId, Genesis, Retention, UnixMillis};
 use warifu_testkit::node;
 
 const SEGMENT: u64 = 40;

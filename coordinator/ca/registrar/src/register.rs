@@ -80,7 +80,7 @@ impl Register {
 
 fn entry(SheetRow { line, values, fault }: SheetRow<6>) -> Result<((Licence, RegistrationNumber), Entry), String> {
     if let Some(fault) = fault {
-        return Err(fault);
+        return Err(fault.to_string());
     }
     let [licence, number, name, born, registered, status] = values;
     let licence = licence.parse::<Licence>().map_err(|error| error.to_string())?;

@@ -8,8 +8,9 @@ use anyhow::{Context as _, ensure};
 use warifu_api::StopReportState;
 use warifu_client::keys::KeyKind;
 use warifu_client::terminal;
+use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::wire::{NotYet, SignAnswer};
-use warifu_protocol::{NodeId, OrderCommand, Policy};
+use warifu_protocol::{NodeId, OrderCommand, Policy, Refusal};
 use warifu_testkit::{node, until};
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions};
 
@@ -31,6 +32,7 @@ const CALL: Duration = Duration::from_secs(20);
 
 /// A holder whose session is hammered and whose signatures are hoarded until it is stopped.
 struct Victim {
+    algorithm: KeyAlgorithm,
     session: Arc<SharedSession>,
     hammer: Hammer,
     hoarder: RogueCoordinator,
@@ -38,10 +40,16 @@ struct Victim {
 }
 
 impl Victim {
-    async fn at_work(run: &Running, holder: &Holder, file: &str) -> anyhow::Result<Self> {
+    async fn at_work(run: &Running, holder: &Holder, algorithm: KeyAlgorithm, file: &str) -> anyhow::Result<Self> {
         let (session, hammer) = hammered(run, holder, file).await?;
         let view = run.cluster.client(LocalCluster::CLIENT_CA, CALL)?.credential(holder.credential).await?;
-        Ok(Self { session, hammer, hoarder: RogueCoordinator::take_over(&run.cluster, 1, view)?, hoard: Vec::new() })
+        Ok(Self {
+            algorithm,
+            session,
+            hammer,
+            hoarder: RogueCoordinator::take_over(&run.cluster, 1, view)?,
+            hoard: Vec::new(),
+        })
     }
 
     /// Begins signatures that lack nothing but the share of the node that is cut off, or of one that is not.
@@ -49,7 +57,7 @@ impl Victim {
         let sets = [[1, 2, LOST], [3, 4, LOST], [1, 3, LOST], [1, 2, 3]];
         for set in sets.iter().cycle().take(count) {
             let signers = set.map(node);
-            let mut begun = self.hoarder.begin(&self.session.lasting_request()?, &signers).await?;
+            let mut begun = self.hoarder.begin(&self.session.lasting_request(self.algorithm)?, &signers).await?;
             self.hoarder.ask(&mut begun, &signers[..2]).await;
             ensure!(begun.said.is_empty(), "shares are given before the stop: {:?}", begun.said);
             self.hoard.push(begun);
@@ -72,7 +80,10 @@ impl Victim {
         for a in 1..=NODES {
             for b in a + 1..=NODES {
                 for c in b + 1..=NODES {
-                    let mut begun = self.hoarder.begin(&self.session.lasting_request()?, &[a, b, c].map(node)).await?;
+                    let mut begun = self
+                        .hoarder
+                        .begin(&self.session.lasting_request(self.algorithm)?, &[a, b, c].map(node))
+                        .await?;
                     self.hoarder.ask(&mut begun, &all).await;
                     new += usize::from(self.hoarder.finish(&begun)?.is_some());
                     ensure!(
@@ -111,12 +122,16 @@ async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_ack
     };
     let cluster = LocalCluster::found_with_coordinators(&options, COORDINATORS)?;
     let partition = Partition::around(&cluster, node(LOST), usize::from(COORDINATORS)).await?;
-    let run = Running::start(cluster, directory).await?;
+    let mut run = Running::start(cluster, directory).await?;
 
-    let (revoked, closed) = (run.holder("revoked", "Medical Doctor").await?, run.holder("closed", "Dentist").await?);
+    let revoked = run.holder("revoked", "Medical Doctor").await?;
     let bystander = run.holder("bystander", "Medical Doctor").await?;
-    let mut victims =
-        [Victim::at_work(&run, &revoked, "revoked.json").await?, Victim::at_work(&run, &closed, "closed.json").await?];
+    run.algorithm = KeyAlgorithm::Ed25519;
+    let closed = run.holder("closed", "Dentist").await?;
+    let mut victims = [
+        Victim::at_work(&run, &revoked, KeyAlgorithm::Rsa, "revoked.json").await?,
+        Victim::at_work(&run, &closed, KeyAlgorithm::Ed25519, "closed.json").await?,
+    ];
     let (_session, going_on) = hammered(&run, &bystander, "bystander.json").await?;
     for victim in &victims {
         until("documents are signed", async || Ok(victim.hammer.signed() > 10)).await?;
@@ -179,8 +194,11 @@ async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_ack
         ensure!((old, new) == (0, 0), "a signature appeared after the stop was done");
         let lost: Vec<&SignAnswer> =
             said.iter().filter(|(signer, _)| *signer == node(LOST)).map(|(_, answer)| answer).collect();
-        // It never heard of the stop; it has forgotten the nonces.
-        let is_dead = |answer: &&SignAnswer| matches!(answer, SignAnswer::NotYet { reason: NotYet::NonceUnknown, .. });
+        // It never heard of the stop; it has forgotten the nonces, and a request for RSA is too old.
+        let is_dead = |answer: &&SignAnswer| match victim.algorithm {
+            KeyAlgorithm::Rsa => matches!(answer, SignAnswer::Refused(Refusal::SigningTimeSkew { .. })),
+            KeyAlgorithm::Ed25519 => matches!(answer, SignAnswer::NotYet { reason: NotYet::NonceUnknown, .. }),
+        };
         ensure!(!lost.is_empty() && lost.iter().all(is_dead), "{said:?}");
         until("platforms are refused", async || Ok(victim.hammer.refused_since(done) > 5)).await?;
     }

@@ -10,15 +10,13 @@ use warifu_api::ApiClient;
 use warifu_client::terminal::{Prepared, TerminalError};
 use warifu_document::sample;
 use warifu_pki::TrustAnchor;
+use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::{DocumentKind, SessionId, SignedRequest, UnixMillis};
 use warifu_testkit::until;
 use warifu_trial::cluster::OpenSession;
 
 /// Rest between two documents of one platform: many are always under way, and the machine has room for the nodes.
 const REST: Duration = Duration::from_millis(20);
-
-/// How far ahead of the nodes' clocks a signing time may be, with a second to spare.
-const AHEAD_MILLIS: u64 = 29_000;
 
 /// A session that anybody who has it may sign in, under numbers that nobody uses twice.
 pub(crate) struct SharedSession {
@@ -63,8 +61,10 @@ impl SharedSession {
 
     /// A request under the next number, as a coordinator sees it, with a signing time that nodes take for as long as
     /// they can.
-    pub(crate) fn lasting_request(&self) -> Result<SignedRequest, TerminalError> {
-        Ok(self.prepare(warifu_client::clock::now().plus(AHEAD_MILLIS))?.request)
+    pub(crate) fn lasting_request(&self, algorithm: KeyAlgorithm) -> Result<SignedRequest, TerminalError> {
+        // As far ahead of the nodes' clocks as a signing time may be, with a second to spare.
+        let ahead_millis = if algorithm == KeyAlgorithm::Rsa { 9_000 } else { 29_000 };
+        Ok(self.prepare(warifu_client::clock::now().plus(ahead_millis))?.request)
     }
 }
 

@@ -22,6 +22,7 @@ async fn a_leader_that_is_killed_during_a_refresh_costs_no_request_and_the_refre
 ) -> anyhow::Result<()> {
     let _alone = ALONE.lock().await;
     let mut run = running_under(Policy { ceremony_millis_max: 5_000, ..Policy::default() }).await?;
+    run.algorithm = algorithm;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let other = run.certified("doctor-2", "Dentist").await?;
     let client = run.cluster.client(LocalCluster::CLIENT_OPERATIONS, Duration::from_secs(10))?;

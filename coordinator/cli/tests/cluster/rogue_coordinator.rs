@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use aws_lc_rs::signature::{RSA_PKCS1_2048_8192_SHA256, RsaPublicKeyComponents};
 use frost_ed25519::keys::PublicKeyPackage;
 use frost_ed25519::round1::SigningCommitments;
 use frost_ed25519::{Identifier, SigningPackage, round2};
@@ -15,8 +16,9 @@ use warifu_protocol::transport::{PeerClient, PeerEntry, PeerId, PeerRoster, Role
 use warifu_protocol::wire::{
     NodeStatus, OrderCall, OrderReply, SignAnswer, SignCall, SignItem, SignReply, SignWork, SignerCommitments,
 };
-use warifu_protocol::{CertificateHash, NodeId, SignedRequest};
+use warifu_protocol::{Blob, CertificateHash, NodeId, NonceId, SignedRequest};
 use warifu_threshold::ed25519::Commitments;
+use warifu_threshold::rsa::{Gathering, KeyState, PartialSignature, SiteSet};
 use warifu_trial::cluster::LocalCluster;
 
 /// Time for one call: a node that is not cut off answers in a fraction of it.
@@ -25,7 +27,9 @@ const CALL: Duration = Duration::from_secs(5);
 /// The identity of a real coordinator in the wrong hands. It calls nodes at their own addresses.
 pub(crate) struct RogueCoordinator {
     client: PeerClient,
-    package: PublicKeyPackage,
+    /// The public half of the key.
+    material: Vec<u8>,
+    rsa: Option<KeyState>,
     certificate: Vec<u8>,
     view: CredentialView,
 }
@@ -34,7 +38,7 @@ pub(crate) struct RogueCoordinator {
 pub(crate) struct Begun {
     item: SignItem,
     message: Vec<u8>,
-    shares: BTreeMap<NodeId, [u8; 32]>,
+    shares: BTreeMap<NodeId, Vec<u8>>,
     /// The last response of each signer that returned no share.
     pub(crate) said: BTreeMap<NodeId, SignAnswer>,
 }
@@ -48,15 +52,23 @@ impl RogueCoordinator {
         let entries = entries
             .map(|node| (PeerId::Node(node.id), PeerEntry { spki: node.tls_spki, address: node.address.clone() }));
         let client = PeerClient::new(&tls, Arc::new(PeerRoster::new(cluster.genesis().cluster(), entries.collect())))?;
-        let package = PublicKeyPackage::deserialize(view.public_key_package.as_ref().context("a key")?.as_slice())?;
+        let material = view.public_key_package.clone().context("a key")?.0;
         let certificate = view.certificate.as_ref().context("a certificate")?.as_slice().to_vec();
-        Ok(Self { client, package, certificate, view })
+        Ok(Self { client, rsa: KeyState::decode(&material).ok(), material, certificate, view })
     }
 
     /// Has these nodes make nonces for one document, and asks nobody for a share yet.
     pub(crate) async fn begin(&self, request: &SignedRequest, signers: &[NodeId]) -> anyhow::Result<Begun> {
         let mut all = Vec::new();
         for node in signers {
+            if self.rsa.is_some() {
+                all.push(SignerCommitments {
+                    node: *node,
+                    nonce: NonceId::new([0; 16]),
+                    commitments: Blob(Vec::new()),
+                });
+                continue;
+            }
             let reply = self.call(*node, &SignCall::Commitments { count: 1 }).await?;
             let fresh = reply.commitments.into_iter().next().context("no commitments")?;
             all.push(SignerCommitments { node: *node, nonce: fresh.nonce, commitments: fresh.commitments });
@@ -87,7 +99,11 @@ impl RogueCoordinator {
             match reply.ok().and_then(|reply| reply.answers.into_iter().next()) {
                 Some(SignAnswer::CommittedShare { share, .. }) => {
                     begun.said.remove(node);
-                    begun.shares.insert(*node, share);
+                    begun.shares.insert(*node, share.to_vec());
+                }
+                Some(SignAnswer::Part(part)) => {
+                    begun.said.remove(node);
+                    begun.shares.insert(*node, part.0);
                 }
                 Some(other) => {
                     begun.said.insert(*node, other);
@@ -99,11 +115,23 @@ impl RogueCoordinator {
 
     /// The signature, if every signer has given its share. Whether it verifies is checked by another library than made
     /// it.
-    pub(crate) fn finish(&self, begun: &Begun) -> anyhow::Result<Option<[u8; 64]>> {
+    pub(crate) fn finish(&self, begun: &Begun) -> anyhow::Result<Option<Vec<u8>>> {
         let signers: BTreeSet<NodeId> = begun.item.signers.iter().map(|signer| signer.node).collect();
         if !signers.iter().all(|node| begun.shares.contains_key(node)) {
             return Ok(None);
         }
+        if let Some(state) = &self.rsa {
+            let sites = signers.iter().fold(SiteSet::EMPTY, |set, node| set.with(node.get()));
+            let mut gathering = Gathering::new(state, sites, &begun.message)?;
+            for (node, part) in &begun.shares {
+                gathering.take(node.get(), PartialSignature::decode(state.key(), part)?)?;
+            }
+            let (signature, key) =
+                (gathering.signature()?, RsaPublicKeyComponents { n: state.key().modulus(), e: vec![1, 0, 1] });
+            key.verify(&RSA_PKCS1_2048_8192_SHA256, &begun.message, &signature)?;
+            return Ok(Some(signature));
+        }
+        let package = PublicKeyPackage::deserialize(&self.material)?;
         let identifier = |node: NodeId| Identifier::try_from(u16::from(node.get()));
         let (mut commitments, mut shares) = (BTreeMap::new(), BTreeMap::new());
         for signer in &begun.item.signers {
@@ -113,15 +141,13 @@ impl RogueCoordinator {
             );
             shares.insert(identifier(signer.node)?, round2::SignatureShare::deserialize(&begun.shares[&signer.node])?);
         }
-        let signature =
-            frost_ed25519::aggregate(&SigningPackage::new(commitments, &begun.message), &shares, &self.package)?;
+        let signature = frost_ed25519::aggregate(&SigningPackage::new(commitments, &begun.message), &shares, &package)?;
         let signature: [u8; 64] = signature.serialize()?.try_into().map_err(|_| anyhow::anyhow!("64 bytes"))?;
-        let key: [u8; 32] =
-            self.package.verifying_key().serialize()?.try_into().map_err(|_| anyhow::anyhow!("32 bytes"))?;
+        let key: [u8; 32] = package.verifying_key().serialize()?.try_into().map_err(|_| anyhow::anyhow!("32 bytes"))?;
         ed25519_dalek::VerifyingKey::from_bytes(&key)?
             .verify_strict(&begun.message, &ed25519_dalek::Signature::from_bytes(&signature))
             .context("shares of honest nodes make a signature")?;
-        Ok(Some(signature))
+        Ok(Some(signature.to_vec()))
     }
 
     /// Returns a node's status.

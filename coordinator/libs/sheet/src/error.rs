@@ -3,7 +3,6 @@
 use std::fmt;
 
 use warifu_pages::messages;
-use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Name};
 
 messages! {
@@ -74,7 +73,7 @@ messages! {
         Contradicts { holder: Name, line: usize } =>
             "加入者 {holder} は {line} 行目にもあり、氏名、番号または組織が異なります。",
             "holder {holder} is already listed in line {line} with another name, number or organization";
-        Enrolled { holder: Name, credential: CredentialId, subject: String, state: CredentialState } =>
+        Enrolled { holder: Name, credential: CredentialId, subject: String, state: String } =>
             "加入者 {holder} は登録済みです（{credential}、{subject}、{state}）。",
             "holder {holder} has credential {credential} already: {subject}, {state}";
     }

@@ -3,12 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rcgen::{CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, KeyPair, PublicKeyData};
+use rcgen::{CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, KeyPair};
 use warifu_api::{ApiClient, ApiClientConfig};
 use warifu_client::files::{self, MODE_PUBLIC, MODE_SECRET};
 use warifu_protocol::SpkiHash;
-use warifu_protocol::canonical::sha256;
-use warifu_setup::{ClientEntry, ClientRole};
 use zeroize::Zeroizing;
 
 use super::error::LocalClusterError;

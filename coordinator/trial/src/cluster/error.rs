@@ -25,7 +25,7 @@ use crate::pki::TrialPkiError;
 #[derive(Debug, thiserror::Error)]
 pub enum LocalClusterError {
     #[error("cannot arrange the cluster's files at `{}`", path.display())]
-    Layout { path: PathBuf, source: std::io::Error },
+    Layout { path: PathBuf, source: io::Error },
     #[error(transparent)]
     File(#[from] FileError),
     /// The directory holds something already.

@@ -11,23 +11,20 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use warifu_api::{ApiClient, StatusAnswer};
-use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_daemon::LogSettings;
-use warifu_desk::genesis::{Draft, liars_default, new_coordinator};
 use warifu_node::config::{BackgroundSection, ListenSection, NodeConfig, NodeSection};
 use warifu_node::keys::NodeKeys;
-use warifu_protocol::{CoordinatorEntry, Genesis, NodeEntry, NodeId, OfficerRole, Policy, Threshold};
-use warifu_setup::{ClientEntry, ClientRole, CoordinatorConfig, CoordinatorFiles, GENESIS_FILE};
+use warifu_protocol::{Genesis, NodeEntry, NodeId, Policy};
+use warifu_setup::GENESIS_FILE;
 
 use super::EXIT_WITH_STDIN;
 use super::clients::ClientIdentity;
 use super::error::LocalClusterError;
 use super::officers::Officers;
-use super::ports::free_addresses;
 use super::process::Process;
 use super::{COORDINATOR_COMMAND, NODE_COMMAND};
-use crate::pki::{TrialHpki, TrialJpki, create_https};
+use crate::pki::{TrialHpki, TrialJpki};
 
 /// The options for founding a local cluster.
 #[derive(Clone, Debug)]

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use warifu_client::files::{self, MODE_SECRET};
-use warifu_client::keys::{OfficerKey, OfficerKeyFile, Passphrase};
-use warifu_protocol::{Name, OfficerEntry, OfficerRole};
+use warifu_client::keys::{OfficerKey, Passphrase};
+use warifu_protocol::{OfficerEntry, OfficerRole};
 use zeroize::Zeroizing;
 
 use super::error::LocalClusterError;

@@ -4,8 +4,7 @@ use std::io;
 use std::net::Ipv4Addr;
 use std::sync::atomic::AtomicBool;
 
-use tokio::sync::mpsc;
-use tokio::time::{sleep_until, timeout};
+use tokio::time::timeout;
 use warifu_protocol::transport::{REQUEST_READ_DEADLINE, Resolver};
 use warifu_testkit::proxy::{Mesh, Party};
 

@@ -13,7 +13,7 @@ use super::draft::{Changes, Draft};
 use super::error::BatchError;
 use super::input::Input;
 use super::line::Line;
-use super::reason::Reason;
+use super::reason::{Mention, Reason};
 use crate::directory::card_kind;
 use crate::facts::Sites;
 use crate::orders::OrderFile;
@@ -27,7 +27,7 @@ pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, inputs: &[Input])
     let keys: Vec<Lookup> =
         orders.iter().flatten().map(|(_, binding)| Lookup::Credential(binding.credential)).collect();
     let mut rows = sites.look_up(&keys).await?.into_iter();
-    let (mut by_credential, mut by_card) = (BTreeMap::new(), BTreeMap::new());
+    let (mut by_credential, mut by_card) = (BTreeMap::<_, Mention>::new(), BTreeMap::<_, Mention>::new());
     for (input, order) in inputs.iter().zip(orders) {
         let mut line = Line::of(&input.name);
         let changes = order.and_then(|(order, Binding { credential, card, kind, .. })| {

@@ -108,9 +108,15 @@ pub fn select(
                 (RowFault::Repeated { holder: holder.clone(), line: earlier.line }, true)
             }
             (Some(earlier), _) => (RowFault::Contradicts { holder: holder.clone(), line: earlier.line }, false),
-            (None, Some(&Enrolled { credential, ref subject, state, .. })) => {
-                (RowFault::Enrolled { holder: holder.clone(), credential, subject: subject.to_string(), state }, true)
-            }
+            (None, Some(&Enrolled { credential, ref subject, ref state, .. })) => (
+                RowFault::Enrolled {
+                    holder: holder.clone(),
+                    credential,
+                    subject: subject.to_string(),
+                    state: state.to_string(),
+                },
+                true,
+            ),
             (None, None) => {
                 first.insert(holder.clone(), one.clone());
                 chosen.holders.push(one);
@@ -146,7 +152,8 @@ mod tests {
         let faults = select(list(text), &BTreeMap::new(), false).expect_err("refused");
         assert_eq!(lines(&faults), [3, 4, 5]);
         assert!(
-            faults[0].reason.ends_with("already listed in line 1") && faults[1].reason.contains("another name"),
+            faults[0].to_string().ends_with("already listed in line 1")
+                && faults[1].to_string().contains("another name"),
             "{faults:?}"
         );
         let faults = select(list(text), &BTreeMap::new(), true).expect_err("refused");

@@ -41,10 +41,10 @@ pub(super) async fn submit_dealing(
     check_roster(order, cluster, progress)?;
     check_recipients(sites, cluster).await?;
     let submitted = send_order(client, order).await.map_err(|error| match error {
-        OrderError::Api(ApiError::Problem(problem)) if problem.is(ProblemCode::ObjectVersionMoved) => {
+        ApiError::Problem(problem) if problem.is(ProblemCode::ObjectVersionMoved) => {
             OrderError::RosterOutdated { written: cluster.roster_version }
         }
-        other => other,
+        other => other.into(),
     })?;
     let activity = Activity::start(progress, "the nodes are generating one-time keys");
     let until = Instant::now() + Duration::from_millis(DEALING_MILLIS_MAX);

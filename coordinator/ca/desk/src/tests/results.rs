@@ -10,7 +10,7 @@ use super::coordinator::{Coordinator, Facts, desk};
 use crate::batch::{BatchRequest, Holders, Input, Line, List, Status};
 use crate::credential::{ImportedFile, Standing, standings};
 use crate::directory::CredentialRef;
-use crate::facts::key_id;
+use crate::facts::{Claim, key_id};
 use crate::orders::{Attachment, OrderFile};
 use crate::{Desk, Plan, Silent, StopWait};
 

@@ -38,7 +38,9 @@ impl CredentialRef {
         found.into_iter().flatten().next().ok_or_else(|| DirectoryError::Unknown { id: self.to_string() })
     }
 
-    pub(crate) fn lookup(&self) -> Lookup {
+    /// Returns the key under which the cluster finds it.
+    #[must_use]
+    pub fn lookup(&self) -> Lookup {
         match self {
             Self::Credential(credential) => Lookup::Credential(*credential),
             Self::Holder(holder) => Lookup::Holder(holder.clone()),

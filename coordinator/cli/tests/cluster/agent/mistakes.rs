@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use warifu_client::card::CardAlgorithm;
 use warifu_client::keys::TerminalKey;
 use warifu_protocol::Policy;
+use warifu_protocol::health::KeyAlgorithm;
 
 use super::*;
 use crate::cluster::token::{must_run, warifu};
@@ -311,8 +312,9 @@ fn a_name_belongs_to_one_credential(agent: &mut Agent, doctor: &Holder, colleagu
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs libfaketime"]
 async fn a_clock_that_rsa_keys_refuse_is_named_at_the_login_and_on_the_page() -> anyhow::Result<()> {
-    let run = crate::cluster::running().await?;
+    let mut run = crate::cluster::running().await?;
     let doctor = rsa_doctor(&run).await?;
+    run.algorithm = KeyAlgorithm::Ed25519;
     let colleague = run.holder("dr-2", "Medical Doctor").await?;
     let config = configure(&run, "machine", &run.clinic, &[(&doctor, true), (&colleague, true)])?;
     let ahead = Agent::start(&config, Some(15))?;

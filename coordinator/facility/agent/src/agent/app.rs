@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use tracing::Instrument as _;
 use warifu_pages::forms::Forms;
 
 use crate::agent::guard::Guard;

@@ -6,4 +6,5 @@ mod logout;
 mod routes;
 
 pub(crate) use gateways::Relay;
+pub(crate) use logout::logout_link;
 pub(crate) use routes::{home, routes};
