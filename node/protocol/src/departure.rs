@@ -2,6 +2,14 @@
 
 use crate::{ClusterRecord, NodeId, OrderCommand};
 
+impl OrderCommand {
+    /// Returns true if it replaces a node's store. The consents to that travel beside the order.
+    #[must_use]
+    pub const fn replaces_store(&self) -> bool {
+        matches!(self, Self::ReplaceStore { .. })
+    }
+}
+
 impl ClusterRecord {
     /// Returns the node that an order removes, or whose store it replaces.
     #[must_use]

@@ -155,9 +155,18 @@ fn one_order(page: &Page, ShownOrder { kind, review, japanese, holder, .. }: &Sh
 
 /// Offers one order for approval.
 pub(crate) async fn offer_order(app: &App, tab: Tab, command: OrderCommand) -> Reply {
+    offer_order_for(app, tab, command, None).await
+}
+
+/// As [`offer_order`]. A stop names this holder.
+pub(crate) async fn offer_order_for(app: &App, tab: Tab, command: OrderCommand, holder: Option<Name>) -> Reply {
     let title = words::kind(command.kind());
+    let request = match holder.filter(|_| command.is_stopping()) {
+        Some(holder) => Request::StopOfHolder { command, holder },
+        None => Request::order(command),
+    };
     let inbox = app.inbox().await?;
-    let plan = inbox.desk().plan(Request::order(command), &Silent).await?;
+    let plan = inbox.desk().plan(request, &Silent).await?;
     Ok(app.offer(with_plan(Offer::new(tab, title), inbox, plan).await?))
 }
 

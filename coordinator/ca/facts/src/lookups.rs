@@ -7,7 +7,7 @@ use std::time::Duration;
 use warifu_protocol::directory::{FacilityRow, HolderRow, Lookup, TerminalRow};
 use warifu_protocol::facts::{Answer, Question};
 use warifu_protocol::wire::ObjectRef;
-use warifu_protocol::{CredentialId, Name, NodeId, ObjectVersion, SubjectFields, TerminalId};
+use warifu_protocol::{CredentialId, Name, NodeId, ObjectVersion, Sha256, SubjectFields, TerminalId};
 
 use crate::directory::{self, CredentialRef, DirectoryError};
 use crate::error::FactsError;
@@ -85,6 +85,12 @@ impl Sites {
     pub async fn shares(&self, ids: &[CredentialId]) -> Result<Option<Vec<Fact<Vec<NodeId>>>>, FactsError> {
         let nodes = |answer| if let Answer::Shares(nodes) = answer { Some(Fact(nodes)) } else { None };
         self.typed(ids, Question::Shares, nodes).await
+    }
+
+    /// Returns the sites that have consented to each of these replacements of a store, or `None` after a fallback.
+    pub async fn consents(&self, orders: &[Sha256]) -> Result<Option<Vec<Fact<Vec<NodeId>>>>, FactsError> {
+        let sites = |answer| if let Answer::Order(order) = answer { Some(Fact(order.consented_by)) } else { None };
+        self.typed(orders, Question::Order, sites).await
     }
 
     /// Returns those of the facilities that were enrolled.

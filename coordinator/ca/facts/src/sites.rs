@@ -12,7 +12,7 @@ use warifu_client::cluster::Trust;
 use warifu_client::connection::{Connection, ConnectionError};
 use warifu_client::error::chain;
 use warifu_protocol::facts::{Answer, FactQuery, QUESTIONS_MAX, Question};
-use warifu_protocol::{Challenge, ClusterRecord, ConsentsFile, NodeId, OrderCommand, RosterChain, Sha256};
+use warifu_protocol::{Challenge, ClusterRecord, ConsentsFile, NodeId, RosterChain, Sha256};
 
 use crate::error::{FactsError, Failure};
 use crate::memory::Memory;
@@ -267,7 +267,7 @@ pub async fn served_roster(client: &ApiClient, trust: &Trust) -> Result<RosterCh
 async fn roster_of(client: ApiClient, trust: &Trust) -> Result<RosterChain, Failure> {
     let orders = patiently(|| client.roster()).await?;
     let mut consents = Vec::new();
-    if orders.iter().any(|order| matches!(order.body.command, OrderCommand::ReplaceStore { .. })) {
+    if orders.iter().any(|order| order.body.command.replaces_store()) {
         consents = match patiently(|| client.roster_consents()).await {
             // Older clusters have no consents, and only a pin needs them.
             Err(_) if trust.pin.is_none() => Vec::new(),

@@ -207,11 +207,7 @@ impl OrderArgs {
         let is_ready = |order: &OrderFile| {
             inbox.is_complete(order) && !matches!(order.0.body.command, OrderCommand::NewRsaKeys { .. })
         };
-        // The status only chooses the way: nodes refuse a replacement without consents on either.
-        let is_replacement = |order: &OrderFile| matches!(order.0.body.command, OrderCommand::ReplaceStore { .. });
-        let needs_consents = plan.orders().iter().any(is_replacement)
-            && desk.sites()?.client().status().await?.consent_rule.is_some_and(|rule| rule.holds);
-        if !needs_consents && plan.orders().iter().all(is_ready) {
+        if !inbox.needs_logged_consents(plan.orders()).await? && plan.orders().iter().all(is_ready) {
             drop(keys);
             return self.submit(desk, &plan, console).await;
         }

@@ -68,6 +68,9 @@ impl Hint for OrderError {
             Self::Api(error) if error.is(ProblemCode::ApprovalsMissing) => {
                 "to let the order wait in the cluster for the other officers, write it with `--approve-with KEY --inbox`"
             }
+            Self::Api(error) if error.is(ProblemCode::ConsentsMissing) => {
+                "to let the order wait in the cluster for the sites, write it with `--approve-with KEY --inbox`"
+            }
             Self::OfficerUnknown { .. } | Self::OneTimeKeysRefused { .. } | Self::RosterUnknown { .. } => {
                 "run `warifu roster export` for the current roster, and pass that file with `--roster`"
             }

@@ -246,7 +246,7 @@ impl Doubt {
             Self::LicenceUnclear => ("名簿で資格を確認できていません", "no register has confirmed the licence"),
             Self::HolderUncertain => (
                 "同じ番号の既存の鍵が本人のものか確認できません",
-                "the credential with this number has no certificate that shows its licence",
+                "the credential with this number has no certificate that shows its licence, or no name in kanji",
             ),
             Self::CredentialSuspended => {
                 ("既存の鍵またはカードは停止中です", "the credential or this card is suspended")

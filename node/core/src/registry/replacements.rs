@@ -6,8 +6,7 @@
 use warifu_protocol::since::REPLACEMENT_CONSENTS_SINCE;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
-    ClusterRecord, Consent, ConsentDemand, ConsentRule, NodeId, NodeSigned, Order, OrderCommand, PublicKey, Refusal,
-    Sha256,
+    ClusterRecord, Consent, ConsentDemand, ConsentRule, NodeId, NodeSigned, Order, PublicKey, Refusal, Sha256,
 };
 
 use super::context::{ApplyAbort, Context};
@@ -65,9 +64,7 @@ pub struct LoggedConsents {
 /// # Errors
 /// When the store fails.
 pub fn logged_consents<S: StateStore>(state: &S, order: &Order) -> Result<Option<LoggedConsents>, StateStoreError> {
-    if !matches!(order.body.command, OrderCommand::ReplaceStore { .. })
-        || log_version(state)? < REPLACEMENT_CONSENTS_SINCE
-    {
+    if !order.body.command.replaces_store() || log_version(state)? < REPLACEMENT_CONSENTS_SINCE {
         return Ok(None);
     }
     let cluster = state.cluster()?;

@@ -25,8 +25,8 @@ pub enum StopStanding {
         /// Whether the state knows the object.
         known: bool,
     },
-    /// The stop names a holder, and the state does not know its credential. It is held without a receipt, because a
-    /// coordinator may have invented the credential.
+    /// The stop names a holder, and the state does not know its credential or card. It is held without a receipt,
+    /// because a coordinator may have invented them.
     HolderUnknown,
     /// The state refuses the object by itself, until an order that comes after this stop says otherwise.
     Applied,
@@ -109,12 +109,16 @@ fn check_order<S: StateStore>(state: &S, now: UnixMillis, order: &Order) -> Resu
         return Ok(StopStanding::Applied);
     }
     orders::check_time(&context, order)?;
-    match body.command.credential() {
-        Some(credential) if body.names_holder() && state.credential(credential)?.is_none() => {
-            Ok(StopStanding::HolderUnknown)
-        }
-        Some(_) | None => Ok(StopStanding::Hold { known: is_stop_object_known(state, object)? }),
-    }
+    let known = is_stop_object_known(state, object)?;
+    let is_doubtful = body.names_holder() && !known && !is_pending_card(state, object)?;
+    Ok(if is_doubtful { StopStanding::HolderUnknown } else { StopStanding::Hold { known } })
+}
+
+fn is_pending_card<S: StateStore>(state: &S, object: StopObject) -> Result<bool, StateStoreError> {
+    let StopObject::Card { credential, card } = object else { return Ok(false) };
+    Ok(state
+        .credential(credential)?
+        .is_some_and(|record| record.pending.iter().any(|pending| pending.authenticator.card == card)))
 }
 
 fn check_closing<S: StateStore>(

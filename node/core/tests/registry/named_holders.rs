@@ -73,6 +73,13 @@ fn stop_gets_a_receipt_only_for_the_holders_newest_credential() {
 
     let invented = revoke(&mut world, CredentialId::new([9; 16]));
     assert_eq!(standing(&world, &invented), Ok(StopStanding::HolderUnknown));
+    for (card, expected) in
+        [(&physician.card, StopStanding::Hold { known: true }), (&pharmacist.card, StopStanding::HolderUnknown)]
+    {
+        let command = OrderCommand::SuspendBinding { credential: physician.credential, card: card.hash() };
+        let order = naming(&mut world, command, &record.holder, &record.subject);
+        assert_eq!(standing(&world, &order), Ok(expected));
+    }
 
     world.must_order(OrderCommand::Destroy { credential: physician.credential });
     assert_eq!(standing(&world, &own), Ok(StopStanding::Applied), "the holder has no newer one");

@@ -57,7 +57,7 @@ pub(super) fn view(page: &Page, Holder { row, credential, history, sessions, sig
             }
         }
         h2 #cards { (page.t("カード", "Cards")) }
-        (cards(page, credential))
+        (cards(page, row, credential))
         h2 { (page.t("セッション", "Open sessions")) }
         (open_sessions(page, sessions))
         h2 { (page.t("最近の署名", "Recent signatures")) }
@@ -103,7 +103,7 @@ fn summary(page: &Page, row: &HolderRow, view: &CredentialView) -> Markup {
     ])
 }
 
-fn cards(page: &Page, view: &CredentialView) -> Markup {
+fn cards(page: &Page, row: &HolderRow, view: &CredentialView) -> Markup {
     if view.authenticators.is_empty() && view.pending.is_empty() {
         return empty(page.t("ひも付けられたカードはありません。", "No card is bound."));
     }
@@ -111,7 +111,8 @@ fn cards(page: &Page, view: &CredentialView) -> Markup {
         Open::Known(kind) => html! { (words::card(page.language, *kind)) },
         unknown => plain(&format!("{unknown:?}")),
     };
-    let button = |action, card, label| holder_actions::card_button(page, view.credential, action, card, label);
+    let button =
+        |action, card, label| holder_actions::card_button(page, (row.credential, &row.holder), action, card, label);
     let bound = view.authenticators.iter().map(|card| {
         let (state, actions) = match card.suspended {
             false => (

@@ -9,7 +9,7 @@ use maud::{Markup, html};
 use warifu_desk::batch::{BatchRequest, Holders};
 use warifu_desk::directory::{CredentialRef, HolderRow};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CertificateHash, CredentialId, OfficerRole, OrderCommand, SessionId};
+use warifu_protocol::{CertificateHash, CredentialId, Name, OfficerRole, OrderCommand, SessionId};
 
 use super::batches::{inputs, note, prepare};
 use super::jobs::download;
@@ -17,7 +17,7 @@ use super::runbooks;
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::jobs::Download;
-use crate::orders::offer_order;
+use crate::orders::{offer_order, offer_order_for};
 use crate::page::{Page, Tab};
 use crate::submission::Submission;
 use crate::words;
@@ -29,10 +29,13 @@ pub(super) fn routes() -> Router<Arc<App>> {
 async fn act(
     State(app): State<Arc<App>>,
     Path((credential, action)): Path<(String, String)>,
+    page: Page,
     form: Submission,
 ) -> Reply {
     let credential: CredentialId = credential.parse().map_err(|_| Failure::not_found())?;
-    let holders = Holders::Named(vec![CredentialRef::Credential(credential)]);
+    // The page had the credential from a coordinator, so a stop names the holder whom the officer saw.
+    let holder: Name = page.query.required("holder")?;
+    let holders = Holders::Named(vec![CredentialRef::Holder(holder.clone())]);
     let batch = |kind, request| prepare(&app, Tab::Holders, words::kind(kind), request);
     let command = match action.as_str() {
         "suspend" => {
@@ -59,7 +62,7 @@ async fn act(
         "unbind" => OrderCommand::UnbindAuthenticator { credential, card: form.required("card")? },
         _ => return Err(Failure::not_found()),
     };
-    offer_order(&app, Tab::Holders, command).await
+    offer_order_for(&app, Tab::Holders, command, Some(holder)).await
 }
 
 async fn close_session(State(app): State<Arc<App>>, form: Submission) -> Reply {
@@ -70,7 +73,7 @@ async fn close_session(State(app): State<Arc<App>>, form: Submission) -> Reply {
 pub(super) fn view(page: &Page, row: &HolderRow) -> Markup {
     let is_alive =
         !matches!(row.state, CredentialState::Generating | CredentialState::Revoked | CredentialState::Destroyed);
-    let to = |action: &str| format!("/holders/{}/{action}", row.credential);
+    let to = |action: &str| address((row.credential, &row.holder), action);
     let with_text = |action: &str, field: &str, label: &str, is_required: bool| {
         html! {
             form.actions method="post" action=(to(action)) {
@@ -89,7 +92,7 @@ pub(super) fn view(page: &Page, row: &HolderRow) -> Markup {
                 div.actions.spaced {
                     @for card in &row.cards {
                         @let digits = card.to_string().chars().take(12).collect::<String>();
-                        (card_button(page, row.credential, "suspend-card", *card, &page.t(format!("{digits} を停止"), format!("Suspend {digits}"))))
+                        (card_button(page, (row.credential, &row.holder), "suspend-card", *card, &page.t(format!("{digits} を停止"), format!("Suspend {digits}"))))
                     }
                 }
                 (runbooks::link(page, "binding-pending"))
@@ -124,14 +127,18 @@ pub(super) fn view(page: &Page, row: &HolderRow) -> Markup {
     }
 }
 
+fn address((credential, holder): (CredentialId, &Name), action: &str) -> String {
+    format!("/holders/{credential}/{action}?holder={holder}")
+}
+
 pub(super) fn card_button(
     page: &Page,
-    credential: CredentialId,
+    owner: (CredentialId, &Name),
     action: &str,
     card: CertificateHash,
     label: &str,
 ) -> Markup {
-    row_button(page, &format!("/holders/{credential}/{action}"), ("card", &card.to_string()), label)
+    row_button(page, &address(owner, action), ("card", &card.to_string()), label)
 }
 
 pub(super) fn close_button(page: &Page, session: SessionId) -> Markup {

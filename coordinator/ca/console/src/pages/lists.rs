@@ -156,7 +156,13 @@ impl Listed for PendingRow {
             person(&self.person),
             named(Some(words::card(page.language, self.kind)), short(&self.card)),
             time(self.effective_at),
-            card_button(page, self.person.credential, "suspend-card", self.card, page.t("取り消す", "Cancel")),
+            card_button(
+                page,
+                (self.person.credential, &self.person.holder),
+                "suspend-card",
+                self.card,
+                page.t("取り消す", "Cancel"),
+            ),
         ]
     }
 }

@@ -11,7 +11,7 @@ use super::error::BatchError;
 use super::input::{LINES_MAX, List};
 use super::line::{Line, Status};
 use super::reason::{Mention, Reason};
-use crate::directory::{CredentialRef, DirectoryError, find_all, look_up};
+use crate::directory::{CredentialRef, DirectoryError, find_all, look_up_to_stop};
 use crate::facts::{Fact, Sites};
 
 /// The holders of a batch.
@@ -96,9 +96,7 @@ impl Holders {
                 .into_iter()
                 .map(|rows| rows.into_iter().next().map(Fact::into_inner))
                 .collect(),
-            Source::Coordinator => {
-                look_up(sites.client(), &keys).await?.into_iter().map(|rows| rows.into_iter().next()).collect()
-            }
+            Source::Coordinator => look_up_to_stop(sites.client(), &keys).await?,
         };
         for ((place, key), row) in places.into_iter().zip(keys).zip(found) {
             let one = &mut selected[place];

@@ -50,11 +50,13 @@ pub(super) async fn plan(
             None => line.detail = Reason::NameUnsigned.text(),
         }
         if let (Ok(Changes { note, .. }), true) = (&mut changes, is_made(stop, &row)) {
-            line.detail = Reason::StopRepeated { state: row.state }.text();
+            if signed.contains_key(&row.credential) {
+                line.detail = Reason::StopRepeated { state: row.state }.text();
+            }
             let mut recorded = None;
             // An earlier run may have ended between the stop and its note.
             if let Some(Annotation { note: text, .. }) = note {
-                let history = patiently(|| sites.client().history(row.credential)).await?;
+                let history = patiently(|| sites.client().history(row.credential)).await.unwrap_or_default();
                 let change = CredentialChange::Annotated { note: text.clone() };
                 recorded = note.take_if(|_| history.iter().any(|event| event.change.known() == Some(&change)));
             }

@@ -26,20 +26,23 @@ impl Batch {
             return;
         }
         match inbox.post(&orders, officer, progress).await {
-            Ok(items) => self.results.extend(items.into_iter().map(|item| {
-                let status = match item.state {
-                    InboxState::Done { .. } => return (item.id, (Status::Done, Text::default())),
-                    InboxState::Waiting | InboxState::Submitting => Status::InInbox,
-                    _ => Status::Failed,
-                };
-                (
-                    item.id,
+            // The id of an item that has ended is the coordinator's word.
+            Ok(items) => {
+                self.results.extend(orders.iter().map(|order| order.0.body.id).zip(items).map(|(id, item)| {
+                    let status = match item.state {
+                        InboxState::Done { .. } => return (id, (Status::Done, Text::default())),
+                        InboxState::Waiting | InboxState::Submitting => Status::InInbox,
+                        _ => Status::Failed,
+                    };
                     (
-                        status,
-                        Text::untranslated(format!("{} (reference {})", item.status(), Reference::of(item.batch))),
-                    ),
-                )
-            })),
+                        item.id,
+                        (
+                            status,
+                            Text::untranslated(format!("{} (reference {})", item.status(), Reference::of(item.batch))),
+                        ),
+                    )
+                }))
+            }
             Err(error) => {
                 let status = if error.kind() == ErrorKind::Unknown { Status::Unknown } else { Status::Failed };
                 self.results.extend(orders.iter().map(|order| (order.0.body.id, (status, error.text()))));

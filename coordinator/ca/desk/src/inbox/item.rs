@@ -2,8 +2,8 @@
 
 use serde::Serialize;
 use warifu_protocol::{
-    ApprovalRule, ClusterRecord, CredentialId, InboxEntry, InboxState, Name, NodeId, Objection, OfficerEntry,
-    OrderCommand, OrderId, Posting, Reference, Sha256, UnixMillis, batch_of,
+    ApprovalRule, ClusterRecord, CredentialId, InboxEntry, InboxState, Name, NodeId, Objection, OfficerEntry, OrderId,
+    Posting, Reference, Sha256, UnixMillis, batch_of,
 };
 
 use crate::orders::{OrderError, OrderFile};
@@ -120,13 +120,7 @@ impl Item {
                 let consents =
                     (self.consents_missing > 0).then(|| format!("the consent of {} site(s)", self.consents_missing));
                 let missing: Vec<String> = approvals.chain(consents).collect();
-                // The consents to a replacement are in the log, not in the order.
-                let is_replacement =
-                    |order: &OrderFile| matches!(order.0.body.command, OrderCommand::ReplaceStore { .. });
-                if missing.is_empty() && self.order.as_ref().is_some_and(is_replacement) {
-                    "approved: waits for the consent of sites (without the consent rule, an officer must submit it)"
-                        .to_owned()
-                } else if missing.is_empty() {
+                if missing.is_empty() {
                     "complete under the current policy: an officer must submit it".to_owned()
                 } else {
                     format!("waits for {}", missing.join(" and "))
@@ -171,7 +165,7 @@ pub(super) fn false_entry(reason: &str) -> OrderError {
 
 #[cfg(test)]
 mod tests {
-    use warifu_protocol::{ClusterId, OfficerSignature};
+    use warifu_protocol::{ClusterId, OfficerSignature, OrderCommand};
     use warifu_testkit::{NOW, Officers, name, order_body, unapproved};
 
     use super::*;

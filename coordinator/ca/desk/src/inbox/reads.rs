@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use warifu_api::{ApiError, ProblemCode};
 use warifu_client::clock::now;
 use warifu_protocol::limits::{INBOX_COMMAND_ORDERS_MAX, INBOX_ORDERS_PER_OFFICER_MAX};
-use warifu_protocol::{InboxQuery, InboxSelection, Reference, Sha256};
+use warifu_protocol::{InboxQuery, InboxSelection, InboxState, Reference, Sha256};
 
 use super::item::{Item, false_entry};
-use crate::facts::Sites;
+use crate::facts::{Fact, Sites};
 use crate::orders::{Desk, OrderError, OrderFile};
 
 /// Pages of one read: a page for every order of ten officers' full inboxes. A coordinator cannot make a read endless.
@@ -89,6 +89,25 @@ impl Inbox {
         if items.is_empty() { Err(OrderError::NotInInbox { reference: *reference }) } else { Ok(items) }
     }
 
+    /// Returns true if one of these orders waits for consents in the log. The coordinator's word only chooses the way
+    /// and the display: nodes refuse a replacement without its consents on every way.
+    pub async fn needs_logged_consents(&self, orders: &[OrderFile]) -> Result<bool, OrderError> {
+        Ok(orders.iter().any(|order| order.0.body.command.replaces_store())
+            && self.sites.client().status().await?.consent_rule.is_some_and(|rule| rule.holds))
+    }
+
+    async fn with_logged_consents(&self, mut items: Vec<Item>) -> Result<Vec<Item>, OrderError> {
+        for item in items.iter_mut().filter(|item| item.state == InboxState::Waiting) {
+            if self.needs_logged_consents(item.order.as_slice()).await? {
+                // Without facts no consent is shown, and the rest of the inbox stays readable.
+                let signed = self.sites.consents(&[item.digest]).await.ok().flatten().unwrap_or_default();
+                item.consented_by = signed.into_iter().flat_map(Fact::into_inner).collect();
+                item.consents_missing = self.desk.cluster.threshold.0.saturating_sub(item.consented_by.len() as u8);
+            }
+        }
+        Ok(items)
+    }
+
     async fn read(&self, select: InboxSelection) -> Result<Vec<Item>, OrderError> {
         let (mut query, mut items, mut seen) = (InboxQuery { select, from: 0 }, Vec::new(), BTreeSet::new());
         for _ in 0..PAGES_MAX {
@@ -97,7 +116,7 @@ impl Inbox {
                 items.push(Item::verify(&self.desk.cluster, entry, now())?);
             }
             match page.next {
-                None => return Ok(items),
+                None => return self.with_logged_consents(items).await,
                 Some(next) if next > query.from => query.from = next,
                 Some(_) => break,
             }

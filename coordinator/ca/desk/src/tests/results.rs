@@ -40,6 +40,16 @@ async fn stop_rests_on_receipts_whatever_the_facts_say() {
     assert_eq!((line.status, honest.calls(paths::ORDERS)), (Status::AlreadyDone, 1));
 }
 
+#[tokio::test]
+async fn one_coordinator_cannot_hide_a_holder_from_a_stop() {
+    let (tls, (world, [physician, _])) = (MockTls::default(), World::ready());
+    let holders = Holders::Named(vec![CredentialRef::Holder(world.credential(physician.credential).holder)]);
+    let hiding = Coordinator::of(&world, &tls).with(|script| script.store = World::founded().store);
+    let desk = desk(&world, &tls, &[&hiding, &Coordinator::of(&world, &tls)]);
+    let batch = desk.plan_batch(BatchRequest::Revoke { holders, reason: None }, &Silent).await.expect("a plan");
+    assert_eq!((batch.lines[0].status, batch.lines[0].credential), (Status::Planned, Some(physician.credential)));
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn thousand_changes_need_eight_calls_beside_their_orders() {
     let (tls, world) = (MockTls::default(), World::founded());

@@ -58,8 +58,13 @@ pub async fn has_licence(
 #[must_use]
 pub fn placement(application: &Application, row: &HolderRow, now: UnixMillis) -> (Task, Vec<Doubt>) {
     let card = application.binding.card;
+    // Only the name in kanji links the signer to the holder without the registrar's word.
+    let is_new_card_of_unnamed = row.kanji.is_none() && row.certificate.is_some() && !has_card(row, card);
     let found = [
-        (Doubt::HolderUncertain, row.holder != application.holder() && row.certificate.is_none()),
+        (
+            Doubt::HolderUncertain,
+            is_new_card_of_unnamed || (row.holder != application.holder() && row.certificate.is_none()),
+        ),
         (Doubt::NameDiffers, row.kanji.as_ref().is_some_and(|name| !application.has_name(name))),
         (Doubt::LatinNameDiffers, !has_latin_name(row, application)),
         (Doubt::CredentialSuspended, row.state == CredentialState::Suspended || row.suspended_cards.contains(&card)),

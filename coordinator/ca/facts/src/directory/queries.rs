@@ -1,5 +1,7 @@
 //! The queries, with their paging and retries.
 
+use std::time::Duration;
+
 use warifu_api::retry::patiently;
 use warifu_api::{ApiClient, ApiError, ProblemCode};
 use warifu_client::clock::now;
@@ -7,6 +9,7 @@ use warifu_protocol::directory::{
     DirectoryAnswer, DirectoryQuery, FacilityRow, HolderPage, HolderRow, LOOKUP_KEYS_MAX, Lookup, PAGE_ROWS_MAX,
     PendingRow, Search, SessionRow, TerminalRow,
 };
+use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{Blob, Name, TerminalId};
 
 use super::error::DirectoryError;
@@ -49,6 +52,25 @@ pub async fn look_up(client: &ApiClient, keys: &[Lookup]) -> Result<Vec<Vec<Hold
         }
     }
     Ok(all)
+}
+
+/// Returns the newest credential of each key, for a stop. One coordinator must not hold a stop back, so the others are
+/// asked too where it shows nothing that could sign.
+pub async fn look_up_to_stop(client: &ApiClient, keys: &[Lookup]) -> Result<Vec<Option<HolderRow>>, DirectoryError> {
+    let newest = |rows: Vec<HolderRow>| rows.into_iter().next();
+    let is_certified = |row: &HolderRow| !matches!(row.state, CredentialState::Generating | CredentialState::Generated);
+    let mut found: Vec<_> = look_up(client, keys).await?.into_iter().map(newest).collect();
+    for other in client.each().into_iter().skip(1) {
+        let open = Vec::from_iter((0..keys.len()).filter(|place| !found[*place].as_ref().is_some_and(is_certified)));
+        let keys = Vec::from_iter(open.iter().map(|place| keys[*place].clone()));
+        let Ok(Ok(rows)) = tokio::time::timeout(SECOND_OPINION_DEADLINE, look_up(&other, &keys)).await else {
+            continue;
+        };
+        for (place, rows) in open.into_iter().zip(rows) {
+            found[place] = newest(rows).filter(is_certified).or_else(|| found[place].take());
+        }
+    }
+    Ok(found)
 }
 
 /// Checks that each row has the key that it is returned for.
@@ -156,3 +178,5 @@ async fn ask(client: &ApiClient, query: &DirectoryQuery) -> Result<DirectoryAnsw
 
 /// Ten million rows. A coordinator that returns more pages never ends.
 const PAGES_MAX: usize = 10_000;
+/// A coordinator that is down delays a stop no longer than this.
+const SECOND_OPINION_DEADLINE: Duration = Duration::from_secs(3);

@@ -10,7 +10,7 @@ use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::{CredentialId, Name};
 
 use super::error::DirectoryError;
-use super::queries::look_up;
+use super::queries::{look_up, look_up_to_stop};
 
 /// A credential, named by its own identifier or by its holder's.
 ///
@@ -28,7 +28,10 @@ impl CredentialRef {
     pub async fn id(&self, connection: &Connection) -> Result<CredentialId, DirectoryError> {
         match self {
             Self::Credential(credential) => Ok(*credential),
-            Self::Holder(_) => Ok(self.row(&connection.client()?).await?.credential),
+            Self::Holder(_) => {
+                let found = look_up_to_stop(&connection.client()?, &[self.lookup()]).await?.pop().flatten();
+                Ok(found.ok_or_else(|| DirectoryError::Unknown { id: self.to_string() })?.credential)
+            }
         }
     }
 

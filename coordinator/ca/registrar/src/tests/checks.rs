@@ -187,8 +187,11 @@ async fn a_second_application_is_a_renewal_or_a_further_card_or_is_refused() {
         let row = HolderRow { kanji: Some(kanji.to_owned()), ..another_card.clone() };
         assert_eq!(placed(Some(row), true, true), Ok((Task::FurtherCard, doubts)));
     }
-    assert_eq!(placed(Some(another_card), true, true), Ok((Task::FurtherCard, vec![])));
-    assert_eq!(placed(Some(ended), true, true), Ok((renewal, vec![Doubt::CredentialSuspended])));
+    assert_eq!(placed(Some(another_card), true, true), Ok((Task::FurtherCard, vec![Doubt::HolderUncertain])));
+    assert_eq!(
+        placed(Some(ended), true, true),
+        Ok((renewal, vec![Doubt::HolderUncertain, Doubt::CredentialSuspended]))
+    );
     assert_eq!(placed(Some(another_id.clone()), true, false), Err(Reason::HolderHasCredential));
     assert_eq!(placed(Some(another_id), false, false), Ok((Task::New, vec![Doubt::HolderUncertain])));
     assert_eq!(placed(Some(HolderRow { cards: vec![other; 4], ..own.clone() }), true, true), Err(Reason::CardRefused));

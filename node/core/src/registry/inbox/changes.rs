@@ -70,7 +70,7 @@ pub(in crate::registry) fn note_consented<S: StateStore>(
     consent: &NodeSigned<Consent>,
 ) -> Result<(), StateStoreError> {
     let Some((place, mut entry)) = entries::find(state, consent.body.order)? else { return Ok(()) };
-    if !collecting(&entry, now).is_some_and(|order| matches!(order.body.command, OrderCommand::ReplaceStore { .. })) {
+    if !collecting(&entry, now).is_some_and(|order| order.body.command.replaces_store()) {
         return Ok(());
     }
     entry.objections.retain(|objection| objection.node != consent.node);
