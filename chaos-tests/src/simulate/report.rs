@@ -14,7 +14,7 @@ use super::invariants::Invariants;
 use super::plan::{Focus, Plan};
 use super::run::Outcome;
 use super::timeline::Timeline;
-use crate::command::{Outcome, commit};
+use crate::command::{self, Outcome as _, commit};
 use crate::plot::{escaped, page};
 
 #[derive(Clone, Debug, Default, Serialize)]
@@ -230,7 +230,7 @@ impl Report {
     }
 }
 
-impl Outcome for Report {
+impl command::Outcome for Report {
     fn passes(&self) -> bool {
         self.failures.is_empty() && self.same_twice != Some(false)
     }

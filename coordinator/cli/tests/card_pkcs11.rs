@@ -17,7 +17,7 @@ use warifu_client::keys::{OfficerKey, OfficerKeyError, OfficerKeyFile, Passphras
 use warifu_protocol::{ClusterId, ObjectVersion, OfficerRole, OrderBody, OrderCommand, OrderId, UnixMillis};
 
 use crate::support::softhsm::{
-    CardKey, KeyNames, SoftHsm, USER_PIN, must_certify, must_certify_for, must_hide_public_keys, must_make_p384,
+    self, CardKey, KeyNames, SoftHsm, USER_PIN, must_certify, must_certify_for, must_hide_public_keys, must_make_p384,
     must_make_p384_called, must_make_rsa, must_make_rsa_called, pin, with_softhsm,
 };
 

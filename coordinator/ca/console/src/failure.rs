@@ -38,6 +38,11 @@ impl Failure {
         Self { status: StatusCode::GONE, text, cause: None }
     }
 
+    /// An error of another project's library, which has no translation.
+    pub(crate) fn other(error: impl std::error::Error + Send + Sync + 'static) -> Self {
+        std::io::Error::other(error).into()
+    }
+
     pub(crate) fn because(self, cause: &dyn std::error::Error) -> Self {
         Self { cause: Some(chain(cause)), ..self }
     }

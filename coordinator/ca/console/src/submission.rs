@@ -80,7 +80,7 @@ async fn read_fields(body: Body) -> Result<Fields, Failure> {
     let mut whole = Zeroizing::new(Vec::with_capacity(FIELDS_BYTES_MAX));
     let mut chunks = body.into_data_stream();
     while let Some(chunk) = chunks.next().await {
-        let chunk = chunk?;
+        let chunk = chunk.map_err(Failure::other)?;
         if whole.len() + chunk.len() > FIELDS_BYTES_MAX {
             return Err(too_large(Text::new("入力が長すぎます。", "The input is too long.")));
         }
@@ -119,7 +119,7 @@ async fn read_files(body: Body, boundary: String) -> Result<Submission, Failure>
     };
     let failed = |error: multer::Error| match error {
         multer::Error::StreamSizeExceeded { .. } => too_much(),
-        error => Failure::from(error),
+        error => Failure::other(error),
     };
     let mut form = Submission { fields: Fields::default(), files: Vec::new() };
     for _ in 0..=PARTS_MAX {

@@ -25,6 +25,12 @@ pub struct PeriodError {
     pub to: UnixMillis,
 }
 
+impl warifu_pages::Explain for PeriodError {
+    fn japanese(&self) -> Option<String> {
+        Some("終了日は、開始日以降にしてください。".to_owned())
+    }
+}
+
 impl Period {
     /// Checks that the period is not empty.
     pub fn new(from: UnixMillis, to: UnixMillis) -> Result<Self, PeriodError> {

@@ -3,11 +3,8 @@
 use std::path::PathBuf;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use tokio::signal::unix::{SignalKind, signal};
 use warifu_agent::gateway::{GatewayConfig, check, start};
-use warifu_client::error::chain;
 use warifu_client::hardening::harden_agent;
-use warifu_client::interrupt::interrupted;
 use warifu_daemon::{Log, Process};
 
 use crate::console::Console;

@@ -536,7 +536,7 @@ fn give_up(agent: &Agent) -> anyhow::Result<()> {
     let signed_today = || anyhow::Ok(agent.call("GET", "/v1/diagnostics", &Value::Null)?.1["signed_today"].as_u64());
     let (number, before) = (agent.next_number("dr-1")?, signed_today()?);
     let body = document("dr-1", "given-up").to_string();
-    let mut stream = agent.begin_signing(&body)?;
+    let stream = agent.begin_signing(&body)?;
     let end = Instant::now() + READY;
     // As soon as the document is on its way.
     while agent.next_number("dr-1")? == number {

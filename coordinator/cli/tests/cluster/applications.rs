@@ -1,8 +1,7 @@
 //! Applications, from the applicant's card to her first prescription, with the registrar as a process.
 
 use std::fs::{self, OpenOptions};
-use std::io::{Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 use std::time::{Duration, Instant};
@@ -179,7 +178,7 @@ async fn registrar_reports_its_health_reloads_and_stops() -> anyhow::Result<()> 
     fs::remove_file(office.files.directory.join("signature.crl"))?;
     // SQLite cannot create its journal where a directory is.
     eventually(async || Ok(fs::create_dir(office.files.directory.join("data/registrar.sqlite-journal"))?)).await?;
-    office.run.cluster.stop();
+    office.run.cluster.kill_coordinator(0);
     for reason in ["cannot be reached", "signature.crl", "store failed"] {
         shows("/readyz", 503, reason).await?;
     }

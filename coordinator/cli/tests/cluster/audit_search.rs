@@ -19,7 +19,6 @@ use warifu_protocol::audit_query::{
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{AuditEvent, Blob, Challenge, DocumentKind, SubjectFields};
 use warifu_testkit::node;
-use warifu_threshold::rsa::{KeySize, SecretKey};
 use warifu_trial::cluster::{Holder, LocalCluster, NODE_COMMAND, NewHolder, document_id};
 
 use crate::cluster::commands::{Desk, Ended};

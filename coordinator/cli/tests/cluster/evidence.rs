@@ -12,7 +12,6 @@ use warifu_node::admin::{self, AdminReply, AdminRequest};
 use warifu_node::raft::{AppliedPayload, entries_on_disk};
 use warifu_protocol::{AuditEvent, DocumentKind, LogEntry, NodeId, OrderCommand, SubjectFields};
 use warifu_testkit::{eventually, node};
-use warifu_threshold::rsa::{KeySize, SecretKey};
 use warifu_trial::cluster::{Holder, LocalCluster, NODE_COMMAND, NewHolder};
 
 use crate::cluster::commands::{Desk, Ended, words};

@@ -39,6 +39,17 @@ pub enum RegistrarError {
     Connection(#[from] ConnectionError),
 }
 
+impl warifu_pages::Explain for RegistrarError {
+    fn japanese(&self) -> Option<String> {
+        match self {
+            Self::Refused(refusal) => Some(refusal.japanese()),
+            Self::Problem(problem) => problem.japanese(),
+            Self::Unreachable { url, .. } => Some(format!("申請受付サービス（{url}）に接続できません。")),
+            Self::FalseAnswer { .. } | Self::Connection(_) => None,
+        }
+    }
+}
+
 impl RegistrarError {
     /// Classifies the error.
     #[must_use]

@@ -60,6 +60,8 @@ pub enum ConnectionError {
     Api(#[from] ApiError),
 }
 
+impl warifu_pages::Explain for ConnectionError {}
+
 impl ConnectionError {
     /// Classifies the error.
     #[must_use]

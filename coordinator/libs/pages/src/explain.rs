@@ -16,6 +16,14 @@ pub trait Explain: std::error::Error + Sized {
     }
 }
 
+impl Explain for std::io::Error {}
+
+impl Explain for warifu_protocol::NoteError {
+    fn japanese(&self) -> Option<String> {
+        Some("入力が空か、長すぎるか、表示できない文字を含んでいます。".to_owned())
+    }
+}
+
 /// Joins an error and its causes with `: `, skipping a cause that the text already ends with.
 #[must_use]
 pub fn chain(error: &dyn std::error::Error) -> String {

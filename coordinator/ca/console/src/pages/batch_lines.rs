@@ -64,7 +64,7 @@ pub(super) fn view(page: &Page, all: &[Line]) -> Markup {
             whole(&line.id),
             html! { div.name { (plain(&line.name)) } },
             state(line.status),
-            lines([line.action.as_str(), page.say(&line.detail)].into_iter().filter(|text| !text.is_empty())),
+            lines([line.action.as_str(), line.detail.get(page.language)].into_iter().filter(|text| !text.is_empty())),
         ]
     });
     html! {

@@ -303,10 +303,10 @@ async fn export_requests(app: Arc<App>, holders: Holders, job: Job) -> Result<Do
 fn zip(files: impl IntoIterator<Item = Input>) -> Result<Vec<u8>, Failure> {
     let mut archive = ZipWriter::new(Cursor::new(Vec::new()));
     for Input { name, bytes } in files {
-        archive.start_file(name, SimpleFileOptions::default())?;
+        archive.start_file(name, SimpleFileOptions::default()).map_err(Failure::other)?;
         archive.write_all(&bytes)?;
     }
-    Ok(archive.finish()?.into_inner())
+    Ok(archive.finish().map_err(Failure::other)?.into_inner())
 }
 
 /// Returns the form's files, of which there is at least one.

@@ -26,7 +26,7 @@ pub(super) fn routes() -> Router<Arc<App>> {
 
 async fn find(State(app): State<Arc<App>>, page: Page) -> Reply {
     let found = async {
-        let after = hex::decode(page.query.text("after"))?;
+        let after = hex::decode(page.query.text("after")).map_err(Failure::other)?;
         let after = (!after.is_empty()).then_some(Blob(after));
         Ok(directory::find(&app.client, &search(&page.query)?, after, ROWS_PER_PAGE).await?)
     };

@@ -74,13 +74,14 @@ async fn approve(State(app): State<Arc<App>>, Path(id): Path<String>, form: Subm
         }
         Ok(Redirect::to(&stage.job.clone().unwrap_or_else(|| offer.path())).into_response())
     })
-    .await?
+    .await
+    .map_err(Failure::other)?
 }
 
 /// Tries the passphrase once, and starts the offer's work if it opens the key.
 async fn attempt(app: &Arc<App>, offer: &Offer, stage: &mut Stage, form: Submission) -> Result<(), Failure> {
     let file = app.key_file.clone();
-    let key = tokio::task::spawn_blocking(move || open_key(&file, &form)).await??;
+    let key = tokio::task::spawn_blocking(move || open_key(&file, &form)).await.map_err(Failure::other)??;
     let (work, own) = (stage.work.take().ok_or_else(Failure::gone)?, Arc::clone(app));
     let job = app.jobs.start(offer.tab, offer.title.clone(), move |job| async move {
         let outcome = work(key, job).await;

@@ -16,7 +16,7 @@ use warifu_desk::audit::{Coverage, EventRow, HeardLog, SearchResult, Source};
 use warifu_desk::batch::{Line, Status};
 use warifu_desk::directory::{FacilityRow, HolderPage, HolderRow, PendingRow, Person, SessionRow, TerminalRow};
 use warifu_desk::inbox::Item;
-use warifu_pages::Language;
+use warifu_pages::{Language, Text};
 use warifu_protocol::audit_query::Labels;
 use warifu_protocol::health::RefreshProgress;
 use warifu_protocol::wire::{CredentialState, CrlView, NodeStatus};
@@ -225,7 +225,7 @@ fn line(number: usize) -> Line {
         credential: None,
         action,
         status,
-        detail,
+        detail: Text::untranslated(detail),
         orders: Vec::new(),
     }
 }

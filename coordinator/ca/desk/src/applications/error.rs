@@ -44,6 +44,7 @@ pub enum ApplicationError {
 impl Explain for ApplicationError {
     fn japanese(&self) -> Option<String> {
         Some(match self {
+            Self::Registrar(error) => error.japanese()?,
             Self::Order(error) => error.japanese()?,
             Self::Facts(error) => error.japanese()?,
             _ => return None,

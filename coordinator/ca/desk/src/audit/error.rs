@@ -55,6 +55,8 @@ pub enum AuditError {
     Api(#[from] ApiError),
 }
 
+impl warifu_pages::Explain for AuditError {}
+
 impl AuditError {
     /// Classifies the error.
     #[must_use]

@@ -66,6 +66,12 @@ pub struct SubmitError {
     pub error: OrderError,
 }
 
+impl warifu_pages::Explain for SubmitError {
+    fn japanese(&self) -> Option<String> {
+        self.error.japanese()
+    }
+}
+
 impl Plan {
     /// A plan of existing orders, for instance those that officers approved in files.
     #[must_use]

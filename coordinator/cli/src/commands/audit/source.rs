@@ -2,12 +2,11 @@
 
 use std::path::PathBuf;
 
-use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_client::keys::OfficerKey;
 use warifu_client::terminal::show;
 use warifu_desk::audit::{ArchiveCopy, Auditor};
-use warifu_protocol::{CredentialId, UnixMillis};
+use warifu_protocol::CredentialId;
 
 use crate::args::{CardArgs, ConnectionArgs, PassphraseArgs, RosterPinArg};
 use crate::console::Console;

@@ -204,7 +204,7 @@ async fn warn_of_namesakes(args: &EnrolArgs, holders: &[ListedHolder], console: 
     };
     let found = namesakes(&client, holders).await;
     match &found {
-        Ok(warnings) => warnings.values().for_each(|warning| console.warn(warning)),
+        Ok(warnings) => warnings.values().for_each(|warning| console.warn(warning.to_string())),
         Err(error @ DirectoryError::Indexing) => console.warn(format!("duplicate names were not checked: {error}")),
         Err(_) => {}
     }

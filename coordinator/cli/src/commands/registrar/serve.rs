@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use warifu_client::hardening::harden_agent;
-use warifu_client::interrupt::interrupted;
 use warifu_daemon::{Log, Process};
 use warifu_registrar::{Config, check, start};
 

@@ -1,8 +1,6 @@
 //! Lies about applications that take more than one altered answer, and an operator who gets ahead of an application.
 
 use std::fs;
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
 
 use anyhow::{Context as _, ensure};
 use rcgen::{PublicKeyData as _, SigningKey as _};

@@ -10,9 +10,9 @@ use warifu_document::{CanonicalForm, Canonicalization, XmlDocument, sample};
 use warifu_prescription::uri;
 use warifu_protocol::DocumentKind;
 
-use super::independent_verifiers::jdk_verdicts;
 use super::support::{Ca, PRESCRIPTION_ID, Signer, check, ed25519, problems};
 use super::tampering::replace_byte;
+use crate::support::independent::jdk_verdicts;
 
 const INCLUSIVE_11: &str = "http://www.w3.org/2006/12/xml-c14n11";
 

@@ -77,6 +77,8 @@ pub enum FileError {
     },
 }
 
+impl warifu_pages::Explain for FileError {}
+
 /// Reads a file of at most `limit` bytes.
 ///
 /// # Errors

@@ -56,6 +56,8 @@ pub enum ProveError {
     Audit(#[from] AuditError),
 }
 
+impl warifu_pages::Explain for ProveError {}
+
 /// The same entry or record in several logs. The evidence needs one of them.
 type Copies = Vec<FoundEntry>;
 

@@ -22,6 +22,8 @@ pub enum ReportError {
     Key(#[from] LocalKeyError),
 }
 
+impl warifu_pages::Explain for ReportError {}
+
 impl ReportError {
     /// Classifies the error.
     #[must_use]
