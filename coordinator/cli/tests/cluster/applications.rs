@@ -1,6 +1,7 @@
 //! Applications, from the applicant's card to her first prescription, with the registrar as a process.
 
 use std::fs::{self, OpenOptions};
+use std::io::Write as _;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};

@@ -23,7 +23,7 @@ use warifu_trial::cluster::{Holder, LocalCluster, NewHolder};
 use warifu_trial::pki::list_times;
 
 use super::relay::{Answer, Exchange, Relay};
-use super::tamper::{Lie, Trick, edit_at, tricks};
+use super::tamper::{LIE_DEADLINE, Lie, Trick, edit_at, tricks};
 use super::workflows::{Given, Truth, WORKFLOWS, Workflow};
 use crate::cluster::commands::{Desk, Ended};
 use crate::cluster::{READY, Running, running};
@@ -60,8 +60,6 @@ const SAMPLE: [(&str, &str); 9] = [
 ];
 /// Workflows that run at once. They mostly wait.
 const AT_ONCE: usize = 3;
-/// A dealer waits for minutes for a dealing that never began. A command that is ended has claimed nothing.
-const LIE_DEADLINE: Duration = Duration::from_secs(45);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_route_is_covered_and_a_sample_of_lies_ends_in_the_truth_or_an_error() -> anyhow::Result<()> {

@@ -18,7 +18,7 @@ use warifu_trial::cluster::LocalCluster;
 
 use super::office::{Office, Signed, Step};
 use super::relay::Relay;
-use super::tamper::{Lie, Trick, tricks};
+use super::tamper::{LIE_DEADLINE, Lie, Trick, tricks};
 
 /// The registrar's routes whose answers no officer acts on.
 const DISPLAY_ONLY: [&str; 3] = ["POST /v1/applications", "GET /v1/applications/{id}", "GET /v1/erasures"];
@@ -56,8 +56,45 @@ async fn every_lie_about_applications_by_or_to_the_registrar_ends_in_the_truth_o
 #[ignore = "needs some minutes"]
 async fn every_lie_about_applications_by_the_desks_coordinator_ends_in_the_truth_or_an_error() -> anyhow::Result<()> {
     let office = Office::open().await?;
-    let trial = Trial { at_registrar: Vec::new(), ..Trial::record(&office).await? };
-    trial.exhaust(&office.desk_to_coordinator).await
+    let mut trial = Trial { at_registrar: Vec::new(), ..Trial::record(&office).await? };
+    let mut to_dealer = trial.at_desk.insert(Step::Deal, Vec::new()).unwrap_or_default();
+    to_dealer.retain(|(relay, _)| relay.url() == office.desk_to_coordinator.url());
+    let to_dealer = to_dealer.into_iter().map(|(_, trick)| trick).collect();
+    tokio::try_join!(trial.exhaust(&office.desk_to_coordinator), lie_to_dealers(to_dealer)).map(drop)
+}
+
+/// An abandoned dealing blocks its application until the nodes give it up, so the lies after it need a new cluster.
+async fn lie_to_dealers(mut tricks: Vec<Trick>) -> anyhow::Result<()> {
+    let mut outcomes = BTreeMap::new();
+    while !tricks.is_empty() {
+        let office = &Office::open().await?;
+        let mut trial =
+            Trial { office, at_desk: BTreeMap::new(), at_registrar: Vec::new(), finished: Vec::new(), outcomes };
+        let mut signed = office.apply(&[Step::Accept]).await?;
+        while let Some(trick) = tricks.pop() {
+            let honest = orders(&eventually(async || office.prepare(Step::Deal, &signed).await).await?);
+            let telling = trial.tell(Step::Deal, &signed, &office.desk_to_coordinator, &trick, &honest);
+            let has_signed =
+                tokio::time::timeout(LIE_DEADLINE, telling).await.ok().transpose().context(trick.to_string())?;
+            office.desk_to_coordinator.be_honest();
+            trial.count("still waiting", has_signed.is_none());
+            if has_signed == Some(false) {
+                continue;
+            }
+            let seen = office.seen_by_ca(&signed)?;
+            if !office.has_result(Step::Deal, &signed).await? {
+                ensure!(seen.is_empty(), "{trick}: the CA got a CSR without a key");
+                break;
+            }
+            for step in [Step::Deal, Step::Install, Step::Bind] {
+                office.complete(step, &signed).await.context(trick.to_string())?;
+            }
+            judge(office, &signed).await.context(trick.to_string())?;
+            signed = office.apply(&[Step::Accept]).await?;
+        }
+        outcomes = trial.outcomes;
+    }
+    Ok(writeln!(std::io::stderr(), "false answers to the dealer: {outcomes:?}")?)
 }
 
 struct Trial<'a> {

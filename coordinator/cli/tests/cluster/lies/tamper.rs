@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Duration;
 
 use serde_json::Value;
 
@@ -12,6 +13,8 @@ use super::relay::{Answer, Exchange, Forward, Relay, Request};
 
 /// Calls of one route in one run that get lies. Further ones only poll.
 const CALLS_MAX: usize = 4;
+/// A dealer waits for minutes for a dealing that never began. A command that is ended has claimed nothing.
+pub(super) const LIE_DEADLINE: Duration = Duration::from_secs(45);
 
 /// A false answer. A field is a JSON pointer in which `*` stands for every element of an array.
 #[derive(Clone, PartialEq, Eq, Debug)]
