@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 LICENCE_FILE = re.compile(r"(?!.*\.rs$)(licen[cs]e|copying|copyright|notice|unlicense)", re.IGNORECASE)
 # What these directories hold is not linked, and SQLCipher is an unused alternative to SQLite.
 UNLINKED = {"tests", "examples", "benches", "sqlcipher"}
