@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use warifu_protocol::facts::Answers;
-use warifu_protocol::{Consent, NodeId, NodeSigned};
+use warifu_protocol::{Consent, ConsentRule, NodeId, NodeSigned};
 
 /// The nodes' answers to a query of facts. The client counts them itself.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
@@ -30,4 +30,11 @@ pub struct RosterConsentsAnswer {
     pub consents: Vec<NodeSigned<Consent>>,
     /// The value of `after` for the next page; absent after the last.
     pub next: Option<u64>,
+}
+
+/// The consent rule as the coordinator last read it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ConsentRuleAnswer {
+    /// Absent until enough nodes report it.
+    pub rule: Option<ConsentRule>,
 }

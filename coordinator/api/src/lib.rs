@@ -32,7 +32,7 @@ pub use client::{ApiClient, ApiClientConfig, ApiError, Proxy, ProxyError, retry}
 pub use crls::{
     ActiveCrl, CrlDetailsAnswer, CrlDetailsQuery, CrlPieceAnswer, RefusedCrl, RevocationsAnswer, RevocationsBody,
 };
-pub use facts::{FactsAnswer, FactsFailure, RosterConsentsAnswer};
+pub use facts::{ConsentRuleAnswer, FactsAnswer, FactsFailure, RosterConsentsAnswer};
 pub use holders::{CardShown, HolderCredential};
 pub use inbox::InboxChanged;
 pub use messages::*;
@@ -42,5 +42,5 @@ pub use problem::{PROBLEM_CONTENT_TYPE, PROBLEM_TYPE_PREFIX, Problem};
 pub use problem_code::ProblemCode;
 pub use suites::SuiteReport;
 pub use tls_key::read_tls_key;
-pub use version::{API_VERSION, API_VERSION_HEADER, ApiVersion};
+pub use version::{API_VERSION, API_VERSION_HEADER, ApiVersion, INTERFACE_VERSION, InterfaceVersion};
 pub use views::{AuthenticatorView, CredentialEvent, CredentialView, PendingView};

@@ -379,9 +379,6 @@ pub struct StatusAnswer {
     /// The progress of background refreshes, if enough nodes report it. Since interface version 3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refresh: Option<warifu_protocol::health::RefreshProgress>,
-    /// Whether replacing a store needs the consent of t sites, if enough nodes report it. Since interface version 4.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub consent_rule: Option<warifu_protocol::ConsentRule>,
     /// Every node of the roster.
     pub nodes: Vec<NodeReport>,
 }

@@ -57,6 +57,8 @@ pub const OBJECT_VERSION: &str = "/v1/objects/{kind}/{id}/version";
 pub const ROSTER: &str = "/v1/roster";
 /// `GET` (ca, operations, auditor): the sites' consents to the replacements among those orders; query `after`, a revision.
 pub const ROSTER_CONSENTS: &str = "/v1/roster/consents";
+/// `GET`: whether replacing a store needs the consent of t sites.
+pub const CONSENT_RULE: &str = "/v1/consent-rule";
 /// `POST` a `FactQuery` (ca, operations, auditor): the nodes' signed answers to questions.
 pub const FACTS: &str = "/v1/facts";
 /// `GET` (ca, operations, auditor): the current officers, and the policy that sets how many approvals an order needs.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
-use warifu_api::{ApiVersion, CardShown, HolderCredential, Problem, ProblemCode};
+use warifu_api::{CardShown, HolderCredential, InterfaceVersion, Problem, ProblemCode};
 use warifu_pki::{Certificate, named_issuers, serial_digest};
 use warifu_protocol::limits::INTERMEDIATES_MAX;
 use warifu_protocol::wire::{CredentialSelector, CredentialView, HolderView, Read, View};
@@ -27,7 +27,7 @@ use crate::signing::read_problem;
 pub(super) async fn credential_by_card(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
-    Extension(version): Extension<ApiVersion>,
+    Extension(version): Extension<InterfaceVersion>,
     body: UnreadBody,
 ) -> Result<Json<HolderCredential>, ProblemResponse> {
     let Received { value: shown, .. } = body.json::<CardShown>(&app, &caller.client).await?;
@@ -50,7 +50,7 @@ pub(super) async fn credential_by_card(
 pub(super) async fn credential_of_holder(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
-    Extension(version): Extension<ApiVersion>,
+    Extension(version): Extension<InterfaceVersion>,
     Path(holder): Path<String>,
 ) -> Result<Json<HolderCredential>, ProblemResponse> {
     let holder: Name = holder.parse().map_err(|error| malformed(format!("{error}")))?;
@@ -110,9 +110,9 @@ fn is_card_of(card: &Certificate, credential: &CredentialView) -> bool {
         .any(|known| known == card.hash())
 }
 
-fn seen(view: CredentialView, version: ApiVersion) -> HolderCredential {
+fn seen(view: CredentialView, version: InterfaceVersion) -> HolderCredential {
     let certificate = view.certificate.and_then(|der| Certificate::parse(der.as_slice()).ok());
-    let described = certificate.as_ref().filter(|_| version >= ApiVersion::V3);
+    let described = certificate.as_ref().filter(|_| version >= InterfaceVersion::V3);
     HolderCredential {
         credential: view.credential,
         holder: view.holder,

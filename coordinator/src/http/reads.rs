@@ -6,9 +6,9 @@ use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use warifu_api::limits::{CREDENTIALS_PAGE_DEFAULT, CREDENTIALS_PAGE_MAX};
 use warifu_api::{
-    ApiVersion, CeremonyAnswer, CredentialAnswer, CredentialEvent, CredentialView, CredentialsAnswer, CredentialsQuery,
-    CrlsAnswer, CsrAnswer, HistoryAnswer, OfficersAnswer, Problem, ProblemCode, RevocationsAnswer, RevocationsBody,
-    RosterAnswer, VersionAnswer,
+    CeremonyAnswer, CredentialAnswer, CredentialEvent, CredentialView, CredentialsAnswer, CredentialsQuery, CrlsAnswer,
+    CsrAnswer, HistoryAnswer, InterfaceVersion, OfficersAnswer, Problem, ProblemCode, RevocationsAnswer,
+    RevocationsBody, RosterAnswer, VersionAnswer,
 };
 use warifu_pki::Certificate;
 use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
@@ -28,7 +28,7 @@ use crate::signing::{csr, read_problem};
 pub(super) async fn credentials(
     State(app): State<Arc<App>>,
     _: Caller<Reader>,
-    Extension(version): Extension<ApiVersion>,
+    Extension(version): Extension<InterfaceVersion>,
     query: Result<Query<CredentialsQuery>, axum::extract::rejection::QueryRejection>,
 ) -> Result<Json<CredentialsAnswer>, ProblemResponse> {
     let Query(query) = query.map_err(|error| malformed(error.body_text()))?;
@@ -56,7 +56,7 @@ pub(super) async fn credentials(
 pub(super) async fn credential(
     State(app): State<Arc<App>>,
     _: Caller<Reader>,
-    Extension(version): Extension<ApiVersion>,
+    Extension(version): Extension<InterfaceVersion>,
     Path(credential): Path<String>,
 ) -> Result<Json<CredentialAnswer>, ProblemResponse> {
     let mut credential = app.views.credential(parse_id(&credential)?).await?;
@@ -70,7 +70,7 @@ pub(super) async fn credential(
 pub(super) async fn credential_history(
     State(app): State<Arc<App>>,
     _: Caller<Reader>,
-    Extension(version): Extension<ApiVersion>,
+    Extension(version): Extension<InterfaceVersion>,
     Path(credential): Path<String>,
 ) -> Result<Json<HistoryAnswer>, ProblemResponse> {
     let credential = parse_id(&credential)?;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::{Extension, Json};
-use warifu_api::{ApiVersion, NodeReport, Problem, RsaKeysAtSites, StatusAnswer};
+use warifu_api::{ConsentRuleAnswer, InterfaceVersion, NodeReport, Problem, RsaKeysAtSites, StatusAnswer};
 use warifu_protocol::health::RefreshProgress;
 
 use super::app::App;
@@ -18,10 +18,10 @@ use crate::readiness::Probe;
 pub(super) async fn status(
     State(app): State<Arc<App>>,
     _: Caller<Anyone>,
-    Extension(version): Extension<ApiVersion>,
+    Extension(version): Extension<InterfaceVersion>,
 ) -> Result<Json<StatusAnswer>, ProblemResponse> {
     let readiness = app.readiness();
-    let is_v3 = version >= ApiVersion::V3;
+    let is_v3 = version >= InterfaceVersion::V3;
     let facts = &app.nodes.facts;
     let now = app.nodes.clock.now();
     let probes = app.nodes.probes.lock().clone();
@@ -56,16 +56,22 @@ pub(super) async fn status(
         threshold: facts.threshold.0,
         signers_ready: readiness.signers.len() as u64,
         reasons: readiness.no_signature,
-        login_reasons: (version >= ApiVersion::V2).then_some(readiness.no_login),
-        refused_to_some: (version >= ApiVersion::V2).then_some(readiness.refused_to_some),
+        login_reasons: (version >= InterfaceVersion::V2).then_some(readiness.no_login),
+        refused_to_some: (version >= InterfaceVersion::V2).then_some(readiness.refused_to_some),
         rsa_keys: rsa_keys
-            .filter(|_| version >= ApiVersion::V2)
+            .filter(|_| version >= InterfaceVersion::V2)
             .map(|keys| keys.into_iter().map(|(sites, keys)| RsaKeysAtSites { sites, keys }).collect()),
-        tree_signatures: (version >= ApiVersion::V2).then_some(app.nodes.take_tree_signatures()),
+        tree_signatures: (version >= InterfaceVersion::V2).then_some(app.nodes.take_tree_signatures()),
         suites: is_v3.then_some(readiness.suites),
         warnings: is_v3.then_some(readiness.warnings),
         refresh: RefreshProgress::attested(refreshes, facts.liars).filter(|_| is_v3).cloned(),
-        consent_rule: app.nodes.consent_rule.lock().clone().filter(|_| version >= ApiVersion::V4),
         nodes,
     }))
+}
+
+/// Returns whether replacing a store needs the consent of t sites.
+#[utoipa::path(get, path = "/v1/consent-rule", tag = "status",
+    responses((status = 200, body = ConsentRuleAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+pub(super) async fn consent_rule(State(app): State<Arc<App>>, _: Caller<Anyone>) -> Json<ConsentRuleAnswer> {
+    Json(ConsentRuleAnswer { rule: app.nodes.consent_rule.lock().clone() })
 }

@@ -11,7 +11,8 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 use warifu_api::{
-    API_VERSION, API_VERSION_HEADER, ApiClient, ApiClientConfig, ApiError, SignBody, SignResult, StopReportState, paths,
+    API_VERSION_HEADER, ApiClient, ApiClientConfig, ApiError, INTERFACE_VERSION, SignBody, SignResult, StopReportState,
+    paths,
 };
 use warifu_protocol::wire::ObjectRef;
 use warifu_protocol::{CredentialId, OrderId, SessionId, StopId};
@@ -82,7 +83,7 @@ async fn answer_all(
                     head.push(line);
                 }
                 stream.read_exact(&mut vec![0; length]).await.expect("a body");
-                let version = format!("{API_VERSION_HEADER}: {}", API_VERSION.number());
+                let version = format!("{API_VERSION_HEADER}: {}", INTERFACE_VERSION.number());
                 assert!(
                     head.iter().any(|line| line.trim().eq_ignore_ascii_case(&version)),
                     "the client asks for the newest version: {head:?}"

@@ -47,6 +47,7 @@ const ROUTES: [(&str, &str, &str, u16); 35] = [
     ("post", paths::AUDIT, "pcoa", 400),
     ("get", paths::STOP, "pcoa", 404),
     ("get", paths::STATUS, "pcoa", 200),
+    ("get", paths::CONSENT_RULE, "pcoa", 200),
     ("get", paths::OPENAPI, "pcoa", 200),
 ];
 

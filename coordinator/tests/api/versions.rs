@@ -1,7 +1,7 @@
 //! Responses to clients of each interface version.
 
 use serde_json::Value;
-use warifu_api::{API_VERSION, API_VERSION_HEADER, paths};
+use warifu_api::{API_VERSION_HEADER, INTERFACE_VERSION, paths};
 
 use super::support::{Answer, must_signing_fixture};
 
@@ -21,8 +21,8 @@ async fn new_fields_go_only_to_callers_that_ask_for_them() {
     let caller = fixture.caller("watch");
     let status =
         async |version: &str| caller.get_with(paths::STATUS, &format!("{API_VERSION_HEADER}: {version}")).await;
-    let newest = API_VERSION.number();
-    let knows_rule = async || Ok(fixture.client("watch").status().await?.consent_rule.is_some_and(|rule| rule.holds));
+    let newest = INTERFACE_VERSION.number();
+    let knows_rule = async || Ok(fixture.client("watch").consent_rule().await?.is_some_and(|rule| rule.holds));
     warifu_testkit::until("the coordinator knows the consent rule", knows_rule).await.unwrap();
     let unasked = caller.get(paths::STATUS).await;
     assert_eq!(fields(&unasked), FIRST_STATUS);
@@ -35,7 +35,6 @@ async fn new_fields_go_only_to_callers_that_ask_for_them() {
         assert!(fields(&answer).contains(&"login_reasons".to_owned()), "{answer:?}");
         assert!(answer.head.contains(&format!("{API_VERSION_HEADER}: {given}")), "{}", answer.head);
         let body = String::from_utf8_lossy(&answer.body);
-        assert_eq!(body.contains("consent_rule"), given >= 4);
         for field in ["suites", "warnings", "clock_wrong", "lag_millis"] {
             assert_eq!(body.contains(field), given >= 3, "{field} in version {given}");
         }

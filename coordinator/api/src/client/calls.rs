@@ -9,8 +9,8 @@ use warifu_protocol::facts::FactQuery;
 use warifu_protocol::limits::{CRL_CHUNK_BYTES, CRL_UPLOAD_MILLIS_MAX, CRLS_MAX, ROSTER_CONSENTS_PER_REPLY_MAX};
 use warifu_protocol::wire::{CeremonyView, ObjectRef, SessionView};
 use warifu_protocol::{
-    CardClosing, CeremonyId, Consent, CredentialId, DealingView, ImportPacket, Name, NodeId, NodeSigned, ObjectVersion,
-    OpenSession, Order, OrderId, SessionClosing, SessionId, SessionOpening, SignedEnquiry, StopId,
+    CardClosing, CeremonyId, Consent, ConsentRule, CredentialId, DealingView, ImportPacket, Name, NodeId, NodeSigned,
+    ObjectVersion, OpenSession, Order, OrderId, SessionClosing, SessionId, SessionOpening, SignedEnquiry, StopId,
 };
 
 use super::error::ApiError;
@@ -23,8 +23,8 @@ use crate::messages::{
     VersionAnswer,
 };
 use crate::{
-    ActiveCrl, CardShown, CredentialEvent, CredentialView, CrlDetailsAnswer, CrlPieceAnswer, FactsAnswer,
-    HolderCredential, OfficersAnswer, RevocationsAnswer, RevocationsBody, RosterConsentsAnswer, paths,
+    ActiveCrl, CardShown, ConsentRuleAnswer, CredentialEvent, CredentialView, CrlDetailsAnswer, CrlPieceAnswer,
+    FactsAnswer, HolderCredential, OfficersAnswer, RevocationsAnswer, RevocationsBody, RosterConsentsAnswer, paths,
 };
 
 /// # Errors
@@ -190,6 +190,14 @@ impl ApiClient {
             after = next;
         }
         Ok(consents)
+    }
+
+    /// Reads the consent rule, unverified. Returns `None` if the coordinator does not know it or predates version 4.
+    pub async fn consent_rule(&self) -> Result<Option<ConsentRule>, ApiError> {
+        match self.get::<ConsentRuleAnswer>(paths::CONSENT_RULE).await {
+            Err(ApiError::Problem(problem)) if problem.status == 404 => Ok(None),
+            answer => Ok(answer?.rule),
+        }
     }
 
     /// Relays questions to the nodes. The caller must count their answers with [`FactQuery::tally`]. Coordinators before

@@ -24,7 +24,7 @@ use super::failover::{Outcome, ask_each, resend};
 use super::proxy::Proxy;
 use super::tls;
 use crate::limits::ANSWER_BYTES_MAX;
-use crate::{API_VERSION, API_VERSION_HEADER, Problem, lenient};
+use crate::{API_VERSION_HEADER, INTERFACE_VERSION, Problem, lenient};
 
 type Exchange<'a> = Pin<Box<dyn Future<Output = Outcome> + Send + 'a>>;
 type Pool = Client<HttpsConnector<Connector>, Full<Bytes>>;
@@ -216,7 +216,7 @@ impl ApiClient {
                     .method(method.clone())
                     .uri(&url)
                     .header(ACCEPT, "application/json")
-                    .header(API_VERSION_HEADER, API_VERSION.number());
+                    .header(API_VERSION_HEADER, INTERFACE_VERSION.number());
                 if let Some(content_type) = content_type {
                     request = request.header(CONTENT_TYPE, content_type);
                 }

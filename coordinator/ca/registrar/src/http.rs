@@ -21,7 +21,7 @@ use utoipa::openapi::{Content, Ref, RefOr, ResponseBuilder};
 use utoipa::{IntoResponses, OpenApi, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
-use warifu_api::{API_VERSION_HEADER, ApiVersion, PROBLEM_CONTENT_TYPE, Problem, ProblemCode};
+use warifu_api::{API_VERSION_HEADER, InterfaceVersion, PROBLEM_CONTENT_TYPE, Problem, ProblemCode};
 use warifu_application::{
     Dossier, DossierPage, ErasurePage, HolderAnswer, KeyTerms, Licence, ORIGINALS_MAX, Originals, OriginalsQuery,
     Reason, Refusal, SignedDecision, Stage, Standing, Submission,
@@ -98,7 +98,7 @@ async fn submit(
         // The particulars may quote the application.
         tracing::info!(%portal, code = refusal.reason.code(), "refused an application");
     }
-    let version = headers.get(API_VERSION_HEADER).and_then(ApiVersion::asked_for).unwrap_or(ApiVersion::V1);
+    let version = headers.get(API_VERSION_HEADER).and_then(InterfaceVersion::asked_for).unwrap_or(InterfaceVersion::V1);
     outcome.map(Json).map_err(|failure| failure.response(version))
 }
 
@@ -289,12 +289,12 @@ struct ProblemBody {
 
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
-        self.response(ApiVersion::V1)
+        self.response(InterfaceVersion::V1)
     }
 }
 
 impl Failure {
-    fn response(self, version: ApiVersion) -> Response {
+    fn response(self, version: InterfaceVersion) -> Response {
         let (problem, refusal) = match self {
             Self::Refused(refusal) => {
                 let Refusal { reason, particulars } = &refusal;
@@ -310,7 +310,7 @@ impl Failure {
         };
         let status = StatusCode::from_u16(problem.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         let ja = refusal.as_ref().map(Refusal::japanese);
-        let refusal = refusal.filter(|_| version >= ApiVersion::V4);
+        let refusal = refusal.filter(|_| version >= InterfaceVersion::V4);
         (status, [(CONTENT_TYPE, PROBLEM_CONTENT_TYPE)], Json(ProblemBody { problem, ja, refusal })).into_response()
     }
 }

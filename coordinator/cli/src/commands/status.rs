@@ -16,14 +16,25 @@ use crate::console::{Console, table};
 /// The most node messages that are shown, so that the output fits on one screen.
 const REMARKS_MAX: usize = 8;
 
+/// The JSON output.
+#[derive(serde::Serialize)]
+struct Output<'a> {
+    #[serde(flatten)]
+    status: &'a StatusAnswer,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    consent_rule: Option<&'a ConsentRule>,
+}
+
 /// Prints the status that a coordinator reports. Returns true if signing is possible.
 pub(crate) async fn run(connection: &ConnectionArgs, console: Console) -> Result<bool, ConnectionError> {
-    let status = connection.client()?.status().await?;
-    console.data(&status, || text(&status));
+    let client = connection.client()?;
+    let (status, consent_rule) = (client.status().await?, client.consent_rule().await?);
+    let consent_rule = consent_rule.as_ref();
+    console.data(&Output { status: &status, consent_rule }, || text(&status, consent_rule));
     Ok(status.reasons.is_empty())
 }
 
-fn text(status: &StatusAnswer) -> String {
+fn text(status: &StatusAnswer, rule: Option<&ConsentRule>) -> String {
     let header = [
         "node",
         "state",
@@ -42,7 +53,7 @@ fn text(status: &StatusAnswer) -> String {
         table(header, status.nodes.iter().map(row)),
     ];
     lines.extend(remarks(&status.nodes));
-    lines.push(consent_rule(status.consent_rule.as_ref(), status.threshold));
+    lines.push(consent_rule(rule, status.threshold));
     lines.push(match status.reasons.as_slice() {
         [] if status.signers_ready < u64::from(status.threshold) => format!(
             "signing is possible in sessions that are already open; for new sessions, {} nodes are ready and {} are \
@@ -177,6 +188,10 @@ mod tests {
 
     use super::*;
 
+    fn text(status: &StatusAnswer) -> String {
+        super::text(status, None)
+    }
+
     fn answer(reasons: &[&str], stale: usize) -> StatusAnswer {
         let nodes = (1..=5).filter_map(NodeId::new).map(|node| {
             let status = NodeStatus {
@@ -223,7 +238,6 @@ mod tests {
             tree_signatures: None,
             suites: None,
             refresh: None,
-            consent_rule: None,
             warnings: None,
             nodes: nodes.collect(),
         }
@@ -313,7 +327,7 @@ mod tests {
             (None, "NOT KNOWN"),
         ] {
             let consent_rule = holds.map(|holds| ConsentRule { holds, demanded_by: Vec::from_iter(NodeId::new(2)) });
-            let said = text(&StatusAnswer { consent_rule, ..answer(&[], 0) });
+            let said = super::text(&answer(&[], 0), consent_rule.as_ref());
             assert!(said.contains(words), "{said}");
             assert_eq!(said.contains("two security officers can collect every key"), holds != Some(true), "{said}");
         }

@@ -181,7 +181,6 @@ mod tests {
             tree_signatures: None,
             suites: None,
             refresh: None,
-            consent_rule: None,
             warnings: None,
             nodes,
         }

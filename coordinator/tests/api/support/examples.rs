@@ -61,6 +61,7 @@ pub fn bodies() -> Vec<(&'static str, &'static str, Side, Vec<Value>)> {
         ("get", paths::CRLS, Side::Answer, of::<api::CrlsAnswer>()),
         ("get", paths::ROSTER, Side::Answer, of::<api::RosterAnswer>()),
         ("get", paths::ROSTER_CONSENTS, Side::Answer, of::<api::RosterConsentsAnswer>()),
+        ("get", paths::CONSENT_RULE, Side::Answer, of::<api::ConsentRuleAnswer>()),
         ("post", paths::FACTS, Side::Body, of::<warifu_protocol::facts::FactQuery>()),
         ("post", paths::FACTS, Side::Answer, of::<api::FactsAnswer>()),
         ("get", paths::OFFICERS, Side::Answer, of::<api::OfficersAnswer>()),

@@ -125,7 +125,6 @@ fn overview_of(cluster: &ClusterRecord, rows: usize) -> Overview {
         tree_signatures: None,
         suites: Some(vec![SuiteReport { suite: "rsa".to_owned(), keys, keys_unable: 0, reserve, reasons: Vec::new() }]),
         warnings: None,
-        consent_rule: None,
         refresh: Some(RefreshProgress {
             due: rows as u64 / 3,
             rsa_due: rows as u64 / 3,

@@ -93,7 +93,7 @@ impl Inbox {
     /// and the display: nodes refuse a replacement without its consents on every way.
     pub async fn needs_logged_consents(&self, orders: &[OrderFile]) -> Result<bool, OrderError> {
         Ok(orders.iter().any(|order| order.0.body.command.replaces_store())
-            && self.sites.client().status().await?.consent_rule.is_some_and(|rule| rule.holds))
+            && self.sites.client().consent_rule().await?.is_some_and(|rule| rule.holds))
     }
 
     async fn with_logged_consents(&self, mut items: Vec<Item>) -> Result<Vec<Item>, OrderError> {

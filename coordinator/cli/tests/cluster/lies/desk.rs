@@ -30,7 +30,7 @@ use crate::cluster::{READY, Running, running};
 
 /// The coordinator's routes that no workflow calls, each with the reason why it needs no lies here.
 const OTHER_ROUTES: [(&[&str], &str); 5] = [
-    (&[paths::SESSIONS, paths::CRLS, paths::OFFICERS, paths::OPENAPI], "display only"),
+    (&[paths::SESSIONS, paths::CRLS, paths::OFFICERS, paths::CONSENT_RULE, paths::OPENAPI], "display only"),
     (&[paths::OBJECT_VERSION], "used only where the result is called unverified"),
     (&[paths::ROSTER_CONSENTS], "forged in the tests of `warifu_desk::facts`, as it needs a replaced store"),
     (&[paths::AUDIT], "each node signs its answer, and nothing changes"),

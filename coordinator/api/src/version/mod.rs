@@ -2,7 +2,7 @@
 //!
 //! Clients of the first release refuse a response with an unknown field or value. The coordinator therefore sends
 //! additions only to clients that ask for them with the header [`API_VERSION_HEADER`]. Without the header, the response
-//! has exactly the form of the first release. [`ApiClient`](crate::ApiClient) always asks for [`API_VERSION`] and
+//! has exactly the form of the first release. [`ApiClient`](crate::ApiClient) always asks for [`INTERFACE_VERSION`] and
 //! ignores what it does not know. New paths, new optional request fields and new problem codes need no new version.
 //!
 //! **A new response field** is an `Option` that is omitted when absent, and the handler sets it for clients that know
@@ -11,9 +11,12 @@
 //! response. **A new value** of a closed set goes to clients that know its version; the others get the nearest value
 //! that they know.
 //!
+//! A released Rust type gains a field or variant only if it is `#[non_exhaustive]`. Otherwise the addition gets a path
+//! or a type of its own.
+//!
 //! ```
 //! use serde::{Deserialize, Serialize};
-//! use warifu_api::ApiVersion;
+//! use warifu_api::InterfaceVersion;
 //!
 //! #[derive(Serialize, Deserialize)]
 //! struct VersionAnswer {
@@ -23,16 +26,19 @@
 //!     changed: Option<u64>,
 //! }
 //!
-//! // In the coordinator a handler has `Extension(version): Extension<ApiVersion>` among its arguments.
-//! fn answer(version: ApiVersion) -> VersionAnswer {
-//!     VersionAnswer { version: 4, changed: (version >= ApiVersion::V2).then_some(1_767_225_600_000) }
+//! // In the coordinator a handler has `Extension(version): Extension<InterfaceVersion>` among its arguments.
+//! fn answer(version: InterfaceVersion) -> VersionAnswer {
+//!     VersionAnswer { version: 4, changed: (version >= InterfaceVersion::V2).then_some(1_767_225_600_000) }
 //! }
 //!
-//! assert_eq!(serde_json::to_string(&answer(ApiVersion::V1))?, r#"{"version":4}"#);
-//! assert_eq!(serde_json::to_string(&answer(ApiVersion::V2))?, r#"{"version":4,"changed":1767225600000}"#);
+//! assert_eq!(serde_json::to_string(&answer(InterfaceVersion::V1))?, r#"{"version":4}"#);
+//! assert_eq!(serde_json::to_string(&answer(InterfaceVersion::V2))?, r#"{"version":4,"changed":1767225600000}"#);
 //! # Ok::<(), serde_json::Error>(())
 //! ```
 
+mod closed;
+
+pub use closed::{API_VERSION, ApiVersion};
 use http::HeaderValue;
 
 /// The header with which a client asks for a version of the interface, a number from 1. The response names the version
@@ -41,11 +47,12 @@ use http::HeaderValue;
 pub const API_VERSION_HEADER: &str = "warifu-api-version";
 
 /// The newest version, which [`ApiClient`](crate::ApiClient) asks for.
-pub const API_VERSION: ApiVersion = ApiVersion::V4;
+pub const INTERFACE_VERSION: InterfaceVersion = InterfaceVersion::V4;
 
 /// A version of the interface. Later ones are greater.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum ApiVersion {
+#[non_exhaustive]
+pub enum InterfaceVersion {
     /// The version of the first release.
     V1,
     /// Responses may have more fields and values than in the first release.
@@ -56,7 +63,7 @@ pub enum ApiVersion {
     V4,
 }
 
-impl ApiVersion {
+impl InterfaceVersion {
     /// Returns the version for this header value, or `None` if the value is not a number from 1.
     #[must_use]
     pub fn asked_for(header: &HeaderValue) -> Option<Self> {
@@ -100,13 +107,13 @@ mod tests {
     #[test]
     fn a_caller_gets_the_version_that_it_asks_for_or_the_newest_that_is_known() {
         let table = [
-            ("1", Some(ApiVersion::V1)),
-            ("2", Some(ApiVersion::V2)),
-            ("02", Some(ApiVersion::V2)),
-            ("3", Some(ApiVersion::V3)),
-            ("4", Some(ApiVersion::V4)),
-            ("5", Some(ApiVersion::V4)),
-            ("99999999999999999999999", Some(ApiVersion::V4)),
+            ("1", Some(InterfaceVersion::V1)),
+            ("2", Some(InterfaceVersion::V2)),
+            ("02", Some(InterfaceVersion::V2)),
+            ("3", Some(InterfaceVersion::V3)),
+            ("4", Some(InterfaceVersion::V4)),
+            ("5", Some(InterfaceVersion::V4)),
+            ("99999999999999999999999", Some(InterfaceVersion::V4)),
             ("0", None),
             ("", None),
             ("-1", None),
@@ -118,14 +125,20 @@ mod tests {
         ];
         for (value, expected) in table {
             assert_eq!(
-                ApiVersion::asked_for(&HeaderValue::from_bytes(value.as_bytes()).expect("a header")),
+                InterfaceVersion::asked_for(&HeaderValue::from_bytes(value.as_bytes()).expect("a header")),
                 expected,
                 "{value:?}"
             );
         }
-        for version in [ApiVersion::V1, ApiVersion::V2, ApiVersion::V3, ApiVersion::V4] {
-            assert_eq!(ApiVersion::asked_for(&HeaderValue::from(version.number())), Some(version));
+        for (asked, given) in [(1, 1), (2, 2), (3, 3), (4, 3)] {
+            assert_eq!(ApiVersion::asked_for(&HeaderValue::from(asked)).map(ApiVersion::number), Some(given));
         }
-        assert_eq!(ApiVersion::asked_for(&HeaderValue::from(API_VERSION.number() + 1)), Some(API_VERSION));
+        for version in [InterfaceVersion::V1, InterfaceVersion::V2, InterfaceVersion::V3, InterfaceVersion::V4] {
+            assert_eq!(InterfaceVersion::asked_for(&HeaderValue::from(version.number())), Some(version));
+        }
+        assert_eq!(
+            InterfaceVersion::asked_for(&HeaderValue::from(INTERFACE_VERSION.number() + 1)),
+            Some(INTERFACE_VERSION)
+        );
     }
 }
