@@ -77,6 +77,12 @@ impl StopProgress {
         Some(Self { rules, stop, object, kind, obeyed: BTreeMap::new(), missing, logged: None, gone: BTreeMap::new() })
     }
 
+    /// Returns the rules by which receipts are counted.
+    #[must_use]
+    pub const fn rules(&self) -> &StopRules {
+        &self.rules
+    }
+
     /// Records a node's response. An invalid receipt becomes the reason why the node is missing.
     pub fn answered(&mut self, now: UnixMillis, node: NodeId, answer: StopAnswer) {
         let (reason, refusal) = match answer {

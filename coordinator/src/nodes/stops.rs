@@ -129,12 +129,13 @@ impl Stops {
         Some(pursuit)
     }
 
-    /// The stop as it is known here, or begun.
+    /// The stop as it is known here, or begun. A change of the roster begins it again, since other receipts count then.
     fn pursuit(&self, stop: &StopCommand) -> Option<Arc<TrackedStop>> {
+        let rules = self.nodes.stop_rules();
         // The id leaves signatures out: a copy with bad ones must not stand in the way of the good one.
         let is_good = |known: &Arc<TrackedStop>| {
             let progress = known.progress.lock();
-            progress.stop() == stop || !progress.receipts().is_empty()
+            *progress.rules() == rules && (progress.stop() == stop || !progress.receipts().is_empty())
         };
         self.known.get(&stop.id()).filter(is_good).or_else(|| self.begin(stop))
     }

@@ -67,10 +67,19 @@ pub(crate) async fn run(command: ReceiptsCommand, console: Console) -> Result<bo
         }
         ReceiptsCommand::Update { file: path, trust, connection } => {
             let file = read(&path)?;
-            let report = stop_report(&trust.sites(&connection)?, &file.stop).await?;
-            let updated = file.with(&report);
+            let sites = trust.sites(&connection)?;
+            let report = stop_report(&sites, &file.stop).await?;
+            let updated = match sites.roster_for_receipts().await? {
+                Some(cluster) => retire(&path, &file, &cluster, console)?,
+                None => file,
+            }
+            .with(&report);
             files::replace(&path, &files::json_bytes(&updated), MODE_PUBLIC)?;
-            console.print(stop_text(&report));
+            if updated.is_suspension() {
+                console.print("receipts do not show a resumption: `warifu credential show` gives the current state");
+            } else {
+                console.print(stop_text(&report));
+            }
             console.data(&updated, || {
                 format!(
                     "{} receipts; {} nodes have confirmed that no share is left",
@@ -81,6 +90,24 @@ pub(crate) async fn run(command: ReceiptsCommand, console: Console) -> Result<bo
             Ok(true)
         }
     }
+}
+
+/// Returns the receipts that count under this roster. If others do not, a copy of the file keeps them as evidence.
+fn retire(
+    path: &Path,
+    file: &ReceiptsFile,
+    cluster: &ClusterRecord,
+    console: Console,
+) -> Result<ReceiptsFile, CommandError> {
+    let valid = file.valid_under(cluster);
+    if valid != *file {
+        let copy = path.with_extension(format!("before-revision-{}.json", cluster.revision()));
+        if !read(&copy).is_ok_and(|kept| kept == *file) {
+            files::write_new(&copy, &files::json_bytes(file), MODE_PUBLIC)?;
+        }
+        console.warn(format!("some receipts do not count under the current roster; `{}` keeps them", copy.display()));
+    }
+    Ok(valid)
 }
 
 /// Returns the cluster after the first `revision` orders of the roster, or after all of them.

@@ -8,6 +8,7 @@ use warifu_application::RegistrarError;
 use warifu_client::error::chain;
 use warifu_console::ConsoleError;
 use warifu_desk::applications::ApplicationError;
+use warifu_protocol::ReceiptError;
 
 use crate::error::CommandError;
 
@@ -51,6 +52,9 @@ impl Hint for CommandError {
             #[cfg(feature = "embedded")]
             Self::Setup(warifu_setup::SetupError::Field { .. } | warifu_setup::SetupError::Syntax { .. }) => {
                 Some("`warifu setup --example` prints a set-up file that explains every field")
+            }
+            Self::Receipt(ReceiptError::NodeUnknown { .. } | ReceiptError::Signature { .. }) => {
+                Some("if the roster has changed, name that of the receipts with `--roster FILE --revision NUMBER`")
             }
             Self::RosterPin(_) => Some(
                 "pass the current roster from `warifu roster export` with `--roster`, and keep its consents file beside it",

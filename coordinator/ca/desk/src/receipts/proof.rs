@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use warifu_api::StopReport;
 use warifu_protocol::{
-    ClusterRecord, DestructionReceipt, NodeId, NodeSigned, Receipt, ReceiptError, ReceiptQuorum, StopCommand,
-    UnixMillis, check_gone, check_receipts, limits,
+    ClusterRecord, DestructionReceipt, NodeId, NodeSigned, Receipt, ReceiptError, ReceiptQuorum, StopCommand, StopKind,
+    UnixMillis, check_gone, check_receipt, check_receipts, limits,
 };
 
 /// The receipts of one stop, with the stop itself.
@@ -50,6 +50,9 @@ pub struct Proof {
     pub needed: usize,
     pub liars: u8,
     pub level: ProofLevel,
+    /// The level then held only until a resumption, if there was one.
+    #[serde(skip)]
+    pub is_suspension: bool,
     /// The time, by the nodes' clocks, when the last nonce from before the stop expired; absent while receipts are
     /// missing.
     pub over_at: Option<UnixMillis>,
@@ -101,6 +104,7 @@ pub fn prove(cluster: &ClusterRecord, file: &ReceiptsFile) -> Result<Proof, Rece
         needed,
         liars: quorum.liars,
         level,
+        is_suspension: file.is_suspension(),
         over_at,
         gone: gone.into_iter().collect(),
         not_gone,
@@ -112,7 +116,7 @@ impl Proof {
     #[must_use]
     pub fn words(&self) -> String {
         let list = |nodes: &[NodeId]| nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-        let Self { what, revision, nodes, needed, liars, level, over_at, gone, not_gone } = self;
+        let Self { what, revision, nodes, needed, liars, level, is_suspension, over_at, gone, not_gone } = self;
         let mut lines = vec![
             what.clone(),
             format!("verified against the roster after {revision} orders since the genesis"),
@@ -132,6 +136,9 @@ impl Proof {
         lines.push(
             match level {
                 ProofLevel::Nothing => "NOT PROVED: t nodes that are faulty or have no receipt could still sign",
+                ProofLevel::CannotSign if *is_suspension => {
+                    "CANNOT SIGN UNLESS RESUMED SINCE: the suspension took effect, and receipts do not show a resumption"
+                }
                 ProofLevel::CannotSign => "CANNOT SIGN: fewer than t nodes would start a signature",
                 ProofLevel::Gone => {
                     "GONE, as all nodes attest: no readable share is left, but the KEK of at least one node cannot \
@@ -148,6 +155,21 @@ impl Proof {
 }
 
 impl ReceiptsFile {
+    /// Returns the file without the receipts that do not count under this roster, such as those of a replaced store.
+    #[must_use]
+    pub fn valid_under(&self, ClusterRecord { cluster, nodes, .. }: &ClusterRecord) -> Self {
+        let mut file = self.clone();
+        file.receipts.retain(|receipt| check_receipt(*cluster, nodes, &self.stop, receipt).is_ok());
+        file.gone.retain(|gone| check_gone(*cluster, nodes, &self.stop, gone).is_ok());
+        file
+    }
+
+    /// Returns true for a suspension. Its receipts stay valid after a resumption, so they prove only the past.
+    #[must_use]
+    pub fn is_suspension(&self) -> bool {
+        matches!(self.stop.target(), Some((_, StopKind::Suspend | StopKind::SuspendBinding)))
+    }
+
     /// Adds the receipts of nodes that the file has none of.
     #[must_use]
     pub fn with(mut self, report: &StopReport) -> Self {
