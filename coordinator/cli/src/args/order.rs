@@ -3,12 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
-use warifu_api::OrderAnswer;
+use warifu_api::{OrderAnswer, ProblemCode};
 use warifu_client::error::chain;
 use warifu_client::files;
 use warifu_desk::directory::CredentialRef;
 use warifu_desk::inbox::Inbox;
-use warifu_desk::orders::{Attachment, HolderLookup, OrderFile, Review, approvals_text};
+use warifu_desk::orders::{Attachment, HolderLookup, OrderError, OrderFile, Review, approvals_text};
 use warifu_desk::{Desk, Outcome, Plan, Request};
 use warifu_protocol::{ClusterRecord, CredentialId, Enrolment, Name, ObjectVersion, OrderCommand, OrderId, limits};
 
@@ -219,7 +219,8 @@ impl OrderArgs {
 
     async fn submit(&self, desk: &Desk, plan: &Plan, console: Console) -> Result<(), CommandError> {
         let outcomes = self.stop.submit(desk.sites()?, plan, console).await;
-        if outcomes.as_ref().is_err_and(|error| error.exit() == Exit::Unknown) {
+        let lacks_consents = matches!(&outcomes, Err(CommandError::Order(OrderError::Api(error))) if error.is(ProblemCode::ConsentsMissing));
+        if lacks_consents || outcomes.as_ref().is_err_and(|error| error.exit() == Exit::Unknown) {
             keep(plan, console);
         }
         print_outcomes(console, plan.orders(), outcomes?);
@@ -336,7 +337,7 @@ pub(crate) fn applied_text(Outcome { order, answer }: &Outcome) -> String {
     format!("order {order} was applied{place}")
 }
 
-/// Saves approved orders whose outcome is unknown, so that they can be resubmitted. New orders could apply the change
+/// Saves approved orders, so that they can be resubmitted. After an unknown outcome, new orders could apply the change
 /// twice.
 fn keep(plan: &Plan, console: Console) {
     let option = match plan.attachment() {
@@ -375,9 +376,11 @@ fn next_steps(cluster: &ClusterRecord, order: &OrderFile, paths: &[PathBuf]) -> 
     };
     let files = paths.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(" ");
     let has = if paths.len() == 1 { "it has" } else { "each has" };
-    let consent = if order.0.body.command.class().needs_consent() {
+    let replaces_store = order.0.body.command.replaces_store();
+    let consent = if replaces_store || order.0.body.command.class().needs_consent() {
+        let condition = if replaces_store { ", if the consent rule holds," } else { "" };
         format!(
-            "\nthen at {} sites, each on its own node: warifu-node admin --socket SOCKET consent --order {files}",
+            "\nthen{condition} at {} sites, each on its own node: warifu-node admin --socket SOCKET consent --order {files}",
             cluster.threshold.0
         )
     } else {

@@ -97,8 +97,8 @@ reasons! {
         "利用者証明用（認証用）の鍵で署名されています。署名用電子証明書で署名してください。",
         "An authentication key signed the application. Sign with the signature certificate.";
     CertificateForeign = "certificate-foreign",
-        "署名に使われた証明書は、この登録局が認める認証局のものではありません。",
-        "The signature certificate is not from a CA that this registrar accepts.";
+        "署名に使われた証明書は、受付対象の認証局のものではありません。",
+        "The signature certificate is not from an accepted CA.";
     CertificateExpired = "certificate-expired",
         "署名に使われた証明書は有効期間外です。証明書を更新してから申請してください。",
         "The signature certificate has expired or is not valid yet. Have it renewed, and apply again.";

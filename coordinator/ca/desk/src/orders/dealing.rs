@@ -48,7 +48,7 @@ pub(super) async fn submit_dealing(
     })?;
     let activity = Activity::start(progress, "the nodes are generating one-time keys");
     let until = Instant::now() + Duration::from_millis(DEALING_MILLIS_MAX);
-    let recipients = Recipients::await_all(client, body, cluster, until).await?;
+    let recipients = Recipients::await_all(client, body, cluster, until, progress).await?;
     let dealt = stream::iter(
         wanted.iter().map(|(to_deal, key)| recipients.deal(client, to_deal.enrolment.credential, key, until)),
     );
@@ -127,9 +127,11 @@ impl<'a> Recipients<'a> {
         order: &OrderBody,
         cluster: &'a ClusterRecord,
         until: Instant,
+        progress: &dyn Progress,
     ) -> Result<Self, OrderError> {
+        let mut warn_at = Some(Instant::now() + WARN_AFTER);
         let dealing = loop {
-            let (faults, has_ended) = match client.dealing(order.id).await {
+            let (faults, has_ended): (Vec<String>, _) = match client.dealing(order.id).await {
                 Ok(view) => {
                     let missing = nodes_without_key(&view, order, cluster)?;
                     if missing.is_empty() {
@@ -144,6 +146,10 @@ impl<'a> Recipients<'a> {
             };
             if has_ended || Instant::now() >= until {
                 return Err(OrderError::KeysNotDealt { done: 0, faults });
+            }
+            if warn_at.take_if(|at| Instant::now() >= *at).is_some() {
+                let (faults, minutes) = (faults.join("; "), DEALING_MILLIS_MAX.div_ceil(60_000));
+                progress.warn(&format!("a dealing needs every node, and waits up to {minutes} minutes: {faults}"));
             }
             tokio::time::sleep(PAUSE).await;
         };
@@ -253,6 +259,8 @@ fn may_be_repeated(error: &ApiError) -> bool {
 /// The number of keys that are dealt concurrently: the nodes work on one while this process splits another. More would
 /// delay signatures in the meantime.
 const AT_ONCE: usize = 2;
+/// A running node generates its one-time key well within this time.
+const WARN_AFTER: Duration = Duration::from_secs(10);
 /// The pause before a request is repeated.
 const PAUSE: Duration = Duration::from_millis(300);
 

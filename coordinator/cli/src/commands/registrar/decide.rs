@@ -128,8 +128,14 @@ impl OfficerArgs {
         }
         let mut outcome = Outcome { decided: Vec::new(), orders: Vec::new(), waiting };
         if sitting.is_empty() || self.dry_run {
-            let text = if self.dry_run { "dry run: nothing was signed" } else { "nothing waits for this officer" };
-            console.data(&outcome, || text.to_owned());
+            let text = match (self.dry_run, outcome.waiting.len()) {
+                (true, _) => "dry run: nothing was signed".to_owned(),
+                (false, 0) => "nothing waits for this officer".to_owned(),
+                (false, count) => {
+                    format!("nothing waits for this officer; {count} application(s) wait for the reasons above")
+                }
+            };
+            console.data(&outcome, || text);
             return Ok(());
         }
         console.confirm(&format!("Sign {} decision(s) and {} order(s)?", decided.len(), orders.len()), self.yes)?;
