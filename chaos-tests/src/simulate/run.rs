@@ -214,7 +214,7 @@ mod tests {
         let mut report = Report::new(3_000, Some(Focus::Stops), Duration::ZERO);
         assert_eq!(report.add(outcome), 1);
         report.close();
-        let again = "simulate -- --reproduce 4711 --seconds 3 --focus stops";
+        let again = "-- simulate --reproduce 4711 --seconds 3 --focus stops";
         let text = report.to_string();
         let json = serde_json::to_value(&report).expect("a report");
         for part in

@@ -4,7 +4,7 @@ use anyhow::Context as _;
 use ed25519_dalek::SigningKey;
 use warifu_node::clock;
 use warifu_node::config::NodeConfig;
-use warifu_prescription::{SignatureFields, render};
+use warifu_prescription::{SignatureFields, render_with};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::limits::CRL_CHUNK_BYTES;
@@ -15,7 +15,8 @@ use warifu_protocol::{
     UnixMillis, closing_message,
 };
 use warifu_testkit::{Card, HOUR, Signer, statement};
-use warifu_threshold::{GroupKey, PublicKeyBytes};
+use warifu_threshold::rsa::KeyState;
+use warifu_threshold::{GroupKey, PublicKeyBytes, Suite};
 
 use crate::cluster::keys::{give_key, item, signature};
 use crate::cluster::support::{TestCluster, name, node_id};
@@ -89,7 +90,8 @@ impl Holder {
             certificate: self.der.as_slice(),
         };
         let item = clinic.item(self, nodes, request).await?;
-        signature(&clinic.cluster, package, &item, &render(&fields)?.signed_info).await?;
+        let suite = KeyState::decode(package.as_slice()).map_or(Suite::Ed25519, |state| Suite::Rsa(state.key().size()));
+        signature(&clinic.cluster, package, &item, &render_with(&fields, suite)?.signed_info).await?;
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::bail;
+use anyhow::{Context as _, bail};
 use warifu_node::admin::{self, AdminReply, AdminRequest};
 use warifu_node::kek::FileKek;
 use warifu_protocol::wire::{CredentialState, OrderCall, OrderReply, StopAnswer};
@@ -20,8 +20,13 @@ const DELAY_MILLIS: u64 = 2_000;
 /// now.
 fn shares_found(cluster: &TestCluster, node: NodeId, places: &[PathBuf]) -> anyhow::Result<usize> {
     let kek = FileKek::open(&cluster.config(node).kek_directory())?;
+    // The last place is a backup. It ends with its only share, after that share's length, and a digest.
+    let backup = std::fs::read(places.last().context("a backup")?)?;
+    let end = backup.len() - 32;
+    let stated = |at: usize| usize::from(u16::from_be_bytes([backup[at - 2], backup[at - 1]]));
+    let lengths = (2..end).filter(|at| stated(*at) == end - at).map(stated).collect();
     let places: Vec<_> = places.iter().map(PathBuf::as_path).collect();
-    let thief = Thief::of(cluster.genesis.cluster(), node, (100..300).collect(), &places);
+    let thief = Thief::of(cluster.genesis.cluster(), node, lengths, &places);
     let keys = thief.record_keys(&kek, &thief.wrapped_keys());
     assert!(!keys.is_empty(), "the key-encryption key opens something");
     Ok(thief.shares(&keys, &[CREDENTIAL], 2).values().sum())

@@ -16,13 +16,15 @@ use crate::cluster::roster::{admin_status, export, lose_and_replace, must, must_
 use crate::cluster::signing::{csr, csr_item, enrolled_with, until_credential, until_generated_at};
 use crate::cluster::support::{CALL, TestCluster, node_id, peer_entries};
 
-/// Waits until each of these nodes sees that exactly these hold shares of this epoch.
+/// Waits until each of these nodes sees that exactly these hold shares of this epoch. An RSA key may have a later
+/// one, since only a refresh gives shares to another node.
 async fn until_held(cluster: &TestCluster, at: &[NodeId], epoch: Epoch, by: &[u8]) -> anyhow::Result<CredentialView> {
     let by: Vec<_> = by.iter().copied().map(node_id).collect();
+    let fits = |found| found == epoch || (cluster.algorithm == KeyAlgorithm::Rsa && found > epoch);
     let mut seen = None;
     for node in at {
         let what = format!("held by {by:?} in {epoch:?} at node {node}");
-        seen = Some(until_credential(cluster, *node, &what, |view| view.epoch == epoch && view.holders == by).await?);
+        seen = Some(until_credential(cluster, *node, &what, |view| fits(view.epoch) && view.holders == by).await?);
     }
     seen.context("a node to ask")
 }
@@ -128,7 +130,7 @@ async fn a_new_site_votes_and_signs_and_a_removed_one_is_let_in_nowhere(algorith
         }
     }
     // What it had is worth nothing soon, without an order for it.
-    let credential = until_held(&cluster, &all[1..], Epoch(2), &[2, 3, 4, 5]).await?;
+    let credential = until_held(&cluster, &all[1..], Epoch(credential.epoch.0 + 1), &[2, 3, 4, 5]).await?;
     csr(&cluster, &credential, &[2, 3, 5].map(node_id)).await?;
     cluster.stop_node(node_id(1)).await?;
     start_shut_out(&mut cluster, node_id(1)).await?;

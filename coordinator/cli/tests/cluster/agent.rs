@@ -524,7 +524,7 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
     // A request that is too old for the sites, though not by this machine's clock, gives way to a new one.
     if faketime().is_some() {
         drop(agent);
-        let slow = Agent::start(&config, Some(-20))?;
+        let slow = Agent::start(&config, Some(-6))?;
         must_fail_with(&without_answer(&run, &slow, "late")?, "outcome-unknown", "same")?;
         signed(&slow.sign("dr-1", "late")?)?;
     }

@@ -33,6 +33,8 @@ async fn a_leader_that_is_killed_during_a_refresh_costs_no_request_and_the_refre
 
     let mut credentials = vec![doctor.credential, other];
     credentials.sort_unstable();
+    // RSA keys take their epochs from one counter, which a void attempt also advances.
+    let newest_epoch = client.credential(other).await?.epoch;
     run.cluster.order(OrderCommand::Refresh { credentials: credentials.clone() }, None).await?;
     let status = client.status().await?;
     let newest = status.nodes.iter().filter_map(|report| report.status.as_ref()).max_by_key(|node| node.term);
@@ -49,8 +51,9 @@ async fn a_leader_that_is_killed_during_a_refresh_costs_no_request_and_the_refre
     let summary = load.stop((killed_at, back_at)).await;
     ensure!(summary.attempted > 200 && summary.signed_during_outage > 0, "{summary:?}");
     ensure!(summary.failed == 0, "{summary:?}");
+    let is_refreshed = |epoch| if algorithm == KeyAlgorithm::Rsa { epoch > newest_epoch } else { epoch == Epoch(2) };
     for credential in credentials {
-        until("refreshed", async || Ok(client.credential(credential).await?.epoch == Epoch(2))).await?;
+        until("refreshed", async || Ok(is_refreshed(client.credential(credential).await?.epoch))).await?;
     }
     Ok(())
 }

@@ -10,13 +10,14 @@ use frost_ed25519::keys::PublicKeyPackage;
 use frost_ed25519::round1::SigningCommitments;
 use frost_ed25519::{Identifier, SigningPackage, round2};
 use warifu_api::CredentialView;
-use warifu_prescription::{SignatureFields, render};
+use warifu_prescription::{SignatureFields, render_with};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::transport::{PeerClient, PeerEntry, PeerId, PeerRoster, Role, TlsIdentity};
 use warifu_protocol::wire::{
     NodeStatus, OrderCall, OrderReply, SignAnswer, SignCall, SignItem, SignReply, SignWork, SignerCommitments,
 };
 use warifu_protocol::{Blob, CertificateHash, NodeId, NonceId, SignedRequest};
+use warifu_threshold::Suite;
 use warifu_threshold::ed25519::Commitments;
 use warifu_threshold::rsa::{Gathering, KeyState, PartialSignature, SiteSet};
 use warifu_trial::cluster::LocalCluster;
@@ -86,7 +87,9 @@ impl RogueCoordinator {
             certificate: CertificateHash::new(sha256(&self.certificate)),
         };
         let item = SignItem { work, epoch: self.view.epoch, signers: all };
-        Ok(Begun { item, message: render(&fields)?.signed_info, shares: BTreeMap::new(), said: BTreeMap::new() })
+        let suite = self.rsa.as_ref().map_or(Suite::Ed25519, |state| Suite::Rsa(state.key().size()));
+        let message = render_with(&fields, suite)?.signed_info;
+        Ok(Begun { item, message, shares: BTreeMap::new(), said: BTreeMap::new() })
     }
 
     /// Asks those of the signers for their shares that have not given one.

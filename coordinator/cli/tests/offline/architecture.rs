@@ -36,8 +36,7 @@ fn metadata() -> Metadata {
 }
 
 fn host() -> String {
-    let cargo = std::env::var_os("CARGO").expect("cargo names itself to the tests that it runs");
-    let printed = Command::new(cargo).arg("-vV").output().expect("cargo prints its version").stdout;
+    let printed = Command::new(env!("CARGO")).arg("-vV").output().expect("cargo prints its version").stdout;
     let printed = String::from_utf8(printed).expect("cargo prints text");
     printed.lines().find_map(|line| line.strip_prefix("host: ")).expect("cargo names its host").to_owned()
 }

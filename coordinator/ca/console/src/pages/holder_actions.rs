@@ -34,8 +34,9 @@ async fn act(
 ) -> Reply {
     let credential: CredentialId = credential.parse().map_err(|_| Failure::not_found())?;
     // The page had the credential from a coordinator, so a stop names the holder whom the officer saw.
-    let holder: Name = page.query.required("holder")?;
-    let holders = Holders::Named(vec![CredentialRef::Holder(holder.clone())]);
+    let holder: Option<Name> = page.query.optional("holder")?;
+    let holders =
+        Holders::Named(vec![holder.clone().map_or(CredentialRef::Credential(credential), CredentialRef::Holder)]);
     let batch = |kind, request| prepare(&app, Tab::Holders, words::kind(kind), request);
     let command = match action.as_str() {
         "suspend" => {
@@ -62,7 +63,7 @@ async fn act(
         "unbind" => OrderCommand::UnbindAuthenticator { credential, card: form.required("card")? },
         _ => return Err(Failure::not_found()),
     };
-    offer_order_for(&app, Tab::Holders, command, Some(holder)).await
+    offer_order_for(&app, Tab::Holders, command, holder).await
 }
 
 async fn close_session(State(app): State<Arc<App>>, form: Submission) -> Reply {

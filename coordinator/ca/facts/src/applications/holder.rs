@@ -3,6 +3,7 @@
 use warifu_api::ApiClient;
 use warifu_application::{Application, Doubt, Licence, RegistrationNumber, Task};
 use warifu_pki::Certificate;
+use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, UnixMillis};
 
@@ -58,13 +59,12 @@ pub async fn has_licence(
 #[must_use]
 pub fn placement(application: &Application, row: &HolderRow, now: UnixMillis) -> (Task, Vec<Doubt>) {
     let card = application.binding.card;
-    // Only the name in kanji links the signer to the holder without the registrar's word.
-    let is_new_card_of_unnamed = row.kanji.is_none() && row.certificate.is_some() && !has_card(row, card);
+    let approver = application.bound_card.as_ref().map(|it| CertificateHash::new(sha256(it.certificate.as_slice())));
+    // Only a bound card, whose signature nodes verify, or the name in kanji links the signer to the holder.
+    let is_linked = row.kanji.is_some() || approver.is_some_and(|approver| row.cards.contains(&approver));
+    let is_unlinked_card = !is_linked && row.certificate.is_some() && !has_card(row, card);
     let found = [
-        (
-            Doubt::HolderUncertain,
-            is_new_card_of_unnamed || (row.holder != application.holder() && row.certificate.is_none()),
-        ),
+        (Doubt::HolderUncertain, is_unlinked_card || (row.holder != application.holder() && row.certificate.is_none())),
         (Doubt::NameDiffers, row.kanji.as_ref().is_some_and(|name| !application.has_name(name))),
         (Doubt::LatinNameDiffers, !has_latin_name(row, application)),
         (Doubt::CredentialSuspended, row.state == CredentialState::Suspended || row.suspended_cards.contains(&card)),
