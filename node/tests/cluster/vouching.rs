@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, bail, ensure};
 use bytes::Bytes;
+use redb::{ReadableDatabase as _, ReadableTable as _};
 use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{encode, key, table};
 use warifu_node::admin::{self, AdminReply, AdminRequest};
@@ -13,7 +14,7 @@ use warifu_node::store::DatabaseOptions;
 use warifu_protocol::transport::{CallError, PeerId, PeerRoster, Role, RpcHandler, RpcRefusal, Server};
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEvent, NodeId, Sha256, StateMark};
-use warifu_testkit::until_some;
+use warifu_testkit::{until, until_some};
 
 use crate::cluster::corrupt_members::changed;
 use crate::cluster::pushed_snapshots::{Parts, SNAPSHOT_ENTRIES, cluster, log_until_snapshot, newest_snapshot};
@@ -107,7 +108,20 @@ async fn leave_behind(cluster: &mut TestCluster, away: NodeId, others: &[NodeId]
     cluster.stop_node(away).await?;
     let missed = cluster.write(others[0], 9).await?;
     log_until_snapshot(cluster, others, missed + SNAPSHOT_ENTRIES / 2, 10).await?;
+    // A leader postpones the purge until its call to the stopped node has failed.
+    for node in others {
+        until("the missed entries are purged", async || Ok(first_entry(cluster, *node)? > missed)).await?;
+    }
     Ok(())
+}
+
+/// Returns the first index in a running node's Raft log, which it reads from a copy.
+fn first_entry(cluster: &TestCluster, node: NodeId) -> anyhow::Result<u64> {
+    let copy = cluster.directory.path().join("log-copy");
+    std::fs::copy(cluster.config(node).node.data.join("raft/raft.redb"), &copy)?;
+    let database = redb::Database::open(copy)?;
+    let entries = database.begin_read()?.open_table(redb::TableDefinition::<u64, &[u8]>::new("entries"))?;
+    Ok(entries.first()?.context("an entry")?.0.value())
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -115,9 +129,6 @@ async fn the_leader_makes_a_new_snapshot_if_too_few_know_the_position_of_its_las
     let mut cluster = cluster(3, 2).await?;
     let [first, second, away] = [1, 2, 3].map(node_id);
     leave_behind(&mut cluster, away, &[first, second]).await?;
-    // A second snapshot shows that the entries of the first are purged.
-    let purged = cluster.write(first, 99).await?;
-    log_until_snapshot(&cluster, &[first, second], purged, 101).await?;
     // No snapshot becomes due from here on, so each one is older than `last`.
     cluster.configure(|config| config.raft.snapshot_entries = 1_000);
     for node in [first, second] {

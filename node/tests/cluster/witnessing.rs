@@ -52,10 +52,12 @@ async fn a_rewritten_log_is_named_by_a_restarted_witness_which_goes_on_signing()
     // With its own keys, the site has one more entry cosigned. Its node will write another entry at that position.
     let keys = NodeKeys::load(&cluster.config(culprit).node.keys)?;
     let (peers, identity) = (client(&cluster, &keys.tls)?, keys.identity(culprit, record.cluster));
+    let mut tree = MemoryTree::default();
+    entries(&cluster, culprit).await?.iter().for_each(|entry| tree.push(&entry.encode()));
+    tree.push(b"an entry that the site will deny");
+    // A round of its own before its log has grown would show a cut log instead.
+    cluster.stop_node(culprit).await?;
     eventually(async || {
-        let mut tree = MemoryTree::default();
-        entries(&cluster, culprit).await?.iter().for_each(|entry| tree.push(&entry.encode()));
-        tree.push(b"an entry that the site will deny");
         let mut round = Round::begin(&identity, &record, tree.checkpoint()).context("a member")?;
         let mut next = Some(round.offer());
         while let Some(offer) = next {
@@ -67,15 +69,16 @@ async fn a_rewritten_log_is_named_by_a_restarted_witness_which_goes_on_signing()
         round.cosigned(&record).context("not cosigned")
     })
     .await?;
-    cluster.write(culprit, 2).await?;
     cluster.stop_node(witness).await?;
+    cluster.start_node(culprit, false);
+    cluster.until_confirmed(&[culprit]).await?;
     cluster.start_node(witness, false);
     cluster.until_confirmed(&[witness]).await?;
 
     let mut order = 2;
     eventually(async || {
         // Only a log that has grown is offered again at once.
-        order += 1;
+        order = u8::checked_add(order, 1).context("the culprit raises no alarm")?;
         cluster.write(node_id(2), order).await?;
         let refused = cosign(&cluster, culprit, None).await.is_err();
         let reasons = cluster.status(culprit).await?.reasons.concat();
