@@ -5,10 +5,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 use warifu_protocol::NodeId;
-use warifu_trial::cluster::NODE_COMMAND;
+use warifu_testkit::{eventually, node, until};
+use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
 
 use crate::cluster::commands::{Desk, Ended, words};
-use crate::cluster::{READY, running};
+use crate::cluster::{READY, Running, running};
 
 /// The operator who replaces operator-2.
 const SUCCESSOR: &str = "operator-3";
@@ -37,6 +38,11 @@ impl Desk<'_> {
         let socket = self.run.cluster.admin_socket(NodeId::new(site).context("1 to 15")?).display().to_string();
         Ok(self.ends(0, &[vec![NODE_COMMAND, "admin", "--socket", &socket], words(line)].concat())?.json()?["inbox"]
             .take())
+    }
+
+    fn pin_at_site(&self, site: u8) -> anyhow::Result<String> {
+        let socket = self.run.cluster.admin_socket(node(site)).display().to_string();
+        text(&self.ends(0, &[NODE_COMMAND, "admin", "--socket", &socket, "roster-pin"])?.json()?["roster-pin"])
     }
 
     /// Waits until the order is in this state, and returns it.
@@ -81,6 +87,67 @@ async fn an_officer_is_replaced_and_rsa_keys_are_made_without_a_file_being_carri
     ensure!(files.iter().all(|file| file.extension().is_none_or(|ending| ending != "json")), "{files:?}");
     outdate_decline_and_destroy(&desk, &credential)?;
     approve_a_batch(&desk)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replacement_waits_for_consents_and_earlier_receipts_follow_it() -> anyhow::Result<()> {
+    let (directory, options) = Running::options(3, 2)?;
+    let cluster = LocalCluster::found(&options)?;
+    let settings = |site| options.directory.join(format!("node-{site}/config.toml"));
+    let set = |site, key: &str, value: toml::Value| {
+        let mut table: toml::Table = std::fs::read_to_string(settings(site))?.parse()?;
+        table["node"].as_table_mut().context("a table")?.insert(key.to_owned(), value);
+        anyhow::Ok(std::fs::write(settings(site), table.to_string())?)
+    };
+    (1..=2).try_for_each(|site| set(site, "replacements_need_consent", true.into()))?;
+    let mut run = Running::start(cluster, directory).await?;
+    run.certified("doctor", "Medical Doctor").await?;
+    Desk { run: &run }.approved(1, &words("credential suspend doctor --no-wait --receipts r.json"))?;
+    let all_receipts = async |desk: &Desk<'_>| {
+        until("three receipts", async || Ok(desk.json(&words("receipts update r.json"))?["receipts"][2].is_object()))
+            .await
+    };
+    all_receipts(&Desk { run: &run }).await?;
+    run.cluster.kill_node(node(3));
+
+    let (desk, address) = (Desk { run: &run }, &run.cluster.genesis().body().nodes[2].address);
+    eventually(async || {
+        ensure!(desk.json(&["status"])?["consent_rule"]["holds"] == true);
+        Ok(())
+    })
+    .await?;
+    ["keys", "data"].iter().try_for_each(|name| std::fs::remove_dir_all(settings(3).with_file_name(name)))?;
+    let init = format!(
+        "{NODE_COMMAND} init --replace cluster/node-3/data --dir cluster/node-3/keys --genesis cluster/genesis.toml \
+         --id 3 --address {address}"
+    );
+    std::fs::write(desk.path("new.toml"), desk.ends(0, &words(&init))?.out)?;
+    let replace = "roster replace-store new.toml";
+    ensure!(desk.ends(0, &words(replace))?.out.contains("consent --order"));
+    let direct = desk.by("security-1", 1, &format!("{replace} --yes --approve-with {}", desk.key_of("security-2")))?;
+    ensure!(direct.err.contains("the approved order was saved"), "{}", direct.err);
+    let reference = desk.posts("security-1", replace)?;
+    desk.approves("security-2", &reference)?;
+    for site in [1, 2] {
+        until(
+            "consents are counted",
+            async || Ok(desk.reaches(&reference, "waiting")?["consents_missing"] == 3 - site),
+        )
+        .await?;
+        desk.at_site(site, &format!("inbox consent {reference} --yes"))?;
+    }
+    desk.reaches(&reference, "done")?;
+    desk.json(&words("roster export --out cluster/roster.json"))?;
+    set(3, "roster", "../roster.json".into())?;
+    set(3, "roster_pin", desk.pin_at_site(1)?.into())?;
+    run.cluster.start_node(node(3))?;
+    run.cluster.wait_ready(READY).await?;
+
+    let (desk, verify) = (Desk { run: &run }, words("receipts verify r.json --roster cluster/roster.json"));
+    ensure!(desk.ends(1, &verify)?.err.contains("--revision"));
+    all_receipts(&desk).await?;
+    ensure!(desk.ends(0, &verify)?.out.contains("UNLESS RESUMED"));
+    desk.json(&words("receipts verify r.before-revision-1.json")).map(drop)
 }
 
 fn replace_an_officer(desk: &Desk<'_>) -> anyhow::Result<()> {
