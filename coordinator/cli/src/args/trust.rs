@@ -16,6 +16,7 @@ use crate::error::CommandError;
 pub(crate) struct RosterPinArg {
     /// Believe only a roster that goes through this pin, which t sites print alike (`warifu-node admin roster-pin`)
     #[arg(long, value_name = "HASH", env = "WARIFU_ROSTER_PIN", global = true)]
+    #[arg(value_parser = |text: &str| text.trim().to_ascii_lowercase().parse::<Sha256>())]
     pub(crate) roster_pin: Option<Sha256>,
 }
 
