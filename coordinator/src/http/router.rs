@@ -87,7 +87,7 @@ fn described() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(crls::upload_crl_piece))
         .routes(routes!(reads::roster))
         .routes(routes!(super::facts::roster_consents))
-        .routes(routes!(super::status::consent_rule))
+        .routes(routes!(status::consent_rule))
         .routes(routes!(super::facts::facts))
         .routes(routes!(reads::officers))
         .routes(routes!(reads::revocations))

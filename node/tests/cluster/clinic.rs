@@ -15,8 +15,7 @@ use warifu_protocol::{
     UnixMillis, closing_message,
 };
 use warifu_testkit::{Card, HOUR, Signer, statement};
-use warifu_threshold::rsa::KeyState;
-use warifu_threshold::{GroupKey, PublicKeyBytes, Suite};
+use warifu_threshold::{GroupKey, PublicKeyBytes};
 
 use crate::cluster::keys::{give_key, item, signature};
 use crate::cluster::support::{TestCluster, name, node_id};
@@ -90,7 +89,7 @@ impl Holder {
             certificate: self.der.as_slice(),
         };
         let item = clinic.item(self, nodes, request).await?;
-        let suite = KeyState::decode(package.as_slice()).map_or(Suite::Ed25519, |state| Suite::Rsa(state.key().size()));
+        let suite = GroupKey::decode(package.as_slice())?.suite();
         signature(&clinic.cluster, package, &item, &render_with(&fields, suite)?.signed_info).await?;
         Ok(())
     }

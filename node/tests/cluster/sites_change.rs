@@ -9,7 +9,7 @@ use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::transport::{PeerClient, PeerRoster, Role};
 use warifu_protocol::wire::{CredentialView, OrderCall, SignAnswer};
 use warifu_protocol::{Epoch, NodeEntry, NodeId, Order, Refusal, verify_roster_chain};
-use warifu_testkit::{for_both_algorithms, until};
+use warifu_testkit::{eventually, for_both_algorithms, until};
 
 use crate::cluster::keys::answer;
 use crate::cluster::roster::{admin_status, export, lose_and_replace, must, must_in_time, roster};
@@ -17,7 +17,7 @@ use crate::cluster::signing::{csr, csr_item, enrolled_with, until_credential, un
 use crate::cluster::support::{CALL, TestCluster, node_id, peer_entries};
 
 /// Waits until each of these nodes sees that exactly these hold shares of this epoch. An RSA key may have a later
-/// one, since only a refresh gives shares to another node.
+/// one, since every change of its nodes or stores refreshes it.
 async fn until_held(cluster: &TestCluster, at: &[NodeId], epoch: Epoch, by: &[u8]) -> anyhow::Result<CredentialView> {
     let by: Vec<_> = by.iter().copied().map(node_id).collect();
     let fits = |found| found == epoch || (cluster.algorithm == KeyAlgorithm::Rsa && found > epoch);
@@ -70,7 +70,8 @@ async fn a_replaced_store_votes_and_signs_and_the_old_disk_is_let_in_nowhere(
         cluster.until_settled(node, 3).await?;
     }
     let signers = [node_id(1), victim];
-    let credential = until_held(&cluster, &signers, Epoch(1), &[1, 2, 3]).await?;
+    let epoch = Epoch(if algorithm == KeyAlgorithm::Rsa { 2 } else { 1 });
+    let credential = until_held(&cluster, &signers, epoch, &[1, 2, 3]).await?;
     csr(&cluster, &credential, &signers).await?;
 
     cluster.stop_node(other).await?;
@@ -123,9 +124,16 @@ async fn a_new_site_votes_and_signs_and_a_removed_one_is_let_in_nowhere(algorith
         cluster.until(*node, "past the removal", |status| status.applied >= index).await?;
     }
     let item = csr_item(&cluster, &with_removed).await;
-    if let Ok(item) = item {
+    if let Ok(mut item) = item {
         for node in &with_removed[1..] {
-            let given = answer(&cluster, *node, &item).await?;
+            // The refresh that follows may end an epoch at any moment.
+            let given = eventually(async || {
+                item.epoch = until_credential(&cluster, *node, "known", |_| true).await?.epoch;
+                let given = answer(&cluster, *node, &item).await?;
+                ensure!(!matches!(given, SignAnswer::Refused(Refusal::ShareMissing)));
+                Ok(given)
+            })
+            .await?;
             ensure!(matches!(given, SignAnswer::Refused(Refusal::SignerSet { .. })), "node {node}: {given:?}");
         }
     }

@@ -10,8 +10,11 @@ pub const API_VERSION: ApiVersion = ApiVersion::V3;
 /// One of the first three versions. New programs use [`InterfaceVersion`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum ApiVersion {
+    /// [`InterfaceVersion::V1`].
     V1,
+    /// [`InterfaceVersion::V2`].
     V2,
+    /// [`InterfaceVersion::V3`].
     V3,
 }
 

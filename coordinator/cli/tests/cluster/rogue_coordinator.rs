@@ -17,7 +17,7 @@ use warifu_protocol::wire::{
     NodeStatus, OrderCall, OrderReply, SignAnswer, SignCall, SignItem, SignReply, SignWork, SignerCommitments,
 };
 use warifu_protocol::{Blob, CertificateHash, NodeId, NonceId, SignedRequest};
-use warifu_threshold::Suite;
+use warifu_threshold::GroupKey;
 use warifu_threshold::ed25519::Commitments;
 use warifu_threshold::rsa::{Gathering, KeyState, PartialSignature, SiteSet};
 use warifu_trial::cluster::LocalCluster;
@@ -87,7 +87,7 @@ impl RogueCoordinator {
             certificate: CertificateHash::new(sha256(&self.certificate)),
         };
         let item = SignItem { work, epoch: self.view.epoch, signers: all };
-        let suite = self.rsa.as_ref().map_or(Suite::Ed25519, |state| Suite::Rsa(state.key().size()));
+        let suite = GroupKey::decode(&self.material)?.suite();
         let message = render_with(&fields, suite)?.signed_info;
         Ok(Begun { item, message, shares: BTreeMap::new(), said: BTreeMap::new() })
     }

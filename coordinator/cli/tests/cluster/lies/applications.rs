@@ -257,7 +257,14 @@ async fn other_enrolments(office: &Office, believed: &mut Believed) -> anyhow::R
     office.run.cluster.certify(signed.credential(), &["Medical Doctor"]).await?;
     until("she is certified", async || Ok(office.row(&signed).await?.is_some_and(|row| row.certificate.is_some())))
         .await?;
-    let sitting = eventually(async || office.prepare(Step::Accept, &signed).await).await?;
+    believed.unless(office.prepare(Step::Accept, &signed).await, "no name in kanji");
+    let (inbox, officer, checked) =
+        (office.true_inbox.clone(), office.officer(Step::Accept).officer(), "seen".parse()?);
+    let dossiers = vec![office.registrar.client.dossier(&signed.id.to_string()).await?];
+    let sitting = eventually(async || {
+        Ok(Sitting::accept(inbox.clone(), office.registrar.clone(), dossiers.clone(), Some(&checked), officer).await?)
+    })
+    .await?;
     believed.0.extend((!sitting.orders().is_empty()).then(|| "a dentist's card for a physician".to_owned()));
     let (hpki, csr) = (&office.run.cluster.hpki, foreign_csr(office, &signed)?);
     let of_dentist = json!(Blob(hpki.issue_signing_certificate(&csr, &["Dentist"], signing_validity(now()))?));
