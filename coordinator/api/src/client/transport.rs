@@ -184,7 +184,7 @@ impl ApiClient {
         body: &B,
     ) -> Result<A, (ApiError, Value)> {
         let bytes = serde_json::to_vec(body).expect("bodies of calls serialize to JSON");
-        self.read(self.send(Method::POST, path, Some("application/json"), bytes.into()).await)
+        read(self.send(Method::POST, path, Some("application/json"), bytes.into(), check::<A>).await?)
     }
 
     /// Sends a request unchanged and reads a JSON response.
@@ -195,20 +195,18 @@ impl ApiClient {
         content_type: Option<&str>,
         body: Bytes,
     ) -> Result<A, ApiError> {
-        self.read(self.send(method, path, content_type, body).await).map_err(|(error, _)| error)
-    }
-
-    fn read<A: DeserializeOwned>(&self, outcome: Outcome) -> Result<A, (ApiError, Value)> {
-        let (status, body) = outcome?;
-        lenient::read(body).map_err(|error| {
-            // The next request goes to another coordinator.
-            self.first.store(self.sequence().nth(1).unwrap_or(0), Ordering::Relaxed);
-            (ApiError::Unexpected { status: status.as_u16(), reason: error.to_string() }, Value::Null)
-        })
+        self.send(method, path, content_type, body, check::<A>).await.and_then(read).map_err(|(error, _)| error)
     }
 
     /// The future is boxed so that the HTTP stack is compiled here, and not again in every crate that awaits a request.
-    fn send<'a>(&'a self, method: Method, path: &'a str, content_type: Option<&'a str>, body: Bytes) -> Exchange<'a> {
+    fn send<'a>(
+        &'a self,
+        method: Method,
+        path: &'a str,
+        content_type: Option<&'a str>,
+        body: Bytes,
+        check: fn((StatusCode, Value)) -> Outcome,
+    ) -> Exchange<'a> {
         Box::pin(async move {
             let ask = |index: usize| {
                 let url = format!("{}{path}", self.bases[index]);
@@ -221,7 +219,10 @@ impl ApiClient {
                     request = request.header(CONTENT_TYPE, content_type);
                 }
                 let request = request.body(Full::new(body.clone())).map_err(|_| (ApiError::Url { url }, Value::Null));
-                async move { self.ask(&self.bases[index], request?).await }
+                async move {
+                    let response = self.ask(&self.bases[index], request?).await?;
+                    if self.bases.len() > 1 { check(response) } else { Ok(response) }
+                }
             };
             let (responder, outcome) = ask_each(self.sequence(), ask).await;
             if let Some(index) = responder {
@@ -280,6 +281,16 @@ impl ApiClient {
     fn drop_connections(&self) {
         *self.pool.lock() = empty_pool(&self.connector);
     }
+}
+
+fn read<A: DeserializeOwned>((status, body): (StatusCode, Value)) -> Result<A, (ApiError, Value)> {
+    lenient::read(body)
+        .map_err(|error| (ApiError::Unexpected { status: status.as_u16(), reason: error.to_string() }, Value::Null))
+}
+
+/// Turns a response of the wrong form into a failure, so that the next coordinator is asked.
+fn check<A: DeserializeOwned>(response: (StatusCode, Value)) -> Outcome {
+    read::<A>(response.clone()).map(|_| response)
 }
 
 fn empty_pool(connector: &HttpsConnector<Connector>) -> Pool {

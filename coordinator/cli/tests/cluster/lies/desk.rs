@@ -190,6 +190,18 @@ async fn a_change_that_the_coordinator_only_lists_as_made_is_not_believed() -> a
     Ok(())
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_answer_of_the_wrong_form_leads_to_the_next_coordinator() -> anyhow::Result<()> {
+    let run = running().await?;
+    let relay = Relay::of_coordinator(&run.cluster)?;
+    relay.behave(|_, _| Some(Answer { status: 200, body: json!([]) }));
+    let status = |urls: &str| Ended::of(Desk { run: &run }.command(&["status"]).env("WARIFU_API", urls));
+    ensure!(status(&relay.url())?.code == Some(3));
+    let Ended { out, err, .. } = status(&format!("{},{}", relay.url(), run.cluster.url()))?;
+    ensure!(out.contains("as reported by coordinator") && relay.take_exchanges().len() == 2, "{out}{err}");
+    Ok(())
+}
+
 /// Returns a route's path, with `{}` for each parameter.
 fn template(route: &str) -> String {
     let parts = route.split('/').skip(1).map(|part| if part.starts_with('{') { "{}" } else { part });
