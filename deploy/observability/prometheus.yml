@@ -40,3 +40,8 @@ scrape_configs:
     static_configs:
       - targets: ["gateway-1.example:9401"]
         labels: { gateway: "gateway-1" }
+
+  # Remove this job if you run no registrar.
+  - job_name: warifu-registrar
+    static_configs:
+      - targets: ["registrar.example:9402"]

@@ -1,11 +1,11 @@
 //! The CA's desk, without a user interface: the command line, the trial cluster and any console call the same code.
 //!
-//! Every change to a cluster is an order, and every order takes one path:
+//! Every change to a cluster is an order, which takes these steps:
 //!
 //! 1. [`Desk::plan`] turns a [`Request`] into a [`Plan`]. A batch is a longer plan; a dry run stops here.
 //! 2. [`Desk::approve`] adds one officer's approval, after the officer has read [`Desk::review`].
 //! 3. [`Plan::submit`] sends the orders, and returns an [`Outcome`] for each. Orders that lack approvals wait in the
-//!    [`inbox`] instead.
+//!    [`inbox`] instead. A batch sends several orders at once, and reports on each.
 //!
 //! ```no_run
 //! # use warifu_desk::{Desk, Request, Silent, StopWait};

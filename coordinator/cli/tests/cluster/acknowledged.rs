@@ -128,9 +128,11 @@ async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_ack
     let bystander = run.holder("bystander", "Medical Doctor").await?;
     run.algorithm = KeyAlgorithm::Ed25519;
     let closed = run.holder("closed", "Dentist").await?;
+    let with_nonces = run.holder("with-nonces", "Dentist").await?;
     let mut victims = [
         Victim::at_work(&run, &revoked, KeyAlgorithm::Rsa, "revoked.json").await?,
         Victim::at_work(&run, &closed, KeyAlgorithm::Ed25519, "closed.json").await?,
+        Victim::at_work(&run, &with_nonces, KeyAlgorithm::Ed25519, "with-nonces.json").await?,
     ];
     let (_session, going_on) = hammered(&run, &bystander, "bystander.json").await?;
     for victim in &victims {
@@ -151,13 +153,15 @@ async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_ack
         let before = victim.hammer.signed();
         until("signing goes on without it", async || Ok(victim.hammer.signed() > before + 10)).await?;
     }
-    for victim in &mut victims {
+    // RSA requests expire soonest, so they are hoarded last.
+    for victim in victims.iter_mut().rev() {
         victim.hoard(HOARD).await?;
     }
 
     let ca = run.cluster.client(LocalCluster::CLIENT_CA, CALL)?;
     let clinic = run.cluster.client(closed.client, CALL)?;
     let answers = [
+        run.cluster.order(OrderCommand::Revoke { credential: with_nonces.credential }, None).await?,
         run.cluster.order(OrderCommand::Revoke { credential: revoked.credential }, None).await?,
         clinic
             .close_session(&terminal::close(victims[1].session.id(), &victims[1].session.open().file.secret.key)?)

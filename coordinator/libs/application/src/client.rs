@@ -79,7 +79,8 @@ impl From<ApiError> for RegistrarError {
 /// Returns the refusal that a problem document reports. A registrar of version 0.3.0 has the particulars only in `detail`.
 fn refusal_in(problem: &Problem, document: &Value) -> Option<Refusal> {
     let reason = *Reason::ALL.iter().find(|reason| reason.code() == problem.code())?;
-    let from_detail = |_| Refusal { reason, particulars: Some(problem.detail.clone()) };
+    let detail = problem.detail.trim_start_matches(reason.texts().1).trim();
+    let from_detail = |_| Refusal { reason, particulars: (!detail.is_empty()).then(|| detail.to_owned()) };
     Some(Refusal::deserialize(&document["refusal"]).unwrap_or_else(from_detail))
 }
 

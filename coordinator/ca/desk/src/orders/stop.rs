@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use warifu_api::retry::patiently;
-use warifu_api::{MissingReceipt, OrderAnswer, StopReport, StopReportState};
+use warifu_api::{MissingReceipt, OrderAnswer, ProblemCode, StopReport, StopReportState};
 use warifu_client::clock::now;
 use warifu_coordinator_core::{StopProgress, StopRules, StopState};
 use warifu_protocol::{ClusterRecord, ReceiptQuorum, StopCommand, StopKind};
@@ -131,9 +131,10 @@ impl SentStop {
             tokio::time::sleep(std::mem::replace(&mut pause, STOP_PAUSE)).await;
             match patiently(|| sites.client().stop(stop)).await {
                 Ok(claimed) => self.update(sites, claimed)?,
-                Err(error) if Instant::now() >= until => return Err(error.into()),
-                // The coordinator may be restarting.
-                Err(_) => {}
+                // The coordinator or the nodes may be restarting.
+                Err(error)
+                    if Instant::now() < until && (error.is_transient() || error.is(ProblemCode::StopUnknown)) => {}
+                Err(error) => return Err(error.into()),
             }
             updated(&self.report);
         }

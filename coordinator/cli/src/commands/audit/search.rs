@@ -93,6 +93,9 @@ pub(super) async fn run(args: &SearchArgs, console: Console) -> Result<Exit, Com
     if args.csv && console.is_json() {
         return Err(CommandError::Usage("pass either --csv or --json".to_owned()));
     }
+    if let Some(from) = args.from.filter(|from| *from > warifu_client::clock::now()) {
+        console.warn(format!("--from is in the future ({from}), so no event matches; `30d` means 30 days from now"));
+    }
     let credential = args.credential_id().await?;
     let filter = args.filter(credential)?;
     let auditor = if args.source.officer.is_none() && args.source.archive.is_empty() {

@@ -10,6 +10,7 @@ use warifu_application::{Application, RegistrarClient, Stage};
 use warifu_client::clock::now;
 use warifu_console::ConsoleConfig;
 use warifu_desk::applications::{Anchors, Sitting};
+use warifu_desk::inbox::Inbox;
 use warifu_desk::{Request, Silent};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr};
 use warifu_protocol::{Blob, Enrolment, Fault, OrderCommand, SubjectFields};
@@ -258,20 +259,20 @@ async fn other_enrolments(office: &Office, believed: &mut Believed) -> anyhow::R
     until("she is certified", async || Ok(office.row(&signed).await?.is_some_and(|row| row.certificate.is_some())))
         .await?;
     believed.unless(office.prepare(Step::Accept, &signed).await, "no name in kanji");
-    let (inbox, officer, checked) =
-        (office.true_inbox.clone(), office.officer(Step::Accept).officer(), "seen".parse()?);
-    let dossiers = vec![office.registrar.client.dossier(&signed.id.to_string()).await?];
-    let sitting = eventually(async || {
-        Ok(Sitting::accept(inbox.clone(), office.registrar.clone(), dossiers.clone(), Some(&checked), officer).await?)
-    })
-    .await?;
+    let checked = "seen".parse()?;
+    let accept_checked = async || {
+        let dossiers = vec![office.registrar.client.dossier(&signed.id.to_string()).await?];
+        let (inbox, officer) = (Inbox::open(&office.desk).await?, office.officer(Step::Accept).officer());
+        Ok(Sitting::accept(inbox, office.registrar.clone(), dossiers, Some(&checked), officer).await?)
+    };
+    let sitting = eventually(&accept_checked).await?;
     believed.0.extend((!sitting.orders().is_empty()).then(|| "a dentist's card for a physician".to_owned()));
     let (hpki, csr) = (&office.run.cluster.hpki, foreign_csr(office, &signed)?);
     let of_dentist = json!(Blob(hpki.issue_signing_certificate(&csr, &["Dentist"], signing_validity(now()))?));
     office
         .desk_to_coordinator
         .edit(move |_, body| edit_at(body, "/credential/certificate", &|value| *value = of_dentist.clone()));
-    believed.unless(office.prepare(Step::Accept, &signed).await, "the certificate that the sites have");
+    believed.unless(accept_checked().await, "the certificate that the sites have");
     office.desk_to_coordinator.be_honest();
     office.desk_to_registrar.be_honest();
     Ok(())

@@ -43,7 +43,7 @@ pub(super) struct Office {
     pub(super) registrar_to_coordinator: Relay,
     /// The registrar as officers reach it, through the relay.
     pub(super) registrar: Registrar,
-    desk: Desk,
+    pub(super) desk: Desk,
     /// The registrar and the cluster without a relay.
     pub(super) true_registrar: RegistrarClient,
     pub(super) true_inbox: Inbox,
