@@ -46,6 +46,13 @@ impl Health {
             // The fault itself may quote the register, and this page is open to everybody.
             let warning = "warning: the licence register cannot be read; `warifu registrar serve --check` says why";
             let warnings = block_in_place(|| registrar.licences.is_unreadable()).then(|| warning.to_owned());
+            if reasons != self.found.lock().0 {
+                if reasons.is_empty() {
+                    tracing::info!("the registrar is ready");
+                } else {
+                    tracing::warn!(?reasons, "the registrar is not ready");
+                }
+            }
             *self.found.lock() = (reasons, Vec::from_iter(warnings));
             tokio::time::sleep(CHECK_PAUSE).await;
         }

@@ -183,6 +183,7 @@ async fn registrar_reports_its_health_reloads_and_stops() -> anyhow::Result<()> 
     for reason in ["cannot be reached", "signature.crl", "store failed"] {
         shows("/readyz", 503, reason).await?;
     }
+    ensure!(fs::read_to_string(&log)?.contains("the registrar is not ready"));
     shows("/healthz", 200, "ok").await?;
     warifu_testkit::must_signal("TERM", process);
     ensure!(office.process.as_mut().context("it runs")?.wait()?.success());
