@@ -23,5 +23,5 @@ pub(crate) use passphrase::PassphraseArgs;
 pub(crate) use registrar::{ApplicationAnchorsArg, RegistrarArgs};
 pub(crate) use rows::RowsArgs;
 pub(crate) use stop::StopArgs;
-pub(crate) use time::{end_time, start_time};
+pub(crate) use time::{end_time, month, start_time};
 pub(crate) use trust::{RosterPinArg, TrustArgs, required_genesis};

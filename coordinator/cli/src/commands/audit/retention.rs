@@ -2,7 +2,7 @@
 
 use warifu_protocol::{OrderCommand, Period, RetentionOrder, RetentionRule};
 
-use crate::args::OrderArgs;
+use crate::args::{OrderArgs, month};
 use crate::console::Console;
 use crate::error::{CommandError, Exit};
 
@@ -36,11 +36,11 @@ pub(crate) struct RetentionArgs {
 #[command(group(clap::ArgGroup::new("what").required(true).args(["cards_through", "log_through"])))]
 pub(crate) struct EraseArgs {
     /// Erase cards' certificates up to and including this month (UTC), by destroying their archive keys
-    #[arg(long, value_name = "YYYY-MM")]
+    #[arg(long, value_name = "YYYY-MM", value_parser = month)]
     cards_through: Option<Period>,
 
     /// Delete the audit log up to and including this month (UTC)
-    #[arg(long, value_name = "YYYY-MM")]
+    #[arg(long, value_name = "YYYY-MM", value_parser = month)]
     log_through: Option<Period>,
 
     #[command(flatten)]

@@ -4,4 +4,4 @@ mod date;
 mod period;
 
 pub use date::{Date, DateError};
-pub use period::{TimeError, parse_end, parse_start};
+pub use period::{TimeError, parse_end, parse_month, parse_start};

@@ -1,7 +1,7 @@
 //! Instants, days and months: in Japan Standard Time, unless they name an offset.
 
 use jiff::{Span, Timestamp, civil};
-use warifu_protocol::UnixMillis;
+use warifu_protocol::{Period, UnixMillis};
 
 use super::date::{Date, DateError};
 use crate::clock;
@@ -10,8 +10,9 @@ use crate::text::half_width;
 /// A text that is not a time.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "expected a day (2026-04-01, 2026/4/1, 令和8年4月1日), a month (2026-04), a time (2026-04-01 09:30), `today`, \
-     `yesterday`, `now` or days from now (30d); a time is in Japan unless it has an offset (2026-04-01T00:30:00Z)"
+    "expected an existing day from 1970 on (2026-04-01, 2026/4/1, 令和8年4月1日), a month (2026-04), a time \
+     (2026-04-01 09:30), `today`, `yesterday`, `now` or days from now (30d); a time is in Japan \
+     unless it has an offset (2026-04-01T00:30:00Z)"
 )]
 pub struct TimeError;
 
@@ -31,6 +32,13 @@ pub fn parse_end(text: &str, now: UnixMillis) -> Result<UnixMillis, TimeError> {
     parse(text, now).map(|(_, end)| end).ok_or(TimeError)
 }
 
+/// Parses a month. It refuses a day, which does not say whether the rest of its month is meant.
+#[must_use]
+pub fn parse_month(text: &str) -> Option<Period> {
+    let (start, _) = parse(text, clock::now()).filter(|(start, end)| start.distance(*end) > DAY_MILLIS)?;
+    start.format_in_japan("%Y-%m").parse().ok()
+}
+
 impl Date {
     /// Reads a typed day. Unlike a date in a file, it may be relative to now, such as `today`, or have a time.
     pub fn parse_typed(text: &str) -> Result<Self, DateError> {
@@ -41,7 +49,7 @@ impl Date {
 }
 
 fn parse(text: &str, now: UnixMillis) -> Option<(UnixMillis, UnixMillis)> {
-    let text: String = text.trim().chars().map(half_width).collect();
+    let text: String = text.trim().trim_end_matches(" JST").chars().map(half_width).collect();
     let start = |date: civil::Date| UnixMillis::from_japan(date.into());
     let whole = |first: civil::Date, length: Span| Some((start(first)?, start(first.checked_add(length).ok()?)?));
     let (day, month) = (Span::new().days(1), Span::new().months(1));
@@ -55,7 +63,7 @@ fn parse(text: &str, now: UnixMillis) -> Option<(UnixMillis, UnixMillis)> {
     if let Some(days) = text.strip_suffix('d').and_then(|days| days.parse::<u16>().ok()) {
         return instant(now.plus(u64::from(days) * DAY_MILLIS));
     }
-    if let Ok(time) = text.parse::<Timestamp>() {
+    if let Ok(time) = text.replace(" +", "+").parse::<Timestamp>() {
         return instant(UnixMillis(time.as_millisecond().try_into().ok()?));
     }
     let date = |text: &str| text.parse::<Date>().ok().map(|date| date.0);
@@ -87,6 +95,13 @@ mod tests {
     const NOW: UnixMillis = UnixMillis(1_767_195_000_000);
 
     #[test]
+    fn a_month_has_the_forms_of_a_day_but_is_never_one() {
+        let months = ["2020/4", "令和2年4月", "２０２０－０４"].map(|text| parse_month(text).expect(text).to_string());
+        assert_eq!(months, ["2020-04"; 3]);
+        assert_eq!(["2020-04-01", "today", "40d", "2020"].map(parse_month), [None; 4]);
+    }
+
+    #[test]
     fn days_and_months_are_those_of_japan_and_an_end_includes_them() {
         for (text, start, end) in [
             ("today", "2026-01-01 00:00:00", "2026-01-02 00:00:00"),
@@ -96,6 +111,8 @@ mod tests {
             (" 2026/4/1 ", "2026-04-01 00:00:00", "2026-04-02 00:00:00"),
             ("２０２６／０４／０１", "2026-04-01 00:00:00", "2026-04-02 00:00:00"),
             ("２０２６年４月１日", "2026-04-01 00:00:00", "2026-04-02 00:00:00"),
+            ("2026-04-01 09:30:00 JST", "2026-04-01 09:30:00", "2026-04-01 09:30:00"),
+            ("2026-04-01 09:30 +08:00", "2026-04-01 10:30:00", "2026-04-01 10:30:00"),
             ("R8.4.1", "2026-04-01 00:00:00", "2026-04-02 00:00:00"),
             ("令和8年4月", "2026-04-01 00:00:00", "2026-05-01 00:00:00"),
             ("令和8年4月1日 9:30", "2026-04-01 09:30:00", "2026-04-01 09:30:00"),
