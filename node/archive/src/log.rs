@@ -105,17 +105,3 @@ fn with_tree<L: AuditLog + ?Sized, T>(
     let reader = TreeReader { log, failure: Cell::new(None) };
     work(&reader).map_err(|error| reader.failure.take().unwrap_or_else(|| error.into()))
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_filter_without_a_level_keeps_errors() {
-        for (filter, level) in [("warning", "error"), ("info", "info"), ("off", "off")] {
-            let settings = LogSettings { filter: filter.to_owned(), ..LogSettings::default() };
-            let parsed = settings.parse_filter().expect("a filter").0.to_string();
-            assert_eq!(Vec::from_iter(parsed.split(',').filter(|part| !part.contains('='))), [level]);
-        }
-    }
-}

@@ -54,7 +54,8 @@ impl LogSettings {
     /// Parses the filter.
     pub fn parse_filter(&self) -> Result<LogFilter, FilterError> {
         // openraft logs several lines, up to `warn`, for each election attempt, and an isolated node tries every second.
-        let parsed = EnvFilter::try_new(format!("openraft=error,{}", self.filter));
+        // A mistyped level counts as the name of a module, and would otherwise hide even errors.
+        let parsed = EnvFilter::try_new(format!("error,openraft=error,{}", self.filter));
         parsed.map(LogFilter).map_err(|source| FilterError { filter: self.filter.clone(), source })
     }
 }
@@ -97,5 +98,19 @@ impl<'a> FormatFields<'a> for OneLine {
         let mut text = String::new();
         DefaultFields::new().format_fields(Writer::new(&mut text), fields)?;
         out.write_str(&printable::line(&text))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_filter_without_a_level_keeps_errors() {
+        for (filter, level) in [("warning", "error"), ("info", "info"), ("off", "off")] {
+            let settings = LogSettings { filter: filter.to_owned(), ..LogSettings::default() };
+            let parsed = settings.parse_filter().expect("a filter").0.to_string();
+            assert_eq!(Vec::from_iter(parsed.split(',').filter(|part| !part.contains('='))), [level]);
+        }
     }
 }

@@ -61,6 +61,9 @@ impl Explain for FactsError {
             Self::Unsigned { kind: ErrorKind::Refused, .. } => {
                 "応答に拠点の正しい署名がありません。セキュリティ責任者に報告してください。".to_owned()
             }
+            Self::Unsigned { .. } => {
+                "応答する拠点が足りません。運用担当者に連絡し、復旧後にやり直してください。".to_owned()
+            }
             Self::Unconfirmed { url, .. } => format!(
                 "コーディネーター（{url}）の報告を、拠点の署名で確認できません。もう一度実行し、再発したらセキュリティ責任者に報告してください。"
             ),

@@ -76,7 +76,7 @@ pub(crate) async fn run(command: ReceiptsCommand, console: Console) -> Result<bo
             .with(&report);
             files::replace(&path, &files::json_bytes(&updated), MODE_PUBLIC)?;
             if updated.is_suspension() {
-                console.print("receipts do not show a resumption: `warifu credential show` gives the current state");
+                console.print("receipts cannot tell whether the suspension was resumed: see `warifu credential show`");
             } else {
                 console.print(stop_text(&report));
             }

@@ -96,7 +96,7 @@ async fn attempt(app: &Arc<App>, offer: &Offer, stage: &mut Stage, form: Submiss
 fn open_key(file: &OfficerKeyFile, form: &Submission) -> Result<OfficerKey, Failure> {
     let failed = |error: &dyn std::error::Error| {
         let text = Text::new(
-            "鍵を開けませんでした。何も署名していません。",
+            "鍵を開けませんでした。パスフレーズまたは PIN を確認してください。何も署名していません。",
             "The key could not be opened. Nothing was signed.",
         );
         Failure::input(text).because(error)

@@ -137,7 +137,7 @@ impl Proof {
             match level {
                 ProofLevel::Nothing => "NOT PROVED: t nodes that are faulty or have no receipt could still sign",
                 ProofLevel::CannotSign if *is_suspension => {
-                    "CANNOT SIGN UNLESS RESUMED SINCE: the suspension took effect, and receipts do not show a resumption"
+                    "CANNOT SIGN UNLESS RESUMED SINCE: receipts prove a suspension, but not that it still holds"
                 }
                 ProofLevel::CannotSign => "CANNOT SIGN: fewer than t nodes would start a signature",
                 ProofLevel::Gone => {
