@@ -229,8 +229,9 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
             Command::Manual(args) => manual::run(&args, self::command())?,
             Command::TrialCa(group) => trial_ca::run(group.command, Console::new(group.json))?,
             Command::Status { json, connection } => {
-                let able = status::run(&connection, Console::new(json)).await?;
-                status::warn_of_reserve(&connection.client()?, Console::new(json)).await;
+                let client = connection.client()?;
+                let able = status::run(&client, Console::new(json)).await?;
+                status::warn_of_reserve(&client, Console::new(json)).await;
                 return Ok(if able { Exit::Done } else { Exit::Unknown });
             }
             Command::Receipts(group) => {

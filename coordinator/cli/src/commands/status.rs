@@ -10,7 +10,6 @@ use warifu_core::officer_reserve;
 use warifu_protocol::ConsentRule;
 use warifu_protocol::health::{LAG_MILLIS_MAX, RefreshProgress};
 
-use crate::args::ConnectionArgs;
 use crate::console::{Console, table};
 
 /// The most node messages that are shown, so that the output fits on one screen.
@@ -26,8 +25,7 @@ struct Output<'a> {
 }
 
 /// Prints the status that a coordinator reports. Returns true if signing is possible.
-pub(crate) async fn run(connection: &ConnectionArgs, console: Console) -> Result<bool, ConnectionError> {
-    let client = connection.client()?;
+pub(crate) async fn run(client: &ApiClient, console: Console) -> Result<bool, ConnectionError> {
     let (status, consent_rule) = (client.status().await?, client.consent_rule().await?);
     let consent_rule = consent_rule.as_ref();
     console.data(&Output { status: &status, consent_rule }, || text(&status, consent_rule));

@@ -198,7 +198,7 @@ async fn an_answer_of_the_wrong_form_leads_to_the_next_coordinator() -> anyhow::
     let status = |urls: &str| Ended::of(Desk { run: &run }.command(&["status"]).env("WARIFU_API", urls));
     ensure!(status(&relay.url())?.code == Some(3));
     let Ended { out, err, .. } = status(&format!("{},{}", relay.url(), run.cluster.url()))?;
-    ensure!(out.contains("as reported by coordinator") && relay.take_exchanges().len() >= 2, "{out}{err}");
+    ensure!(out.contains("as reported by coordinator") && relay.take_exchanges().len() == 2, "{out}{err}");
     Ok(())
 }
 
