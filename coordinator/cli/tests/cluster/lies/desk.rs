@@ -88,7 +88,8 @@ async fn every_route_is_covered_and_a_sample_of_lies_ends_in_the_truth_or_an_err
     Ok(())
 }
 
-/// `WARIFU_LIE_FIELDS` sets the number of fields that are altered in each answer.
+/// `WARIFU_LIE_FIELDS` sets the number of fields that are altered in each answer, and `WARIFU_LIE_COMMAND` selects
+/// workflows by a part of their command.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs some minutes"]
 async fn every_lie_to_the_desk_ends_in_the_truth_or_an_error() -> anyhow::Result<()> {
@@ -113,7 +114,10 @@ async fn every_lie_to_the_desk_ends_in_the_truth_or_an_error() -> anyhow::Result
             }
         }
     };
-    let results: Vec<_> = stream::iter(WORKFLOWS).map(sweep).buffer_unordered(AT_ONCE).collect().await;
+    let part = std::env::var("WARIFU_LIE_COMMAND").unwrap_or_default();
+    let chosen = Vec::from_iter(WORKFLOWS.iter().filter(|workflow| workflow.command.contains(&part)));
+    ensure!(!chosen.is_empty(), "no workflow has `{part}`");
+    let results: Vec<_> = stream::iter(chosen).map(sweep).buffer_unordered(AT_ONCE).collect().await;
     let failures = Vec::from_iter(results.into_iter().filter_map(Result::err).map(|error| format!("{error:#}")));
     ensure!(failures.is_empty(), "{}", failures.join("\n\n"));
     Ok(())
@@ -227,8 +231,10 @@ async fn tell(run: &Running, workflow: &Workflow, other: &Case, trick: &Trick) -
     let ended = case.run(run, &format!("{}{timeout}", workflow.command), Some(&relay), LIE_DEADLINE).await?;
     let context = format!("`{}` with {trick} said:\n{}{}", workflow.command, ended.out, ended.err);
     case.keep_reference(&ended);
-    // A coordinator can hide an order from the inbox's listing.
-    let is_idle = ended.out.contains("the inbox has no such orders");
+    // A coordinator can hide an order from the inbox's listing, or list one that is done instead.
+    let names = |case: &Case| ended.out.contains(&case.fill("{holder}"));
+    let is_of_other = workflow.command.starts_with("officer inbox deal") && names(other) && !names(&case);
+    let is_idle = is_of_other || ended.out.contains("the inbox has no such orders");
     let is_written = matches!(workflow.truth, Truth::Csr(file) if case.directory.join(case.fill(file)).exists());
     if (ended.code == Some(0) && !is_idle) || is_written || ended.out.contains("safe to destroy") {
         eventually(async || case.judge(run, &workflow.truth).await).await.context(context.clone())?;
