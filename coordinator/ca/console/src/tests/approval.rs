@@ -1,7 +1,9 @@
 //! What the officer's key signs, and what becomes of her passphrase.
 
 use http::StatusCode;
+use warifu_protocol::directory::{DirectoryQuery, Lookup};
 use warifu_protocol::{CredentialId, InboxCommand, InboxEntry, InboxState, ObjectVersion, OrderCommand};
+use warifu_testkit::name;
 
 use super::fixture::{Answer, Fixture, PASSPHRASE};
 
@@ -95,4 +97,15 @@ async fn a_passphrase_is_tried_once_opens_the_key_once_and_never_comes_back() {
     let without = fixture.follow(fixture.post(&path, &[("attempt", "0")]).await).await;
     assert!(without.body.contains("Nothing was signed"), "{}", without.body);
     assert_eq!((fixture.script.lock().received.len(), fixture.app.jobs.all().len()), (1, 1));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stop_is_for_the_holder_whom_the_page_showed() {
+    let fixture = Fixture::entered().await;
+    let path = |action| format!("/holders/{}/{action}?holder=dr-seen", CredentialId::new([1; 16]));
+    fixture.follow(fixture.post(&path("revoke"), &[]).await).await;
+    assert_eq!(fixture.script.lock().lookups[0], DirectoryQuery::LookUp(vec![Lookup::Holder(name("dr-seen"))]));
+
+    let review = fixture.follow(fixture.post(&path("suspend-card"), &[("card", &"02".repeat(32))]).await).await;
+    assert!(review.body.contains("holder dr-seen"), "{}", review.body);
 }

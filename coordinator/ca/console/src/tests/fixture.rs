@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::time::Duration;
+use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery};
 
 use axum::body::{Body, to_bytes};
 use axum::extract::State;
@@ -39,6 +40,7 @@ pub(super) const OWN_ORIGIN: &str = "http://127.0.0.1:7777";
 pub(super) struct Script {
     pub(super) entries: Vec<InboxEntry>,
     pub(super) received: Vec<InboxCommand>,
+    pub(super) lookups: Vec<DirectoryQuery>,
 }
 
 /// The console of the operator `desk-1`.
@@ -181,7 +183,12 @@ fn start_coordinator(tls: &MockTls, script: Arc<Mutex<Script>>) -> Connection {
         script.received.push(command);
         Json(InboxChanged { index: None })
     };
+    let look_up = async |State(script): Shared, Json(query): Json<DirectoryQuery>| {
+        script.lock().lookups.push(query);
+        Json(DirectoryAnswer::Found(vec![Vec::new()]))
+    };
     let routes = Router::new()
+        .route(paths::DIRECTORY, post(look_up))
         .route(paths::ROSTER, get(async || Json(RosterAnswer { orders: Vec::new() })))
         .route(paths::INBOX_LOOKUP, post(read))
         .route(paths::INBOX, post(change))

@@ -34,13 +34,8 @@ impl Batch {
                         InboxState::Waiting | InboxState::Submitting => Status::InInbox,
                         _ => Status::Failed,
                     };
-                    (
-                        item.id,
-                        (
-                            status,
-                            Text::untranslated(format!("{} (reference {})", item.status(), Reference::of(item.batch))),
-                        ),
-                    )
+                    let detail = format!("{} (reference {})", item.status(), Reference::of(item.batch));
+                    (id, (status, Text::untranslated(detail)))
                 }))
             }
             Err(error) => {

@@ -1,10 +1,12 @@
 //! What the desk calls done, and what that costs.
 
+use crate::inbox::Inbox;
 use rcgen::{KeyPair, PKCS_RSA_SHA256, PublicKeyData as _, RsaKeySize, SigningKey as _};
-use warifu_api::{CsrAnswer, paths};
+use warifu_api::{CsrAnswer, InboxChanged, RosterAnswer, paths};
+use warifu_client::keys::{OfficerKeyFile, Passphrase};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr};
-use warifu_protocol::{OrderCommand, Sha256, SubjectFields};
-use warifu_testkit::{MockTls, World};
+use warifu_protocol::{InboxEntry, InboxPage, InboxState, OfficerRole, OrderCommand, OrderId, Sha256, SubjectFields};
+use warifu_testkit::{MockTls, NOW, World, name};
 
 use super::coordinator::{Coordinator, Facts, desk};
 use crate::batch::{BatchRequest, Holders, Input, Line, List, Status};
@@ -60,6 +62,49 @@ async fn thousand_changes_need_eight_calls_beside_their_orders() {
     assert_eq!(lines.iter().filter(|line| line.status == Status::Done).count(), 1000, "{:?}", lines[0]);
     let all = one.script.lock().calls.len();
     assert_eq!((one.calls(paths::ORDERS), one.calls(paths::FACTS), all), (1000, 8, 1008));
+}
+
+#[tokio::test]
+async fn coordinator_cannot_move_a_result_to_another_order() {
+    use axum::routing::{get, post};
+    use axum::{Json, Router};
+
+    let (tls, world, directory) = (MockTls::default(), World::founded(), tempfile::tempdir().expect("a directory"));
+    let mut liar = Coordinator::of(&world, &tls);
+    let list = List { input: Input { name: "list".to_owned(), bytes: b"1310000001".into() }, as_written: true };
+    let planner = desk(&world, &tls, &[&liar]);
+    let mut batch = planner.plan_batch(BatchRequest::Facilities(list), &Silent).await.expect("a plan");
+    let digest = batch.plan.orders()[0].0.body.digest();
+    let entry = InboxEntry {
+        digest,
+        id: OrderId::new([9; 16]),
+        kind: String::new(),
+        credential: None,
+        not_after: NOW,
+        batch: digest,
+        posted_by: None,
+        posted_at: NOW,
+        changed_at: NOW,
+        order: None,
+        approved_by: Vec::new(),
+        objections: Vec::new(),
+        state: InboxState::Expired,
+    };
+    let page = Json(InboxPage { revision: 1, entries: vec![entry], next: None });
+    let routes = Router::new()
+        .route(paths::ROSTER, get(async || Json(RosterAnswer { orders: Vec::new() })))
+        .route(paths::INBOX, post(async || Json(InboxChanged { index: None })))
+        .route(paths::INBOX_LOOKUP, post(move || std::future::ready(page.clone())));
+    liar.url = tls.serve(routes);
+    let (path, passphrase) =
+        (directory.path().join("key"), Passphrase::new("correct horse".to_owned()).expect("valid"));
+    OfficerKeyFile::create(&path, name("desk-1"), OfficerRole::Operator, &passphrase).expect("a key");
+    let key = OfficerKeyFile::read(&path).and_then(|file| file.open(&passphrase)).expect("a key");
+    let mut desk = desk(&world, &tls, &[&liar]);
+    desk.cluster.officers.push(key.officer().clone());
+    batch.post_incomplete(&Inbox::open(&desk).await.expect("an inbox"), &key, &Silent).await;
+    let line = batch.run(&desk, StopWait::No, &Silent).await.expect("a report").lines.remove(0);
+    assert!(line.status == Status::Failed && line.detail.en.starts_with("expired"), "{line:?}");
 }
 
 #[tokio::test]
