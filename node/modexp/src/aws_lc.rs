@@ -9,6 +9,7 @@ use aws_lc_sys::{
     BN_bn2bin_padded, BN_free, BN_mod_exp_mont, BN_mod_exp_mont_consttime,
 };
 use crypto_bigint::{BoxedUint, Odd};
+use zeroize::Zeroizing;
 
 /// Result, base, exponent, modulus, scratch space, and the Montgomery context of the modulus.
 type Exponentiation = unsafe extern "C" fn(
@@ -55,7 +56,8 @@ fn exponentiate(function: Exponentiation, base: &BoxedUint, exponent: &[u8], mod
     };
     assert_eq!(status, 1, "the base is below the modulus, and AWS-LC has memory");
 
-    let mut bytes = vec![0; bits as usize / 8];
+    // The caller may publish a power only up to its sign.
+    let mut bytes = Zeroizing::new(vec![0; bits as usize / 8]);
     // SAFETY: `result` is alive, and the call writes at most `bytes.len()` bytes.
     let status = unsafe { BN_bn2bin_padded(bytes.as_mut_ptr(), bytes.len(), result.as_ptr()) };
     assert_eq!(status, 1, "a power is below the modulus");

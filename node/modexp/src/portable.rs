@@ -7,7 +7,7 @@ use zeroize::Zeroizing;
 pub(crate) fn power(base: &BoxedUint, exponent: &[u8], modulus: &Odd<BoxedUint>) -> BoxedUint {
     let bits = 8 * exponent.len() as u32;
     let exponent = Zeroizing::new(BoxedUint::from_be_slice_truncated(exponent, bits));
-    form(base, modulus).pow_bounded_exp(&exponent, bits).retrieve()
+    Zeroizing::new(form(base, modulus).pow_bounded_exp(&exponent, bits)).retrieve()
 }
 
 pub(crate) fn power_vartime(base: &BoxedUint, exponent: &BoxedUint, modulus: &Odd<BoxedUint>) -> BoxedUint {

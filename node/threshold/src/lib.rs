@@ -1,9 +1,8 @@
 //! Threshold signatures: everything in Warifu that depends on the suite that a credential signs with.
 //!
-//! Each suite has a module: [`ed25519`] with keys that were never whole, and [`rsa`] with keys that verifiers know
-//! already, as every HPKI certificate in use has one. Whoever signs needs to know neither: a site makes a
-//! [`Contribution`] with its [`KeyShare`], and the coordinator puts what the sites [gave](Given) together in a
-//! [`Combination`] under a [`GroupKey`].
+//! Each suite has a module: [`ed25519`], and [`rsa`], which every HPKI certificate in use needs. Whoever signs needs to
+//! know neither: a site makes a [`Contribution`] with its [`KeyShare`], and the coordinator puts what the sites
+//! [gave](Given) together in a [`Combination`] under a [`GroupKey`].
 //!
 //! ```
 //! # use rand_core::SeedableRng as _;

@@ -73,7 +73,7 @@ impl SecretKey {
 }
 
 /// The inverse modulo 65537, by Fermat: the power 65535, whose 16 bits are all set.
-fn inverse(value: Word) -> Word {
+pub(super) fn inverse(value: Word) -> Word {
     let modulus = Word::from(EXPONENT);
     (0..16).fold(1, |power, _| power * power % modulus * value % modulus)
 }

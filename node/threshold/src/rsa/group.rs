@@ -4,8 +4,9 @@
 //! that everybody knows.
 
 use crypto_bigint::modular::{BoxedMontyForm, BoxedMontyParams};
-use crypto_bigint::{BoxedUint, CtAssign as _, CtEq as _, MontyForm, MontyMultiplier as _, Odd, Word};
+use crypto_bigint::{BoxedUint, CtAssign as _, CtEq as _, CtLt as _, MontyForm, MontyMultiplier as _, Odd, Word};
 use warifu_modexp::SecretExponent;
+use zeroize::Zeroizing;
 
 use super::number::{Secret, append, integer};
 use super::size::KeySize;
@@ -52,10 +53,13 @@ impl Group {
         self.modulus().as_ref().wrapping_sub(value)
     }
 
-    /// `value` is below N.
-    pub(super) fn element(&self, value: BoxedUint) -> Element {
-        let negative = self.negative(&value);
-        Element(value.min(negative))
+    /// `value` is below N. Its sign shows neither in the time nor in freed memory: the sign of a secret power can tell
+    /// whether the base is a square.
+    pub(super) fn element(&self, mut value: BoxedUint) -> Element {
+        let negative = Zeroizing::new(self.negative(&value));
+        let is_above_half = negative.ct_lt(&value);
+        value.ct_assign(&*negative, is_above_half);
+        Element(value)
     }
 
     /// An element that somebody sent, in as many bytes as N has.
@@ -80,7 +84,12 @@ impl Group {
     /// `base` to the power of a share or a sum of shares, which the caller knows to be no longer than a share may be.
     /// It takes the same time for all of them.
     pub(super) fn power(&self, base: &Element, share: &Secret) -> Element {
-        let exponent = SecretExponent::new(share, self.size.share_bytes()).expect("the length of a share was checked");
+        self.power_of_length(base, share, self.size.share_bytes())
+    }
+
+    /// As [`Self::power`], for exponents that the caller knows to fit into `length` bytes.
+    pub(super) fn power_of_length(&self, base: &Element, exponent: &Secret, length: usize) -> Element {
+        let exponent = SecretExponent::new(exponent, length).expect("the length of the exponent was checked");
         self.element(warifu_modexp::power(&base.0, &exponent, self.modulus()))
     }
 
@@ -149,7 +158,7 @@ impl<'a> Comb<'a> {
     pub(super) fn power(&self, exponent: &BoxedUint) -> Element {
         let parameters = &self.group.parameters;
         let mut multiplier = <BoxedMontyForm as MontyForm>::Multiplier::from(parameters);
-        let mut power = BoxedMontyForm::one(parameters);
+        let mut power = Zeroizing::new(BoxedMontyForm::one(parameters));
         let mut factor = power.clone();
         for place in (0..self.spacing).rev() {
             multiplier.square_assign(&mut power);

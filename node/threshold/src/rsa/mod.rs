@@ -1,22 +1,12 @@
 //! Threshold RSA by replicated additive sharing of the private exponent d: any t of n nodes can sign, and fewer cannot.
 //!
-//! Signatures are standard (PKCS#1 v1.5 with SHA-256, exponent 65537), under a key that verifiers may already know. d
-//! is split over the integers into a public remainder and one share for each set of n - t + 1 members. Exactly the
-//! members of that set hold the share, so any t nodes together have every share, and any t - 1 lack one. Each signer
-//! sends one [`PartialSignature`]; signing needs no rounds and no nonces. Identifiers in this module call a node `site`.
-//!
-//! The scheme is assembled from the following published constructions, and has had no external review as a whole:
-//!
-//! - Ito, Saito and Nishizeki, *Secret sharing scheme realizing general access structure* (1987): a share for each set.
-//! - Rabin, *A simplified approach to threshold and proactive RSA* (CRYPTO 1998): additive shares, a public remainder,
-//!   and their refresh.
-//! - Jarecki and Saxena, *Further simplifications in proactive RSA signatures* (TCC 2005): with a small e, the upper
-//!   half of d may be public.
-//! - Shoup, *Practical threshold signatures* (EUROCRYPT 2000): the proof that a partial signature is correct.
+//! The crate's `README.md` defines the scheme, and gives its rules, assumptions and sources. Identifiers in this module
+//! call a node `site`.
 //!
 //! | party | steps |
 //! |---|---|
 //! | officers' tool | [`SecretKey::generate`] or [`SecretKey::from_der`], then [`SecretKey::deal`]: a [`KeyOrder`] for all nodes and a [`Packet`] for each |
+//! | or all members | [`generate`]: the same order and packets, of a key that is never whole |
 //! | every node | [`KeyOrder::check`] returns the [`KeyState`] that the replicated state keeps |
 //! | a member | [`Shares::from_packet`], [`Shares::encode`] to disk, [`Shares::read_back`]: only then is it [`Ready`] |
 //! | a signer | [`Shares::part`], and [`Shares::proof`] if the coordinator requests it |
@@ -37,6 +27,7 @@
 mod deal;
 mod decode;
 mod gathering;
+pub mod generate;
 mod group;
 mod number;
 mod order;

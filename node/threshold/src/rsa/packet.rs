@@ -7,7 +7,7 @@ use super::number::{Secret, expand};
 use super::public_key::PublicKey;
 use super::sites::{SHARES_MAX, SiteSet};
 
-const SEED_BYTES: usize = 32;
+pub(super) const SEED_BYTES: usize = 32;
 
 /// The seeds of one site's shares, in the order of the sets that hold them.
 ///

@@ -73,7 +73,11 @@ impl PublicKey {
         let (bytes, bits) = significant(bytes);
         let size = KeySize::from_bits(bits).ok_or(PublicKeyError::Length(bits))?;
         let modulus = integer(bytes, size.bits()).into_odd().into_option().ok_or(PublicKeyError::Even)?;
-        Ok(Self(Arc::new(Key { group: Group::new(size, modulus), bases: OnceLock::new() })))
+        Ok(Self::from_group(Group::new(size, modulus)))
+    }
+
+    pub(super) fn from_group(group: Group) -> Self {
+        Self(Arc::new(Key { group, bases: OnceLock::new() }))
     }
 
     /// The modulus, big-endian, in exactly as many bytes as it has.

@@ -9,6 +9,9 @@ pub enum KeySize {
     Rsa3072,
     /// 4096 bits.
     Rsa4096,
+    /// 512 bits, so that this crate's tests can generate hundreds of keys.
+    #[cfg(test)]
+    Short,
 }
 
 impl KeySize {
@@ -28,6 +31,8 @@ impl KeySize {
             Self::Rsa2048 => 2048,
             Self::Rsa3072 => 3072,
             Self::Rsa4096 => 4096,
+            #[cfg(test)]
+            Self::Short => 512,
         }
     }
 

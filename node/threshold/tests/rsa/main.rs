@@ -4,6 +4,7 @@
 mod cluster;
 mod deal;
 mod decode;
+mod generate;
 mod never;
 mod refresh;
 mod repair;

@@ -9,7 +9,7 @@ use warifu_threshold::rsa::{CombineError, KeySize, Members, Packet, Shares, Shar
 
 use crate::cluster::{Cluster, key, members, random, set, signer_sets};
 
-fn attempt(epoch: u32, threshold: u8, sites: &[u8], dealers: &[u8]) -> Attempt {
+pub(crate) fn attempt(epoch: u32, threshold: u8, sites: &[u8], dealers: &[u8]) -> Attempt {
     Attempt::new(epoch, Members::new(threshold, set(sites)).unwrap(), set(dealers)).unwrap()
 }
 
@@ -77,7 +77,7 @@ impl Dealt {
     }
 }
 
-fn refreshed(attempt: Attempt, old: &Cluster) -> Cluster {
+pub(crate) fn refreshed(attempt: Attempt, old: &Cluster) -> Cluster {
     Dealt::new(attempt, &[old]).finish(old, 0)
 }
 

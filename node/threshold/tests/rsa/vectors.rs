@@ -13,7 +13,7 @@ use crate::cluster::{Cluster, set, signer_sets};
 use crate::refresh::Dealt;
 
 /// Gives out bytes that were drawn once.
-struct Recorded(VecDeque<Vec<u8>>);
+pub(crate) struct Recorded(pub(crate) VecDeque<Vec<u8>>);
 
 impl RngCore for Recorded {
     fn next_u32(&mut self) -> u32 {
@@ -33,7 +33,7 @@ impl RngCore for Recorded {
 
 impl CryptoRng for Recorded {}
 
-fn bytes(value: &Value) -> Vec<u8> {
+pub(crate) fn bytes(value: &Value) -> Vec<u8> {
     hex::decode(value.as_str().unwrap()).unwrap()
 }
 

@@ -1,0 +1,69 @@
+//! Step 10: the test of Boneh and Franklin that p and q are prime.
+
+use crypto_bigint::{BoxedUint, U3072};
+
+use super::rounds::{Bodies, Outgoing};
+use super::search::Chosen;
+use super::{Abort, Check};
+use crate::rsa::PublicKey;
+use crate::rsa::group::{Element, Group};
+use crate::rsa::number::{Secret, expand};
+
+/// The number of bases. A modulus with a third prime passes each with probability 1/2 at most.
+const BASES: usize = 128;
+/// The bases in one message. This bounds its length, and the time of a round.
+pub(super) const BASES_PER_REVEAL: usize = 16;
+
+/// The bases that the modulus has yet to pass.
+pub(super) struct Bases(pub(super) Vec<Element>);
+
+impl Bases {
+    pub(super) fn of(key: &PublicKey) -> Self {
+        let (group, bytes, width) = (key.group(), key.modulus(), key.bits() + 128);
+        let modulus = widened(group.modulus()).to_odd().expect("a modulus is odd");
+        let bases = (0..=u32::MAX)
+            .map(|counter| expand("gen-base", &[&bytes, &counter.to_be_bytes()], width, width))
+            .map(|drawn| drawn.rem_vartime(group.modulus().as_nz_ref()))
+            .filter(|base| widened(base).jacobi_symbol_vartime(&modulus).is_one().to_bool());
+        Self(bases.take(BASES).map(|base| group.element(base)).collect())
+    }
+
+    /// Returns this site's powers of the next bases.
+    pub(super) fn powers(&self, chosen: &Chosen) -> Outgoing {
+        let mut body = Vec::new();
+        for exponent in chosen.candidates.exponents(chosen.index) {
+            for base in &self.0[..BASES_PER_REVEAL] {
+                body.extend(power(chosen.key.group(), base, &exponent).encode());
+            }
+        }
+        Outgoing::Reveal(body)
+    }
+
+    /// Checks the powers of all sets, and returns the bases that remain, if any.
+    pub(super) fn check(mut self, key: &PublicKey, revealed: &Bodies) -> Result<Option<Self>, Abort> {
+        let (group, length) = (key.group(), key.size().bytes());
+        for (place, base) in self.0.drain(..BASES_PER_REVEAL).enumerate() {
+            let powers: Option<Vec<_>> =
+                revealed.iter().map(|powers| group.decode(&powers[place * length..][..length])).collect();
+            Check::Biprime.require(powers.is_some_and(|powers| passes(group, &base, &powers)), [])?;
+        }
+        Ok((!self.0.is_empty()).then_some(self))
+    }
+}
+
+/// Raises `base` to an f_B or a sum of them, in the same time for all.
+pub(super) fn power(group: &Group, base: &Element, exponent: &Secret) -> Element {
+    group.power_of_length(base, exponent, group.size().bytes() / 2)
+}
+
+/// Returns whether `powers` multiply to `base`^((N - 1)/4), up to the sign.
+pub(super) fn passes(group: &Group, base: &Element, powers: &[Element]) -> bool {
+    group.product(powers) == group.power_vartime(base, &group.modulus().as_ref().wrapping_shr_vartime(2))
+}
+
+/// crypto-bigint has the Jacobi symbol for fixed widths only.
+fn widened(value: &BoxedUint) -> U3072 {
+    let mut wide = U3072::ZERO;
+    wide.as_mut_words()[..value.as_words().len()].copy_from_slice(value.as_words());
+    wide
+}

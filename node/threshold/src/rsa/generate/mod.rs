@@ -1,0 +1,127 @@
+//! Generation of an RSA key by all members together, so that the key is never whole.
+//!
+//! Each member calls [`Generation::start`], and then [`Generation::advance`] once per round, until it has the
+//! [`KeyOrder`] and [`Packet`] that a dealer would have sent it. The crate's `README.md` defines the steps and symbols
+//! that comments here refer to.
+//!
+//! The caller must ensure that:
+//!
+//! - parameters and context come from a roster and an order that this site verified itself;
+//! - it starts at most once for an epoch, with a new one-time key;
+//! - each message comes over its sender's authenticated connection, for this epoch and round;
+//! - the key comes into use only when all members have confirmed the same order. A site can finish while another aborts.
+
+mod abort;
+mod biprime;
+mod candidates;
+mod parameters;
+mod product;
+mod rounds;
+mod search;
+mod seeds;
+mod sharing;
+mod site;
+mod small_primes;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use rand_core::CryptoRngCore;
+use zeroize::{Zeroizing, zeroize_stack};
+
+pub use self::abort::{Abort, Check};
+pub use self::parameters::{Parameters, Unsupported};
+use self::site::{Progress, Site};
+use super::{KeyOrder, KeySize, Packet};
+
+/// The length of the longest message: step 10 at 3072 bits and 3 of 11, where a site is in 45 sets.
+pub const BODY_BYTES_MAX: usize = 45 * biprime::BASES_PER_REVEAL * KeySize::Rsa3072.bytes();
+
+/// The stack that is overwritten after each round, because hash functions leave their input there. It is several times
+/// what the arithmetic of a round uses.
+const STACK_WIPED_BYTES: usize = 64 * 1024;
+
+/// The messages of one round: by recipient when sent, and by sender when received. There is one for each other member,
+/// and it may be empty.
+pub type Mail = BTreeMap<u8, Vec<u8>>;
+
+/// A key pair for one attempt. The protocol drops it at the end of step 2.
+///
+/// # Security
+/// Sealing must resist chosen ciphertexts for the life of the RSA key, and dropping must wipe the private half.
+pub trait OneTimeKey {
+    /// Returns the public half, in 1216 bytes.
+    fn public(&self) -> &[u8];
+
+    /// Encrypts to the public half `recipient`, bound to `context`. Returns `None` if that is no valid key.
+    fn seal(&self, recipient: &[u8], context: &[u8], plaintext: &[u8]) -> Option<Vec<u8>>;
+
+    /// Decrypts what was sealed to this key under `context`. Returns `None` for anything else, of any length.
+    fn open(&self, context: &[u8], sealed: &[u8]) -> Option<Zeroizing<Vec<u8>>>;
+}
+
+/// One site's part in one attempt, between two rounds.
+///
+/// # Security
+/// It holds seeds of the primes. It is wiped when it is dropped, and cannot be copied or stored, so no round can be
+/// answered twice.
+pub struct Generation<K> {
+    site: Site,
+    /// Boxed, so that moving the generation leaves no copy of the key.
+    key: Option<Box<K>>,
+}
+
+/// The result of a round.
+pub enum Next<K> {
+    /// The attempt goes on with these messages.
+    Round(Generation<K>, Mail),
+    /// The key passed every check at this site. The packet holds seeds of the primes: make shares of it, and never
+    /// store it.
+    Done(KeyOrder, Packet),
+}
+
+impl<K: OneTimeKey> Generation<K> {
+    /// Begins an attempt under a [context](Parameters::context), and returns the messages of the first round.
+    ///
+    /// # Errors
+    /// `site` is no member, or the public half of `key` has the wrong length.
+    pub fn start(
+        parameters: Parameters,
+        context: [u8; 32],
+        site: u8,
+        key: K,
+        rng: &mut impl CryptoRngCore,
+    ) -> Result<(Self, Mail), Abort> {
+        let (site, mail) = Site::start(parameters, context, site, key.public(), rng)?;
+        Ok((Self { site, key: Some(Box::new(key)) }, mail))
+    }
+
+    /// Takes the messages of one round, and computes the next. This can take seconds. Entries for this site and for
+    /// sites that are no members are ignored.
+    ///
+    /// # Errors
+    /// A message is missing or fails a check. The attempt is then over, and its secrets are wiped.
+    pub fn advance(self, received: Mail) -> Result<Next<K>, Abort> {
+        let Self { site, key } = self;
+        let progress = site.advance(received, key.as_deref().map(|key| key as &dyn OneTimeKey));
+        zeroize_stack::<STACK_WIPED_BYTES>();
+        Ok(match progress? {
+            Progress::Next(site, mail) => Next::Round(Self { key: key.filter(|_| site.needs_key()), site }, mail),
+            Progress::Done(order, packet) => Next::Done(order, packet),
+        })
+    }
+
+    /// Returns the number of batches that the search has begun.
+    #[must_use]
+    pub const fn batches(&self) -> u32 {
+        self.site.batches
+    }
+}
+
+impl<K> fmt::Debug for Generation<K> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Generation(<redacted>)")
+    }
+}

@@ -1,0 +1,166 @@
+//! Keys of full length that honest sites generate. The lies are in `src/rsa/generate/tests`, on short keys.
+
+use std::collections::BTreeMap;
+
+use aws_lc_rs::signature::{RSA_PKCS1_2048_8192_SHA256, RsaPublicKeyComponents};
+use serde_json::Value;
+use sha2::{Digest as _, Sha256, Sha512};
+use warifu_threshold::rsa::generate::{BODY_BYTES_MAX, Generation, Mail, Next, OneTimeKey, Parameters, Unsupported};
+use warifu_threshold::rsa::{KeyOrder, KeySize, Members, Packet, Shares};
+use zeroize::Zeroizing;
+
+use crate::cluster::{Cluster, members, set, signer_sets};
+use crate::refresh::{attempt, refreshed};
+use crate::vectors::{Recorded, bytes};
+
+/// The vectors have the contributions unsealed.
+struct Unsealed(Vec<u8>);
+
+impl OneTimeKey for Unsealed {
+    fn public(&self) -> &[u8] {
+        &self.0
+    }
+    fn seal(&self, _: &[u8], _: &[u8], plaintext: &[u8]) -> Option<Vec<u8>> {
+        Some(plaintext.to_vec())
+    }
+    fn open(&self, _: &[u8], sealed: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
+        Some(sealed.to_vec().into())
+    }
+}
+
+fn xof(tag: &str, fields: &[&[u8]], length: usize) -> Vec<u8> {
+    let start = Sha512::new_with_prefix(format!("warifu-rsa-{tag}-v1\n")).chain_update(fields.concat());
+    (0_u32..).flat_map(|counter| start.clone().chain_update(counter.to_be_bytes()).finalize()).take(length).collect()
+}
+
+fn context(parameters: Parameters) -> [u8; 32] {
+    parameters.context(&[1; 32], &[2; 32], &[3; 16], 1)
+}
+
+#[derive(Default)]
+struct Run {
+    /// For each round, the start of the hash of all its messages.
+    rounds: Vec<String>,
+    batches: u32,
+    made: BTreeMap<u8, (KeyOrder, Packet)>,
+}
+
+impl Run {
+    /// Runs an attempt with the randomness that the vectors derive from a label.
+    fn new(parameters: Parameters, label: &str) -> Self {
+        let (mut run, mut sites, mut sent) = (Self::default(), BTreeMap::new(), BTreeMap::new());
+        for site in parameters.members().sites().iter() {
+            let draw =
+                |call: u32, length| xof("gen-vector", &[label.as_bytes(), &[0, site], &call.to_be_bytes()], length);
+            let (key, mut rng) = (Unsealed(draw(0, 1216)), Recorded((1..=64).map(|call| draw(call, 32)).collect()));
+            let (generation, mail) = Generation::start(parameters, context(parameters), site, key, &mut rng).unwrap();
+            sites.insert(site, generation);
+            sent.insert(site, mail);
+        }
+        while !sites.is_empty() {
+            let mut round = std::mem::take(&mut sent);
+            let all = round.values().flat_map(Mail::values).fold(Sha256::new(), Sha256::chain_update);
+            run.rounds.push(hex::encode(&all.finalize()[..8]));
+            for (site, generation) in std::mem::take(&mut sites) {
+                run.batches = generation.batches();
+                let received = round.iter_mut().filter_map(|(sender, mail)| Some((*sender, mail.remove(&site)?)));
+                match generation.advance(received.collect()).unwrap() {
+                    Next::Round(generation, mail) => {
+                        sites.insert(site, generation);
+                        sent.insert(site, mail);
+                    }
+                    Next::Done(order, packet) => {
+                        run.made.insert(site, (order, packet));
+                    }
+                }
+            }
+        }
+        run
+    }
+
+    fn of_vector(vector: &Value) -> Self {
+        let sites: Vec<u8> = serde_json::from_value(vector["members"].clone()).unwrap();
+        let members = Members::new(vector["t"].as_u64().unwrap() as u8, set(&sites)).unwrap();
+        let size = KeySize::from_bits(vector["bits"].as_u64().unwrap() as usize).unwrap();
+        let parameters = Parameters::new(members, size).unwrap();
+        assert_eq!(context(parameters).to_vec(), bytes(&vector["context"]));
+        Self::new(parameters, vector["label"].as_str().unwrap())
+    }
+
+    fn stored(&self) -> Cluster {
+        let state = KeyOrder::decode(&self.made[&1].0.encode()).unwrap().check(1).unwrap();
+        let shares = self.made.iter().map(|(site, (_, packet))| {
+            let stored = Shares::from_packet(&state, *site, packet).unwrap().encode();
+            (*site, Shares::read_back(&stored, &state).unwrap().0)
+        });
+        Cluster { shares: shares.collect(), state }
+    }
+}
+
+fn vectors() -> Vec<Value> {
+    let all: Value = serde_json::from_str(include_str!("reference/generation-vectors.json")).unwrap();
+    all["cases"].as_array().unwrap().clone()
+}
+
+fn assert_signs(cluster: &Cluster) {
+    let key = RsaPublicKeyComponents { n: cluster.state.key().modulus(), e: vec![1, 0, 1] };
+    for signers in signer_sets(cluster.state.members()) {
+        key.verify(&RSA_PKCS1_2048_8192_SHA256, b"m", &cluster.sign(signers, b"m").unwrap()).unwrap();
+    }
+}
+
+#[test]
+fn every_round_has_the_bytes_of_the_separate_implementation() {
+    for vector in vectors() {
+        let run = Run::of_vector(&vector);
+        let rounds = vector["rounds"].as_array().unwrap().iter();
+        let (steps, hashes): (Vec<_>, Vec<_>) =
+            rounds.map(|round| round.as_str().unwrap().split_once(' ').unwrap()).unzip();
+        assert_eq!(run.rounds, hashes);
+        assert_eq!(run.batches as usize, steps.iter().filter(|step| **step == "terms").count());
+        let cluster = run.stored();
+        assert_eq!(cluster.state.encode(), bytes(&vector["state"]));
+        for (site, (order, packet)) in &run.made {
+            let sets = order.members().share_sets_of(*site);
+            let seeds = sets.iter().flat_map(|set| bytes(&vector["seeds"][set.to_string().replace(' ', "")]));
+            assert_eq!(*packet.encode(), seeds.collect::<Vec<_>>());
+            assert_eq!(hex::encode(Sha256::digest(order.encode())), vector["order_sha256"]);
+            let shares = Sha256::digest(cluster.shares[site].encode());
+            assert_eq!(hex::encode(shares), vector["shares_sha256"][site.to_string()]);
+        }
+        let message = vector["message"].as_str().unwrap().as_bytes();
+        for signers in signer_sets(cluster.state.members()) {
+            assert_eq!(cluster.sign(signers, message).unwrap(), bytes(&vector["signature"]));
+        }
+    }
+}
+
+#[test]
+fn generated_shares_sign_after_a_repair_and_after_a_refresh() {
+    let mut cluster = Run::of_vector(&vectors()[0]).stored();
+    let mut repaired = Shares::empty(&cluster.state, 3).unwrap();
+    for share in repaired.check(&cluster.state).unwrap() {
+        let sent = cluster.shares[&share.first().unwrap()].for_repair(&cluster.state, set(&[3]), 3, share).unwrap();
+        repaired.repair(&cluster.state, share, &sent).unwrap();
+    }
+    cluster.shares.insert(3, repaired);
+    assert_signs(&cluster);
+    assert_signs(&refreshed(attempt(2, 2, &[2, 3, 4, 5], &[2, 3]), &cluster));
+}
+
+#[test]
+fn only_the_rosters_and_sizes_that_the_refusal_names_are_served() {
+    assert_eq!(Parameters::new(members(2, 3), KeySize::Rsa4096), Err(Unsupported::Size { bits: 4096 }));
+    let mut most_sets = 0;
+    for (threshold, sites) in (2..15).flat_map(|threshold| (3..=15).map(move |sites| (threshold, sites))) {
+        let Ok(members) = Members::new(threshold, set(&(1..=sites).collect::<Vec<_>>())) else { continue };
+        let served = Parameters::new(members, KeySize::Rsa3072).map(Parameters::members);
+        if matches!((threshold, sites), (2, 3..=15) | (3, 5..=11) | (4, 7..=8)) {
+            assert_eq!(served, Ok(members));
+            most_sets = most_sets.max(members.share_sets_of(1).len());
+        } else {
+            assert_eq!(served, Err(Unsupported::Roster { threshold, sites }));
+        }
+    }
+    assert_eq!(BODY_BYTES_MAX, most_sets * 16 * 384);
+}
